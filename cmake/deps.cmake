@@ -1,4 +1,4 @@
-# Packaged libraries, each with its reason in docs/DEPENDENCIES.md.
+# Packaged libraries, each with its reason in docs/internals/DEPENDENCIES.md.
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)

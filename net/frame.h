@@ -1,5 +1,5 @@
 /* Frames of links between nodes, as bytes: a writer, and a reader for bytes that arrive in pieces. Knows nothing of
- * sockets nor of what frames mean. Any thread. Format: docs/FORMATS.md, section Links. */
+ * sockets nor of what frames mean. Any thread. Format: docs/internals/FORMATS.md, section Links. */
 #ifndef LOCKSTEP_NET_FRAME_H
 #define LOCKSTEP_NET_FRAME_H
 

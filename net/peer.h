@@ -4,7 +4,7 @@
  * Two nodes have two TCP connections, one opened by each of them. A node sends frames only on the connection that it
  * opened, and receives frames only on those that it accepted. So frames arrive in order. A connection begins with a
  * hello from the node that opened it, and the other node answers with its own hello. Each owner decides whether to
- * accept the other's hello. Wire format: docs/FORMATS.md, section Links. */
+ * accept the other's hello. Wire format: docs/internals/FORMATS.md, section Links. */
 #ifndef LOCKSTEP_NET_PEER_H
 #define LOCKSTEP_NET_PEER_H
 

@@ -4,7 +4,7 @@
 #
 # Groups: build, raft, test (these three are the default), browser, lint, fuzz, model, jepsen, bench,
 # package and package-test.
-# scripts/packages.txt lists their packages, and docs/DEPENDENCIES.md says why each is needed.
+# scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # Without root, it prints the command to run instead.
 #
 # Lockstep needs libraft 0.22 or newer. If the distribution has only an older one, Debian's newer

@@ -2,7 +2,7 @@
 #
 # usage: ./dev lint [--quick | --built]
 #
-# Checks which layer includes which (docs/ARCHITECTURE.md), the length of functions and files,
+# Checks which layer includes which (docs/internals/ARCHITECTURE.md), the length of functions and files,
 # formatting, links between the pages, and more. ruff, mypy, shellcheck and gofmt check the files
 # that scripts/lint_exempt.txt does not name. Without --quick, go vet checks those too, and
 # clang-tidy every C file, which takes minutes. --built: ./dev build has just run.

@@ -7,7 +7,7 @@
 # about a minute.
 #
 # --deep widens the bounds and takes several minutes. --trace prints the examples. NAME selects
-# searches, and --list names them. docs/CONSISTENCY.md says what the model covers.
+# searches, and --list names them. docs/internals/PROOFS.md says what the model covers.
 
 dev_model() {
     run_command deps model

@@ -1,4 +1,4 @@
-"""Which folder of the server may use which: the order that docs/ARCHITECTURE.md explains. Part of scripts/lint.py."""
+"""Which folder of the server may use which, as docs/internals/ARCHITECTURE.md explains. Part of scripts/lint.py."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -47,7 +47,7 @@ def functions(lines: list[str]) -> Iterator[tuple[int, str]]:
 
 def check(files: Mapping[str, list[str]]) -> Iterator[Finding]:
     """`files` has the lines of the server's C files, by path."""
-    advice = "call upwards through a callback (docs/ARCHITECTURE.md)"
+    advice = "call upwards through a callback (docs/internals/ARCHITECTURE.md)"
     defined = {name: path for path, lines in files.items() if path.endswith(".c") for _, name in functions(lines)}
     for path, lines in files.items():
         if folder_of(path) not in DEPTHS:

@@ -18,7 +18,7 @@ FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 900
 COLUMNS_MAX = 125  # 120 is the aim; in C, clang-format decides
 
-# --- who may include what: docs/ARCHITECTURE.md ---
+# --- who may include what: docs/internals/ARCHITECTURE.md ---
 
 LIBC = set("""assert ctype errno fcntl fenv float inttypes limits locale math signal stdalign stdarg stdatomic stdbool
 stddef stdint stdio stdlib string strings time unistd pthread poll dirent getopt netdb syslog termios execinfo sched malloc
@@ -127,7 +127,7 @@ def check_includes(path, lines):
         quote, name = match.groups()
         if quote == '"':
             if not include_allowed(directory, name, ours):
-                report(path, number, "%s/ must not include \"%s\" (docs/ARCHITECTURE.md)" % (directory, name))
+                report(path, number, "%s/ must not include \"%s\" (docs/internals/ARCHITECTURE.md)" % (directory, name))
             continue
         stem = name[:-2] if name.endswith(".h") else name
         if stem in LIBC or stem.startswith(LIBC_DIRECTORIES):
@@ -135,7 +135,7 @@ def check_includes(path, lines):
                 report(path, number, "%s/ must not include <%s>: time, randomness, disk and network come in through "
                                      "consensus/env.h" % (directory, name))
         elif not library_allowed(stem, libraries):
-            report(path, number, "%s/ must not include <%s> (docs/ARCHITECTURE.md)" % (directory, name))
+            report(path, number, "%s/ must not include <%s> (docs/internals/ARCHITECTURE.md)" % (directory, name))
 
 
 def check_guard(path, lines):
@@ -244,16 +244,13 @@ def check_syntax(path, lines):
 
 
 def check_packages():
-    """Every package that ./dev installs has its reason in docs/DEPENDENCIES.md."""
-    lines = read_text("docs/DEPENDENCIES.md") if os.path.exists(os.path.join(ROOT, "docs/DEPENDENCIES.md")) else None
-    if lines is None:
-        report("docs/DEPENDENCIES.md", 1, "missing")
-        return
+    """Every package that ./dev installs has its reason in docs/internals/DEPENDENCIES.md."""
+    lines = read_text("docs/internals/DEPENDENCIES.md")
     for number, line in enumerate(read_text("scripts/packages.txt"), 1):
         if line and not line.startswith("#"):
             package = line.split("|")[1].strip()
             if not any("`%s`" % package in text for text in lines):
-                report("scripts/packages.txt", number, "`%s` has no reason in docs/DEPENDENCIES.md" % package)
+                report("scripts/packages.txt", number, "`%s` has no reason in docs/internals/DEPENDENCIES.md" % package)
 
 
 def check_slow_tests():

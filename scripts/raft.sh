@@ -1,4 +1,4 @@
-# Finds or builds libraft (sourced by dev_deps.sh; see docs/DEPENDENCIES.md for why 0.15 will not do).
+# Finds or builds libraft (sourced by dev_deps.sh; see docs/internals/DEPENDENCIES.md for why 0.15 will not do).
 
 RAFT_MIN=0.22
 RAFT_SUITE=trixie

@@ -2,7 +2,7 @@
  * bytes. The store only collects them, and applies the whole entry with the last part. Any other entry discards what
  * was collected, so a leader that is lost between the parts leaves nothing behind.
  *
- * Format: docs/FORMATS.md, section Parts. Called from the store's thread. */
+ * Format: docs/internals/FORMATS.md, section Parts. Called from the store's thread. */
 #ifndef LOCKSTEP_STORE_PARTS_H
 #define LOCKSTEP_STORE_PARTS_H
 

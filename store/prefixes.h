@@ -30,7 +30,7 @@
  * to a group that the cluster does not have, after a restore. `first` gives prefixes away at once. It must be the first
  * command in a group without rows. It skips every prefix that a key begins with. `only` forgets all rows: it is for a
  * new cluster that was made from the content of one group, and has no other. A command that is refused changes nothing.
- * docs/FORMATS.md, section Prefixes, has the rules. */
+ * docs/internals/FORMATS.md, section Prefixes, has the rules. */
 #ifndef LOCKSTEP_STORE_PREFIXES_H
 #define LOCKSTEP_STORE_PREFIXES_H
 

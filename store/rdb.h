@@ -1,7 +1,7 @@
 /* Redis's RDB format, which DUMP, FUNCTION DUMP and the files of redis-server are written in: numbers, texts, and the
- * elements of values in all the forms that Redis 2 to 7.4 and Valkey write. docs/FORMATS.md, section RDB, describes it.
- * Knows nothing of keys and commands. Bytes may be hostile: whatever they say, memory and time are bounded by their
- * length and by what this header says. Any thread. */
+ * elements of values in all the forms that Redis 2 to 7.4 and Valkey write. docs/internals/FORMATS.md, section RDB,
+ * describes it. Knows nothing of keys and commands. Bytes may be hostile: whatever they say, memory and time are
+ * bounded by their length and by what this header says. Any thread. */
 #ifndef LOCKSTEP_STORE_RDB_H
 #define LOCKSTEP_STORE_RDB_H
 

@@ -1,6 +1,6 @@
 /* Records replies as bytes that belong to no protocol. A recorded reply can be read element by element, or given to any
- * other sink. So it can be sent to another node, be kept, or be examined without parsing text. Format: docs/FORMATS.md,
- * section Recorded reply. Any thread. */
+ * other sink. So it can be sent to another node, be kept, or be examined without parsing text. Format:
+ * docs/internals/FORMATS.md, section Recorded reply. Any thread. */
 #ifndef LOCKSTEP_STORE_REPLY_RECORD_H
 #define LOCKSTEP_STORE_REPLY_RECORD_H
 

@@ -14,7 +14,7 @@
  *
  * Each user of the cluster (cmd/lockstepd/acl/) has a setting whose name is STORE_USER_PREFIX and the user's name. The
  * second command changes them only if all still have the REVISION that the sender has read. 0 stands for no user. Empty
- * RULES remove a user. Format: docs/FORMATS.md, section Settings. */
+ * RULES remove a user. Format: docs/internals/FORMATS.md, section Settings. */
 #ifndef LOCKSTEP_STORE_SETTINGS_H
 #define LOCKSTEP_STORE_SETTINGS_H
 

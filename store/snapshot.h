@@ -1,8 +1,8 @@
 /* Snapshots: a store's content at one instant as a stream of bytes. One half of this header produces the stream, piece
  * by piece, while writes go on. The other half loads it. Owns the old values that writes have replaced since that
  * instant. Knows nothing of files, compression and checksums. Called from the store's thread. Stores share nothing, so
- * one thread may load a store while another one serves the store that it will replace. Format: docs/FORMATS.md, section
- * Snapshot stream. */
+ * one thread may load a store while another one serves the store that it will replace. Format:
+ * docs/internals/FORMATS.md, section Snapshot stream. */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_H
 #define LOCKSTEP_STORE_SNAPSHOT_H
 

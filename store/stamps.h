@@ -3,7 +3,7 @@
  * write in its own copy of the log.
  *
  * Stamps don't change what an entry does to keys. The store only keeps the highest applied number of each session, for
- * nodes that get a snapshot in place of the entries. Format: docs/FORMATS.md, section Stamps. Any thread. */
+ * nodes that get a snapshot in place of the entries. Format: docs/internals/FORMATS.md, section Stamps. Any thread. */
 #ifndef LOCKSTEP_STORE_STAMPS_H
 #define LOCKSTEP_STORE_STAMPS_H
 

@@ -66,8 +66,8 @@ struct store_request {
     unsigned n_commands;
 };
 
-/* A request as bytes, in the form in which entries hold it (docs/FORMATS.md, section Entry). Malloc'd as a whole:
- * free(). */
+/* A request as bytes, in the form in which entries hold it (docs/internals/FORMATS.md, section Entry). Malloc'd as a
+ * whole: free(). */
 struct store_record {
     uint32_t len;
     uint8_t bytes[];
@@ -352,8 +352,8 @@ void store_unobserve(struct store *store, struct store_observer *observer);
 
 uint64_t store_revision(const struct store *store); /* gap-free count of mutations, the same on all replicas */
 uint64_t store_time_ms(const struct store *store);  /* cluster time of the last applied entry */
-/* Of keys, values, deadlines, settings, prefixes, revisions and time (docs/FORMATS.md, section Digest of the content).
- * Digests are compared only if they are of the same formula. */
+/* Of keys, values, deadlines, settings, prefixes, revisions and time (docs/internals/FORMATS.md, section Digest of the
+ * content). Digests are compared only if they are of the same formula. */
 uint64_t store_digest(const struct store *store);
 #define STORE_DIGEST_FORMULA 1u
 /* Keys not yet removed, of all databases: like Redis's DBSIZE, it counts those that are dead and still wait to be
@@ -365,7 +365,7 @@ struct store_database {
     uint64_t keys, with_deadline;
 };
 void store_database(const struct store *store, unsigned database, struct store_database *figures);
-/* Logical size in bytes (docs/FORMATS.md): depends on content only, the same on all replicas. */
+/* Logical size in bytes (docs/internals/FORMATS.md): depends on content only, the same on all replicas. */
 uint64_t store_memory(const struct store *store);
 /* When time alone changes the content next: the earliest deadline of a key that is still to be removed, or the end of a
  * freeze (store/prefixes.h). UINT64_MAX: never. At or below the wall clock: propose a tick. */
@@ -379,7 +379,7 @@ void store_select(struct store *store, unsigned database);
 /* Revision of the last change of a live key, 0 if it does not exist. */
 uint64_t store_key_revision(const struct store *store, struct iovec name);
 /* What WATCH remembers of a key, for struct store_watch: the revision of its last change; the store's revision, if the
- * key does not exist (docs/FORMATS.md, section Meaning). */
+ * key does not exist (docs/internals/FORMATS.md, section Meaning). */
 uint64_t store_watch_revision(const struct store *store, struct iovec name);
 
 /* Hash of a key; the same for equal keys in all stores with one seed. Allowed at any time. */

@@ -1,5 +1,5 @@
 /* Reads and writes the files of an archive, `entries-<first index>`: committed log entries, in order. Knows nothing of
- * what entries mean or where they come from. Format: docs/FORMATS.md, section Archive. */
+ * what entries mean or where they come from. Format: docs/internals/FORMATS.md, section Archive. */
 #ifndef LOCKSTEP_FILES_ARCHIVE_FILE_H
 #define LOCKSTEP_FILES_ARCHIVE_FILE_H
 

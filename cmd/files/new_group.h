@@ -22,8 +22,8 @@ bool new_group_uuid(uint8_t uuid[16]);
 uint64_t new_group_made_ms(const uint8_t uuid[16]);
 
 /* Writes the snapshot, and then the file `state`, into the empty folder of `env`. Both are durable when this returns
- * true. There is no log: the node creates one that begins after the snapshot (docs/FORMATS.md, section Restored
- * directory).
+ * true. There is no log: the node creates one that begins after the snapshot (docs/internals/FORMATS.md, section
+ * Restored directory).
  *
  * No revision is given a second time: clients keep revisions, as places in the change feed for example. So the data get
  * a higher revision than any earlier group with keys of the same history can have given. It depends on the uuid alone,

@@ -1,5 +1,5 @@
 /* When this node stands for election, and when it may vote. The core draws its own timeouts. This part adds the
- * promises that leases need (docs/CONSISTENCY.md), and a faster election when a leader has died. */
+ * promises that leases need (docs/internals/PROOFS.md), and a faster election when a leader has died. */
 #ifndef LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 #define LOCKSTEP_CONSENSUS_ELECTION_ELECTION_H
 

@@ -7,8 +7,8 @@
  *   lowering  the first shortens leases and grants. When the old T has passed since its commit, and the last long grant
  *             has ended, the second shortens promises.
  *
- * The leader proposes the second by itself, whoever leads then. docs/CONSISTENCY.md, section "Changing the election
- * timeout", says why this is safe.
+ * The leader proposes the second by itself, whoever leads then. docs/internals/PROOFS.md, section "Changing the
+ * election timeout", says why this is safe.
  *
  * The members of a new group write the first configuration by themselves, each with T from its own options, and nobody
  * compares these values. So no lease counts on that entry. The first leader proposes a configuration with its own T at

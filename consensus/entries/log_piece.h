@@ -1,5 +1,5 @@
 /* A piece of the log for an archive: committed entries as bytes with a checksum. Pure functions over memory. Format:
- * docs/FORMATS.md, section Log piece. */
+ * docs/internals/FORMATS.md, section Log piece. */
 #ifndef LOCKSTEP_CONSENSUS_ENTRIES_LOG_PIECE_H
 #define LOCKSTEP_CONSENSUS_ENTRIES_LOG_PIECE_H
 

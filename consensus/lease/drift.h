@@ -1,5 +1,5 @@
 /* Compares the rate of another node's clock with ours, from instants passed in. One struct per peer. It reads no clock,
- * and knows nothing of leases. docs/CONSISTENCY.md, "When the drift bound is broken".
+ * and knows nothing of leases. docs/internals/PROOFS.md, "When the drift bound is broken".
  *
  * An exchange is a reading of the other clock that was taken between two readings of ours. Two exchanges give a lower
  * and an upper bound of how far our clock has advanced between them, and how far the other clock has. If every possible

@@ -1,5 +1,5 @@
 /* An upper bound of the age of this node's copy, for stale reads. It is measured, and assumes nothing about clocks or
- * links. docs/CONSISTENCY.md, "Stale reads". */
+ * links. docs/internals/PROOFS.md, "Stale reads". */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_FRESHNESS_H
 #define LOCKSTEP_CONSENSUS_LEASE_FRESHNESS_H
 

@@ -1,6 +1,6 @@
 /* Leases and read grants: pure arithmetic on instants passed in. Knows what a leader may promise, what others promised
  * it, and which grant a follower holds. Reads no clock, sends nothing, and knows nothing of the core. The rules and the
- * proof are in docs/CONSISTENCY.md.
+ * proof are in docs/internals/PROOFS.md.
  *
  * Instants are microseconds of the caller's own CLOCK_BOOTTIME. Instants of other nodes are opaque: they come back to
  * the node that made them. T is the election timeout, rho the bound on every clock's rate error. */

@@ -1,5 +1,5 @@
 /* Decides whether this node may answer reads from memory. The leader may do so under its lease, the others under grants
- * of the leader. The arithmetic is in lease.c, the proof in docs/CONSISTENCY.md. */
+ * of the leader. The arithmetic is in lease.c, the proof in docs/internals/PROOFS.md. */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_LEASES_H
 #define LOCKSTEP_CONSENSUS_LEASE_LEASES_H
 

@@ -1,6 +1,6 @@
 /* The bytes of a configuration entry: the servers, encoded as the consensus core does it, and the settings that all
- * nodes must share. Pure functions, which check every length, since the core itself does not. Format: docs/FORMATS.md,
- * section Configuration entry. */
+ * nodes must share. Pure functions, which check every length, since the core itself does not. Format:
+ * docs/internals/FORMATS.md, section Configuration entry. */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_CONFIGURATION_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_CONFIGURATION_H
 

@@ -1,5 +1,5 @@
 /* Which servers of a group should vote, by its home and by what it survives, and the next step that leads there. Pure
- * functions: moves.c takes the steps. The rules are in docs/CONSISTENCY.md, "Homes and moves". */
+ * functions: moves.c takes the steps. The rules are in docs/internals/PROOFS.md, "Homes and moves". */
 #ifndef LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
 #define LOCKSTEP_CONSENSUS_MEMBERS_PLAN_H
 

@@ -1,6 +1,6 @@
 /* Messages between nodes, and their bytes. Pure functions: they allocate nothing, and know nothing of the core.
- * Decoding checks every bound, and refuses a frame that fails any check. Format: docs/FORMATS.md, section Peer
- * messages. */
+ * Decoding checks every bound, and refuses a frame that fails any check. Format: docs/internals/FORMATS.md, section
+ * Peer messages. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_H
 

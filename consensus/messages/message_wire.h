@@ -1,4 +1,5 @@
-/* For message_encode.c and message_decode.c: frames as they travel. Format: docs/FORMATS.md, section Peer messages. */
+/* For message_encode.c and message_decode.c: frames as they travel. Format: docs/internals/FORMATS.md, section Peer
+ * messages. */
 #ifndef LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_WIRE_H
 #define LOCKSTEP_CONSENSUS_MESSAGES_MESSAGE_WIRE_H
 

@@ -7,7 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Who has the permit, as the leader tells a member. The numbers travel: docs/FORMATS.md, section Peer messages. */
+/* Who has the permit, as the leader tells a member. The numbers travel: docs/internals/FORMATS.md, section Peer
+ * messages. */
 enum snapshot_permit {
     SNAPSHOT_PERMIT_UNKNOWN = 0, /* this leader gives no permits: an earlier version */
     SNAPSHOT_PERMIT_FREE = 1,    /* nobody */

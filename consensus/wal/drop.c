@@ -14,8 +14,8 @@
  *   they are not durable yet. Then the old entries count again, and those in the removed segment would be missing.)
  * - Nobody reads the segment.
  *
- * A recycled file keeps its old bytes. They have another generation, so a start ignores them: docs/FORMATS.md, section
- * WAL. */
+ * A recycled file keeps its old bytes. They have another generation, so a start ignores them:
+ * docs/internals/FORMATS.md, section WAL. */
 #include <stdio.h>
 
 #include "consensus/wal/internal.h"

@@ -1,5 +1,5 @@
 /* Bytes of the WAL: segment headers and records, encoded, decoded and verified. Pure functions over memory; knows
- * nothing of files or of the log's state. Format: docs/FORMATS.md, section WAL. */
+ * nothing of files or of the log's state. Format: docs/internals/FORMATS.md, section WAL. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_FORMAT_H
 #define LOCKSTEP_CONSENSUS_WAL_FORMAT_H
 

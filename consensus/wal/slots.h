@@ -1,6 +1,6 @@
 /* Term, vote and identity of one copy of a group, in two slots with checksums in one file. Owns the file `state`. Knows
  * nothing of the log. Its functions block, since the node must not continue before the result is known. Format:
- * docs/FORMATS.md, section Slots. */
+ * docs/internals/FORMATS.md, section Slots. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_SLOTS_H
 #define LOCKSTEP_CONSENSUS_WAL_SLOTS_H
 

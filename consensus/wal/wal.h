@@ -1,5 +1,5 @@
 /* The write-ahead log. Owns the segment files, and knows where each entry is. Knows nothing of Raft's rules, of peers,
- * or of what entries mean. Loop thread only. Format: docs/FORMATS.md, section WAL.
+ * or of what entries mean. Loop thread only. Format: docs/internals/FORMATS.md, section WAL.
  *
  * Records are only ever appended. To truncate the log, a record replaces older ones: if its index is not above the last
  * one, it replaces everything from that index on. One disk write is in flight at a time. Records that are appended

@@ -73,7 +73,7 @@ func (n *Node) PutCopyBack() error {
 }
 
 // KnownToAll tells if every other member has noted which disk the node has: one that never met it could not tell a new disk from the
-// first one (docs/CONSISTENCY.md, "Lost disks").
+// first one (docs/internals/PROOFS.md, "Lost disks").
 func (n *Node) KnownToAll() bool {
 	line := fmt.Sprintf("\nnode %d ", n.ID())
 	for _, other := range n.cluster.all() {

@@ -91,7 +91,7 @@ func TestNodeThatLostItsDiskDoesNotStart(t *testing.T) {
 	}
 }
 
-// TestWhoMetANode reads the file that nodes keep (docs/FORMATS.md).
+// TestWhoMetANode reads the file that nodes keep (docs/internals/FORMATS.md).
 func TestWhoMetANode(t *testing.T) {
 	c, _ := voters(3)
 	for i, met := range []string{"node 2 0000000000000abc\nnode 3 0000000000000def\n", "", "node 12 0000000000000abc\n"} {

@@ -1,5 +1,5 @@
-/* Inside store/: finds a command by its number, which stands for the command in log entries (docs/FORMATS.md, section
- * Entry). Constant data. Any thread. */
+/* Inside store/: finds a command by its number, which stands for the command in log entries (docs/internals/FORMATS.md,
+ * section Entry). Constant data. Any thread. */
 #ifndef LOCKSTEP_STORE_COMMANDS_TABLE_H
 #define LOCKSTEP_STORE_COMMANDS_TABLE_H
 

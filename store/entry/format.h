@@ -1,4 +1,5 @@
-/* Inside store/: the bytes of a log entry (docs/FORMATS.md, section Entry). Little-endian, nothing aligned. */
+/* Inside store/: the bytes of a log entry (docs/internals/FORMATS.md, section Entry). Little-endian, nothing aligned.
+ */
 #ifndef LOCKSTEP_STORE_ENTRY_FORMAT_H
 #define LOCKSTEP_STORE_ENTRY_FORMAT_H
 
@@ -26,7 +27,8 @@
 #define ENTRY_ARGUMENTS_MAX (1024u * 1024)
 #define ENTRY_WATCHES_MAX (1024u * 1024)
 
-/* Keys that one entry may expire; part of the entry's meaning (docs/FORMATS.md), so the same on all replicas. */
+/* Keys that one entry may expire; part of the entry's meaning (docs/internals/FORMATS.md), so the same on all replicas.
+ */
 #define ENTRY_EXPIRES 256u
 #define ENTRY_EXPIRES_PER_COMMAND 4u
 #define ENTRY_EXPIRES_PER_TICK 1024u

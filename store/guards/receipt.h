@@ -1,7 +1,7 @@
 /* Inside store/: the receipts of IDMP: which commands were executed, and what they replied. A receipt is content: a key
  * of DATABASE_RECEIPTS, so that deadlines, memory, digest and snapshots include it. Its name holds producer and id. Its
- * value (docs/FORMATS.md, section Receipts) holds a hash of the command, the first key that the command named, and the
- * reply. */
+ * value (docs/internals/FORMATS.md, section Receipts) holds a hash of the command, the first key that the command
+ * named, and the reply. */
 #ifndef LOCKSTEP_STORE_GUARDS_RECEIPT_H
 #define LOCKSTEP_STORE_GUARDS_RECEIPT_H
 

@@ -1,4 +1,4 @@
-/* A whole RDB file: docs/FORMATS.md, section RDB file. */
+/* A whole RDB file: docs/internals/FORMATS.md, section RDB file. */
 #include <stdio.h>
 #include <string.h>
 

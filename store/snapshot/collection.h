@@ -1,5 +1,5 @@
-/* Inside store/: large collections in a snapshot stream, on the way in (docs/FORMATS.md, section Snapshot stream).
- * Their bytes come cut anywhere. Owns the tree until it is taken. Never trusts the bytes. */
+/* Inside store/: large collections in a snapshot stream, on the way in (docs/internals/FORMATS.md, section Snapshot
+ * stream). Their bytes come cut anywhere. Owns the tree until it is taken. Never trusts the bytes. */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_COLLECTION_H
 #define LOCKSTEP_STORE_SNAPSHOT_COLLECTION_H
 

@@ -1,5 +1,5 @@
-/* Inside store/: the bytes of a snapshot stream (docs/FORMATS.md, section Snapshot stream). Little-endian, nothing
- * aligned. */
+/* Inside store/: the bytes of a snapshot stream (docs/internals/FORMATS.md, section Snapshot stream). Little-endian,
+ * nothing aligned. */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_FORMAT_H
 #define LOCKSTEP_STORE_SNAPSHOT_FORMAT_H
 

@@ -1,4 +1,5 @@
-/* Inside store/: removals in a snapshot stream, one record for each bucket (docs/FORMATS.md, section Snapshot stream).
+/* Inside store/: removals in a snapshot stream, one record for each bucket (docs/internals/FORMATS.md, section Snapshot
+ * stream).
  */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_REMOVALS_H
 #define LOCKSTEP_STORE_SNAPSHOT_REMOVALS_H

@@ -1,4 +1,4 @@
-/* Inside store/: tokens and fills in a snapshot stream (docs/FORMATS.md, section Snapshot stream). */
+/* Inside store/: tokens and fills in a snapshot stream (docs/internals/FORMATS.md, section Snapshot stream). */
 #ifndef LOCKSTEP_STORE_SNAPSHOT_TOKENS_H
 #define LOCKSTEP_STORE_SNAPSHOT_TOKENS_H
 

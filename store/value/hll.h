@@ -1,5 +1,5 @@
 /* Inside store/: HyperLogLogs, which estimate how many different elements they were given. A key holds one as a string,
- * in Redis's layout (docs/FORMATS.md, section HyperLogLogs). Pure, and knows nothing of keys. Any thread. */
+ * in Redis's layout (docs/internals/FORMATS.md, section HyperLogLogs). Pure, and knows nothing of keys. Any thread. */
 #ifndef LOCKSTEP_STORE_VALUE_HLL_H
 #define LOCKSTEP_STORE_VALUE_HLL_H
 

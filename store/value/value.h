@@ -1,5 +1,5 @@
 /* Inside store/: the values of keys that are collections: lists, sets, sorted sets, hashes, streams and ledgers. This
- * is the interface for their types and commands; docs/VALUES.md shows how to use it.
+ * is the interface for their types and commands; docs/internals/VALUES.md shows how to use it.
  *
  * A value is a sequence of elements: strings of bytes that its type encodes. A small value is one run (tree/packed.h)
  * in the key's block, like the bytes of a string. A large one is a tree (tree/tree.h), to which the block points. Which

@@ -2,8 +2,8 @@
  * scores, and those of one score in the order of their names, as bytes. Scores compare as numbers: -0 equals 0. A NaN
  * is never stored. Knows nothing of commands.
  *
- * A score is written in 1 to 9 bytes (docs/FORMATS.md, section Collections). Large sorted sets have an index of the
- * names' hashes with the scores: it leads from a member to its element. */
+ * A score is written in 1 to 9 bytes (docs/internals/FORMATS.md, section Collections). Large sorted sets have an index
+ * of the names' hashes with the scores: it leads from a member to its element. */
 #ifndef LOCKSTEP_STORE_VALUE_ZSET_H
 #define LOCKSTEP_STORE_VALUE_ZSET_H
 

@@ -34,7 +34,7 @@ static void key_cb(void *ctx, uint64_t hash)
     *sum += hash;
 }
 
-/* Of a checked entry (docs/FORMATS.md, section Entry). Its commands mean what they do at this level. */
+/* Of a checked entry (docs/internals/FORMATS.md, section Entry). Its commands mean what they do at this level. */
 static unsigned level_of(const uint8_t *entry)
 {
     const unsigned level = entry[2] | (unsigned)entry[3] << 8;

@@ -30,7 +30,7 @@ class SeaweedFS:
     def __init__(self, directory):
         weed = os.environ.get("WEED") or shutil.which("weed")
         if weed is None:
-            raise Skip("there is no weed, the program of SeaweedFS: docs/DEPENDENCIES.md says how to install it")
+            raise Skip("there is no weed, the program of SeaweedFS: docs/internals/DEPENDENCIES.md says how to install it")
         self.ports = free_ports(8)
         self.port, *ports = self.ports
         flags = ["-master.port", "-master.port.grpc", "-volume.port", "-volume.port.grpc", "-filer.port",

@@ -1,4 +1,4 @@
-/* Leader leases, read grants and exposure (docs/CONSISTENCY.md) on three voters and one register.
+/* Leader leases, read grants and exposure (docs/internals/PROOFS.md) on three voters and one register.
  *
  * What is modelled. Terms, logs with a durable and a volatile part, elections with the core's own vote rules, AppendEntries
  * with stamp and grant, echoes with the received index, commit by durable acknowledgements of the own term, exposure,
@@ -11,7 +11,7 @@
  * - What a follower has applied is not kept. It is at most what its leader has exposed, so it shows nothing new, and a
  *   new leader that starts from nothing is the worst case.
  * - ReadIndex uses no promise and no clock.
- * - Who votes does not change: docs/CONSISTENCY.md, "Membership", has the argument for changes.
+ * - Who votes does not change: docs/internals/PROOFS.md, "Membership", has the argument for changes.
  * In two points the model allows more than the code does: a leader may give grants before its barrier is exposed, and a
  * server with a vote guard may obey TimeoutNow. With -DGRANT_WHEN_READY grants wait for the barrier, as in the code.
  *
@@ -19,7 +19,7 @@
  * stretch within bounds; what could break safety is only its worst case, so that alone is modelled: the shortest time for
  * which a follower refuses to elect (P from accepting) and for which a leader counts a grantee (G from the echo), the
  * longest for which a lease (P from the stamp) and a grant (G from the echo) are used. That these worst cases are in this
- * order is arithmetic, proved in docs/CONSISTENCY.md and tested in tests/unit/test_lease.c; here they are equal, the
+ * order is arithmetic, proved in docs/internals/PROOFS.md and tested in tests/unit/test_lease.c; here they are equal, the
  * tightest that the arithmetic allows. Shorter leases and longer promises only take steps away. Any number of steps, or
  * none, may come between two ticks.
  *

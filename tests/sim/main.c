@@ -28,7 +28,7 @@ static const char usage[] =
     "  --scenario NAME  run a named scenario instead of random faults; all: each of them\n"
     "  --app NAME       this application runs in each seed with random faults, and no other (some are drawn)\n"
     "  --wild-clocks    the rate of one node's clock leaves the bound again and again. Stale reads are counted. They\n"
-    "                   are violations only if nodes could have prevented them (docs/CONSISTENCY.md)\n"
+    "                   are violations only if nodes could have prevented them (docs/internals/PROOFS.md)\n"
     "  --regions        all runs with random faults have several regions, not only some. Every second one has a group\n"
     "                   for each region\n"
     "  --list           list applications, scenarios and planted bugs\n"

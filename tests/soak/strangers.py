@@ -1,5 +1,5 @@
 """Frames that nobody in the cluster has sent: hellos in other nodes' names, messages with impossible terms, refusals.
-docs/FORMATS.md, sections Links, Hello and Peer messages. Needs libxxhash, as the server does."""
+docs/internals/FORMATS.md, sections Links, Hello and Peer messages. Needs libxxhash, as the server does."""
 
 import ctypes
 import socket

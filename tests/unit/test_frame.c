@@ -71,7 +71,7 @@ END_TEST
 START_TEST(the_wire_format_is_pinned)
 {
     _Alignas(8) unsigned char frame[32];
-    /* docs/FORMATS.md, section Links. */
+    /* docs/internals/FORMATS.md, section Links. */
     static const unsigned char expected[24] = {0x05, 0,    0,    0,    'L', 'K', 1,   2,   0xa1, 0x16, 0x37, 0x03,
                                                0x5a, 0x51, 0x5b, 0x18, 'h', 'e', 'l', 'l', 'o',  0,    0,    0};
     const struct iovec pieces[] = {{"he", 2}, {"llo", 3}};

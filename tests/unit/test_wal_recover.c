@@ -1,5 +1,5 @@
 /* Recovery of the WAL: torn tails are cut, damage is refused, and neither is ever taken for the other where the format
- * can tell. Format and rules: docs/FORMATS.md, section WAL. */
+ * can tell. Format and rules: docs/internals/FORMATS.md, section WAL. */
 #include "tests/unit/suite.h"
 #include "tests/unit/wal_fixture.h"
 

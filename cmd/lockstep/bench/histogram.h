@@ -1,6 +1,6 @@
 /* A log-linear histogram of 64-bit values (latencies in ns), in the manner of HdrHistogram. It takes constant memory
  * and constant time to record a value. The relative error of a percentile is below 1 %. No locks: one writer. Lockstep
- * has its own because no C histogram library is packaged where it builds (docs/DEPENDENCIES.md). */
+ * has its own because no C histogram library is packaged where it builds (docs/internals/DEPENDENCIES.md). */
 #ifndef LOCKSTEP_LOCKSTEP_BENCH_HISTOGRAM_H
 #define LOCKSTEP_LOCKSTEP_BENCH_HISTOGRAM_H
 

@@ -1,5 +1,6 @@
 /* A backup of all groups of a cluster: a directory, or a prefix in object storage, with a backup of each group and a
- * list of them. The list is written last, so a set without one is incomplete. docs/FORMATS.md, Backups and archives. */
+ * list of them. The list is written last, so a set without one is incomplete. docs/internals/FORMATS.md, Backups and
+ * archives. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_BACKUP_SET_H
 #define LOCKSTEP_LOCKSTEP_FILES_BACKUP_SET_H
 

@@ -1,6 +1,6 @@
 /* Fills the folder of each group with a snapshot and `state`. The first one also gets the file `joined`, with timeouts
  * and uuids. Until all of them are written, the file `unfinished` in it keeps nodes from starting. There is no log: the
- * node creates one that begins after the snapshot (docs/FORMATS.md, section Restored directory). */
+ * node creates one that begins after the snapshot (docs/internals/FORMATS.md, section Restored directory). */
 #include "cmd/lockstep/files/new_cluster.h"
 
 #include <dirent.h>
@@ -216,7 +216,7 @@ static bool text_write(const char *dir, const char *name, const char *text, char
     return ok;
 }
 
-/* docs/FORMATS.md, section Data directory: the files `joined` and, with regions, `groups`. */
+/* docs/internals/FORMATS.md, section Data directory: the files `joined` and, with regions, `groups`. */
 static bool names_write(const struct new_cluster_group *groups, unsigned n, const char *dir, const char *folder,
                         char error[NEW_CLUSTER_ERROR_MAX])
 {

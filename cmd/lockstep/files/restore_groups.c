@@ -399,7 +399,7 @@ int restore_groups_run(const struct restore_groups *r)
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 
-/* The file `groups` names the groups of a node: docs/FORMATS.md, section Data directory. */
+/* The file `groups` names the groups of a node: docs/internals/FORMATS.md, section Data directory. */
 int recover_groups_run(struct restore_groups *r)
 {
     static char texts[NEW_CLUSTER_GROUPS_MAX][DATADIR_PATH_MAX + REGION_NAME_MAX + 2];

@@ -339,7 +339,7 @@ static void slots_row(struct verify *v, const struct datadir *d, const char *pat
         d->state.id, d->state.term, d->state.vote, d->state.starts);
 }
 
-/* Checks the file `nodes` (docs/FORMATS.md, section Known nodes) by the checksum in its last line. */
+/* Checks the file `nodes` (docs/internals/FORMATS.md, section Known nodes) by the checksum in its last line. */
 static void nodes_row(struct verify *v, const char *file)
 {
     char text[16384];

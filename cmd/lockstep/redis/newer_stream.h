@@ -1,5 +1,5 @@
 /* Streams of Redis 8.6 and later (RDB types 26 and 27), rewritten in the form of Redis 7.2, which every version of
- * Lockstep restores. docs/FORMATS.md, section RDB, describes what these types add. */
+ * Lockstep restores. docs/internals/FORMATS.md, section RDB, describes what these types add. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_NEWER_STREAM_H
 #define LOCKSTEP_LOCKSTEP_REDIS_NEWER_STREAM_H
 

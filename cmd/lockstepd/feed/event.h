@@ -1,5 +1,5 @@
-/* Events of the change feed: their bytes in memory and in files (docs/FORMATS.md, section Change feed), and what
- * clients get. Owns nothing. Any thread. */
+/* Events of the change feed: their bytes in memory and in files (docs/internals/FORMATS.md, section Change feed), and
+ * what clients get. Owns nothing. Any thread. */
 #ifndef LOCKSTEP_LOCKSTEPD_FEED_EVENT_H
 #define LOCKSTEP_LOCKSTEPD_FEED_EVENT_H
 

@@ -1,5 +1,5 @@
-/* Inside the change feed: its files on disk (docs/FORMATS.md, section Change feed). Blocking. Each struct is used by
- * one thread at a time. */
+/* Inside the change feed: its files on disk (docs/internals/FORMATS.md, section Change feed). Blocking. Each struct is
+ * used by one thread at a time. */
 #ifndef LOCKSTEP_LOCKSTEPD_FEED_RING_FILE_H
 #define LOCKSTEP_LOCKSTEPD_FEED_RING_FILE_H
 

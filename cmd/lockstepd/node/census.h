@@ -1,6 +1,6 @@
 /* How many clients of the whole cluster subscribe to each channel and pattern. Each node reports its own counts to all
  * others, outside the log, and keeps theirs. Knows nothing of sessions nor of sockets. Loop thread only. Format:
- * docs/FORMATS.md, section Subscribers.
+ * docs/internals/FORMATS.md, section Subscribers.
  *
  *   a count changes here          it is sent to all peers, in numbered frames
  *   a peer's number is skipped    its counts are dropped, and it is asked for a full report

@@ -1,6 +1,7 @@
 /* Lets a node with an empty data directory join a running cluster. The node asks any member for the cluster's groups
  * and for the settings that all nodes share. It stores the answer in the file `joined` of the first group's folder, so
- * that it asks only once. Blocking. Used before the loop runs. Format of the answer: docs/FORMATS.md, section Joining.
+ * that it asks only once. Blocking. Used before the loop runs. Format of the answer: docs/internals/FORMATS.md, section
+ * Joining.
  */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_JOIN_H
 #define LOCKSTEP_LOCKSTEPD_NODE_JOIN_H

@@ -1,5 +1,5 @@
 /* What each node tells the others about itself every second, so that any node can show and judge the whole cluster.
- * Pure functions. Format: docs/FORMATS.md, section Figures. */
+ * Pure functions. Format: docs/internals/FORMATS.md, section Figures. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_FIGURES_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_FIGURES_H
 

@@ -1,5 +1,5 @@
 /* Bytes of snapshot files: header, block headers, trailer and names. Pure functions over memory; knows nothing of
- * files. Format: docs/FORMATS.md, section Snapshot file. */
+ * files. Format: docs/internals/FORMATS.md, section Snapshot file. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_FILE_FORMAT_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_FILE_FORMAT_H
 

@@ -1,5 +1,5 @@
-/* For writer.c: turns payload into the bytes of a snapshot file (docs/FORMATS.md, "Snapshots"): compressed blocks, and
- * the trailer after the last one. Does no I/O. May run on any thread, one call at a time. */
+/* For writer.c: turns payload into the bytes of a snapshot file (docs/internals/FORMATS.md, "Snapshots"): compressed
+ * blocks, and the trailer after the last one. Does no I/O. May run on any thread, one call at a time. */
 #ifndef LOCKSTEP_CONSENSUS_SNAPSHOT_FILE_PACK_H
 #define LOCKSTEP_CONSENSUS_SNAPSHOT_FILE_PACK_H
 

@@ -1,7 +1,7 @@
 /* Snapshot files: writes, reads, checks and removes them, and sends them from node to node. Owns the files
  * `snapshot-<index>-<term>` of the data directory, and the unfinished ones next to them. Knows nothing of Raft's rules,
  * nor of what the payload means. Loop thread only. Compression, decompression and disk work happen on other threads,
- * through env.h. Format: docs/FORMATS.md, section Snapshot file.
+ * through env.h. Format: docs/internals/FORMATS.md, section Snapshot file.
  *
  * These rules hold for every object here:
  *

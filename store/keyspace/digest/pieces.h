@@ -1,6 +1,6 @@
-/* Inside store/: long strings have a digest that is a sum over numbered pieces (docs/FORMATS.md, section Digest of the
- * content). So a change costs as much as the pieces in which it lies, and not as the whole string. Strings that were
- * written last below feature level STORE_LEVEL_PIECES have the digest of short ones. */
+/* Inside store/: long strings have a digest that is a sum over numbered pieces (docs/internals/FORMATS.md, section
+ * Digest of the content). So a change costs as much as the pieces in which it lies, and not as the whole string.
+ * Strings that were written last below feature level STORE_LEVEL_PIECES have the digest of short ones. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H
 #define LOCKSTEP_STORE_KEYSPACE_DIGEST_PIECES_H
 

@@ -7,8 +7,8 @@
  * A fill says who loads the value of a key from its source. The key may exist or not. Any change of the key ends the
  * fill, unless the key expires or is evicted.
  *
- * Part of the content: equal on all replicas, in digests and in snapshots (docs/FORMATS.md, section Tokens). Takes 1
- * MiB while there are fills. */
+ * Part of the content: equal on all replicas, in digests and in snapshots (docs/internals/FORMATS.md, section Tokens).
+ * Takes 1 MiB while there are fills. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
 #define LOCKSTEP_STORE_KEYSPACE_LOCKS_TOKENS_H
 

@@ -1,9 +1,9 @@
 /* Inside store/: which keys were removed lately, and at which revision. WATCH needs it: a key that does not exist has
  * no revision of its own, and must not look unchanged when it was created and removed again.
  *
- * Part of the state: equal on all replicas, and in every snapshot (docs/FORMATS.md, section Removals). Bounded: a
- * bucket holds the newest removals of the keys whose hashes belong to it. What it no longer holds counts as removed, so
- * a transaction may be refused without need, and a removal is never missed. */
+ * Part of the state: equal on all replicas, and in every snapshot (docs/internals/FORMATS.md, section Removals).
+ * Bounded: a bucket holds the newest removals of the keys whose hashes belong to it. What it no longer holds counts as
+ * removed, so a transaction may be refused without need, and a removal is never missed. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_WATCH_REMOVALS_H
 #define LOCKSTEP_STORE_KEYSPACE_WATCH_REMOVALS_H
 

@@ -1,5 +1,5 @@
-/* Inside store/value/: how the elements of ledgers begin, and how accounts are laid out in theirs (docs/FORMATS.md,
- * section Collections). Pure. */
+/* Inside store/value/: how the elements of ledgers begin, and how accounts are laid out in theirs
+ * (docs/internals/FORMATS.md, section Collections). Pure. */
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ELEMENT_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ELEMENT_H
 
@@ -9,8 +9,8 @@
 #include "store/value/ledger/ledger.h"
 #include "store/value/stream/stream_element.h"
 
-/* The kinds of elements, in their order. The first byte of an element is its kind: part of the format (docs/FORMATS.md,
- * section Collections). */
+/* The kinds of elements, in their order. The first byte of an element is its kind: part of the format
+ * (docs/internals/FORMATS.md, section Collections). */
 enum {
     HEAD = STREAM_HEAD,
     ACCOUNT = 1,  /* by the hash of its name */

@@ -1,6 +1,6 @@
-/* Inside store/value/: how the elements of streams are laid out (docs/FORMATS.md, section Collections), and how to find
- * them. An element is its kind, the number of its section, if the kind has sections, and then what this kind holds.
- * Numbers are in big-endian order. */
+/* Inside store/value/: how the elements of streams are laid out (docs/internals/FORMATS.md, section Collections), and
+ * how to find them. An element is its kind, the number of its section, if the kind has sections, and then what this
+ * kind holds. Numbers are in big-endian order. */
 #ifndef LOCKSTEP_STORE_VALUE_STREAM_STREAM_ELEMENT_H
 #define LOCKSTEP_STORE_VALUE_STREAM_STREAM_ELEMENT_H
 

@@ -1,7 +1,7 @@
 /* Inside store/: runs of elements, side by side in memory. Small collections are one run, and so is each leaf of the
  * tree that holds a large one. An element is a string of bytes that its type encodes. Before it stands its length: 7
  * bits a byte, the lowest first, bit 7 set in all bytes but the last. Snapshots hold runs in this form
- * (docs/FORMATS.md, section Collections). Pure. */
+ * (docs/internals/FORMATS.md, section Collections). Pure. */
 #ifndef LOCKSTEP_STORE_VALUE_TREE_PACKED_H
 #define LOCKSTEP_STORE_VALUE_TREE_PACKED_H
 

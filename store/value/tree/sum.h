@@ -1,5 +1,6 @@
-/* Inside store/: what digests of collections are made of (docs/FORMATS.md, section Digest of the content). The sum of a
- * collection depends on its elements alone, not on how they are kept. For lists their order counts too. Pure. */
+/* Inside store/: what digests of collections are made of (docs/internals/FORMATS.md, section Digest of the content).
+ * The sum of a collection depends on its elements alone, not on how they are kept. For lists their order counts too.
+ * Pure. */
 #ifndef LOCKSTEP_STORE_VALUE_TREE_SUM_H
 #define LOCKSTEP_STORE_VALUE_TREE_SUM_H
 

@@ -1,5 +1,5 @@
-/* Scenarios of node sessions (docs/CONSISTENCY.md, section Executed once): leaders and links are lost, and clients send
- * nothing twice. */
+/* Scenarios of node sessions (docs/internals/PROOFS.md, section Executed once): leaders and links are lost, and clients
+ * send nothing twice. */
 #include <stdio.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* Inside the executor: reads from this node's own memory, whoever leads. The session's read mode decides how new the
- * data must be. A linearizable read needs a lease or a read grant (docs/CONSISTENCY.md).
+ * data must be. A linearizable read needs a lease or a read grant (docs/internals/PROOFS.md).
  *
  * Under a grant a read must see every write that any client was told of before the read arrived. This node has received
  * all these writes, but may not have applied them yet. If one of them may touch the keys of the read, the read waits

@@ -1,6 +1,6 @@
 /* Inside the executor: remembers which keys are touched by entries that this node has received and not yet applied.
  * Under a read grant this node may answer a read at once if no such entry touches the keys of the read
- * (docs/CONSISTENCY.md, exposure).
+ * (docs/internals/PROOFS.md, exposure).
  *
  * Keys are remembered by hash in a table of fixed size. If two keys share a slot, a read may wait without need. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_PENDING_KEYS_H

@@ -1,7 +1,7 @@
 /* Inside the executor: the bytes of forwarded requests and their replies between nodes of feature level 1. From level 2
  * on requests travel as records (store/store.h), and replies that the other node reads are recorded
  * (store/reply_record.h). This file can be deleted when no node of level 1 has to be understood any more. Layout:
- * docs/FORMATS.md, section Forwarding. Pure. */
+ * docs/internals/FORMATS.md, section Forwarding. Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_LEVEL1_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_LEVEL1_H
 

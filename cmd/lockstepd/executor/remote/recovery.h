@@ -1,5 +1,5 @@
 /* Inside the executor: the node session, by which each write of this node's clients is executed exactly once, whatever
- * becomes of leaders and links (docs/CONSISTENCY.md, section Executed once).
+ * becomes of leaders and links (docs/internals/PROOFS.md, section Executed once).
  *
  * Writes get rising numbers, and the leader logs them as stamps (store/stamps.h). This node applies the same log. If it
  * meets one of its open writes there, it gives the reply of its own execution. If the leader's reply comes first, that

@@ -1,5 +1,5 @@
 /* Inside the executor: encodes and decodes the frames in which commands travel to the leader, and replies back. Knows
- * nothing of what the frames do. Format: docs/FORMATS.md, section Forwarding. */
+ * nothing of what the frames do. Format: docs/internals/FORMATS.md, section Forwarding. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_WIRE_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_WIRE_H
 

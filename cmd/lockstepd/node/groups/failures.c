@@ -11,7 +11,7 @@
 #define PATH_BYTES 4300u
 #define STACK_BYTES (64u * 1024) /* for the handler: the crash may be that a stack was too small */
 
-/* The file, docs/FORMATS.md, section Data directory. Former versions know the first numbers only. */
+/* The file, docs/internals/FORMATS.md, section Data directory. Former versions know the first numbers only. */
 struct failures_record {
     uint32_t count;
     uint32_t unreadable_s;

@@ -1,5 +1,5 @@
 /* The list of a node's groups: the text file `groups` in the data directory. A node whose cluster has no regions has
- * one group, and no such file. Blocking. Format: docs/FORMATS.md, section Data directory. */
+ * one group, and no such file. Blocking. Format: docs/internals/FORMATS.md, section Data directory. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_GROUP_LIST_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_GROUP_LIST_H
 

@@ -4,7 +4,8 @@
  * the one after it begins again. The old folder stays, for `lockstep dump`.
  *
  * One node, the source, makes the new group's first snapshot of its old copy. The other nodes begin with empty folders,
- * and get the content from the source. Format of the file `renewal`: docs/FORMATS.md, section Data directory. */
+ * and get the content from the source. Format of the file `renewal`: docs/internals/FORMATS.md, section Data directory.
+ */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_RENEWAL_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_RENEWAL_H
 

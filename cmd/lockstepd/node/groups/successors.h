@@ -1,6 +1,6 @@
-/* Groups that were lost, and the new groups that take their places (docs/CONSISTENCY.md, Regions). An operator decides
- * that a group is lost. The decision stands in the content of all other groups, as settings (store/settings.h), so
- * every node learns of it. Each step is recorded in all other groups before the next one begins:
+/* Groups that were lost, and the new groups that take their places (docs/internals/PROOFS.md, Regions). An operator
+ * decides that a group is lost. The decision stands in the content of all other groups, as settings (store/settings.h),
+ * so every node learns of it. Each step is recorded in all other groups before the next one begins:
  *
  *   successor-of-OLDUUID  "NEWUUID HOME"  the old group is closed: nodes retire their copies, and no group opens any
  *                                         more what the old one has given to it

@@ -13,7 +13,7 @@
 #include "net/tls/tls.h"
 
 /* Begins the refusal of a node that was removed for good. The refusing node's id, copy and incarnation follow, so that
- * the other node knows who says so: docs/FORMATS.md, section Hello. */
+ * the other node knows who says so: docs/internals/FORMATS.md, section Hello. */
 #define GREETING_REMOVED "removed: "
 
 /* Begins the refusal of a node whose group was lost, and has been replaced by a new one. The same follows, but it tells

@@ -1,6 +1,6 @@
 /* The hello: the first message that two nodes exchange on a connection. It names the group that the connection is for,
  * and the copies of the group at both ends. Pure functions. greeting.c decides which hellos to accept. Format:
- * docs/FORMATS.md, section Hello. */
+ * docs/internals/FORMATS.md, section Hello. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_HELLO_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_HELLO_H
 

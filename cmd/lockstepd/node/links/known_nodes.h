@@ -1,8 +1,8 @@
 /* Remembers which disk every other member of a group had when this node first met it. A node's hello names its disk by
  * a random number, the incarnation. Before this node accepts anything else from the other node, it stores the
- * incarnation in the file `nodes` of the group's folder (docs/FORMATS.md). A node that comes back with another
- * incarnation has lost its data. It may have lost entries that it acknowledged and votes that it gave, so it must not
- * count under its old id.
+ * incarnation in the file `nodes` of the group's folder (docs/internals/FORMATS.md). A node that comes back with
+ * another incarnation has lost its data. It may have lost entries that it acknowledged and votes that it gave, so it
+ * must not count under its old id.
  *
  * Any process can claim to be a member, and an entry here is permanent. So the caller only adds nodes that have proved
  * to be members (greeting.h).

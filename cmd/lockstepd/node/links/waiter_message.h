@@ -1,5 +1,5 @@
 /* What nodes tell each other about clients that wait (session/waiting/remote_waiters.h): frames of WAITERS_CHANNEL.
- * Pure functions. Format: docs/FORMATS.md, section Waiting clients. */
+ * Pure functions. Format: docs/internals/FORMATS.md, section Waiting clients. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LINKS_WAITER_MESSAGE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_WAITER_MESSAGE_H
 
