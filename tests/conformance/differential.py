@@ -3,6 +3,7 @@
 
     differential.py --lockstep 127.0.0.1:7001 --commands 200000 --seed 1
     differential.py --start build/tests/conformance/store_resp      (starts that driver itself)
+    differential.py --start ... --redis-server PATH --family streams (against a newer Redis, or Valkey)
     differential.py --self-test                                     (planted differences must be found)
 
 redis-server is started here, on a free port of 127.0.0.1, and ended again. Replies that depend on the time or have no
@@ -17,6 +18,7 @@ import sys
 import tempfile
 import time
 
+import reference
 from command_stream import EPOCH_COMMANDS, Stream
 from families import FAMILIES, NEWER
 from resp_client import Connection
@@ -327,6 +329,7 @@ def add_counts(allowed, pair, more):
 
 
 def run_stream(addresses, options):
+    reference.learn(addresses[0])
     stream = Stream(options.seed, options.store_only, options.newer or options.family is not None)
     pair = Pair(*addresses)
     if options.family:
@@ -361,7 +364,7 @@ def run_stream(addresses, options):
         done += len(epoch)
     add_counts(allowed, pair, {})
     pair.close()
-    print(f"{done} commands, seed {options.seed}: equal replies in {time.monotonic() - started:.1f} s")
+    print(f"{done} commands, seed {options.seed}: replies equal to {reference.name()} in {time.monotonic() - started:.1f} s")
     for name, reason, _ in ALLOWED + PARTINGS:
         if name in allowed:
             print(f"  allowed, {allowed[name]} times: {name}: {reason}")

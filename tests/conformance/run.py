@@ -2,13 +2,17 @@
 """Conformance of a real cluster: random commands to redis-server and to a follower of three nodes, equal replies.
 
 usage: run.py [--commands N] [--decisions N] [--seed S] [--node leader|follower] [--clients]
+              [--redis-server PATH] [--resp3] [--family NAME ...]
 
+--family sends only the commands of these modules of families/: with a newer Redis or Valkey as --redis-server, also those
+that Redis 7.0 lacks.
 --clients runs the smoke tests of unmodified Redis clients (clients/run.sh) against a follower as well, without and with TLS
 (encrypted.py). Ends with "N passed, N failed". The server is build/lockstepd (LOCKSTEPD names another).
 """
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 
@@ -25,6 +29,9 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--node", choices=("leader", "follower"), default="follower")
     parser.add_argument("--clients", action="store_true")
+    parser.add_argument("--redis-server", metavar="PATH", default="redis-server")
+    parser.add_argument("--resp3", action="store_true")
+    parser.add_argument("--family", metavar="NAME", nargs="+")
     args = parser.parse_args()
     failed = 0
     # What commands mean is compared, not what a change of leaders does to them (UNKNOWN, CLUSTERDOWN): with this timeout
@@ -32,11 +39,15 @@ def main():
     with Cluster(3, flags=["--election-timeout-ms", "5000", "--heartbeat-ms", "20"]) as cluster:
         node = cluster.leader() if args.node == "leader" else cluster.followers()[0]
         address = "%s:%d" % (HOST, node.port)
-        commands = [["python3", os.path.join(HERE, "differential.py"), "--lockstep", address, "--commands",
-                     str(args.commands), "--seed", str(args.seed)],
+        differential = ["python3", os.path.join(HERE, "differential.py"), "--lockstep", address, "--commands",
+                        str(args.commands), "--seed", str(args.seed), "--redis-server",
+                        shutil.which(args.redis_server) or args.redis_server] + ["--resp3"] * args.resp3
+        commands = [differential,
                     ["python3", os.path.join(HERE, "command_table.py"), "--lockstep", address],
                     ["python3", os.path.join(HERE, "rights.py"), "--lockstep", address, "--decisions", str(args.decisions),
                      "--seed", str(args.seed)]]
+        if args.family:
+            commands = [differential + ["--family", name] for name in args.family]
         if args.clients:
             commands += [[os.path.join(HERE, "clients", "run.sh"), address], ["python3", os.path.join(HERE, "encrypted.py")]]
         for command in commands:

@@ -7,6 +7,8 @@ equal(name, args, redis, lockstep)
                 A reply is a pair of its type and value, as in resp_client.py
 SCAN            the command that walks through a key, or None
 UNORDERED       commands whose replies have no order, or are random: scripts leave them out
+
+`reference.since(redis=(8, 2), valkey=(9, 0))` says whether the other server has something: `table` and `equal` may ask.
 """
 from . import bitmaps, conditions, hash_fields, hashes, hyperloglogs, lists, places, sets, sorted_sets, sorts, streams, \
     subsequences
