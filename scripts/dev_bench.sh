@@ -1,10 +1,10 @@
-# bench: measures Lockstep beside Redis and etcd
+# bench: measures Lockstep beside Valkey, Redis and etcd
 #
-# usage: ./dev bench [OPTION]...
+# usage: ./dev bench [--report] [--valkey PATH] [--redis PATH] [OPTION]...
 #
-# Starts Lockstep, Redis and etcd one after the other on this machine and prints throughput,
-# latencies and ratios. Takes several minutes; --quick takes two. ./dev bench --options lists all
-# options. docs/BENCHMARKS.md has results.
+# Prints throughput, CPU time, latency, memory and failover times. Takes about seven minutes; --quick
+# takes one. --report also writes them into docs/BENCHMARKS.md and README.md. It needs Valkey 9.1 and
+# Redis 8.8, and says how to get them. ./dev bench --options lists all options and scenarios.
 
 dev_bench() {
     cd "$ROOT"

@@ -1,25 +1,14 @@
-"""Scenario "tls": what encryption costs the server, in processor time for one command, beside redis-server and the Valkey
-that --valkey names. Each server has a port with TLS and one without, and they take turns."""
+"""The part "tls" of the comparison: what encryption costs a server, in CPU time per command. Each server runs alone, and has
+a port with TLS and one without."""
 
-import glob
 import os
 import shutil
-import statistics
 import subprocess
 
 from cluster import HOST, Client, Process, free_ports, lockstepd_path, release_ports, wait_for
+from meters import cpu_us, load, say
 
-REQUESTS = {"get": 400000, "set": 100000}  # so many that the handshakes hardly count
 KEYS = 10000
-
-
-def processor_ns(process):
-    """What all threads have used. /proc/PID/stat counts only hundredths of a second."""
-    total = 0
-    for path in glob.glob("/proc/%d/task/*/schedstat" % process.pid):
-        with open(path, encoding="ascii") as file:
-            total += int(file.read().split()[0])
-    return total
 
 
 def certificates(args, directory):
@@ -28,48 +17,46 @@ def certificates(args, directory):
         subprocess.run([args.lockstep, "cert"] + words, check=True, stdout=subprocess.DEVNULL)
     authority, node, bench = (os.path.join(directory, name) for name in ("ca", "node-1", "bench"))
     return (["--tls-cert-file", node + ".crt", "--tls-key-file", node + ".key", "--tls-ca-cert-file", authority + ".crt"],
-            {"LOCKSTEP_CACERT": authority + ".crt", "LOCKSTEP_CERT": bench + ".crt", "LOCKSTEP_KEY": bench + ".key"})
+            {"LOCKSTEP_CACERT": authority + ".crt", "LOCKSTEP_CERT": bench + ".crt", "LOCKSTEP_KEY": bench + ".key",
+             "LOCKSTEP_TLS": "yes"})
 
 
-def start(args, flags, ports):
-    """name -> process"""
-    commands = {"Lockstep": [lockstepd_path(), "--dir", os.path.join(args.dir, "tls-data")]}
-    for name, path in (("Redis", shutil.which("redis-server")), ("Valkey", args.valkey)):
-        if path is not None:
-            commands[name] = [path, "--save", "", "--dir", args.dir]
-    processes = {name: Process(argv + ["--port", ports[name][0], "--tls-port", ports[name][1]] + flags,
-                               os.path.join(args.dir, "tls-%s.log" % name)) for name, argv in commands.items()}
-    for name in processes:
-        wait_for(lambda name=name: Client(ports[name][0]).call("SET", "k", "v"), what="%s to answer" % name)
-    return processes
+def get_cost(args, process, port, env):
+    """Microseconds per GET. There are so few connections that the handshakes hardly count."""
+    before = cpu_us(process)
+    result = load(args, "%s:%d" % (HOST, port), "-c", 8, "-P", 16, "--keys", KEYS, "--mix", "get", "--time", args.time / 2,
+                  env=env)
+    if result["errors"] or not result["requests"]:
+        raise RuntimeError("GET at %s: %s" % (process.argv[0], result["first_error"] or "no reply arrived"))
+    return round((cpu_us(process) - before) / result["requests"], 3)
 
 
-def run(args, say, load):
-    numbers = free_ports(6)
-    ports = {"Lockstep": numbers[:2], "Redis": numbers[2:4], "Valkey": numbers[4:]}
-    for name in ("tls", "tls-data"):
-        shutil.rmtree(os.path.join(args.dir, name), ignore_errors=True)
-    flags, environment = certificates(args, os.path.join(args.dir, "tls"))
-    os.environ.update(environment)
-    processes = start(args, flags, ports)
-    costs = {}  # (command, server, with TLS) -> microseconds, of each round
+def measure(args, peers):
+    """system -> the costs of each round"""
+    directory = os.path.join(args.dir, "tls")
+    shutil.rmtree(directory, ignore_errors=True)
+    os.makedirs(directory)
+    flags, secured = certificates(args, os.path.join(directory, "certificates"))
+    commands = {"lockstep": [lockstepd_path(), "--dir", os.path.join(directory, "data")]}
+    commands |= {name: [path, "--save", "", "--dir", directory] for name, path in peers.items()}
+    ports = {name: free_ports(3) for name in commands}
+    commands["lockstep"] += ["--peer-port", ports["lockstep"][2]]
+    processes = {name: Process(argv + ["--bind", HOST, "--port", ports[name][0], "--tls-port", ports[name][1]] + flags,
+                               os.path.join(directory, name + ".log")) for name, argv in commands.items()}
+    costs = {name: [] for name in commands}
     try:
+        for name, process in processes.items():
+            wait_for(lambda name=name: Client(ports[name][0]).call("SET", "k", "v"), what="%s to answer" % name,
+                     check=lambda process=process: process.alive() or cpu_us(process))
+            load(args, "%s:%d" % (HOST, ports[name][0]), "--dist", "sequential", "--keys", KEYS, "--requests", KEYS)
         for _ in range(args.rounds):
-            for command in ("get", "set"):
-                for name, process in processes.items():
-                    for tls in (False, True):
-                        os.environ["LOCKSTEP_TLS"] = "yes" if tls else "no"
-                        before = processor_ns(process)
-                        load(args, "%s:%d" % (HOST, ports[name][tls]), "-c", 20, "-P", 16, "--keys", KEYS, "--mix", command,
-                             "--requests", REQUESTS[command], "--warmup", 0)
-                        cost = (processor_ns(process) - before) / REQUESTS[command] / 1000
-                        costs.setdefault((command, name, tls), []).append(cost)
+            for name, process in processes.items():
+                costs[name].append({"plain": get_cost(args, process, ports[name][0], None),
+                                    "tls": get_cost(args, process, ports[name][1], os.environ | secured)})
+                say("tls  %s: %s" % (name, costs[name][-1]))
     finally:
-        for process in processes.values():
+        for name, process in processes.items():
             process.kill()
-        release_ports(numbers)
-    for (command, name, tls), rounds in costs.items():
-        if not tls:
-            plain, sealed = statistics.median(rounds), statistics.median(costs[command, name, True])
-            say("%s  %-8s  %5.2f us without TLS, %5.2f us with it: x %.2f" % (command, name, plain, sealed, sealed / plain))
-    return 0
+            release_ports(ports[name])
+    shutil.rmtree(directory)
+    return costs

@@ -12,7 +12,6 @@ import threading
 import time
 from types import SimpleNamespace
 
-import systems
 from cluster import HOST, Client, Cluster, Process, RespError, free_ports, release_ports, wait_for
 from harness import Load, Reader, Writer
 from test_install import Proxy
@@ -427,7 +426,7 @@ def run(args, say):
     directory = os.path.join(args.dir, "gigabyte")
     shutil.rmtree(directory, ignore_errors=True)
     args.keys = args.gigabyte_keys
-    checks, figures = [], {"keys": args.keys, "system": systems.Lockstep.label}
+    checks, figures = [], {"keys": args.keys}
     parts = {"snapshots": snapshots, "join": join, "restarts": restarts, "replace": replace}
     with Cluster(3, directory=directory, flags=args.flag) as cluster:
         leader = cluster.wait_leader(everywhere=True)

@@ -1,243 +1,248 @@
-"""The benchmark's results as a table and as a plot. Works on the data that --json keeps, and on nothing else."""
+"""Presents the results of compare.py: as text, and in the pages that quote them. Uses nothing but these results.
 
-import html
-import statistics
+usage: report.py [--check]
 
+Rewrites the plots in docs/benchmarks/ from results.json there, and the parts of README.md and docs/BENCHMARKS.md that stand
+between `<!-- measured: NAME -->` and `<!-- end -->`. --check changes nothing, and exits with 1 if a file differs.
+"""
 
-def ratio_rows(results):
-    """For each workload and peer: per-round ratios of Lockstep's throughput to the peer's, with the target if there is one.
-    A list of dicts: workload, peer, median, low, high, target."""
-    rows = []
-    for workload in results["workloads"]:
-        ours = workload["runs"].get("lockstep", [])
-        for peer, runs in workload["runs"].items():
-            if peer == "lockstep":
-                continue
-            ratios = [mine["throughput"] / theirs["throughput"] for mine, theirs in zip(ours, runs)
-                      if mine and theirs and theirs["throughput"] > 0]
-            if ratios:
-                rows.append({"workload": workload["name"], "peer": peer, "median": statistics.median(ratios),
-                             "low": min(ratios), "high": max(ratios), "target": workload["targets"].get(peer)})
-    return rows
+import json
+import re
+import sys
+from pathlib import Path
+from statistics import median
+from typing import Any
 
+import plot
 
-def median_of(runs, *path):
-    values = []
-    for run in runs:
-        value = run
-        for key in path:
-            value = value[key]
-        values.append(value)
-    return statistics.median(values) if values else 0.0
+ROOT = Path(__file__).resolve().parents[2]
+RESULTS = ROOT / "docs/benchmarks/results.json"
+PAGES = ("README.md", "docs/BENCHMARKS.md")
+PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
+GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
+PEERS = ("valkey", "redis")
+BUSY_MAX = 0.15
+
+Data = dict[str, Any]
+Runs = dict[str, list[dict[str, float]]]  # of one load: system -> the figures of each round
 
 
-def verdict(value, target, at_most=False):
-    if target is None:
+def name_of(data: Data, system: str) -> str:
+    version = data["versions"].get(system, "").rpartition(".")[0]
+    return f"{system if system == 'etcd' else system.capitalize()} {version}".strip()
+
+
+def number(value: float) -> str:
+    """With three significant digits."""
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.{0 if rounded >= 100 else 1 if rounded >= 10 else 2}f}"
+
+
+def figure(runs: Runs, system: str, field: str, scale: float = 1) -> str:
+    return number(median(run[field] for run in runs[system]) * scale) if system in runs else ""
+
+
+def ratios(runs: Runs, ours: str, theirs: str, field: str) -> list[float]:
+    """One for each round."""
+    return [own[field] / other[field] for own, other in zip(runs.get(ours, []), runs.get(theirs, []))]
+
+
+def cell(values: list[float], more_is_better: bool) -> str:
+    """The median and the range of ratios; bold if Lockstep loses."""
+    if not values:
         return ""
-    reached = value <= target if at_most else value >= target
-    return "target %s%.2f: %s" % ("<= " if at_most else "", target, "reached" if reached else "MISSED")
+    middle = round(median(values), 2)
+    shown = f"**{middle:.2f}**" if (middle < 1 if more_is_better else middle > 1) else f"{middle:.2f}"
+    return shown + (f" ({min(values):.2f}–{max(values):.2f})" if len(values) > 1 else "")
 
 
-def table(results):
-    """The whole report as text."""
-    lines = []
-    ratios = {(row["workload"], row["peer"]): row for row in ratio_rows(results)}
-    for workload in results["workloads"]:
-        lines += ["", workload["title"]]
-        lines.append("  %-16s %12s %10s %10s %10s   %s"
-                     % ("system", "requests/s", "p50 ms", "p99 ms", "p99.9 ms", "Lockstep / this one, median (min - max)"))
-        for system, runs in workload["runs"].items():
-            runs = [run for run in runs if run]
-            if not runs:
-                lines.append("  %-16s %12s" % (system, "not run"))
-                continue
-            row = ratios.get((workload["name"], system))
-            text = ""
-            if row:
-                text = "%.2f (%.2f - %.2f)  %s" % (row["median"], row["low"], row["high"],
-                                                   verdict(row["median"], row["target"]))
-            errors = sum(run["errors"] for run in runs)
-            if errors:
-                text += "  %d ERRORS: %s" % (errors, next(run["first_error"] for run in runs if run["errors"]))
-            lines.append("  %-16s %12.0f %10.3f %10.3f %10.3f   %s"
-                         % (system, median_of(runs, "throughput"), median_of(runs, "latency_us", "p50") / 1000,
-                            median_of(runs, "latency_us", "p99") / 1000, median_of(runs, "latency_us", "p99_9") / 1000,
-                            text.rstrip()))
-    lines += memory_lines(results.get("memory"))
-    return "\n".join(lines)
+def table(head: list[str], rows: list[list[str]]) -> str:
+    """Markdown that is readable on a terminal, too. Rows and columns without figures are left out."""
+    rows = [row for row in rows if any(row[1:])]
+    columns = [[title, *cells] for title, *cells in zip(head, *rows) if any(cells)]
+    padded = [[text.ljust(max(map(len, column))) for text in column] for column in columns]
+    lines = ["| " + " | ".join(line) + " |\n" for line in zip(*padded)]
+    return "".join([lines[0], "|" + "".join("-" * (len(column[0]) + 2) + "|" for column in padded) + "\n", *lines[1:]]
+                   if rows else [])
 
 
-def memory_ratio(memory):
-    theirs = memory["redis"]["redis-server"]["per_key"]
-    return memory["lockstep"]["leader"]["per_key"] / theirs if theirs else 0.0
+def beside_peers(data: Data) -> list[str]:
+    return ["÷ " + name_of(data, peer) for peer in PEERS]
 
 
-def memory_lines(memory):
-    if not memory:
-        return []
-    lines = ["", "memory, %d keys of %d bytes with values of %d bytes"
-             % (memory["keys"], memory["key_size"], memory["value_size"]),
-             "  %-28s %14s %14s %14s" % ("process", "RSS empty MiB", "RSS full MiB", "bytes per key")]
-    for system in ("redis", "lockstep"):
-        for name, figures in memory[system].items():
-            lines.append("  %-28s %14.1f %14.1f %14.1f" % ("%s %s" % (system, name) if system == "lockstep" else name,
-                                                           figures["empty"] / 2**20, figures["full"] / 2**20,
-                                                           figures["per_key"]))
-    ratio = memory_ratio(memory)
-    lines.append("  bytes per key, leader / redis-server: %.2f  %s"
-                 % (ratio, verdict(ratio, memory["target"], at_most=True)))
-    total = memory["lockstep"]["leader"]["full"] / memory["redis"]["redis-server"]["full"]
-    lines.append("  RSS full, leader / redis-server: %.2f" % total)
-    return lines
+def loads(data: Data) -> list[tuple[str, Runs]]:
+    return list(data.get("loads", {}).items())
 
 
-# -------------------------------------------------------------------------------------------------------------------- SVG
-
-COLORS = {"lockstep": "#1f5fa8", "lockstep-follower": "#7fb0e0", "redis": "#b9402f", "redis-always": "#d98a3d",
-          "redis-wait": "#e3c26b", "etcd": "#5b8f5b"}
-PANEL_WIDTH, PANEL_HEIGHT, MARGIN, HEAD = 560, 300, 56, 74
+# --- The parts of the pages -------------------------------------------------------------------------------------------
 
 
-class Drawing:
-    def __init__(self, width, height):
-        self.width, self.height = width, height
-        self.parts = ['<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %d %d" '
-                      'font-family="sans-serif" font-size="12">' % (width, height, width, height),
-                      '<rect width="100%" height="100%" fill="#ffffff"/>']
-
-    def rect(self, x, y, width, height, fill, title=None):
-        inner = "<title>%s</title>" % html.escape(title) if title else ""
-        self.parts.append('<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s">%s</rect>'
-                          % (x, y, width, height, fill, inner))
-
-    def line(self, x1, y1, x2, y2, color="#d0d0d0"):
-        self.parts.append('<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" stroke="%s"/>' % (x1, y1, x2, y2, color))
-
-    def text(self, x, y, text, anchor="start", size=12, weight="normal", color="#222222"):
-        self.parts.append('<text x="%.1f" y="%.1f" text-anchor="%s" font-size="%d" font-weight="%s" fill="%s">%s</text>'
-                          % (x, y, anchor, size, weight, color, html.escape(text)))
-
-    def done(self):
-        return "\n".join(self.parts + ["</svg>", ""])
+def busy_warning(data: Data) -> str:
+    busy = data["machine"]["busy"]
+    warning = f"\n**Other programs used {busy * 100:.0f} % of the CPUs, so these figures are unreliable.**\n"
+    return warning if busy > BUSY_MAX else ""
 
 
-def round_up(value):
-    """The next 1, 2, 2.5, 5 times a power of ten: where an axis ends."""
-    if value <= 0:
-        return 1.0
-    scale = 1.0
-    while scale * 10 <= value:
-        scale *= 10
-    while scale > value:
-        scale /= 10
-    return next(scale * step for step in (1, 2, 2.5, 5, 10) if scale * step >= value)
+def conditions(data: Data) -> str:
+    machine, settings = data["machine"], data["settings"]
+    versions = ", ".join(f"{name_of(data, name).split()[0]} {version}" for name, version in data["versions"].items())
+    repeated = sum(run["attempts"] - 1 for _, runs in loads(data) for rounds in runs.values() for run in rounds)
+    return (f"- Machine: {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}, {machine['file_system']}. "
+            f"A synced write of 4 KiB takes {machine['sync_us']} µs.\n- Versions: {versions}.\n"
+            f"- Rounds: {settings['rounds']}, with {settings['seconds']:g} s for each GET and SET load and half that for "
+            f"the others, on {settings['keys']:,} keys.\n"
+            + f"- Runs repeated after an election or an error: {repeated}.\n" * bool(repeated) + busy_warning(data))
 
 
-def short(value):
-    if value >= 1e6:
-        return "%.2fM" % (value / 1e6)
-    if value >= 1e4:
-        return "%.0fk" % (value / 1e3)
-    if value >= 1e3:
-        return "%.1fk" % (value / 1e3)
-    return "%.3g" % value
+def throughput(data: Data) -> str:
+    return table(["load", *beside_peers(data), "commands/s", "through a follower"],
+                 [[title, *(cell(ratios(runs, "lockstep", peer, "rate"), True) for peer in PEERS),
+                   figure(runs, "lockstep", "rate"), figure(runs, "lockstep-follower", "rate")]
+                  for title, runs in loads(data)])
 
 
-def panel(drawing, left, top, title, unit, groups):
-    """Grouped bars. groups: a list of (label, [(system, median, low, high)])."""
-    plot_left, plot_top = left + MARGIN, top + 56
-    plot_width, plot_height = PANEL_WIDTH - MARGIN - 16, PANEL_HEIGHT - 100
-    highest = round_up(max([bar[3] for _, bars in groups for bar in bars] or [1]))
-    drawing.text(left + 12, top + 20, title, size=14, weight="bold")
-    for i in range(6):
-        y = plot_top + plot_height * (1 - i / 5)
-        drawing.line(plot_left, y, plot_left + plot_width, y, "#e4e4e4" if i else "#888888")
-        drawing.text(plot_left - 6, y + 4, short(highest * i / 5) if i else "0", anchor="end", size=11, color="#555555")
-    drawing.text(left + 12, top + 34, unit, size=11, color="#555555")
-    group_width = plot_width / max(1, len(groups))
-    for g, (label, bars) in enumerate(groups):
-        width = min(48, group_width * 0.84 / max(1, len(bars)))
-        start = plot_left + group_width * (g + 0.5) - width * len(bars) / 2
-        for b, (system, median, low, high) in enumerate(bars):
-            height = plot_height * median / highest
-            x = start + width * b
-            drawing.rect(x + 1, plot_top + plot_height - height, width - 2, height, COLORS.get(system, "#888888"),
-                         "%s: %s (%s - %s) %s" % (system, short(median), short(low), short(high), unit))
-            middle = x + width / 2
-            low_y, high_y = (plot_top + plot_height * (1 - value / highest) for value in (low, high))
-            if low_y - high_y > 1:
-                drawing.line(middle, low_y, middle, high_y, "#222222")
-            drawing.text(middle, high_y - 4, short(median), anchor="middle", size=10)
-        drawing.text(plot_left + group_width * (g + 0.5), plot_top + plot_height + 18, label, anchor="middle")
+def durability(data: Data) -> str:
+    others = {"valkey-volatile": "Valkey without persistence", "valkey-replicated": "Valkey with two replicas",
+              "etcd": name_of(data, "etcd") + ", three nodes"}
+    return table(["load", *("÷ " + title for title in others.values())],
+                 [[title, *(cell(ratios(runs, "lockstep", other, "rate"), True) for other in others)]
+                  for title, runs in loads(data)])
 
 
-def throughput_groups(results, names):
-    groups = []
-    for workload in results["workloads"]:
-        if workload["name"] not in names:
-            continue
-        bars = []
-        for system, runs in workload["runs"].items():
-            values = [run["throughput"] for run in runs if run]
-            if values:
-                bars.append((system, statistics.median(values), min(values), max(values)))
-        if bars:
-            groups.append((workload["label"], bars))
-    return groups
+def cpu(data: Data) -> str:
+    return table(["load", *beside_peers(data), "leader, µs", "all nodes, µs", "all, through a follower"],
+                 [[title, *(cell(ratios(runs, "lockstep", peer, "cpu"), False) for peer in PEERS),
+                   figure(runs, "lockstep", "cpu"), figure(runs, "lockstep", "cpu_all"),
+                   figure(runs, "lockstep-follower", "cpu_all")] for title, runs in loads(data)])
 
 
-def svg(results):
-    """The plot as SVG text."""
-    panels = []
-    for title, prefix in (("SET", "set-"), ("GET", "get-"), ("put, one request at a time", "put-")):
-        names = {workload["name"] for workload in results["workloads"] if workload["name"].startswith(prefix)}
-        groups = throughput_groups(results, names)
-        if groups:
-            panels.append((title + ": throughput", "requests per second", groups))
-    memory = results.get("memory")
-    if memory:
-        bars = [("lockstep", *[memory["lockstep"]["leader"]["per_key"]] * 3),
-                ("redis", *[memory["redis"]["redis-server"]["per_key"]] * 3)]
-        panels.append(("memory per key", "bytes", [("%d keys of %d bytes, values of %d" % (
-            memory["keys"], memory["key_size"], memory["value_size"]), bars)]))
-    rows = (len(panels) + 1) // 2
-    drawing = Drawing(PANEL_WIDTH * 2, HEAD + PANEL_HEIGHT * max(1, rows))
-    drawing.text(12, 24, "Lockstep beside redis-server and etcd, one machine, interleaved rounds", size=16, weight="bold")
-    drawing.text(12, 42, results["environment"]["summary"], size=11, color="#555555")
-    x = 12
-    used = {bar[0] for _, _, groups in panels for _, bars in groups for bar in bars}
-    for system, color in COLORS.items():
-        if system in used:
-            drawing.rect(x, 52, 12, 12, color)
-            drawing.text(x + 17, 62, system)
-            x += 34 + 7.2 * len(system)
-    for i, (title, unit, groups) in enumerate(panels):
-        panel(drawing, PANEL_WIDTH * (i % 2), HEAD + PANEL_HEIGHT * (i // 2), title, unit, groups)
-    return drawing.done()
+def latency(data: Data) -> str:
+    def both(runs: Runs, system: str) -> str:
+        return " / ".join(figure(runs, system, field, 0.001) for field in ("p50", "p99")) if system in runs else ""
+
+    return table(["load", "p99 ÷ " + name_of(data, "valkey"), "Lockstep", "through a follower",
+                  *(name_of(data, peer) for peer in PEERS)],
+                 [[title, cell(ratios(runs, "lockstep", "valkey", "p99"), False),
+                   *(both(runs, system) for system in ("lockstep", "lockstep-follower", *PEERS))]
+                  for title, runs in loads(data) if "lockstep-follower" in runs])
 
 
-LINES = ("#1f5fa8", "#b9402f", "#5b8f5b", "#d98a3d", "#7a5ba8")
+def memory_ratio(sizes: dict[str, float], peer: str) -> list[float]:
+    """Empty if the dataset was too small to show in the RSS."""
+    return [sizes["lockstep"] / sizes[peer]] if sizes["lockstep"] > 0 and sizes.get(peer, 0) > 0 else []
 
 
-def growth_svg(sizes, costs):
-    """Lines over the number of elements, by powers of ten. costs: title -> microseconds for each size."""
-    drawing = Drawing(PANEL_WIDTH + 40, PANEL_HEIGHT + 40)
-    left, top, width, height = MARGIN, 52, PANEL_WIDTH - MARGIN - 80, PANEL_HEIGHT - 60
-    highest = round_up(max(max(line) for line in costs.values()))
-    drawing.text(12, 20, "Processor time of a command, by the size of the collection", size=14, weight="bold")
-    drawing.text(12, 38, "microseconds", size=11, color="#555555")
-    for i in range(6):
-        y = top + height * (1 - i / 5)
-        drawing.line(left, y, left + width, y, "#e4e4e4" if i else "#888888")
-        drawing.text(left - 6, y + 4, short(highest * i / 5) if i else "0", anchor="end", size=11, color="#555555")
-    places = [left + width * i / max(1, len(sizes) - 1) for i in range(len(sizes))]
-    for x, size in zip(places, sizes):
-        drawing.text(x, top + height + 18, "{:,}".format(size), anchor="middle")
-    label_y = top + height + 16
-    for color, (title, line) in zip(LINES, sorted(costs.items(), key=lambda item: item[1][-1])):
-        heights = [top + height * (1 - cost / highest) for cost in line]
-        for i in range(1, len(sizes)):
-            drawing.line(places[i - 1], heights[i - 1], places[i], heights[i], color)
-        label_y = min(heights[-1] + 4, label_y - 14)  # labels must not cover each other
-        drawing.text(places[-1] + 8, label_y, title, color=color)
-    return drawing.done()
+def memory(data: Data) -> str:
+    return table([f"{data['settings']['elements']:,} elements in", *beside_peers(data), "bytes per element"],
+                 [[title, *(cell(memory_ratio(sizes, peer), False) for peer in PEERS), number(sizes["lockstep"])]
+                  for title, sizes in data.get("memory", {}).items()])
+
+
+def tls(data: Data) -> str:
+    runs = data.get("tls", {})
+    return table(["server", "with ÷ without TLS", "without, µs", "with, µs"],
+                 [[name_of(data, system), f"{median(run['tls'] / run['plain'] for run in rounds):.2f}",
+                   figure(runs, system, "plain"), figure(runs, system, "tls")] for system, rounds in runs.items()])
+
+
+def failover(data: Data) -> str:
+    return table(["fault", "times", "median pause, ms", "longest, ms", "errors", "lost or doubled writes"],
+                 [[title, str(len(runs)), f"{median(run['pause_ms'] for run in runs):.0f}",
+                   str(max(run["pause_ms"] for run in runs)),
+                   *(str(sum(run[field] for run in runs)) for field in ("errors", "wrong"))]
+                  for title, runs in data.get("failover", {}).items()])
+
+
+def headline(data: Data) -> str:
+    rows = [[title, *(cell([median(ratios(runs, "lockstep", peer, "rate"))], True) for peer in PEERS),
+             figure(runs, "lockstep", "rate") + "/s"] for title, runs in loads(data) if "lockstep-follower" in runs]
+    strings = next(iter(data["memory"].values()))
+    rows.append(["memory per string key", *(cell(memory_ratio(strings, peer), False) for peer in PEERS),
+                 number(strings["lockstep"]) + " bytes"])
+    volatile = median(ratios(data["loads"][SET], "lockstep", "valkey-volatile", "rate"))
+    pause = median(run["pause_ms"] for run in data["failover"][KILL])
+    return (table(["", *beside_peers(data), "Lockstep"], rows)
+            + f"\nSET runs at {volatile:.2f} times the rate of a Valkey without persistence. When the leader is killed, "
+            f"writes pause for {pause:.0f} ms (median).\nThe nodes and the load generator shared {data['machine']['cores']} "
+            "CPU cores.\n" + busy_warning(data))
+
+
+def baseline(data: Data) -> str:
+    """Beside another build of Lockstep. It is only printed."""
+    meters = (("at the leader: leader", "", "cpu"), ("at the leader: all nodes", "", "cpu_all"),
+              ("through a follower: follower", "-follower", "cpu"),
+              ("through a follower: all nodes", "-follower", "cpu_all"))
+    return table(["load", "CPU time ÷ baseline", "this build, µs", "baseline, µs",
+                  "throughput ÷ baseline"],
+                 [[f"{title} {where}", cell(ratios(runs, "lockstep" + via, "baseline" + via, field), False),
+                   figure(runs, "lockstep" + via, field), figure(runs, "baseline" + via, field),
+                   cell(ratios(runs, "lockstep" + via, "baseline" + via, "rate"), True) if field == "cpu" else ""]
+                  for title, runs in loads(data) if "baseline" in runs for where, via, field in meters])
+
+
+SECTIONS = {conditions: "Conditions", throughput: "Throughput", durability: "Throughput beside other kinds of durability",
+            cpu: "CPU time per command", latency: "Latency in ms, median / p99", memory: "Memory", tls: "CPU time per GET",
+            failover: "Failover", baseline: "Beside the baseline"}
+
+
+def text(data: Data) -> str:
+    return "Ratios are Lockstep's figure divided by the other's, and **bold** where Lockstep loses.\n" + "".join(
+        f"\n{title}\n\n{made}" for part, title in SECTIONS.items() if (made := part(data)))
+
+
+# --- Files ------------------------------------------------------------------------------------------------------------
+
+
+def plots(data: Data) -> dict[str, str]:
+    def of_loads(field: str) -> dict[str, list[float]]:
+        return {title: [median(ratios(runs, "lockstep", peer, field)) for peer in PEERS]
+                for title, runs in loads(data) if "valkey" in runs}
+
+    series = beside_peers(data)
+    return {"throughput.svg": plot.ratios("Throughput of three Lockstep nodes, relative to one server that syncs each write",
+                                          ("Lockstep is slower", "Lockstep is faster"), series, of_loads("rate")),
+            "cpu.svg": plot.ratios("CPU time of the leader per command, relative to one server that syncs each write",
+                                   ("Lockstep needs less", "Lockstep needs more"), series, of_loads("cpu"))}
+
+
+def files(data: Data) -> dict[Path, str]:
+    """What the pages and plots must hold."""
+    parts = {part.__name__: part for part in (*SECTIONS, headline)}
+    pages = {ROOT / page: PART.sub(lambda match: match[1] + parts[match[2]](data) + match[3],
+                                   (ROOT / page).read_text(encoding="utf-8")) for page in PAGES}
+    return pages | {RESULTS.parent / name: svg for name, svg in plots(data).items()}
+
+
+def save(data: Data, path: str | Path) -> None:
+    """With one line for each run."""
+    indented = json.dumps(data, indent=1)
+    Path(path).write_text(re.sub(r"\{[^][{}]*\}", lambda flat: " ".join(flat[0].split()), indented) + "\n", encoding="utf-8")
+
+
+def publish(data: Data) -> None:
+    """Makes these the committed results, without the baseline."""
+    def without_baseline(by_system: Data) -> Data:
+        return {system: value for system, value in by_system.items() if not system.startswith("baseline")}
+
+    data = data | {"versions": without_baseline(data["versions"]),
+                   "loads": {title: without_baseline(runs) for title, runs in loads(data)}}
+    save(data, RESULTS)
+    for path, content in files(data).items():
+        path.write_text(content, encoding="utf-8")
+        print("written:", path.relative_to(ROOT), file=sys.stderr)
+
+
+def main() -> int:
+    if sys.argv[1:] not in ([], ["--check"]):
+        sys.exit(__doc__)
+    data = json.loads(RESULTS.read_text(encoding="utf-8"))
+    if not sys.argv[1:]:
+        publish(data)
+    stale = [path for path, content in files(data).items() if path.read_text(encoding="utf-8") != content]
+    for path in stale:
+        print(f"{path.relative_to(ROOT)} differs from {RESULTS.relative_to(ROOT)}: run python3 tests/bench/report.py")
+    return int(bool(stale))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

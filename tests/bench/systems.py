@@ -1,24 +1,56 @@
-"""The systems that the benchmark compares: how each is started, reached, and stopped. One object per running instance; each
-start is on empty data in a directory of its own."""
+"""The systems that the benchmark compares: how each is found, started, reached and stopped. One object per running
+instance; each starts on empty data in a directory of its own."""
 
 import json
 import os
+import re
 import shutil
+import subprocess
 import urllib.request
 
 from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
 
+# name -> how its --version begins, the oldest version that a report accepts, conda-forge's package
+PEERS = {"valkey": ("Valkey", (9, 1), "valkey-server=9.1"), "redis": ("Redis", (8, 8), "redis-server=8.8")}
+
+
+def version_of(path):
+    """Such as ("Valkey", (9, 1, 0))."""
+    try:
+        text = subprocess.run([path, "--version"], capture_output=True, text=True, check=False).stdout
+    except OSError as error:
+        raise RuntimeError("can't run %s: %s" % (path, error.strerror)) from None
+    match = re.match(r"(\w+)\D+(\d+)\.(\d+)\.(\d+)", text)
+    if match is None:
+        raise RuntimeError("%s --version does not print a version" % path)
+    return match[1], tuple(int(number) for number in match.groups()[1:])
+
+
+def find_peer(name, path, required):
+    """The server given by --valkey or --redis, by the environment, or by PATH. None if an optional one is absent."""
+    title, oldest, package = PEERS[name]
+    variable = "LOCKSTEP_BENCH_" + name.upper()
+    path = path or os.environ.get(variable) or shutil.which(name + "-server")
+    found, version = version_of(path) if path else (None, ())
+    if found == title and (version >= oldest or not required):
+        return path
+    if path is None and not required:
+        return None
+    raise RuntimeError(
+        "%s %d.%d or newer is needed, and %s.\nName its server with --%s PATH or in %s. Build it from its source, or run:\n"
+        "  micromamba create -y -p ~/.cache/lockstep/%s -c conda-forge %s\n"
+        "  export %s=~/.cache/lockstep/%s/bin/%s-server"
+        % (title, *oldest, "%s is %s %d.%d.%d" % (path, found, *version) if path else "there is none in PATH", name,
+           variable, name, package, variable, name, name))
+
 
 class System:
-    """A system under test. `address` is where clients go; `wait` how many replicas each write must be confirmed by with
-    WAIT (0: the reply itself says so)."""
+    """A system under test. `wait`: how many replicas must confirm each write with WAIT (0: the reply itself says so)."""
 
-    name = "?"
-    label = "?"
     wait = 0
 
     def __init__(self, directory):
-        self.dir = os.path.join(directory, self.name)
+        self.dir = directory
         shutil.rmtree(self.dir, ignore_errors=True)
         os.makedirs(self.dir)
         self.processes = []
@@ -44,82 +76,67 @@ class System:
         release_ports(self.ports)
         shutil.rmtree(self.dir, ignore_errors=True)
 
-    def details(self):
-        """What the system says of itself after a run, kept with the result."""
-        return {}
+    def server(self, follower=False):
+        """The port and the process to which clients connect."""
+        return self.ports[0], self.processes[0]
 
-    def memory_processes(self):
-        """Processes that each hold all keys, by what they are."""
-        return {}
+    def settle(self):
+        """Waits until earlier writes cause no more work. Returns a value that changes when the leader does."""
+
+    def check(self):
+        for process in self.processes:
+            if not process.alive():
+                raise AssertionError("%s ended:\n%s" % (process.argv[0], process.log_text()[-2000:]))
 
 
 class Lockstep(System):
-    name = "lockstep"
-    label = "Lockstep, 3 nodes, durable on a majority"
-
-    def __init__(self, directory, flags=()):
+    def __init__(self, directory, binary=None, flags=(), nodes=3):
         super().__init__(directory)
-        self.cluster = Cluster(3, directory=self.dir, flags=flags)
+        self.cluster = Cluster(nodes, directory=self.dir, flags=flags, binary=binary)
 
     def start(self):
-        self.leader = self.cluster.start()
+        self.cluster.start()
+        self.processes = [node.process for node in self.cluster.nodes]
 
     def stop(self):
         self.cluster.close()
         super().stop()
 
-    @property
-    def address(self):
-        return "%s:%d" % (HOST, self.leader.port)
+    def server(self, follower=False):
+        node = self.cluster.followers()[0] if follower else self.cluster.leader()
+        return node.port, node.process
 
-    @property
-    def follower_address(self):
-        return "%s:%d" % (HOST, self.cluster.followers()[0].port)
-
-    def details(self):
-        info = self.leader.info()
-        wanted = ("batch", "wal", "loop", "role", "term", "commit", "read")
-        return {key: value for key, value in info.items() if any(word in key for word in wanted)}
-
-    def memory_processes(self):
-        result = {"leader": self.leader.process}
-        for i, node in enumerate(self.cluster.followers()):
-            result["follower %d" % (i + 1)] = node.process
-        return result
+    def settle(self):
+        self.cluster.wait_converged()
+        return self.cluster.reign()
 
 
 class Redis(System):
-    """redis-server; durability by `appendonly` and `appendfsync`. The append-only file is never rewritten during a run, in
-    favour of Redis."""
+    """Redis or Valkey. If it is durable, it syncs its append-only file before each reply. In its favour, that file is never
+    rewritten."""
 
-    name = "redis"
-    label = "redis-server alone, appendonly no"
-    durable = False
-    replicas = 0
+    def __init__(self, directory, binary, durable=False, replicas=0):
+        super().__init__(directory)
+        self.binary, self.durable, self.wait = binary, durable, replicas
 
     def start(self):
-        self.ports = free_ports(1 + self.replicas)
+        self.ports = free_ports(1 + self.wait)
         for i, port in enumerate(self.ports):
             self._start_one(port, self.ports[0] if i > 0 else None)
-        wait_for(lambda: all(Client(port).call("PING") for port in self.ports), 20, "redis-server to answer",
-                 check=self._check)
-        if self.replicas:
-            wait_for(self._replicated, 60, "the replicas to be in step", interval=0.1, check=self._check)
+        wait_for(lambda: all(Client(port).call("PING") for port in self.ports), 20, "%s to answer" % self.binary,
+                 check=self.check)
+        if self.wait:
+            wait_for(self._replicated, 60, "the replicas to be in step", interval=0.1, check=self.check)
 
     def _start_one(self, port, primary):
         directory = os.path.join(self.dir, str(port))
         os.makedirs(directory)
-        argv = ["redis-server", "--port", port, "--bind", HOST, "--dir", directory, "--save", "", "--protected-mode", "no",
+        argv = [self.binary, "--port", port, "--bind", HOST, "--dir", directory, "--save", "",
                 "--appendonly", "yes" if self.durable else "no", "--appendfsync", "always",
                 "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"]
         if primary is not None:
-            argv += ["--replicaof", "%s %d" % (HOST, primary)]
+            argv += ["--replicaof", HOST, primary]
         self.processes.append(Process(argv, os.path.join(directory, "log")))
-
-    def _check(self):
-        for process in self.processes:
-            if not process.alive():
-                raise AssertionError("redis-server ended:\n" + process.log_text()[-2000:])
 
     def _replicated(self):
         for i, port in enumerate(self.ports):
@@ -127,38 +144,14 @@ class Redis(System):
                 info = client.call("INFO", "everything").decode()
                 if "aof_rewrite_in_progress:1" in info or "aof_rewrite_scheduled:1" in info:
                     return False
-                if i == 0 and info.count("state=online") != self.replicas:
+                if i == 0 and info.count("state=online") != self.wait:
                     return False
         with Client(self.ports[0]) as client:
             client.call("SET", "warm-up", "x")
-            return client.call("WAIT", self.replicas, 1000) == self.replicas
-
-    @property
-    def address(self):
-        return "%s:%d" % (HOST, self.ports[0])
-
-    def memory_processes(self):
-        return {"redis-server": self.processes[0]}
-
-
-class RedisAlways(Redis):
-    name = "redis-always"
-    label = "redis-server alone, appendfsync always"
-    durable = True
-
-
-class RedisWait(Redis):
-    name = "redis-wait"
-    label = "redis-server primary and 2 replicas, all appendfsync always, WAIT 2"
-    durable = True
-    replicas = 2
-    wait = 2
+            return client.call("WAIT", self.wait, 1000) == self.wait
 
 
 class Etcd(System):
-    name = "etcd"
-    label = "etcd, 3 nodes"
-
     def start(self):
         self.ports = free_ports(6)
         clients, peers = self.ports[:3], self.ports[3:]
@@ -173,7 +166,7 @@ class Etcd(System):
                     "--quota-backend-bytes", str(8 << 30)]
             self.processes.append(Process(argv, os.path.join(self.dir, "n%d.log" % i)))
         self.endpoints = ",".join("http://%s:%d" % (HOST, port) for port in clients)
-        wait_for(self._healthy, 60, "etcd to be healthy", interval=0.1, check=self._check)
+        wait_for(self._healthy, 60, "etcd to be healthy", interval=0.1, check=self.check)
 
     def _healthy(self):
         for endpoint in self.endpoints.split(","):
@@ -181,11 +174,3 @@ class Etcd(System):
                 if json.load(answer).get("health") != "true":
                     return False
         return True
-
-    def _check(self):
-        for process in self.processes:
-            if not process.alive():
-                raise AssertionError("etcd ended:\n" + process.log_text()[-2000:])
-
-
-ALL = {system.name: system for system in (Lockstep, Redis, RedisAlways, RedisWait, Etcd)}

@@ -1,4 +1,4 @@
-"""Scenario "values": memory and processor time of all types of values, beside Valkey (or redis-server) without an
+"""Scenario "values": CPU time of all types of values, and eviction, beside Valkey (or redis-server) without an
 append-only file. Processor time is that of the leader alone, divided by the commands: it says more than throughput on a
 machine that the load and three nodes share.
 
@@ -13,7 +13,6 @@ import statistics
 import subprocess
 import time
 
-import report
 from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
 
 JEMALLOC = "/usr/lib/x86_64-linux-gnu/libjemalloc.so.2"
@@ -62,11 +61,6 @@ def bitmap(n):
     del n
     return [["SETRANGE", "big", 12499999, "x"]]
 
-
-MEMORY = [  # title, content, most times the other's
-    ("strings of 16 + 64 bytes", strings, 0.75), ("hashes of 10 fields", small_hashes, 1.0),
-    ("one sorted set", big_zset, 0.9), ("one hash", big_hash, 0.9), ("one set", big_set, 1.0),
-    ("sorted sets of 10 members", small_zsets, 1.1), ("lists of 100 strings", lists, 1.1)]
 
 SPEED = [  # title, content, command for redis-benchmark, most times the other's
     ("HGET of 10 fields", small_hashes, "HGET hash:__rand_int__ field5", 1.0),
@@ -125,7 +119,8 @@ class Own:
 
 
 def find_peer(args):
-    path = args.valkey or shutil.which("valkey-server") or shutil.which("redis-server")
+    path = args.valkey or os.environ.get("LOCKSTEP_BENCH_VALKEY") or shutil.which("valkey-server")
+    path = path or shutil.which("redis-server")
     if path is None:
         raise RuntimeError("no server to compare with: name one with --valkey, or install redis-server")
     if "valkey" in path and not os.path.exists(JEMALLOC):
@@ -149,22 +144,6 @@ def fill(port, commands):
 # --- Measuring --------------------------------------------------------------------------------------------------------
 
 
-def memory_of(server, content, n):
-    """Bytes that the content takes. Buffers, which any load fills, are filled before."""
-    fill(server.port, (("SET", "warm-up", "x" * 1000) for _ in range(40000)))
-    fill(server.port, [("DEL", "warm-up")])
-    before = server.process.rss_bytes()
-    fill(server.port, content(n))
-    readings = []
-
-    def is_steady():
-        readings.append(server.process.rss_bytes())
-        return len(readings) > 3 and max(readings[-3:]) - min(readings[-3:]) < 65536
-
-    wait_for(is_steady, 60, "the memory to be steady", interval=0.3)
-    return readings[-1] - before
-
-
 def cost_of(server, command, n, keys):
     """Microseconds of the processor for each command."""
     before = server.process.cpu_seconds()
@@ -177,15 +156,6 @@ def line(title, unit, own, other, most):
     ratio = own / other
     verdict = "" if most is None else "  at most %.2f%s" % (most, "" if ratio <= most else ": MISSED")
     return "%-28s %9.2f %9.2f %s  x %.2f%s" % (title, own, other, unit, ratio, verdict)
-
-
-def compare_memory(args, path, say):
-    for title, content, most in MEMORY:
-        with Own(os.path.join(args.dir, "values"), 1) as own:
-            mine = memory_of(own, content, args.elements) / 2**20
-        with Peer(path, os.path.join(args.dir, "peer")) as peer:
-            other = memory_of(peer, content, args.elements) / 2**20
-        say(line(title, "MiB", mine, other, most))
 
 
 def compare_speed(args, path, say):
@@ -268,9 +238,6 @@ def compare_growth(args, path, say):
         growth = max(costs[title]) / costs[title][0]
         say("%-12s %s us  x %.2f  at most %.1f%s" % (title, " ".join("%9.2f" % cost for cost in costs[title]), growth, most,
                                                      "" if growth <= most else ": MISSED"))
-    if args.svg:
-        with open(args.svg, "w") as out:
-            out.write(report.growth_svg(sizes, costs))
 
 
 SCRIPT = "redis.call('HSET',KEYS[1],'f',1)return(redis.call('HGET',KEYS[1],'f'))"
@@ -363,10 +330,8 @@ def compare_eviction(args, path, say):
 
 def run(args, say):
     path = find_peer(args)
-    parts = args.parts.split(",") if args.parts else ["memory", "speed", "ranges", "eviction", "growth", "scripts"]
+    parts = args.parts.split(",") if args.parts else ["speed", "ranges", "eviction", "growth", "scripts"]
     say("%-28s %9s %9s" % ("%d elements" % args.elements, "Lockstep", os.path.basename(path)[:9]))
-    if "memory" in parts:
-        compare_memory(args, path, say)
     if "speed" in parts:
         compare_speed(args, path, say)
     if "ranges" in parts:
