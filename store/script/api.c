@@ -136,7 +136,7 @@ static const char *check_of_node(const struct store_script_node *node, const str
 /* NULL: it may run. */
 static const char *check(lua_State *lua, const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
-    const struct store_scripts *s = interpreter_engine(lua);
+    struct store_scripts *s = interpreter_engine(lua);
     if (command == NULL && s->host.node != NULL) {
         return check_of_node(s->host.node, argv, argc);
     }
@@ -157,7 +157,8 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     if (s->read_only && (row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0) {
         return "Write commands are not allowed from read-only scripts.";
     }
-    if (has_block_option(row, argv, argc)) {
+    if (has_block_option(row, argv, argc)) { /* in Redis the command itself fails, so it counts as a write */
+        s->has_written = s->has_written || (row->flags & COMMAND_WRITE) != 0;
         return lua_pushfstring(lua, "%s command is not allowed with BLOCK option from scripts",
                                (const char *)argv[0].iov_base);
     }

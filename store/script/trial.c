@@ -347,7 +347,7 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
 
 bool trial_is_full(const struct store_scripts *s, uint64_t bytes)
 {
-    return !s->has_written && store_trial_growth(s) + bytes > s->trial.memory_left;
+    return !s->has_written && store_trial_growth(s) + bytes >= s->trial.memory_left;
 }
 
 uint64_t store_trial_growth(const struct store_scripts *s)

@@ -4,7 +4,7 @@ are in scripts.
 
     pressure.py --commands 20000 --seed 1 [--policy allkeys-lru]
 
-With noeviction both servers have the limit, and a large key puts them above it during every other burst. With the other
+With noeviction a large key puts both servers above their limit during every other burst. With the other
 policies Lockstep is kept at its limit by small keys in a database of their own, and must reply as a redis-server without a
 limit does: two servers never evict the same keys. If a key of the stream is evicted, both servers begin anew.
 """
@@ -25,16 +25,35 @@ POLICIES = ["noeviction", "volatile-lru", "volatile-lfu", "volatile-random", "vo
 LIMIT = 16 << 20
 BALLAST_DATABASE = 14  # which streams don't use
 STREAM_DATABASES = (15, 2, 1, 0)
+WITH_STORE = {b"SORT", b"GEORADIUS", b"GEORADIUSBYMEMBER"}
 
 
 class PressedStream(Stream):
-    """Above its limit Redis queues no command of a transaction. Lockstep refuses only those that add data."""
+    """Above the limit Lockstep refuses less than Redis: it serves SORT and GEORADIUS without STORE, and queues the
+    commands of a transaction that add no data. Those are not sent then."""
 
     is_full = False
+
+    def __init__(self, seed, adding):
+        """adding: the names of the commands that Redis refuses above its limit."""
+        super().__init__(seed, scripted_share=0.5)
+        self.adding = adding
+
+    def add(self, args, connection=0):
+        name = args[0].upper()
+        if self.is_full and name in WITH_STORE and not any(word.upper().startswith(b"STORE") for word in args[2:-1]):
+            args = [name + b"_RO", *args[1:]]
+        super().add(args, connection)
 
     def transaction(self):
         if not self.is_full:
             super().transaction()
+            return
+        self.add([b"MULTI"])
+        while (command := self.command())[0].upper() not in self.adding - WITH_STORE:
+            pass
+        self.add(command)
+        self.add([b"EXEC"])
 
     def watch_and_expire(self):
         if not self.is_full:
@@ -83,7 +102,9 @@ class Ballast:
         for connection in self.both:
             ask(connection, "CONFIG", "SET", "maxmemory", 4 * LIMIT)
             ask(connection, *(["SETRANGE", "large", LIMIT, "x"] if self.is_full else ["DEL", "large"]))
-            ask(connection, "CONFIG", "SET", "maxmemory", LIMIT)
+            if self.is_full:
+                ask(connection, "CONFIG", "SET", "maxmemory", LIMIT)
+        ask(self.lockstep, "DBSIZE")  # the follower judges queued commands by its own copy
 
     def stream_key_was_evicted(self):
         """Since the last call."""
@@ -115,8 +136,10 @@ def spare_ballast(step):
 
 
 def run_policy(addresses, policy, options):
-    stream = PressedStream(options.seed, scripted_share=0.5)
-    ballast, pair = Ballast(addresses, policy), begin_anew(addresses, stream)
+    ballast = Ballast(addresses, policy)
+    adding = {row[0][1].upper() for _, row in ask(ballast.redis, "COMMAND") if ("+", b"denyoom") in row[2][1]}
+    stream = PressedStream(options.seed, adding)
+    pair = begin_anew(addresses, stream)
     done, restarts, history = 0, 0, []
     while done < options.commands:
         ballast.before_burst()
@@ -153,7 +176,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("--commands", type=int, default=20_000, metavar="N", help="for each policy")
     parser.add_argument("--seed", type=int, default=1, metavar="S")
-    parser.add_argument("--policy", choices=POLICIES, help="default: one after the other")
+    parser.add_argument("--policy", choices=POLICIES, action="append", help="may be repeated; default: all")
     parser.add_argument("--redis-server", metavar="PATH", default=shutil.which("redis-server"))
     options = parser.parse_args()
     if not options.redis_server:
@@ -162,7 +185,7 @@ def main():
     try:
         with Cluster(3, flags=["--election-timeout-ms", "5000", "--heartbeat-ms", "20"]) as cluster:
             addresses = (redis.address, (HOST, cluster.followers()[0].port))
-            results = [run_policy(addresses, policy, options) for policy in POLICIES if options.policy in (None, policy)]
+            results = [run_policy(addresses, policy, options) for policy in options.policy or POLICIES]
     finally:
         redis.close()
     return 0 if all(results) else 1

@@ -45,7 +45,9 @@ def main():
         commands = [differential,
                     ["python3", os.path.join(HERE, "command_table.py"), "--lockstep", address],
                     ["python3", os.path.join(HERE, "rights.py"), "--lockstep", address, "--decisions", str(args.decisions),
-                     "--seed", str(args.seed)]]
+                     "--seed", str(args.seed)],
+                    ["python3", os.path.join(HERE, "pressure.py"), "--commands", str(args.commands // 10), "--seed",
+                     str(args.seed), "--policy", "noeviction", "--policy", "allkeys-lru"]]
         if args.family:
             commands = [differential + ["--family", name] for name in args.family]
         if args.clients:

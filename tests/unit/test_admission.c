@@ -69,6 +69,26 @@ START_TEST(a_transaction_that_would_grow_past_the_limit_is_refused_as_a_whole)
 }
 END_TEST
 
+START_TEST(above_the_limit_the_flags_of_the_call_decide)
+{
+    static const char *const adding[] = {"XGROUP CREATE s h 0"}, *const sorting[] = {"SORT none"};
+    run("XGROUP CREATE s g 0 MKSTREAM", "+OK");
+    run("SETRANGE a 1100000 x", ":1100001");
+    use_limit(MIB);
+    run("XGROUP CREATE s h 0", "-OOM");
+    run("XGROUP CREATECONSUMER s g c", "-OOM");
+    run("SETRANGE a -1 x", "-OOM");
+    run("EVAL return(redis.call('INCR','')) 0", "-OOM");
+    struct test_request *refused = submit_transaction(adding, 1);
+    settle_all();
+    assert_reply(refused, "-EXECABORT Transaction discarded because of: OOM");
+    struct test_request *read = submit_transaction(sorting, 1);
+    settle_all();
+    assert_reply(read, "*1\r\n*0");
+    run("XGROUP DESTROY s g", ":1");
+}
+END_TEST
+
 START_TEST(writes_that_are_not_applied_yet_count)
 {
     use_limit(LIMIT);
@@ -725,6 +745,7 @@ int main(void)
     TCase *tc = tcase_create("all");
     tcase_add_checked_fixture(tc, setup, teardown);
     tcase_add_test(tc, a_transaction_that_would_grow_past_the_limit_is_refused_as_a_whole);
+    tcase_add_test(tc, above_the_limit_the_flags_of_the_call_decide);
     tcase_add_test(tc, writes_that_are_not_applied_yet_count);
     tcase_add_test(tc, changing_a_large_value_needs_no_room_for_another_one);
     tcase_add_test(tc, what_was_refused_is_forgotten);

@@ -108,6 +108,14 @@ static bool leaves_receipt(const struct store_request *in)
     return store_request_keep_ms(in) > STORE_ONCE_KEEP_MS;
 }
 
+/* By the flags of the command behind IDMP or CHECK, or of the subcommand. SORT without STORE is a read. */
+static bool adds_data(const struct store_command *command, const struct iovec *argv, unsigned argc)
+{
+    command = store_command_guarded(command, &argv, &argc);
+    command = command != NULL ? store_command_as_read(command, argv, argc) : NULL;
+    return command != NULL && (store_command_measured(command, argv, argc)->flags & COMMAND_DENYOOM) != 0;
+}
+
 /* Would Redis refuse the write at the limit? Behind IDMP each command leaves a receipt, also a DEL or a GET. One that
  * soon goes does not count: a client must be able to delete keys. */
 static bool needs_memory(const struct store_request *in)
@@ -115,20 +123,13 @@ static bool needs_memory(const struct store_request *in)
     if (leaves_receipt(in)) {
         return true;
     }
-    if (in->command != NULL) {
-        const struct iovec *argv = in->argv;
-        unsigned argc = in->argc;
-        const struct store_command *command = store_command_guarded(in->command, &argv, &argc);
-        return command != NULL && (command->flags & COMMAND_DENYOOM) != 0;
+    bool needs = in->command != NULL && adds_data(in->command, in->argv, in->argc);
+    for (unsigned i = 0; in->command == NULL && i < in->n_commands && !needs; i++) {
+        const struct store_queued *q = &in->commands[i];
+        const struct store_command *command = store_command_find(q->argv[0].iov_base, q->argv[0].iov_len);
+        needs = command != NULL && adds_data(command, q->argv, q->argc);
     }
-    for (unsigned i = 0; i < in->n_commands; i++) {
-        const struct iovec name = in->commands[i].argv[0];
-        const struct store_command *c = store_command_find(name.iov_base, name.iov_len);
-        if (c != NULL && (c->flags & COMMAND_DENYOOM) != 0) {
-            return true;
-        }
-    }
-    return false;
+    return needs;
 }
 
 bool admission_exceeds(struct executor *ex, const struct store_request *in)
@@ -140,7 +141,7 @@ bool admission_exceeds(struct executor *ex, const struct store_request *in)
     }
     const uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1);
     store_growth_refused(a->growth);
-    return bound > 0 && expected(ex) + bound > a->limit_bytes;
+    return expected(ex) + bound > a->limit_bytes;
 }
 
 /* Redis tells a client that its transaction is gone. */
@@ -201,7 +202,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
         return ERROR_TRYAGAIN;
     }
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
-    const uint64_t above = bound > 0 ? admission_excess(ex, bound) : 0;
+    const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
     const uint64_t allowed = needs ? 0 : a->limit_bytes / 4;
     if (above > allowed) {
         store_growth_refused(a->growth); /* evictions are asked about in between */
