@@ -10,6 +10,7 @@ import json
 import os
 import statistics
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -17,6 +18,7 @@ import time
 from cluster import HOST, ROOT, Cluster, wait_for
 from harness import NOT_EXECUTED
 
+RUN_SH = os.path.join(ROOT, "tests", "conformance", "clients", "run.sh")
 CLIENTS = ("redis-py", "ioredis", "go-redis", "lettuce")
 BATCHES = (["INCR"], ["INCR"] * 8, ["INCR"], ["GET", "INCR", "INCR", "GET", "INCR", "GET"])
 BATCHES_AROUND = 5  # of each client, before and after a fault
@@ -27,23 +29,34 @@ class Tally:
 
     def __init__(self):
         self.increments = self.lost = self.doubled = 0
+        self.unanswered = 0  # increments that gave an error, and were executed
         self.errors = collections.Counter()
         self.pauses = []  # for each fault, the longest time between two batches without an error, in seconds
 
 
-class Counter:
-    """A client library in a process of its own, and the value that its counter must have."""
+def install(names, say):
+    say("installing " + ", ".join(names))
+    for name in names:
+        if subprocess.run([RUN_SH, "--install", name], stdout=sys.stderr, check=False).returncode:
+            raise RuntimeError("%s could not be installed; its messages are above" % name)
 
-    def __init__(self, name, node):
-        self.name = name
+
+def relay_command(client, mode, key, ports):
+    return [RUN_SH, "--relay", client, mode, key] + ["%s:%d" % (HOST, port) for port in ports]
+
+
+class Counter:
+    """A client library in a process of its own, and the value that its counter must have. `name` is the counter's key."""
+
+    def __init__(self, client, mode, ports, log=None):
+        self.client, self.mode = client, mode
+        self.name = client if mode == "default" else "%s:%s" % (client, mode)
         self.value = 0
         self.uncertain = 0  # increments with an unknown outcome since the last reply
         self.batches = 0    # without an error
         self.next_batch = itertools.cycle(BATCHES)
-        node.call("SET", name, 0)
-        self.process = subprocess.Popen(
-            [os.path.join(ROOT, "tests", "conformance", "clients", "run.sh"), "--relay", name, HOST, str(node.port), name],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(relay_command(client, mode, self.name, ports), stdin=subprocess.PIPE,
+                                        stdout=subprocess.PIPE, stderr=log, text=True)
 
     def close(self):
         self.process.kill()
@@ -56,7 +69,7 @@ class Counter:
 
     def _check(self, command, reply, tally):
         if not reply:
-            raise RuntimeError("%s has ended; its messages are above" % self.name)
+            raise RuntimeError("%s has ended; see its messages" % self.name)
         step = int(command == "INCR")
         if reply.startswith("-"):
             tally.errors[reply.strip()] += 1
@@ -66,6 +79,7 @@ class Counter:
         tally.increments += step
         tally.lost += max(0, self.value + step - value)
         tally.doubled += max(0, value - self.value - step - self.uncertain)
+        tally.unanswered += max(0, min(self.uncertain, value - self.value - step))
         self.value, self.uncertain = value, 0
         return True
 
@@ -137,10 +151,11 @@ def show(name, tallies):
 
 def run(args, say):
     results = {}
+    install(CLIENTS, say)
     directory = tempfile.mkdtemp(prefix="failover-", dir=args.dir)
     with Cluster(3, directory=directory) as cluster, contextlib.ExitStack() as stack:
-        say("installing and starting " + ", ".join(CLIENTS))
-        counters = [stack.enter_context(contextlib.closing(Counter(name, cluster.nodes[0]))) for name in CLIENTS]
+        counters = [stack.enter_context(contextlib.closing(Counter(name, "default", [cluster.nodes[0].port])))
+                    for name in CLIENTS]
         for counter in counters:
             for batch in BATCHES:
                 counter.send(batch, Tally())

@@ -14,6 +14,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, os.path.join(ROOT, "tests", "integration"))
 sys.path.insert(0, HERE)
 
+import clients  # noqa: E402
 import compare  # noqa: E402
 import cost  # noqa: E402
 import failover  # noqa: E402
@@ -33,7 +34,7 @@ def arguments():
                                      epilog="The data must be on a real disk: on tmpfs syncing costs nothing.")
     parser.add_argument("--scenario", default="compare",
                         choices=("compare", "stall", "gigabyte", "regions", "values", "ledger", "jobs", "messages",
-                                 "failover", "cost"),
+                                 "failover", "clients", "cost"),
                         help="compare: the systems side by side (default); "
                         "stall: a follower is stopped under load; gigabyte: snapshots, "
                         "a join, restarts and replacement of all nodes with 10 million keys; "
@@ -43,6 +44,7 @@ def arguments():
                         "ledger: transfers beside SET and PostgreSQL; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
                         "messages: blocked clients, and PUBLISH; "
+                        "clients: ten libraries, Sidekiq and Celery find a living node; "
                         "failover: errors and pauses of four client libraries when the leader is killed or changed")
     parser.add_argument("--report", action="store_true",
                         help="write the comparison into docs/BENCHMARKS.md, docs/benchmarks/ and README.md")
@@ -71,7 +73,7 @@ def arguments():
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
-                        "of messages: blocked publish (default all)")
+                        "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
     parser.add_argument("--elements", type=int, help="in a dataset of compare, values and cost (default 1000000)")
     parser.add_argument("--commands", type=int, default=1000000, help="for each figure of values (default 1000000)")
     parser.add_argument("--jobs", type=int, default=100000, help="in the scenario jobs, for each library (default 100000)")
@@ -123,6 +125,8 @@ def main():
         return messages.run(args, say, load)
     if args.scenario == "failover":
         return failover.run(args, say)
+    if args.scenario == "clients":
+        return clients.run(args, say)
     if args.scenario == "stall":
         return stall.run(args, say)
     return compare.run(args)

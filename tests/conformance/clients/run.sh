@@ -2,14 +2,21 @@
 # Smoke tests of unmodified Redis clients, RESP2 and RESP3: connect, set/get, pipeline, transaction, money, expire.
 #
 # usage: tests/conformance/clients/run.sh HOST:PORT [CLIENT...]
-#        tests/conformance/clients/run.sh --relay CLIENT HOST PORT KEY
+#        tests/conformance/clients/run.sh --install CLIENT
+#        tests/conformance/clients/run.sh --relay CLIENT MODE KEY HOST:PORT...
+#        tests/conformance/clients/run.sh --relay QUEUE producer|worker FILE HOST:PORT...
 #
 # Installs the pinned versions of redis-py, go-redis, ioredis, jedis and redis-rs from their registries into build/clients/
 # and runs each against the server. A client whose tool chain this machine lacks is named as skipped. Ends with
 # "N passed, N failed"; the exit status is 1 if anything failed.
 #
-# With --relay, it runs redis-py, go-redis, ioredis or lettuce with default settings for another program. Each line of input
-# names commands on the key, INCR or GET; several are a pipeline. Each reply is a line: a number, or "-" and an error.
+# With --relay, it runs an installed client for another program. Each folder here is a client. MODE is sentinel, cluster or
+# balancer, with the settings of docs/guides/clients.md. Each line of input is INCR, of the key. Each reply is a line: a
+# number, or "-" and an error. redis-py, go-redis, ioredis and lettuce also have the mode default, and take GET; several
+# commands on a line are a pipeline. redis-py's mode idmp retries with IDMP.
+#
+# A QUEUE is sidekiq or celery, in Sentinel mode. The producer adds a job for each number that it reads, and replies with
+# that number. The worker appends the numbers of its jobs to FILE. Ruby's clients are Debian's ruby-redis and ruby-sidekiq.
 #
 # Environment, all optional:
 #   SMOKE_USER, SMOKE_PASSWORD  log in
@@ -34,9 +41,14 @@ tool_of() {
 install_client() { # NAME
     mkdir -p "$OUT/$1" && cp -R "$HERE/$1/." "$OUT/$1/" && cd "$OUT/$1" || return 1
     case $1 in
-    redis-py) python3 -m pip install -q --disable-pip-version-check --target site --upgrade -r requirements.txt ;;
-    go-redis) go build -mod=readonly -o smoke . ;;
-    ioredis) npm ci --no-audit --no-fund --loglevel=error ;;
+    redis-py | valkey-glide | celery)
+        python3 -m pip install -q --disable-pip-version-check --target site --upgrade -r requirements.txt
+        ;;
+    go-redis) go build -mod=readonly -o smoke . && go build -mod=readonly -o relay/relay ./relay ;;
+    rueidis) go build -mod=readonly -o relay . ;;
+    ruby) ruby -e 'require "redis"' || { echo "install Debian's package ruby-redis" && false; } ;;
+    sidekiq) ruby -e 'require "sidekiq"' || { echo "install Debian's package ruby-sidekiq" && false; } ;;
+    ioredis | node-redis) npm ci --no-audit --no-fund --loglevel=error ;;
     jedis | lettuce) mvn -q -B -Dbuild.place="$PWD/target" compile dependency:copy-dependencies ;;
     redis-rs) cargo build --quiet --locked ;;
     esac
@@ -67,15 +79,21 @@ run_client() { # NAME HOST PORT PROTOCOL
     esac
 }
 
-relay() { # NAME HOST PORT KEY
+relay() { # NAME MODE KEY HOST:PORT...
     local name=$1
     shift
-    install_client "$name" </dev/null >&2 || exit 1
-    case $name in
-    redis-py) PYTHONPATH=site exec python3 relay.py "$@" ;;
-    go-redis) go build -mod=readonly -o relay/relay ./relay && exec relay/relay "$@" ;;
-    ioredis) exec node relay.js "$@" ;;
-    lettuce) exec java -cp "target/classes:target/dependency/*" Relay "$@" ;;
+    cd "$OUT/$name" || exit 1
+    export PYTHONPATH=site NOTES=$2 SENTINELS=${*:3}
+    case $name:$1 in
+    celery:worker) exec python3 -m celery -A relay worker --concurrency 2 ;;
+    sidekiq:worker) exec sidekiq -r ./relay.rb -c 2 ;;
+    redis-py:* | valkey-glide:* | celery:*) exec python3 relay.py "$@" ;;
+    go-redis:*) exec relay/relay "$@" ;;
+    rueidis:*) exec ./relay "$@" ;;
+    ioredis:* | node-redis:*) exec node relay.js "$@" ;;
+    jedis:* | lettuce:*) exec java -XX:TieredStopAtLevel=1 -cp "target/classes:target/dependency/*" Relay "$@" ;;
+    redis-rs:*) exec target/debug/relay "$@" ;;
+    ruby:* | sidekiq:*) exec ruby relay.rb "$@" ;;
     esac
     exit 1
 }
@@ -92,6 +110,7 @@ judge() { # STATUS FILE
 main() {
     local address=${1:-} name protocol log passed=0 failed=0
     case $address in
+    --install) install_client "$2" </dev/null; exit ;;
     --relay) relay "${@:2}" ;;
     *:*) ;;
     *)

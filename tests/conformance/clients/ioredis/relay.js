@@ -1,9 +1,25 @@
-// ioredis with its defaults, as a relay: see ../run.sh.
+// ioredis as a relay: see ../run.sh.
 import { createInterface } from "node:readline";
 import Redis from "ioredis";
 
-const [host, port, key] = process.argv.slice(2);
-const client = new Redis(Number(port), host);
+const [mode, key, ...addresses] = process.argv.slice(2);
+const nodes = addresses.map((address) => address.split(":")).map(([host, port]) => ({ host, port: Number(port) }));
+const sentinels = nodes;
+const { host, port } = nodes[0];
+let client;
+if (mode === "sentinel") {
+    // Sentinel
+    client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: 0, retryStrategy: () => 100 });
+} else if (mode === "cluster") {
+    // Cluster mode
+    client = new Redis.Cluster(nodes, { retryDelayOnFailover: 0, slotsRefreshInterval: 500 });
+} else if (mode === "balancer") {
+    // Load balancer
+    client = new Redis({ host, port, maxRetriesPerRequest: 0, retryStrategy: () => 100 });
+} else {
+    client = new Redis({ host, port });
+}
+client.on("error", (error) => console.error(error.message));
 for await (const line of createInterface({ input: process.stdin })) {
     const names = line.toLowerCase().split(" ");
     const replies = names.length > 1

@@ -1,19 +1,50 @@
-"""redis-py with its defaults, as a relay: see ../run.sh. Its default pipeline is a transaction."""
+"""redis-py as a relay: see ../run.sh. Its default pipeline is a transaction."""
 
 import sys
+import uuid
 
 import redis
+from redis.backoff import ConstantBackoff, NoBackoff
+from redis.cluster import ClusterNode
+from redis.retry import Retry
 
-client = redis.Redis(host=sys.argv[1], port=int(sys.argv[2]))
-key = sys.argv[3]
+mode, key = sys.argv[1:3]
+nodes = sentinels = [(host, int(port)) for host, port in (address.split(":") for address in sys.argv[3:])]
+host, port = nodes[0]
+if mode == "sentinel":
+    # Sentinel
+    once = {"retry": Retry(NoBackoff(), 0), "socket_timeout": 5}
+    client = redis.Sentinel(sentinels, sentinel_kwargs=once).master_for("mymaster", **once)
+elif mode == "cluster":
+    # Cluster mode
+    client = redis.RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes], retry=Retry(NoBackoff(), 0))
+elif mode == "balancer":
+    # Load balancer
+    client = redis.Redis(host, port, retry=Retry(NoBackoff(), 0))
+elif mode == "idmp":
+    # Retries
+    sentinel = redis.Sentinel(sentinels, sentinel_kwargs={"retry": Retry(NoBackoff(), 0), "socket_timeout": 5})
+    client = sentinel.master_for("mymaster", retry=Retry(ConstantBackoff(0.1), 50), socket_timeout=5)
+else:
+    client = redis.Redis(host, port)
+
+
+def increment(target):
+    if mode != "idmp":
+        return target.incr(key)
+    # Idempotent increment
+    count = client.execute_command("IDMP", "shop", uuid.uuid4().hex, "INCR", key)
+    return count
+
+
 for line in sys.stdin:
     names = line.split()
     try:
         target = client.pipeline() if len(names) > 1 else client
-        replies = [target.incr(key) if name == "INCR" else target.get(key) for name in names]
+        replies = [increment(target) if name == "INCR" else target.get(key) for name in names]
         if len(names) > 1:
             replies = target.execute(raise_on_error=False)
-    except redis.RedisError as error:
+    except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
         replies = [error] * len(names)
     for reply in replies:
         print("-%s" % reply if isinstance(reply, Exception) else int(reply))

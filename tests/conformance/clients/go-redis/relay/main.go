@@ -1,21 +1,41 @@
-// go-redis with its defaults, as a relay: see ../../run.sh.
+// go-redis as a relay: see ../../run.sh.
 package main
 
 import (
 	"bufio"
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 )
 
+func connect(mode string, addresses []string) (client redis.UniversalClient) {
+	sentinels, nodes, address := addresses, addresses, addresses[0]
+	switch mode {
+	case "sentinel":
+		// Sentinel
+		client = redis.NewFailoverClient(&redis.FailoverOptions{
+			MasterName: "mymaster", SentinelAddrs: sentinels, MaxRetries: -1, DialerRetries: 1})
+	case "cluster":
+		// Cluster mode
+		client = redis.NewClusterClient(&redis.ClusterOptions{
+			Addrs: nodes, MaxRedirects: -1, DialerRetries: 1, ClusterStateReloadInterval: 500 * time.Millisecond})
+	case "balancer":
+		// Load balancer
+		client = redis.NewClient(&redis.Options{Addr: address, MaxRetries: -1})
+	default:
+		client = redis.NewClient(&redis.Options{Addr: address})
+	}
+	return client
+}
+
 func main() {
 	ctx := context.Background()
-	client := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(os.Args[1], os.Args[2])})
-	key := os.Args[3]
+	client := connect(os.Args[1], os.Args[3:])
+	key := os.Args[2]
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		names := strings.Fields(lines.Text())
 		var replies []*redis.Cmd
