@@ -141,7 +141,7 @@ const struct archive_head *archive_reader_head(const struct archive_reader *read
 static enum archive_end damaged(struct archive_reader *r, const char *what)
 {
     snprintf(r->error, sizeof r->error,
-             "%.300s is damaged at offset %llu, behind entry %llu: %s. Take the file from a copy, or run `lockstep "
+             "%.300s is damaged at offset %llu, after entry %llu: %s. Take the file from a copy, or run `lockstep "
              "archive` again: it fetches the rest if the cluster still has it",
              r->path, (unsigned long long)r->offset,
              (unsigned long long)(r->last.check != 0 ? r->last.index : r->head.first_index - 1), what);
@@ -150,7 +150,7 @@ static enum archive_end damaged(struct archive_reader *r, const char *what)
 
 static enum archive_end unreadable(struct archive_reader *r, const char *why)
 {
-    snprintf(r->error, sizeof r->error, "%.300s can't be read behind offset %llu: %s", r->path,
+    snprintf(r->error, sizeof r->error, "%.300s can't be read after offset %llu: %s", r->path,
              (unsigned long long)r->offset, why);
     r->unreadable = true;
     return r->end = ARCHIVE_DAMAGED;
@@ -246,7 +246,7 @@ enum archive_end archive_reader_next(struct archive_reader *r, struct wal_entry 
     }
     r->offset += sizeof record + padded(record.len);
     if (record.type == TYPE_SEAL) {
-        return r->end = fgetc(r->file) == EOF ? ARCHIVE_SEALED : damaged(r, "there are bytes behind its end");
+        return r->end = fgetc(r->file) == EOF ? ARCHIVE_SEALED : damaged(r, "there are bytes after its end");
     }
     r->last = record;
     *entry = (struct wal_entry){.index = record.index,
@@ -406,7 +406,7 @@ struct archive_writer *archive_writer_resume(const char *dir, uint64_t first_ind
     w->file = fopen(w->path, "r+e");
     if (w->file == NULL || ftruncate(fileno(w->file), (off_t)w->bytes) != 0 || fsync(fileno(w->file)) != 0 ||
         fseeko(w->file, 0, SEEK_END) != 0) {
-        (void)io_error(w, "go on with", error);
+        (void)io_error(w, "continue", error);
         (void)archive_writer_close(w, false, error);
         return NULL;
     }

@@ -45,7 +45,7 @@ static void load_failed(struct reading *r, enum store_status status)
 {
     const char *why = store_loader_error(r->loader);
     fail(r->content, status == STORE_VERSION ? SNAPSHOT_VERSION : SNAPSHOT_OK,
-         "%s: its checksums are right, but its content can't be loaded: %s. %s", r->name, why,
+         "%s: its checksums are right, but its data can't be loaded: %s. %s", r->name, why,
          status == STORE_VERSION
              ? "A newer version wrote it: use that version"
              : "The node that wrote it had bad memory, or a bug: use another copy, and report this");
@@ -127,7 +127,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error)
                 store_digest(r->content->store) != r->content->end.digest) ||
                store_revision(r->content->store) != r->content->meta.revision) {
         fail(r->content, SNAPSHOT_DAMAGED,
-             "%s: its content has digest %016" PRIx64 " and revision %" PRIu64 ", but the file says %016" PRIx64
+             "%s: its data has digest %016" PRIx64 " and revision %" PRIu64 ", but the file says %016" PRIx64
              " and %" PRIu64 ": take another copy and report this",
              r->name, store_digest(r->content->store), store_revision(r->content->store), r->content->end.digest,
              r->content->meta.revision);
@@ -283,7 +283,7 @@ static bool write_stream(struct writing *w, struct env *env, struct store_snapsh
         hand_over(w, env);
     }
     if (w->no_memory || (state != STORE_SNAPSHOT_DONE && !w->done)) {
-        return fail(w->content, SNAPSHOT_NO_MEMORY, "the content can't be written: %s",
+        return fail(w->content, SNAPSHOT_NO_MEMORY, "the data can't be written: %s",
                     w->no_memory ? "out of memory" : "it is not what its digest says; report this");
     }
     if (!w->done) {

@@ -272,7 +272,7 @@ static enum entries_state file_end(struct entries *e, enum archive_end end)
     }
     if (last && end == ARCHIVE_TORN) {
         (void)fail(
-            e, "behind entry %" PRIu64 " a write was cut short; `lockstep archive` removes the rest when it continues",
+            e, "after entry %" PRIu64 " a write was cut short; `lockstep archive` removes the rest when it continues",
             e->next - 1);
         return ENTRIES_TORN;
     }

@@ -51,7 +51,7 @@ static void usage(FILE *out)
           "  --version  show the version\n\n"
           "Options of all commands that connect to nodes (those with --addr):\n"
           "  --tls          connect with TLS\n"
-          "  --cacert FILE  trust the authorities in FILE, instead of the system's\n"
+          "  --cacert FILE  trust the CAs in FILE, instead of the system's\n"
           "  --cert FILE    show the node this certificate\n"
           "  --key FILE     the private key of that certificate\n\n"
           "Environment:\n"

@@ -123,12 +123,11 @@ static void hand_over(struct replica *r, const struct replica_peer *peer, uint64
     const struct message_delays *own = &r->delays.own, *other = &peer->delays.delays;
     struct replica_delays *d = &r->delays;
 
-    if (replica_transfer_away(
-            r, peer->id, HANDOVER_SLOW,
-            "a write took %.1f ms on this leader's disk, and it waited %.1f ms for a processor; on node "
-            "%llu that was %.1f ms and %.1f ms",
-            own->write_us / 1e3, own->core_us / 1e3, (unsigned long long)peer->id, other->write_us / 1e3,
-            other->core_us / 1e3)) {
+    if (replica_transfer_away(r, peer->id, HANDOVER_SLOW,
+                              "a write took %.1f ms on this leader's disk, and it waited %.1f ms for a CPU; on node "
+                              "%llu that was %.1f ms and %.1f ms",
+                              own->write_us / 1e3, own->core_us / 1e3, (unsigned long long)peer->id,
+                              other->write_us / 1e3, other->core_us / 1e3)) {
         note_handover(d, now_us);
     }
     d->slow_since_us = 0;

@@ -166,8 +166,8 @@ static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_s
     p->failed_reads = status == WAL_IO ? p->failed_reads + 1 : 0;
     if (p->told_us == 0 || now_us >= p->told_us + TELL_US) {
         p->told_us = now_us;
-        replica_print(r, 0, "can't read entry %llu of the log for node %llu, which is behind: %s",
-                      (unsigned long long)next, (unsigned long long)peer->id, replica_log_reason(status));
+        replica_print(r, 0, "can't read entry %llu of the log for node %llu, which lags: %s", (unsigned long long)next,
+                      (unsigned long long)peer->id, replica_log_reason(status));
     }
     if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2) {
         replica_replicate_heartbeat(r, peer, next - 1); /* or the peer knows no leader, and takes no snapshot */

@@ -104,7 +104,7 @@ static bool hand_over(struct replica *r, uint64_t now_us)
     r->space.try_us = now_us + pause_us(r);
     return replica_transfer_away(r, successor, HANDOVER_FULL,
                                  "the disk of this leader is full: less than disk-reserve (%llu MB) is free. Node %llu "
-                                 "has room",
+                                 "has disk space",
                                  (unsigned long long)(r->config.space_reserve_bytes >> 20),
                                  (unsigned long long)successor);
 }
@@ -117,7 +117,7 @@ static void set_refuses(struct replica *r, bool refuses, bool is_full, uint64_t 
         s->told_us = now_us;
         replica_print(r, 1, "commands that add data are refused: less than disk-reserve (%llu MB) is free on %s",
                       (unsigned long long)(r->config.space_reserve_bytes >> 20),
-                      is_full ? "this node's disk, and no other voter has room" : "the disks of too many voters");
+                      is_full ? "this node's disk, and no other voter has disk space" : "the disks of too many voters");
     }
     s->refuses = refuses;
 }

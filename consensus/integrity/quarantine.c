@@ -14,7 +14,7 @@ void replica_quarantine_begin(struct replica *r, const struct digest_point *majo
     grant_drop(&r->leases.grant);
     replica_take_refuse(r);
     replica_print(r, 0,
-                  "QUARANTINE: at index %llu this node's content differed from a majority's (digest %016llx here, "
+                  "QUARANTINE: at index %llu this node's data differed from a majority's (digest %016llx here, "
                   "%016llx there). It answers no reads and takes no snapshots. %s. Check this machine's memory",
                   (unsigned long long)majority->index, (unsigned long long)own, (unsigned long long)majority->digest,
                   replica_rebuild_begin(r));

@@ -38,15 +38,15 @@ const char *replica_rebuild_begin(struct replica *r)
     b->asked = 0;
     if (r->config.rebuild_off || r->snapshots.dir == NULL) {
         b->state = REBUILD_OFF;
-        return "Restart this node to rebuild its content";
+        return "Restart this node to rebuild its data";
     }
     if (b->rebuilds > 0 && replica_now_us(r) - b->last_us < REPLICA_REBUILD_AGAIN_US && !PLANT(PLANT_REBUILD_ENDLESS)) {
         b->state = REBUILD_GIVEN_UP;
-        return "Its content was rebuilt less than an hour ago, which did not help, so it stays in quarantine. Keep its "
+        return "Its data was rebuilt less than an hour ago, which did not help, so it stays in quarantine. Keep its "
                "data directory, and let another machine join in its place, under a fresh id";
     }
     b->state = REBUILD_WAITING;
-    return "It replaces its content by the leader's as soon as there is a leader";
+    return "It replaces its data by the leader's as soon as there is a leader";
 }
 
 void replica_rebuild_configure(struct replica *r, bool on)
@@ -123,8 +123,7 @@ void replica_rebuild_settle(struct replica *r)
     b->asked_us = now;
     ask(r);
     if (++b->asked == ASKED_IN_VAIN) {
-        replica_print(r, 1,
-                      "the leader, node %llu, has not sent its content yet. If it never does, see the leader's log",
+        replica_print(r, 1, "the leader, node %llu, has not sent its data yet. If it never does, see the leader's log",
                       (unsigned long long)r->core.leader);
     }
 }
@@ -169,7 +168,7 @@ void replica_rebuild_done(struct replica *r, uint64_t index, uint64_t term)
     b->last_us = replica_now_us(r);
     snapshot_dir_set_aside(r->snapshots.dir, index, term);
     replica_print(r, 1,
-                  "REBUILT: this node has the leader's content of index %llu, and is out of quarantine. Its own last "
+                  "REBUILT: this node has the leader's data of index %llu, and is out of quarantine. Its own last "
                   "snapshots were renamed to %s and %s",
                   (unsigned long long)index, SNAPSHOT_ASIDE_NEWEST, SNAPSHOT_ASIDE_OLDER);
 }

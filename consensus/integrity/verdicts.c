@@ -54,16 +54,16 @@ static void judge(struct replica *r, struct replica_peer *peer, uint64_t index, 
         v->given = 0;
     }
     if (!differs) {
-        replica_print(r, 1, "the content of node %llu is the majority's again, at index %llu",
+        replica_print(r, 1, "the data of node %llu is the majority's again, at index %llu",
                       (unsigned long long)peer->id, (unsigned long long)index);
         return;
     }
     r->verdicts.mismatches++;
-    replica_print(
-        r, 0, "the content of node %llu differs from a majority's at index %llu%s: digest %016llx there, %016llx here",
-        (unsigned long long)peer->id, (unsigned long long)index,
-        got_ours ? ", although it got this node's content meanwhile" : "", (unsigned long long)theirs,
-        (unsigned long long)digest);
+    replica_print(r, 0,
+                  "the data of node %llu differs from a majority's at index %llu%s: digest %016llx there, %016llx here",
+                  (unsigned long long)peer->id, (unsigned long long)index,
+                  got_ours ? ", although it got this node's data meanwhile" : "", (unsigned long long)theirs,
+                  (unsigned long long)digest);
 }
 
 /* The leader's own digest at `index` has a majority. So peers that reported another digest for it hold wrong
@@ -74,7 +74,7 @@ static void agree(struct replica *r, uint64_t index, uint64_t digest)
 
     v->agreed_index = index > v->agreed_index ? index : v->agreed_index;
     if (v->dispute_index != 0 && index >= v->dispute_index) {
-        replica_print(r, 1, "a majority has the same content again, at index %llu", (unsigned long long)index);
+        replica_print(r, 1, "a majority has the same data again, at index %llu", (unsigned long long)index);
         v->dispute_index = 0;
     }
     for (unsigned i = 0; i < r->peers.n; i++) {
@@ -98,7 +98,7 @@ static void dispute(struct replica *r, const struct replica_peer *peer, uint64_t
     v->mismatches++;
     replica_print(
         r, 0,
-        "ALARM: this node's content differs from that of node %llu at index %llu (digest %016llx here, %016llx there), "
+        "ALARM: this node's data differs from that of node %llu at index %llu (digest %016llx here, %016llx there), "
         "and no majority says which is right. All nodes refuse reads until one does. Start the nodes that are down",
         (unsigned long long)peer->id, (unsigned long long)index, (unsigned long long)own, (unsigned long long)theirs);
 }
@@ -154,7 +154,7 @@ bool replica_verdicts_may_give(struct replica *r, struct replica_peer *peer, con
     if (own != majority->digest && peer->verdicts.denied != majority->index) {
         peer->verdicts.denied = majority->index;
         replica_print(r, 0,
-                      "node %llu asks for this node's content and does not get it: at index %llu a majority had the "
+                      "node %llu asks for this node's data and does not get it: at index %llu a majority had the "
                       "digest %016llx, and this node %016llx",
                       (unsigned long long)peer->id, (unsigned long long)majority->index,
                       (unsigned long long)majority->digest, (unsigned long long)own);

@@ -107,7 +107,7 @@ const char *replica_change_not_ready(struct replica *r, uint64_t id)
         return "it has not caught up with the log yet: promote it when its lag is small";
     }
     if (peer != NULL && peer->verdicts.differs) {
-        return "its content differs from the others': see its log, and restart it";
+        return "its data differs from the others': see its log, and restart it";
     }
     return NULL;
 }
@@ -170,7 +170,7 @@ static bool is_busy(struct replica *r, const char **why)
         replica_core_forget_change(r);
     }
     if (replica_core_change(r) != 0 || replica_transfer_target(r) != 0) {
-        *why = "another change, or a transfer of leadership, is under way: try again";
+        *why = "another change, or a transfer of leadership, is in progress: try again";
         return true;
     }
     return false;

@@ -245,7 +245,7 @@ void fetch_begin(struct replica *r, const struct replica_peer *peer, const struc
     }
     f->phase = FETCH_OPENING;
     replica_print(r, 2, "%s: fetching the snapshot of index %llu (%llu bytes) from node %llu",
-                  replica_rebuild_wants(r, meta->index) ? "rebuilding this node's content"
+                  replica_rebuild_wants(r, meta->index) ? "rebuilding this node's data"
                                                         : "this node is too far behind for the leader's log",
                   (unsigned long long)meta->index, (unsigned long long)offer->file_bytes, (unsigned long long)peer->id);
     arm(r);

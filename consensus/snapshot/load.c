@@ -77,7 +77,7 @@ static void end(struct replica_load *load, enum snapshot_status status, const ch
 
 static void end_damaged(struct replica_load *load, const char *what)
 {
-    (void)snprintf(load->error, sizeof load->error, "%s: its checksums are right, but its content can't be loaded: %s",
+    (void)snprintf(load->error, sizeof load->error, "%s: its checksums are right, but its data can't be loaded: %s",
                    load->name, what);
     end(load, SNAPSHOT_DAMAGED, load->error);
 }

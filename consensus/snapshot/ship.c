@@ -305,7 +305,7 @@ void replica_ship_refused(struct replica *r, struct replica_peer *peer, const st
         [MESSAGE_REFUSED_SETTINGS] =
             "that node runs with another clock-rate-error-ppm: start it with the cluster's value",
         [MESSAGE_REFUSED_NO_SPACE] = "it has too little memory, or too little space on its disk",
-        [MESSAGE_REFUSED_CONTENT] = "it can't load the content",
+        [MESSAGE_REFUSED_CONTENT] = "it can't load the data",
     };
     struct ship *ship = ship_of(r, peer->id);
 

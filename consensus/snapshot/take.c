@@ -138,11 +138,11 @@ static bool step(struct replica *r, size_t bytes_max)
         r->take.state = TAKE_WRITING;
         break;
     case EMITTER_OVERFLOW:
-        fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the content faster than it could be written");
+        fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
         break;
     case EMITTER_BROKEN:
         fail(r, REPLICA_CORRUPT, RETRY_US,
-             "the content in memory differs from its digest. Check this machine's memory, and restart this node");
+             "the data in memory differs from its digest. Check this machine's memory, and restart this node");
         break;
     }
     return false;
@@ -303,7 +303,7 @@ static void conclude(struct replica *r, uint64_t now_us)
     t->taken++;
     t->took_us = now_us - t->start_us;
     t->last_us = now_us;
-    replica_print(r, 2, "snapshot at entry %llu: %llu bytes of content in %llu bytes, %llu ms; the log begins at %llu",
+    replica_print(r, 2, "snapshot at entry %llu: %llu bytes of data in %llu bytes, %llu ms; the log begins at %llu",
                   (unsigned long long)info->index, (unsigned long long)t->emitter.bytes,
                   (unsigned long long)info->file_bytes, (unsigned long long)(t->took_us / 1000),
                   (unsigned long long)r->compaction.log_start);

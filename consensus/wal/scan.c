@@ -81,7 +81,7 @@ static enum wal_status accept_reset(struct wal_recovery *rec, struct wal_found *
 {
     bool backwards = record->index + 1 < rec->wal->index.first && !rec->began_late;
     if (record->index == UINT64_MAX || backwards || record->term == 0) {
-        wal_explain(rec, "wal-%08x, offset %zu: the log can't go on behind entry %llu, as a record there says. %s",
+        wal_explain(rec, "wal-%08x, offset %zu: the log can't continue after entry %llu, as a record there says. %s",
                     record->generation, offset, (unsigned long long)record->index, wal_advice);
         return WAL_CORRUPT;
     }

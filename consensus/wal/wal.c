@@ -122,7 +122,7 @@ enum wal_status wal_open(struct env *env, const struct wal_config *config, struc
         goto err;
     }
     if (!covers_start(wal)) {
-        env->ops->log(env, 1, "wal: the newest snapshot is ahead of the log: the log goes on from there");
+        env->ops->log(env, 1, "wal: the newest snapshot is ahead of the log: the log continues from there");
         if (!reset(wal, config->start_index, config->start_term)) {
             status = WAL_NO_MEMORY;
             goto err;

@@ -40,7 +40,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} elections within 15 minutes"
-          description: "Look for lost links, slow disks and busy processors, or raise election-timeout-ms."
+          description: "Look for lost links, slow disks and busy CPUs, or raise election-timeout-ms."
 
       - alert: LockstepDataDiffers
         expr: lockstep_quarantined > 0
@@ -54,7 +54,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.instance }} is full"
-          description: "If no other node has room, writes that add data get -NOSPACE."
+          description: "If no other node has disk space, writes that add data get -NOSPACE."
 
       - alert: LockstepAuditLogFails
         expr: lockstep_audit_log_failing + increase(lockstep_audit_log_lost_total[10m]) > 0
@@ -91,7 +91,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} log entries still to apply"
-          description: "Its processor may be busy. Reads from its memory wait or are forwarded."
+          description: "Its CPU may be busy. Reads from its memory wait or are forwarded."
 
       - alert: LockstepMemoryNearlyFull
         expr: redis_memory_used_bytes{job="lockstep"} / redis_memory_max_bytes{job="lockstep"} > 0.9

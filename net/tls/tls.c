@@ -171,7 +171,7 @@ static const char *reason_in_words(int reason)
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
         return "the other side wants a certificate, and got none";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-        return "the other side does not trust the authority of this certificate";
+        return "the other side does not trust the CA of this certificate";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
         return "the other side says that this certificate has expired";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:

@@ -165,7 +165,7 @@ def the_page_in_a_browser():
             wait_for(lambda: headline(window) == "Lockstep", what="the form to log in")
             photograph(window, "login")
             window.type("input[name=password]", "wrong\n")
-            wait_for(lambda: "another password" in window.text(), what="the refusal")
+            wait_for(lambda: "Wrong user or password" in window.text(), what="the refusal")
             window.type("input[name=password]", "\ue009a\ue000" + PASSWORD)  # instead of what stands there
             window.click("button[type=submit]")
             wait_for(lambda: headline(window) == "Clients are served. All is well.", what="a healthy cluster")

@@ -249,16 +249,16 @@ def full_disk_of_the_leader():
             ballast = fill_disk(full)
             # It measures every 5 ms. What is written until then needs the reserve, which is gone here, too.
             wait_for(lambda: full.status()["disk_full"], what="the full disk to be noticed")
-            if "has room" in full.log_text() or cluster.leader() is full:
+            if "has disk space" in full.log_text() or cluster.leader() is full:
                 break
             os.unlink(ballast)  # a busy machine had changed the leader before the disk was full
         with cluster.followers()[0].client() as client:
             for i in range(300):
                 expect_equal(client.call("SET", "fill:%d" % (i % 20), os.urandom(100000)), "OK", "write %d" % i)
         expect(cluster.leader() is not full, "%r still leads", full)
-        expect("has room" in full.log_text(), "the log does not say why:\n%s", full.log_text()[-2000:])
+        expect("has disk space" in full.log_text(), "the log does not say why:\n%s", full.log_text()[-2000:])
         expect_equal(full.status()["disk_full"], True, "disk_full")
-        return next(line for line in full.log_text().splitlines() if "has room" in line).split(' ', 4)[-1]
+        return next(line for line in full.log_text().splitlines() if "has disk space" in line).split(' ', 4)[-1]
 
 
 @test

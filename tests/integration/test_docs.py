@@ -165,7 +165,7 @@ def guide_secure():
 
 @test
 def guide_users():
-    """Give each client its own rights."""
+    """ACL users and permissions."""
     return run_guide("users")
 
 

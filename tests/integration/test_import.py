@@ -140,7 +140,7 @@ def import_continues_after_an_interruption():
         wait_for(lambda: os.path.exists(file + ".progress") or not job.alive(), what="FILE.progress")
         job.kill()
         if os.path.exists(file + ".progress"):
-            expect("continuing behind" in run("import", file, "--addr", addr(cluster)), "it began anew")
+            expect("continuing after" in run("import", file, "--addr", addr(cluster)), "it began anew")
             expect(not os.path.exists(file + ".progress"), "FILE.progress is still there")
 
         expect_equal(cluster.nodes[0].call("DBSIZE"), 300000, "keys in database 0")

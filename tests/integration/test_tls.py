@@ -153,7 +153,7 @@ def tls_errors_are_clear():
 
         why = refused(lambda: TlsClient(node.port, other.context()))
         expect("certificate verify failed" in why.lower(), "the client trusts another authority: %s", why)
-        wait_for(lambda: "does not trust the authority" in node.log_text(), what="the log to name the client's alert")
+        wait_for(lambda: "does not trust the CA" in node.log_text(), what="the log to name the client's alert")
 
         with Client(node.port) as plain:
             plain.send("PING")

@@ -281,8 +281,8 @@ START_TEST(reads_refused_at_once_do_not_overtake_waiting_ones)
     struct test_request *second = submit("GET a");
     fake.refused = true;
     turn();
-    assert_reply(first, "-TRYAGAIN this node's content is in doubt");
-    assert_reply(second, "-TRYAGAIN this node's content is in doubt");
+    assert_reply(first, "-TRYAGAIN this node's data may have diverged");
+    assert_reply(second, "-TRYAGAIN this node's data may have diverged");
     ck_assert_uint_lt(first->ended, second->ended);
     fake_confirm(REPLICA_OK); /* of nothing, by now */
 }
@@ -413,8 +413,8 @@ START_TEST(content_in_doubt_is_not_read)
     fake_confirm(REPLICA_OK);
     struct test_request *second = submit("GET a");
     turn();
-    assert_reply(first, "-TRYAGAIN this node's content is in doubt");
-    assert_reply(second, "-TRYAGAIN this node's content is in doubt");
+    assert_reply(first, "-TRYAGAIN this node's data may have diverged");
+    assert_reply(second, "-TRYAGAIN this node's data may have diverged");
     exec_session_set_mode(&session, EXEC_STALE, 0);
     set_leader(2, 7);
     (void)submit("GET b"); /* not from the copy here */

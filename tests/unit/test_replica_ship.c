@@ -272,11 +272,11 @@ START_TEST(content_that_is_still_wrong_after_a_snapshot_is_told)
 
     (void)hold();
     const uint64_t first = compared(&digest);
-    ck_assert_ptr_nonnull(strstr(report(first, digest + 1), "the content of node 2 differs from a majority's at"));
+    ck_assert_ptr_nonnull(strstr(report(first, digest + 1), "the data of node 2 differs from a majority's at"));
     finish();
     ck_assert_ptr_nonnull(strstr(mem_env_log(mem), "has installed the snapshot"));
     const uint64_t second = compared(&digest);
-    ck_assert_ptr_nonnull(strstr(report(second, digest + 1), "although it got this node's content meanwhile"));
+    ck_assert_ptr_nonnull(strstr(report(second, digest + 1), "although it got this node's data meanwhile"));
     ck_assert_uint_eq(look().digest_mismatches, 2);
     const uint64_t third = compared(&digest);
     (void)report(third, digest + 1); /* nothing new */
@@ -290,10 +290,10 @@ START_TEST(content_that_is_right_after_a_snapshot_is_told)
 
     (void)hold();
     const uint64_t first = compared(&digest);
-    ck_assert_ptr_nonnull(strstr(report(first, digest + 1), "the content of node 2 differs from a majority's at"));
+    ck_assert_ptr_nonnull(strstr(report(first, digest + 1), "the data of node 2 differs from a majority's at"));
     finish();
     const uint64_t second = compared(&digest);
-    ck_assert_ptr_nonnull(strstr(report(second, digest), "the content of node 2 is the majority's again"));
+    ck_assert_ptr_nonnull(strstr(report(second, digest), "the data of node 2 is the majority's again"));
     ck_assert_uint_eq(look().digest_mismatches, 1);
 }
 END_TEST
@@ -310,7 +310,7 @@ START_TEST(content_that_is_not_a_majoritys_is_not_given_and_that_is_told)
     m.snapshot_ask.file.term = m.term = look().term;
     m.snapshot_ask.round = 1;
     say(&m);
-    ck_assert_ptr_nonnull(strstr(mem_env_log(mem), "asks for this node's content and does not get it"));
+    ck_assert_ptr_nonnull(strstr(mem_env_log(mem), "asks for this node's data and does not get it"));
     ck_assert_uint_eq(learner.offers, 1);
     m.snapshot_ask.at.check = digest;
     for (unsigned i = 0; i < 1000 && learner.offers == 1; i++) {

@@ -291,7 +291,7 @@ START_TEST(a_client_that_trusts_nobody_is_named)
     while (failure[0] == '\0') {
         turn(c, SIZE_MAX);
     }
-    ck_assert_str_eq(failure, "the other side does not trust the authority of this certificate");
+    ck_assert_str_eq(failure, "the other side does not trust the CA of this certificate");
     ck_assert_uint_eq(n_sessions, 0);
     tls_free(c->tls);
     c->tls = NULL;
@@ -335,7 +335,7 @@ START_TEST(a_refused_client_hears_why_while_it_sends)
         turn(c, SIZE_MAX);
         ck_assert(!c->ended || c->broken);
     }
-    ck_assert_str_eq(tls_error(c->tls), "the other side does not trust the authority of this certificate");
+    ck_assert_str_eq(tls_error(c->tls), "the other side does not trust the CA of this certificate");
     ck_assert_uint_eq(n_sessions, 0);
     tls_free(c->tls);
     c->tls = NULL;

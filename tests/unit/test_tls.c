@@ -160,7 +160,7 @@ START_TEST(bad_certificates_are_refused_with_a_reason)
 {
     assert_refused(&node, false, "gave no certificate", "wants a certificate");
     assert_refused(&expired, true, "certificate has expired", "has expired");
-    assert_refused(&stranger, true, "certificate is refused", "does not trust the authority");
+    assert_refused(&stranger, true, "certificate is refused", "does not trust the CA");
 }
 END_TEST
 

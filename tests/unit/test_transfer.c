@@ -48,7 +48,7 @@ START_TEST(a_transfer_given_up_says_so)
 {
     (void)client_send(&a, "LOCKSTEP TRANSFER");
     fake_transfer_to = 0;
-    assert_answer("-TRYAGAIN the transfer was given up, this node leads on: node 2 did not take over in time\r\n");
+    assert_answer("-TRYAGAIN the transfer was aborted, this node still leads: node 2 did not take over in time\r\n");
 }
 END_TEST
 
@@ -90,7 +90,7 @@ START_TEST(bad_requests_are_refused_with_a_reason)
     client_assert(&a, "LOCKSTEP TRANSFER",
                   "-ERR no other voter is connected: there is nobody to transfer leadership to\r\n");
     fake_transfer_status = REPLICA_BUSY;
-    client_assert(&a, "LOCKSTEP TRANSFER 2", "-TRYAGAIN a transfer is under way\r\n");
+    client_assert(&a, "LOCKSTEP TRANSFER 2", "-TRYAGAIN a leadership transfer is in progress\r\n");
     fake_transfer_status = REPLICA_NOT_LEADER;
     client_assert(&a, "LOCKSTEP TRANSFER 2", "-TRYAGAIN this leader is not ready yet\r\n");
 }
@@ -123,7 +123,7 @@ START_TEST(a_second_client_is_told_that_one_is_under_way)
 
     client_open(&b, 2);
     (void)client_send(&a, "LOCKSTEP TRANSFER 2");
-    client_assert(&b, "LOCKSTEP TRANSFER 3", "-TRYAGAIN a transfer is under way\r\n");
+    client_assert(&b, "LOCKSTEP TRANSFER 3", "-TRYAGAIN a leadership transfer is in progress\r\n");
     client_close(&b);
     fake_leader = 2;
     assert_answer("+OK node 2 leads term 4\r\n");

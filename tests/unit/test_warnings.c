@@ -226,7 +226,7 @@ START_TEST(a_node_that_lags)
     figures[1][FIGURE_AGE_MS] = 4999;
     expect_calm();
     figures[1][FIGURE_AGE_MS] = 12000;
-    ck_assert_str_eq(expect("behind", WARNING_NORMAL)->title, "Node 2 is 12 s behind.");
+    ck_assert_str_eq(expect("behind", WARNING_NORMAL)->title, "Node 2 lags by 12 s.");
     figures[1][FIGURE_TROUBLES] = TROUBLE_LOADING; /* that takes a while */
     expect_calm();
 }

@@ -197,12 +197,12 @@ bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX])
         return fail(error, "%.300s: %s", dir, strerror(errno));
     }
     if (access(cert_path, F_OK) == 0 || access(key_path, F_OK) == 0) {
-        return fail(error, "%.300s has an authority already", dir);
+        return fail(error, "%.300s has a CA already", dir);
     }
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *cert = key != NULL ? make_root(key) : NULL;
     const bool ok = cert != NULL ? write_pem(key_path, NULL, key, error) && write_pem(cert_path, cert, NULL, error)
-                                 : openssl_fail(error, "the authority can't be made");
+                                 : openssl_fail(error, "the CA can't be made");
     X509_free(cert);
     EVP_PKEY_free(key);
     return ok;
@@ -246,7 +246,7 @@ bool authority_issue(const char *dir, const struct certificate_request *request,
     EVP_PKEY *issuer_key = read_key(key_path);
     const bool ok = issuer != NULL && issuer_key != NULL
                         ? issue(dir, request, issuer, issuer_key, error)
-                        : fail(error, "%.300s has no authority that can be read: lockstep cert init %.100s", dir, dir);
+                        : fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
     EVP_PKEY_free(issuer_key);
     X509_free(issuer);
     return ok;

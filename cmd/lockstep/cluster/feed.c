@@ -33,20 +33,20 @@ static const char usage_text[] =
     "The cluster must keep changes: lockstep cli CONFIG SET feed yes\n"
     "\n" SEEDS_TEXT "  --prefix TEXT           only keys that begin with TEXT\n"
     "  --from REVISION         changes after this revision (default: from now on)\n"
-    "  --position FILE         keep the place in FILE. If the file is there, go on from\n"
-    "                          that place, whatever --from says\n"
+    "  --position FILE         keep the position in FILE. If the file exists, resume\n"
+    "                          from there, whatever --from says\n"
     "  --json                  print each change as one JSON object on a line\n"
-    "  --exec COMMAND          don't print changes, but run COMMAND for each few of them,\n"
-    "                          with the changes as its input. The place moves on when it\n"
+    "  --exec COMMAND          don't print changes, but run COMMAND for each batch of them,\n"
+    "                          with the changes as its input. The position advances when it\n"
     "                          has succeeded\n"
     "  --once                  stop when there are no further changes\n"
-    "  --timeout-ms T          time to connect, and for each answer (default 5000)\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --help                  show this help\n"
     "\n"
     "Exit codes:\n"
     "  0  stopped as asked: by a signal, or with --once\n" EXIT_TEXT
     "  3  the changes after this revision are gone from all nodes: read the keys, then\n"
-    "     go on from the revision in the message\n";
+    "     resume from the revision in the message\n";
 
 struct feed {
     struct seeds seeds;
@@ -115,7 +115,7 @@ static bool position_load(struct feed *f)
     (void)fclose(file);
     text[strcspn(text, "\n")] = '\0';
     if (!some || !is_position(text)) {
-        fprintf(stderr, "lockstep feed: %s holds no place in the feed\n", f->file);
+        fprintf(stderr, "lockstep feed: %s holds no position in the feed\n", f->file);
         return false;
     }
     memcpy(f->position, text, sizeof text);

@@ -26,7 +26,7 @@ static const char usage_text[] =
     "\n" SEEDS_TEXT "  --watch                 show them again every second, until Ctrl-C\n"
     "  --may-stop NODE         exit with 3 if the cluster would lose its majority without\n"
     "                          this node, since others are down or lagging; else with 0\n"
-    "  --timeout-ms T          time to connect, and for each answer (default 1000)\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 1000)\n"
     "  --json                  print one JSON object; what is unknown is null\n"
     "  --help                  show this help\n"
     "\n"

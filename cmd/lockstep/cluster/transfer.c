@@ -17,7 +17,7 @@ static const char usage_text[] =
     "NODE is the id of the new leader. Without it, the most up-to-date node takes\n"
     "over. Commands that arrive during the transfer wait, and the new leader executes\n"
     "them. Prints who leads.\n"
-    "\n" SEEDS_TEXT "  --timeout-ms T          time to connect, and for each answer (default 5000)\n"
+    "\n" SEEDS_TEXT "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --help                  show this help\n"
     "\n"
     "Exit codes:\n"

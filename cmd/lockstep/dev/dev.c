@@ -49,7 +49,7 @@ static const char usage_text[] =
     "start finds the data again. Kill a node to see what happens; to start it again,\n"
     "type its number and Enter.\n"
     "\n"
-    "With --regions, the nodes behave as if they stood in several regions of the world.\n"
+    "With --regions, the nodes behave as if they were in several regions of the world.\n"
     "To kill a region, type its name and Enter; the same again starts it.\n"
     "\n"
     "  --nodes N                how many nodes, 1 to 9 (default 3); with --regions in each\n"

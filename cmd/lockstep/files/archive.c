@@ -45,7 +45,7 @@ static const char usage_text[] =
     "  --once                  stop when everything that is committed now is archived\n"
     "  --base                  take a new base backup first, so that a restore is faster\n"
     "  --sync-ms T             what was archived is on disk after T ms (default 1000)\n"
-    "  --timeout-ms T          time to connect, and for each answer (default 5000)\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --quiet                 print only errors\n"
     "  --help                  show this help\n"
     "\n"

@@ -148,7 +148,7 @@ static void loss_print(const struct restore *r, const struct content *content)
     }
     if (!complete) {
         fprintf(out,
-                "Every write behind entry %" PRIu64
+                "Every write after entry %" PRIu64
                 ", acknowledged at %s or later, is lost.\nThe last entries may hold writes that were never "
                 "acknowledged (-UNKNOWN). They are kept.\n",
                 m->index, when);
@@ -278,7 +278,8 @@ static int restore_run(struct restore *r)
     if (ok && r->recover) {
         loss_print(r, &content);
         if (!r->accept) {
-            snprintf(error, sizeof error, "this was a dry run; nothing is written. To go on, add --accept-data-loss");
+            snprintf(error, sizeof error,
+                     "this was a dry run; nothing is written. To continue, add --accept-data-loss");
             ok = false;
         }
     }

@@ -265,12 +265,12 @@ static bool accepts_loss(struct work *w)
         const struct snapshot_meta *m = &w->groups[i].content.meta;
         point_format_time(when, m->cluster_time_ms);
         fprintf(out,
-                "%s: entries up to index %" PRIu64 " of term %" PRIu64 ", cluster time %s. Every write behind them is "
+                "%s: entries up to index %" PRIu64 " of term %" PRIu64 ", cluster time %s. Every write after them is "
                 "lost\n",
                 w->groups[i].name, m->index, m->term, when);
     }
     (void)snprintf(w->error, sizeof w->error,
-                   "this was a dry run; nothing is written. To go on, add --accept-data-loss");
+                   "this was a dry run; nothing is written. To continue, add --accept-data-loss");
     return w->r->old_dir == NULL || w->r->accept;
 }
 

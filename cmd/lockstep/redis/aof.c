@@ -118,7 +118,7 @@ static bool replay_commands(struct aof *aof, struct command_file *commands, uint
                     "redis-check-aof --fix removes it",
                     path, replay.in_transaction ? "transaction" : "command");
     } else {
-        import_fail("%s: the data behind byte %" PRIu64 " can't be read: %s", path, commands->at,
+        import_fail("%s: the data after byte %" PRIu64 " can't be read: %s", path, commands->at,
                     next == COMMAND_FILE_FAILED ? strerror(errno) : "it is damaged");
     }
     return false;

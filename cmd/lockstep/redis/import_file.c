@@ -213,7 +213,7 @@ static int copy_and_check(struct import *import, struct rdb_file *file, const ch
     find_cluster(import);
     const bool continues = !import->restarts && progress_read(import, file, progress_path);
     if (continues) {
-        fprintf(stderr, "lockstep import: continuing behind %" PRIu64 " keys, as %s says\n", import->keys,
+        fprintf(stderr, "lockstep import: continuing after %" PRIu64 " keys, as %s says\n", import->keys,
                 progress_path);
     } else if (!import->replaces && !import_cluster_is_empty(import)) {
         return EXIT_FAILED;

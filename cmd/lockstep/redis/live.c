@@ -483,7 +483,7 @@ static bool choose_mode(struct live *live)
                         source->error);
             return false;
         }
-        import_fail("warning: the server does not tell what changes, so stop its clients before the import (%s)",
+        import_fail("warning: the server does not report changes, so stop its clients before the import (%s)",
                     source->error);
         source->error[0] = '\0';
     }

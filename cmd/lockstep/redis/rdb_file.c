@@ -324,13 +324,13 @@ enum rdb_item_kind rdb_file_next(struct rdb_file *file, struct rdb_item *item)
     }
     if (kind == RDB_ITEM_FAILED && !is_known(op, file->version)) {
         fail(file,
-             "behind byte %" PRIu64 " is an item of RDB type %" PRIu64 ", which Lockstep does not have, and can't read "
+             "after byte %" PRIu64 " is an item of RDB type %" PRIu64 ", which Lockstep does not have, and can't read "
              "past. Delete such keys, or use --from, which names them and leaves them out",
              file->at, op);
         return kind;
     }
     if (kind == RDB_ITEM_FAILED) {
-        fail(file, "the data behind byte %" PRIu64 " can't be read: it is damaged", file->at);
+        fail(file, "the data after byte %" PRIu64 " can't be read: it is damaged", file->at);
         return kind;
     }
     item->database = file->database;

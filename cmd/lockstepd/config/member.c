@@ -104,7 +104,7 @@ bool config_parse_member(const char *text, struct config_member *member, char *e
     }
     if (m.peer_port > CONFIG_PORT_MAX) {
         (void)snprintf(error, CONFIG_ERROR_MAX,
-                       "bad member '%.100s': PORT + %u is above %u, so write a PEERPORT behind it", text,
+                       "bad member '%.100s': PORT + %u is above %u, so write a PEERPORT after it", text,
                        CONFIG_PEER_PORT_DISTANCE, CONFIG_PORT_MAX);
         return false;
     }

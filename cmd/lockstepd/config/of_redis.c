@@ -46,7 +46,7 @@ static const struct {
     {{"tls-client-*"},
      {.reason = "a node has one certificate for both directions", .instead = "use tls-cert-file", .matters = true}},
     {{"tls-ca-cert-dir"},
-     {.reason = "authorities are read from one file", .instead = "use tls-ca-cert-file", .matters = true}},
+     {.reason = "CA certificates are read from one file", .instead = "use tls-ca-cert-file", .matters = true}},
     {{"tls-cipher*", "tls-dh-params-file", "tls-prefer-server-ciphers"},
      {.reason = "only the versions of TLS can be chosen", .instead = "use tls-protocols", .matters = true}},
     {{"tls-auto-reload-interval"}, {.reason = "a node reads its certificate again when the file changes"}},

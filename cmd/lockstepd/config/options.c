@@ -19,7 +19,7 @@ static const struct config_option options[] = {
     {"dir", CONFIG_TEXT, FIELD(dir), 1, 4000, "data", CONFIG_FIXED,
      "Data directory. It is created if it does not exist."},
     {"include", CONFIG_TEXT, FIELD(include), 1, 4000, "", CONFIG_FIXED,
-     "Read another file at this place, or all files that match a pattern such as /etc/lockstep.d/*.conf. May be given "
+     "Read another file at this point, or all files that match a pattern such as /etc/lockstep.d/*.conf. May be given "
      "several times. Of an option in several files, the last value counts."},
     {"bind", CONFIG_TEXT, FIELD(bind), 1, 2000, "127.0.0.1", CONFIG_FIXED,
      "Addresses or host names to listen on, for clients and for other nodes: up to 16, separated by blanks. * is all "
@@ -36,14 +36,15 @@ static const struct config_option options[] = {
     {"tls-port", CONFIG_NUMBER32, FIELD(tls_port), 0, CONFIG_PORT_MAX, "0", CONFIG_FIXED,
      "Port for clients with TLS. 0: none."},
     {"tls-cert-file", CONFIG_TEXT, FIELD(tls_cert_file), 0, 4000, "", CONFIG_NODE,
-     "Certificate of this node, in PEM format. Certificates between it and the authority follow in the same file. The "
+     "Certificate of this node, in PEM format. Intermediate certificates follow in the same file. The "
      "node reads the file again when it changes, and after SIGHUP."},
     {"tls-key-file", CONFIG_TEXT, FIELD(tls_key_file), 0, 4000, "", CONFIG_NODE,
      "Private key of that certificate, in PEM format and without a password."},
     {"tls-ca-cert-file", CONFIG_TEXT, FIELD(tls_ca_file), 0, 4000, "", CONFIG_NODE,
-     "Certificates of the authorities that this node trusts, in PEM format."},
+     "Certificates of the CAs that this node trusts, in PEM format."},
     {"tls-auth-clients", CONFIG_AUTH, FIELD(tls_auth_clients), 0, 0, "yes", CONFIG_NODE,
-     "Must clients of tls-port have a certificate of a trusted authority? optional: only if they give one."},
+     "Mutual TLS: must clients of tls-port have a certificate from a trusted CA? optional: it is verified if they send "
+     "one."},
     {"tls-protocols", CONFIG_TEXT, FIELD(tls_protocols), 0, 40, "", CONFIG_NODE,
      "Versions of TLS: TLSv1.2, TLSv1.3, or \"TLSv1.2 TLSv1.3\". Without this option, both."},
     {"peer-auth", CONFIG_AUTH, FIELD(peer_auth), 0, 0, "yes", CONFIG_FIXED,
@@ -75,23 +76,23 @@ static const struct config_option options[] = {
      "Milliseconds between the leader's heartbeats, at most a third of election-timeout-ms. 0: a tenth of it. For new "
      "groups, and when lockstep group set changes the election timeout."},
     {"clock-rate-error-ppm", CONFIG_NUMBER32, FIELD(clock_rate_error_ppm), 1, 100000, "10000", CONFIG_FIXED,
-     "How much too fast or too slow the clock of any node may run, in parts per million. Must be the same on all "
+     "Largest clock drift of any node, in parts per million. Must be the same on all "
      "nodes."},
     {"leases", CONFIG_BOOL, FIELD(leases), 0, 0, "yes", CONFIG_CLUSTER,
      "yes: answer linearizable reads from memory. no: ask a majority for each of them. Use no on machines whose clocks "
-     "may stand still."},
+     "may pause, such as suspended VMs."},
     {"read-grants", CONFIG_GRANTS, FIELD(read_grants), 0, 0, "all", CONFIG_CLUSTER,
      "Which nodes answer linearizable reads from memory: all, or leader."},
     {"read-mode", CONFIG_TEXT, FIELD(read_mode), 1, 64, "linearizable", CONFIG_FIXED,
      "READMODE of new connections: linearizable, session, stale, or \"stale MAX-MS\"."},
     {"prefix-read-modes", CONFIG_TEXT, FIELD(prefix_read_modes), 0, 2000, "", CONFIG_FIXED,
      "Other modes for keys that begin with certain prefixes: PREFIX=MODE, separated by commas. They hold for "
-     "connections that don't use READMODE, so unmodified clients can read the copies of their own region."},
+     "connections that don't use READMODE, so unmodified clients can read the replicas in their own region."},
     {"rebuild", CONFIG_BOOL, FIELD(rebuild), 0, 0, "yes", CONFIG_NODE,
      "What a node does when its data differs from the majority's. yes: it takes the leader's data. no: it waits for an "
      "operator."},
     {"hand-over-when-slow", CONFIG_BOOL, FIELD(hand_over_when_slow), 0, 0, "yes", CONFIG_NODE,
-     "yes: a leader whose disk or processor delays writes four times as long as those of another node, and by at least "
+     "yes: a leader whose disk or CPU delays writes four times as long as those of another node, and by at least "
      "5 "
      "ms, hands leadership to that node after 10 s. It does so at most twice an hour."},
     {"databases", CONFIG_NUMBER32, FIELD(databases), 1, STORE_DATABASES, "16", CONFIG_CLUSTER,
@@ -113,8 +114,9 @@ static const struct config_option options[] = {
      "Which changes of keys are published to subscribers, in the letters of Redis: K and E choose the channels, A all "
      "changes."},
     {"maxmemory-policy", CONFIG_POLICY, FIELD(maxmemory_policy), 0, 0, "noeviction", CONFIG_CLUSTER,
-     "What happens when the data reaches maxmemory. noeviction: writes that add data get -OOM. Otherwise the leader "
-     "removes keys: of all keys, or of those with a time to live (volatile), the least recently used (lru), the least "
+     "Eviction policy, for when the data reaches maxmemory. noeviction: writes that add data get -OOM. Otherwise the "
+     "leader evicts keys: of all keys, or of those with a time to live (volatile), the least recently used (lru), the "
+     "least "
      "often used (lfu), any, or the one that expires first (ttl). Other nodes report a sample of their reads "
      "to it."},
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
@@ -140,16 +142,17 @@ static const struct config_option options[] = {
      "yes: the nodes keep the last changes of all keys on disk, and clients can follow them: XREAD STREAMS "
      "__feed__:PREFIX REVISION, or lockstep feed."},
     {"feed-size", CONFIG_SIZE64, FIELD(feed_bytes), 0, 16 * GIB, "256mb", CONFIG_NODE,
-     "Disk space for these changes, for each region. With less, clients can fall behind less far. 0: this node keeps "
+     "Disk space for the change feed, for each region. It limits how far a consumer can lag. 0: this node keeps "
      "none, whatever feed says."},
     {"repeat-writes", CONFIG_BOOL, FIELD(repeat_writes), 0, 0, "no", CONFIG_CLUSTER,
      "Accepted, and without effect: a node always retries the writes that were lost with a leader, and each is "
      "executed exactly once."},
     {"disk-reserve", CONFIG_SIZE64, FIELD(space_reserve_bytes), 0, 1024 * TIB, "64mb", CONFIG_FIXED,
-     "With less free disk space than this, a node gives up leadership. If no other node has room, writes that add data "
+     "With less free disk space than this, a node gives up leadership. If no other node has disk space, writes that "
+     "add data "
      "get -NOSPACE."},
     {"inflight-limit", CONFIG_SIZE64, FIELD(inflight_bytes), MIB, 64 * GIB, "16mb", CONFIG_FIXED,
-     "Size of the writes that may be on their way to other nodes at a time. Further writes wait."},
+     "Size of the writes that may be in flight to other nodes. Further writes wait (backpressure)."},
     {"log-tail", CONFIG_SIZE64, FIELD(log_tail_bytes), 0, 64 * GIB, "4mb", CONFIG_FIXED,
      "Size of the newest part of the log that is kept in memory, to be sent to followers."},
     {"batch-size", CONFIG_SIZE32, FIELD(batch_bytes_max), KIB, 64 * MIB, "256kb", CONFIG_CLUSTER,
@@ -169,8 +172,8 @@ static const struct config_option options[] = {
     {"proto-max-bulk-len", CONFIG_SIZE64, FIELD(proto_max_bulk_len), MIB, 512 * MIB, "512mb", CONFIG_FIXED,
      "Largest argument of a command."},
     {"tracking-table-max-keys", CONFIG_NUMBER64, FIELD(tracking_keys_max), 0, INT64_MAX, "1000000", CONFIG_NODE,
-     "Keys of which a node remembers that clients with CLIENT TRACKING have read them. Above it, clients are told that "
-     "the oldest of them have changed. 0: no limit."},
+     "Most keys that a node tracks for client-side caching (CLIENT TRACKING). Above it, the oldest are invalidated. 0: "
+     "no limit."},
     {"slowlog-log-slower-than", CONFIG_SIGNED, FIELD(slowlog_us), 0, 0, "10000", CONFIG_NODE,
      "SLOWLOG keeps commands on which the node has worked for so many microseconds. 0: all commands, -1: none. Below "
      "1000, each command costs a little more."},
@@ -179,7 +182,7 @@ static const struct config_option options[] = {
     {"latency-monitor-threshold", CONFIG_NUMBER64, FIELD(latency_threshold_ms), 0, YEAR_S, "0", CONFIG_NODE,
      "LATENCY keeps events that have taken so many milliseconds. 0: none."},
     {"timeout", CONFIG_NUMBER32, FIELD(timeout_s), 0, YEAR_S, "0", CONFIG_NODE,
-     "Disconnect a client that has sent nothing for this many seconds. 0: never."},
+     "Idle timeout: disconnect a client that has sent nothing for this many seconds. 0: never."},
     {"tcp-keepalive", CONFIG_NUMBER32, FIELD(tcp_keepalive_s), 0, 86400, "300", CONFIG_FIXED,
      "Seconds between TCP keep-alive probes to clients. 0: none."},
     {"hash-max-listpack-entries", CONFIG_NUMBER64, FIELD(hash_entries), 0, INT64_MAX, "512", CONFIG_CLUSTER,

@@ -77,7 +77,7 @@ void usage_print(void)
     }
     fputs("\n"
           "Signals:\n"
-          "  TERM, INT  stop: hand leadership over, answer what is under way, then exit;\n"
+          "  TERM, INT  stop: hand leadership over, answer pending commands, then exit;\n"
           "             a second signal ends the process at once\n"
           "  HUP        open the log file again\n"
           "\n"

@@ -256,7 +256,7 @@ static void write_events(struct resp_buffer *out, struct sessions *owner)
         number(out, "took_ms", e->took_ms);
         if (e->kind == EVENT_HANDOVER) {
             number(out, "to", e->to);
-            string(out, "why", e->was_full ? "its disk was full" : "its disk or its processor was slow");
+            string(out, "why", e->was_full ? "its disk was full" : "its disk or its CPU was slow");
         }
         text(out, "}");
     }

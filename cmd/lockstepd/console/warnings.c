@@ -270,10 +270,11 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
     w->hurts = true;
     title(w, "Writes%s fail: there is no leader.", of_group(group).text);
     if (s.up < s.needed) {
-        explain(w,
-                "This node reaches %u of %u voting nodes, and a leader needs %u. Nothing is lost. Writes go on as soon "
-                "as enough nodes are back.",
-                s.up, s.voters, s.needed);
+        explain(
+            w,
+            "This node reaches %u of %u voting nodes, and a leader needs %u. Nothing is lost. Writes resume as soon "
+            "as enough nodes are back.",
+            s.up, s.voters, s.needed);
         start_voters(f, group, w);
         if (group->home[0] != '\0') {
             step(w,
@@ -324,7 +325,7 @@ static void look_at_memory(struct finder *f, const struct fact_group *group)
         used);
     step(w, "Delete keys, or raise the limit if the nodes have the memory.", NULL,
          "lockstep cli %s CONFIG SET maxmemory BYTES", f->addresses);
-    step(w, "Or let the cluster remove keys that were not used lately.", NULL,
+    step(w, "Or let the cluster evict the least recently used keys.", NULL,
          "lockstep cli %s CONFIG SET maxmemory-policy allkeys-lru", f->addresses);
 }
 
@@ -440,7 +441,7 @@ static void look_at_data(struct finder *f, const struct fact_node *node, uint64_
     explain(
         w, "The node answers no reads until it has copied the leader's data, which it does by itself. The cause may be "
            "faulty memory: test the machine.");
-    step(w, "See how far it is: the field rebuild.", NULL, "lockstep cli %s INFO lockstep",
+    step(w, "See its progress in the field rebuild.", NULL, "lockstep cli %s INFO lockstep",
          flags_for(f->facts, node).text);
 }
 
@@ -459,7 +460,7 @@ static void look_at_disk(struct finder *f, const struct fact_node *node, uint64_
           node->id);
     explain(w,
             "%" PRIu64
-            " MB are free. A node without room can't lead. If most nodes have none, writes that add data get "
+            " MB are free. A node without disk space can't lead. If most nodes have none, writes that add data get "
             "-NOSPACE.",
             free_bytes >> 20);
     step(w, "See what takes the space, and free some. No restart is needed.", node->host,
@@ -493,7 +494,7 @@ static void look_at_certificate(struct finder *f, const struct fact_node *node)
         title(w, "The certificate of node %" PRIu64 " expires in %s.", node->id, span_of(end_s - now_s).text);
         explain(w, "After that, clients and other nodes refuse new connections with it.");
     }
-    step(w, "Make a new one where the authority is, and copy it to the node.", NULL,
+    step(w, "Make a new one on the host that has the CA key, and copy it to the node.", NULL,
          "lockstep cert add ca %" PRIu64 " %s", node->id, node->host);
     service_step(f, w, "The node reads it without a restart.", node->host, "systemctl reload lockstepd");
 }
@@ -528,10 +529,9 @@ static void look_for_lag(struct finder *f, const struct fact_node *node, uint64_
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "behind", node->id);
-    title(w, "Node %" PRIu64 " is %s behind.", node->id, span_of(age_ms / 1000).text);
-    explain(
-        w,
-        "It forwards reads to the leader, which takes longer. Its processor or disk may be busy, or its network slow.");
+    title(w, "Node %" PRIu64 " lags by %s.", node->id, span_of(age_ms / 1000).text);
+    explain(w,
+            "It forwards reads to the leader, which takes longer. Its CPU or disk may be busy, or its network slow.");
     step(w, "See what keeps the host busy.", node->host, "top -b -n 1 | head -n 15");
 }
 

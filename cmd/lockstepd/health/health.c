@@ -71,7 +71,7 @@ static const char *trouble_of_lag(struct group *group)
 static const char *trouble_of_copy(struct group *group)
 {
     if (replica_reads_refused(group_replica(group))) {
-        return "this node's data is in doubt";
+        return "this node's data may have diverged";
     }
     return is_older(group, COPY_AGE_MS_MAX) ? "this node's copy is old" : NULL;
 }
@@ -113,7 +113,7 @@ static void follow_certificate(struct health *h)
     }
     h->certificates = version;
     if (!load_keys(c, &error)) {
-        node_log(h->node, 0, "the health port goes on with the old certificate: %s", error);
+        node_log(h->node, 0, "the health port keeps the old certificate: %s", error);
     }
 }
 

@@ -142,7 +142,7 @@ static void write_databases(struct resp_buffer *out, const struct sample *s)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         buffer_printf(out, "redis_db_keys{db=\"db%u\"} %" PRIu64 "\n", i, info_database(s, i).keys);
     }
-    write_head(out, "redis_db_keys_expiring", "gauge", "Keys with a deadline.");
+    write_head(out, "redis_db_keys_expiring", "gauge", "Keys with a TTL.");
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         buffer_printf(out, "redis_db_keys_expiring{db=\"db%u\"} %" PRIu64 "\n", i, info_database(s, i).with_deadline);
     }

@@ -144,11 +144,10 @@ static void warn_of_expiry(const struct certificates *s)
         return;
     }
     if (left_s <= 0) {
-        say(s, LOG_LEVEL_ERROR, "the certificate in %s has expired: put a new one in its place",
-            s->config->tls_cert_file);
+        say(s, LOG_LEVEL_ERROR, "the certificate in %s has expired: replace it", s->config->tls_cert_file);
     } else {
-        say(s, LOG_LEVEL_WARNING, "the certificate in %s expires in %lld days: put a new one in its place",
-            s->config->tls_cert_file, left_s / (24 * 60 * 60));
+        say(s, LOG_LEVEL_WARNING, "the certificate in %s expires in %lld days: replace it", s->config->tls_cert_file,
+            left_s / (24 * 60 * 60));
     }
 }
 

@@ -21,7 +21,7 @@
     X(LATENCY_SNAPSHOT, "snapshot", "an iteration of the event loop while a snapshot was being taken",                 \
       "Lower snapshot-rate: the snapshot takes longer, and slows clients down less.")                                  \
     X(LATENCY_TURN, "turn", "an iteration of the event loop, in which all clients wait",                               \
-      "Look for slow commands first. If there are none, the machine has too few processor cores for what runs on it.")
+      "Look for slow commands first. If there are none, the machine has too few CPU cores for what runs on it.")
 
 enum latency_event {
 #define EVENT(constant, name, what, advice) constant,

@@ -72,7 +72,7 @@ static void give_block(struct snapshot_source *source)
     }
     size_t len = snapshot_block_bytes(block.stored_len);
     if (skip + len > source->req.len || !snapshot_block_body_ok(bytes, &block)) {
-        answer_error(source, SNAPSHOT_DAMAGED, "its content is damaged");
+        answer_error(source, SNAPSHOT_DAMAGED, "its data is damaged");
         return;
     }
     struct snapshot_position next = at;

@@ -789,9 +789,9 @@ static bool confirm(void)
     char line[8] = "";
 
     text_print(
-        "If the nodes that don't answer still run, they may go on to serve clients, and what those write will be "
+        "If the nodes that don't answer still run, they may continue to serve clients, and what those write will be "
         "lost, too. So stop these nodes first. The other nodes restart, one after the other.");
-    printf("Are the lost nodes stopped? Type yes to go on: ");
+    printf("Are the lost nodes stopped? Type yes to continue: ");
     (void)fflush(stdout);
     return fgets(line, sizeof line, stdin) != NULL && strcmp(line, "yes\n") == 0;
 }

@@ -22,7 +22,7 @@
 
 #define COMMON_OPTIONS_TEXT                                                                                            \
     SEEDS_TEXT                                                                                                         \
-    "  --timeout-ms T          time to connect, and for each answer (default 1000)\n"                                  \
+    "  --timeout-ms T          timeout to connect and for each reply (default 1000)\n"                                 \
     "  --wait SECONDS          how long to try and to wait for a change (default 60)\n"
 
 static const char region_usage[] =
@@ -30,9 +30,9 @@ static const char region_usage[] =
     "Show the regions of a cluster, and move the homes of its groups.\n"
     "\n"
     "Actions:\n"
-    "  status             show regions, groups, and how old the copies are\n"
+    "  status             show regions, groups, and replication lag\n"
     "  move GROUP REGION  move the home of a group; its leader and its voters\n"
-    "                     follow while clients go on\n"
+    "                     follow, without downtime\n"
     "  recover            when a region is lost for good: make new groups of all groups\n"
     "                     that have lost most of their voters, from the newest copies\n"
     "  remove REGION      remove all nodes of a region from the cluster\n"
@@ -46,7 +46,7 @@ static const char region_usage[] =
     "  --help                  show this help\n"
     "\n"
     "What status shows:\n"
-    "  voters    where the nodes stand that have to store a write\n"
+    "  voters    where the nodes are that have to store a write\n"
     "  survives  what may fail without the loss of a write: a node, or a region\n"
     "  lag       a read from the copy in a region misses at most the writes of\n"
     "            this many milliseconds\n"
@@ -68,9 +68,9 @@ static const char group_usage[] =
     "                           is damaged or lost; the node restarts\n"
     "\n"
     "Settings:\n"
-    "  survives node     all voters stand at home: writes are fast, and stop while\n"
+    "  survives node     all voters are at home: writes are fast, and stop while\n"
     "                    the region is lost\n"
-    "  survives region   voters stand in three regions: each write takes a round\n"
+    "  survives region   voters are in three regions: each write takes a round\n"
     "                    trip to the next one, and another region takes over\n"
     "  reads home        only the home answers linearizable reads from memory\n"
     "  reads everywhere  all regions do, and each write waits for all of them\n"

@@ -29,7 +29,7 @@ void reply_change(struct call *call, struct group *group, enum replica_status st
         not_leader(call, group);
         return;
     case REPLICA_BUSY:
-        call_error(call, ERROR_CHANGE_LATER, why[0] != '\0' ? why : "a transfer of leadership is under way");
+        call_error(call, ERROR_CHANGE_LATER, why[0] != '\0' ? why : "a transfer of leadership is in progress");
         return;
     default:
         call_error(call, "ERR %s", why[0] != '\0' ? why : replica_strerror(status));

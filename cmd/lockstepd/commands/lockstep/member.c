@@ -65,7 +65,7 @@ static bool region_argument(struct call *call, uint64_t id, struct config_member
         }
     }
     if (has_regions && member->region[0] == '\0') {
-        call_error(call, "ERR name the node's region behind its address: LOCKSTEP STATUS shows the regions");
+        call_error(call, "ERR name the node's region after its address: LOCKSTEP STATUS shows the regions");
         return false;
     }
     return true;

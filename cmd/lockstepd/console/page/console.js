@@ -218,14 +218,14 @@ function nodes(data) {
       [bytes(now.resident), level(now.resident, now.memory_limit)], [bytes(now.disk_free), level(now.disk_total - now.disk_free, now.disk_total)],
       `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "no") : span(now.age_ms / 1000), span(now.uptime_s)];
   });
-  return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["Processor", "number", 1], ["Memory", "number", 1],
-    ["Disk free", "number", 1], ["Log write", "number", 1], ["Behind", "number behind", 1], ["Up", "number", 1]], rows, "This node is no member of a cluster yet.");
+  return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["CPU", "number", 1], ["Memory", "number", 1],
+    ["Disk free", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Uptime", "number", 1]], rows, "This node is no member of a cluster yet.");
 }
 
 const SURVIVES = { nothing: "no further failure", node: "loss of one node", nodes: "loss of two nodes", region: "loss of any region" };
 function groups(data) {
   const weak = group => group.survives === "nothing" && data.nodes.length > 1;
-  return table([["Keys of", ""], ["Leader", "", 1], ["Votes", "", 1], ["Keys", "number", 1], ["Data", "number", 1], ["Tolerates", "last", 1]], data.groups.map(group => [
+  return table([["Keys of", ""], ["Leader", "", 1], ["Voters", "", 1], ["Keys", "number", 1], ["Data", "number", 1], ["Tolerates", "last", 1]], data.groups.map(group => [
     [el("b", null, group.name || "all"), group.home && group.home !== group.name ? el("small", null, ` at home in ${group.home}`) : ""],
     group.leader ? `node ${group.leader}` : el("span", { class: "bad" }, "✕ none"),
     group.voters.map(id => el("span", { class: `badge ${id === group.leader ? "leader" : data.nodes.find(node => node.id === id)?.up ? "" : "bad gone"}` }, id)),
@@ -234,7 +234,7 @@ function groups(data) {
 }
 
 function slow(data) {
-  return table([["Took", "number"], ["Command", "wide"], ["At", "number"]], data.slow.map(entry => [
+  return table([["Duration", "number"], ["Command", "wide"], ["At", "number"]], data.slow.map(entry => [
     micros(entry.us).join(" "), el("code", { title: `from ${entry.client}` }, entry.command), clock(entry.time_s)]),
     "No command has kept this node busy for long.", false);
 }
@@ -268,7 +268,7 @@ function top(data) {
 }
 function traffic(data) {
   const names = [...new Set(data.nodes.map(node => node.region))], ago = state.moment === null ? 0 : (POINTS - 1 - state.moment) * data.point_s;
-  const head = el("header", null, el("h2", null, "What clients get"),
+  const head = el("header", null, el("h2", null, "Traffic"),
     el("label", { class: "moment" }, ago ? `${span(ago)} ago` : "now",
       el("input", { type: "range", id: "moment", min: 0, max: POINTS - 1, value: state.moment ?? POINTS - 1, "aria-label": "Time of the numbers" })));
   return el("section", null, head, el("div", { class: `traffic ${names.length < 2 ? "alone" : ""}` },
@@ -280,7 +280,7 @@ function view(data) {
     answer(data), data.nodes.length ? traffic(data) : null,
     section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
     el("div", { class: "halves" },
-      el("div", null, section("What happened", "", events(data)), data.slow && section("Slow commands", `on node ${data.node}`, slow(data))),
+      el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.node}`, slow(data))),
       el("div", null, section("Backups", "", backups(data)), data.hot && section("Hot keys", `on node ${data.node}, last minute`, hot(data)))))];
 }
 function login() {
@@ -329,7 +329,7 @@ async function ask() {
 
 async function send(path, headers) {
   const answer = await fetch(path, { method: "POST", headers });
-  state.error = answer.ok ? "" : answer.status === 401 ? "No such user, or another password." : await answer.text();
+  state.error = answer.ok ? "" : answer.status === 401 ? "Wrong user or password." : await answer.text();
   if (answer.ok) await ask(); else draw();
 }
 

@@ -204,7 +204,7 @@ void successors_tick(struct node *node)
         }
         if (!group_is_retired(group)) {
             node_log(node, LOG_LEVEL_WARNING,
-                     "%s: this group was lost, and a new one takes its place. `lockstep region recover` brings it to "
+                     "%s: this group was lost, and a new one replaces it. `lockstep region recover` brings it to "
                      "this node",
                      group_name(group));
         }

@@ -376,7 +376,7 @@ static void told_lost(struct node_links *l, uint64_t peer_id, const struct known
     }
     if (!group_is_retired(l->config.group)) {
         l->config.log(l->config.ctx, LOG_LEVEL_WARNING,
-                      "this group was lost while this node was away, and a new one has taken its place");
+                      "this group was lost while this node was away, and a new one has replaced it");
         group_retire(l->config.group);
     }
     if (is_sure) {

@@ -10,7 +10,7 @@
 
 /* A follower may be far behind the replies. Of older revisions than these the client is told. */
 #define MADE_MAX 4096u
-#define NO_MEMORY "out of memory: the client could not be told of changes any more"
+#define NO_MEMORY "out of memory: the client could not be notified of changes any more"
 
 /* What the client may have to be told of one command or transaction. */
 struct message {

@@ -250,7 +250,7 @@ static void take_key(void *ctx, struct iovec name, unsigned use)
 
     if (!remember(s->owner->trackings, t, name,
                   t->own != NULL && (may_write || own_changes_are_coming(t->own, s->at->group)))) {
-        conn_close(s->conn, "out of memory: the client could not be told of changes any more");
+        conn_close(s->conn, "out of memory: the client could not be notified of changes any more");
     }
 }
 

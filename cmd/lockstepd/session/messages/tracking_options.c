@@ -144,7 +144,7 @@ bool tracking_options_check(struct call *call, const struct tracking_options *op
         error = "ERR SINCE and REDIRECT can't be combined: the position could overtake messages on the other "
                 "connection";
     } else if (options->has_since && call->proto == 2) {
-        error = "ERR SINCE needs HELLO 3: otherwise the client is told nothing";
+        error = "ERR SINCE needs HELLO 3: otherwise the client gets no invalidations";
     }
     if (error != NULL) {
         call_error(call, "%s", error);
