@@ -25,6 +25,7 @@
 #include "cmd/lockstepd/node/leave.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/node/node_dir.h"
+#include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
 
@@ -40,6 +41,7 @@ struct program {
     struct sessions *sessions;
     struct health_startup *startup; /* until `health` takes over */
     struct health *health;
+    struct sentinel *sentinel;
     uv_signal_t signals[3];
     uv_async_t shutdown;
     struct leave leave;
@@ -124,6 +126,7 @@ static void left_cb(void *ctx)
 {
     struct program *program = ctx;
     health_close(program->health);
+    sentinel_close(program->sentinel);
     sessions_stop(program->sessions);
     node_stop(program->node);
 }
@@ -272,6 +275,7 @@ static int run(struct program *program)
     if (status == START_OK) {
         sessions_attach(program->sessions, program->node, &program->loop);
         status = health_open(program->node, program->sessions, &program->loop, &program->health);
+        status = status == START_OK ? sentinel_open(program->sessions, &program->sentinel) : status;
         if (status != START_OK) {
             program->stopping = true;
             left_cb(program);

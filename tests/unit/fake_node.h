@@ -108,6 +108,11 @@ bool executor_has_leader(const struct executor *executor)
     (void)executor;
     return fake_is_led;
 }
+bool executor_awaits_leader(const struct executor *executor)
+{
+    (void)executor;
+    return false;
+}
 void executor_submit_as(struct exec_session *session, struct exec_request *request, struct exec_user user,
                         enum exec_read_mode mode, const struct store_request *in)
 {
@@ -493,9 +498,9 @@ void node_config_changed(struct node *node)
 }
 static uint64_t fake_last_leader;
 
-uint64_t node_last_leader(const struct node *node)
+uint64_t node_last_leader(struct node *node, const struct group *group)
 {
-    (void)node;
+    (void)node, (void)group;
     return fake_last_leader;
 }
 enum lost_data node_lost_data(struct node *node, uint64_t member)

@@ -2,6 +2,7 @@
  * with the members 1, 2 and 3, and node 4 was removed. The links are those of node 1, which dials node 3: the test
  * answers in its place. */
 #include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/links.h"
 
 #include <arpa/inet.h>
@@ -59,6 +60,18 @@ uint64_t replica_leader(const struct replica *replica)
 {
     (void)replica;
     return leader;
+}
+uint64_t replica_term(const struct replica *replica)
+{
+    (void)replica;
+    return 7;
+}
+static unsigned transfers;
+enum replica_status replica_transfer(struct replica *replica, uint64_t id)
+{
+    (void)replica, (void)id;
+    transfers++;
+    return REPLICA_OK;
 }
 void replica_peer_renewed(struct replica *replica, uint64_t peer)
 {
@@ -653,8 +666,9 @@ END_TEST
 START_TEST(frames_go_to_members_that_take_them)
 {
     static uint8_t figures[8] = {FIGURES_CHANNEL, 1}, waiter[8] = {WAITERS_CHANNEL, 1}, census[8] = {CENSUS_CHANNEL, 1};
-    static const uint32_t takes[] = {0, HELLO_FIGURES, HELLO_WAITERS, HELLO_CENSUS};
-    const uint8_t *const frames[] = {NULL, figures, waiter, census};
+    static const uint16_t takes[] = {0, HELLO_FIGURES, HELLO_WAITERS, HELLO_CENSUS, HELLO_HANDOVER};
+    static uint8_t handover[8] = {HANDOVER_CHANNEL, 1};
+    const uint8_t *const frames[] = {NULL, figures, waiter, census, handover};
     struct hello member = hello_of(3, 1);
     char answer[PEER_HELLO_BYTES_MAX], byte;
 
@@ -670,6 +684,7 @@ START_TEST(frames_go_to_members_that_take_them)
             node_links_tell(links, figures, sizeof figures);
             (void)node_links_send_waiter(links, 3, (struct iovec){waiter, sizeof waiter});
             (void)node_links_send_waiter(links, 3, (struct iovec){census, sizeof census});
+            (void)node_links_send_waiter(links, 3, (struct iovec){handover, sizeof handover});
             (void)uv_run(&loop, UV_RUN_NOWAIT);
         }
         if (takes[i] != 0) {
@@ -680,6 +695,18 @@ START_TEST(frames_go_to_members_that_take_them)
         }
         ck_assert_int_eq(close(called), 0);
     }
+}
+END_TEST
+
+START_TEST(request_to_hand_over_counts_in_its_term_only)
+{
+    const struct handover_frame late = handover_request(6), due = handover_request(7);
+
+    ck_assert(handover_receive(NULL, &late, sizeof late));
+    ck_assert(!handover_receive(NULL, &due, sizeof due - 1));
+    ck_assert_uint_eq(transfers, 0);
+    ck_assert(handover_receive(NULL, &due, sizeof due));
+    ck_assert_uint_eq(transfers, 1);
 }
 END_TEST
 
@@ -835,6 +862,7 @@ int main(void)
     tcase_add_test(cases, a_member_that_answers_without_its_data_is_noted);
     tcase_add_test(cases, frames_of_a_member_count_when_its_disk_is_known);
     tcase_add_test(cases, frames_go_to_members_that_take_them);
+    tcase_add_test(cases, request_to_hand_over_counts_in_its_term_only);
     tcase_add_test(cases, figures_of_a_member_are_heard);
     tcase_add_test(cases, strangers_make_room);
     tcase_add_test(cases, only_a_known_member_can_say_that_this_node_was_removed);

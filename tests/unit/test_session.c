@@ -710,7 +710,7 @@ END_TEST
 
 START_TEST(redirect_names_the_leader)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     fake_leader = 3;
     client_assert(&a, "GET foo", "-MOVED 12182 10.0.0.3:7373\r\n");
     client_assert(&a, "SET foo 1", "-MOVED 12182 10.0.0.3:7373\r\n");
@@ -718,18 +718,21 @@ START_TEST(redirect_names_the_leader)
 }
 END_TEST
 
-START_TEST(redirect_without_a_leader_is_clusterdown)
+START_TEST(redirect_without_a_living_leader_leaves_the_request_to_the_executor)
 {
     fake_config.redirect = true;
-    fake_leader = 0;
+    fake_leader = 3;
+    fake_is_led = false;
     (void)client_send(&a, "GET foo");
-    ck_assert_int_eq(strncmp(client_output(&a), "-CLUSTERDOWN ", 13), 0);
+    fake_assert_oldest("GET foo");
+    fake_finish_elements("-CLUSTERDOWN");
+    ck_assert_str_eq(client_output(&a), "-CLUSTERDOWN\r\n");
 }
 END_TEST
 
 START_TEST(redirect_spares_the_leader_and_commands_without_keys)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     (void)client_send(&a, "GET foo");
     fake_assert_oldest("GET foo");
     fake_finish_status("x");
@@ -741,7 +744,7 @@ END_TEST
 
 START_TEST(readonly_session_reads_here)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     fake_leader = 2;
     client_assert(&a, "READONLY", "+OK\r\n");
     (void)client_send(&a, "GET foo");
@@ -758,7 +761,7 @@ END_TEST
 
 START_TEST(redirected_command_aborts_its_transaction)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     fake_leader = 2;
     client_assert(&a, "MULTI", "+OK\r\n");
     client_assert(&a, "SET foo 1", "-MOVED 12182 10.0.0.2:7372\r\n");
@@ -768,7 +771,7 @@ END_TEST
 
 START_TEST(watch_is_redirected_too)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     fake_leader = 2;
     client_assert(&a, "WATCH foo", "-MOVED 12182 10.0.0.2:7372\r\n");
     ck_assert_uint_eq(fake_last, 0);
@@ -830,7 +833,7 @@ static Suite *session_suite(void)
         wait_on_another_node_says_what_the_majority_guarantees,
         connection_may_close_in_wait,
         redirect_names_the_leader,
-        redirect_without_a_leader_is_clusterdown,
+        redirect_without_a_living_leader_leaves_the_request_to_the_executor,
         redirect_spares_the_leader_and_commands_without_keys,
         readonly_session_reads_here,
         redirected_command_aborts_its_transaction,

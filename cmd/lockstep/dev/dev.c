@@ -64,6 +64,8 @@ static const char usage_text[] =
     "                           and so on, between regions P+5000 and so on\n"
     "  --console P              port of the first node's console, a web page; the others\n"
     "                           use P+1 and so on (default 1000 above --port; 0: none)\n"
+    "  --sentinel P             the same for the Sentinel ports (default 2000 above;\n"
+    "                           with --lockstepd none)\n"
     "  --election-timeout-ms T  passed on to the nodes\n"
     "  --logs                   show the logs of the nodes on standard error too\n"
     "  --lockstepd PATH         the server program (default: the one beside this program)\n"
@@ -115,19 +117,16 @@ static bool port_is_free(unsigned port)
     return error == 0;
 }
 
-/* Without --console, the nodes do without one rather than fail. */
-static void choose_console(struct dev *dev)
+/* Without its flag, the nodes do without a console or Sentinel rather than fail. */
+static uint32_t choose_port(const struct dev *dev, uint32_t given, uint32_t offset, const char *what)
 {
-    if (dev->console != UINT32_MAX) {
-        return;
-    }
-    dev->console = dev->port + DEV_CONSOLE_PORT_OFFSET;
-    for (uint32_t i = 0; i < dev->n_nodes && dev->console != 0; i++) {
-        if (port_try(dev->console + i) != 0) {
-            printf("port %" PRIu32 " is in use, so these nodes have no console\n", dev->console + i);
-            dev->console = 0;
+    for (uint32_t i = 0; i < dev->n_nodes && given == UINT32_MAX; i++) {
+        if (port_try(dev->port + offset + i) != 0) {
+            printf("port %" PRIu32 " is in use, so these nodes have no %s\n", dev->port + offset + i, what);
+            return 0;
         }
     }
+    return given == UINT32_MAX ? dev->port + offset : given;
 }
 
 static bool dir_make(const char *dir)
@@ -145,6 +144,7 @@ static bool ports_are_free(const struct dev *dev)
         const struct dev_node *node = &dev->nodes[i];
         if (!port_is_free(node->port) || !port_is_free(node->peer_port) ||
             (node->console_port != 0 && !port_is_free(node->console_port)) ||
+            (node->sentinel_port != 0 && !port_is_free(node->sentinel_port)) ||
             (dev_has_delay(dev) && !port_is_free(node->port + DEV_DELAY_PORT_OFFSET))) {
             return false;
         }
@@ -161,6 +161,7 @@ static bool name_nodes(struct dev *dev)
         node->port = dev->port + i;
         node->peer_port = node->port + DEV_PEER_PORT_OFFSET;
         node->console_port = dev->console != 0 ? dev->console + i : 0;
+        node->sentinel_port = dev->sentinel != 0 ? dev->sentinel + i : 0;
         node->log_fd = node->output_fd = -1;
         int len = snprintf(node->dir, sizeof(node->dir), "%s/node-%u", dev->dir, node->number);
         if (len < 0 || (size_t)len >= sizeof(node->dir)) {
@@ -179,7 +180,8 @@ static bool dev_prepare(struct dev *dev)
                 dev->port);
         return false;
     }
-    choose_console(dev);
+    dev->console = choose_port(dev, dev->console, DEV_CONSOLE_PORT_OFFSET, "console");
+    dev->sentinel = choose_port(dev, dev->sentinel, DEV_SENTINEL_PORT_OFFSET, "Sentinel port");
     if (!name_nodes(dev) || !ports_are_free(dev) || !dev_find_lockstepd(dev) || !dir_make(dev->dir)) {
         return false;
     }
@@ -395,7 +397,9 @@ static bool node_serves(const struct dev *dev, const struct dev_node *node, cons
     struct reply_item item;
     (void)snprintf(key, sizeof key, "%s:", dev->n_regions > 0 ? dev_region_name(node->region) : "");
     struct connection *connection = connection_open(address, STATUS_TIMEOUT_MS, true, error);
-    bool serves = connection != NULL && connection_call(connection, 2, words, &item) && item.type == ':';
+    bool serves = connection != NULL && connection_call(connection, 2, words, &item) &&
+                  (item.type == ':' ||
+                   (item.type == '-' && item.len > 6 && memcmp(item.text, "MOVED ", 6) == 0)); /* redirect yes */
     connection_close(connection);
     return serves;
 }
@@ -470,6 +474,10 @@ static int dev_run(struct dev *dev)
     } else {
         printf("node %" PRIu64 " leads; try: redis-cli -p %" PRIu32 " SET greeting hello\n", leader, dev->port);
     }
+    if (dev->sentinel != 0) {
+        printf("Sentinel clients use the ports %" PRIu32 " to %" PRIu32 "\n", dev->sentinel,
+               dev->sentinel + dev->n_nodes - 1);
+    }
     if (dev->console != 0) {
         printf("see all nodes in a browser: http://127.0.0.1:%" PRIu32 "\n", dev->console);
     }
@@ -497,6 +505,7 @@ static bool lockstepd_take(void *ctx, char *text)
         return false;
     }
     memcpy(dev->lockstepd, text, strlen(text) + 1);
+    dev->sentinel = dev->sentinel == UINT32_MAX ? 0 : dev->sentinel; /* an older server lacks the option */
     return true;
 }
 
@@ -524,8 +533,11 @@ static bool options_finish(struct dev *dev)
 int command_dev(int argc, char **argv)
 {
     /* too large for the stack */
-    static struct dev dev = {
-        .nodes_wanted = 3, .rtt_ms = RTT_MS_DEFAULT, .port = ADDRESS_PORT_DEFAULT, .console = UINT32_MAX};
+    static struct dev dev = {.nodes_wanted = 3,
+                             .rtt_ms = RTT_MS_DEFAULT,
+                             .port = ADDRESS_PORT_DEFAULT,
+                             .console = UINT32_MAX,
+                             .sentinel = UINT32_MAX};
     const struct option_rule rules[] = {
         {.name = "nodes", .u32 = &dev.nodes_wanted, .min = 1, .max = NODES_MAX},
         {.name = "regions", .u32 = &dev.n_regions, .min = 1, .max = DEV_REGIONS_MAX},
@@ -533,6 +545,7 @@ int command_dev(int argc, char **argv)
         {.name = "dir", .text = &dev.dir},
         {.name = "port", .u32 = &dev.port, .min = 1, .max = 65535},
         {.name = "console", .u32 = &dev.console, .min = 0, .max = 65535 - DEV_NODES_MAX},
+        {.name = "sentinel", .u32 = &dev.sentinel, .min = 0, .max = 65535 - DEV_NODES_MAX},
         {.name = "election-timeout-ms", .u32 = &dev.election_timeout_ms, .min = 1, .max = 3600000},
         {.name = "logs", .flag = &dev.logs},
         {.name = "lockstepd", .take = lockstepd_take, .ctx = &dev},

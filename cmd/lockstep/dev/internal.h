@@ -11,14 +11,16 @@
 #define DEV_REGIONS_MAX 5u
 #define DEV_PEER_PORT_OFFSET 10000u /* above the port for clients */
 #define DEV_CONSOLE_PORT_OFFSET 1000u
+#define DEV_SENTINEL_PORT_OFFSET 2000u
 #define DEV_DELAY_PORT_OFFSET 5000u /* there nodes of other regions reach the peer port */
 #define DEV_PATH_BYTES_MAX 4096
 #define DEV_LINE_BYTES_MAX 4096
 
 struct dev_node {
-    unsigned number;                        /* from 1 */
-    unsigned region;                        /* from 0; without regions 0 */
-    unsigned port, peer_port, console_port; /* console_port 0: none */
+    unsigned number; /* from 1 */
+    unsigned region; /* from 0; without regions 0 */
+    unsigned port, peer_port;
+    unsigned console_port, sentinel_port; /* 0: none */
     char dir[DEV_PATH_BYTES_MAX], log[DEV_PATH_BYTES_MAX + 8];
     pid_t pid;  /* 0: not running */
     bool died;  /* the node ended without being asked */
@@ -36,6 +38,7 @@ struct dev {
     uint32_t rtt_ms;                    /* between regions */
     uint32_t n_nodes;                   /* in all */
     uint32_t port, election_timeout_ms; /* 0: not given */
+    uint32_t sentinel;                  /* port of the first node's Sentinel; 0: none; UINT32_MAX: not given */
     uint32_t console;                   /* port of the first node's console; 0: none; UINT32_MAX: not given */
     char *dir;
     char lockstepd[DEV_PATH_BYTES_MAX];

@@ -73,6 +73,10 @@ static void arguments_fill(struct arguments *arguments, const struct dev *dev, c
     arguments_add(arguments, "%u", node->peer_port);
     arguments_add(arguments, "--health-port");
     arguments_add(arguments, "%u", node->console_port);
+    if (node->sentinel_port != 0) {
+        arguments_add(arguments, "--sentinel-port");
+        arguments_add(arguments, "%u", node->sentinel_port);
+    }
     arguments_add_members(arguments, dev, node);
     if (dev->election_timeout_ms > 0) {
         arguments_add(arguments, "--election-timeout-ms");

@@ -46,6 +46,12 @@ void reply_unknown_command(struct resp_buffer *out, const struct iovec *argv, un
 
 /* Arguments: see also store/arg.h. */
 bool arg_is_word(struct iovec argument); /* only printable ASCII characters, and no blanks */
+/* A web page can make a browser send commands in the body of a request to any port. As in Redis, the first line or the
+ * Host header of such a request ends the connection, before the body is looked at. */
+static inline bool arg_is_http(struct iovec name)
+{
+    return arg_is(name, "post") || arg_is(name, "host:");
+}
 /* May a client have this name? Otherwise the error is written. */
 bool call_takes_name(struct call *call, struct iovec name);
 /* Is argv[i] a password, or a rule of access control? It is shown nowhere. */

@@ -1,12 +1,13 @@
 /* CLUSTER describes the cluster in the terms of Redis Cluster, for clients that ask before they route commands. The
- * leader is the primary of all slots, and every other member is its replica. While no leader is known, the last one
- * keeps its place (node/members.h). */
+ * leader is the primary of all slots, and every other member is its replica. During an election the reply waits for
+ * its result (node/primary.h). If there is none, the last leader keeps its place. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/waiting/again.h"
 #include "store/keyslot.h"
 
 struct view {
@@ -17,52 +18,46 @@ struct view {
     const struct member *primary; /* NULL: this node knows no members */
 };
 
-/* A node that listens on all addresses is told to clients under the one they used. */
-static void replace_wildcard(struct member *member, struct conn *conn)
+static bool is_elected(struct sessions *owner, uint64_t since_us)
 {
-    if (strcmp(member->host, "0.0.0.0") != 0 && strcmp(member->host, "::") != 0) {
-        return;
-    }
-    const char *local = conn_local_name(conn);
-    if (local[0] == '/') { /* a Unix socket */
-        local = strchr(member->host, ':') != NULL ? "[::1]:0" : "127.0.0.1:0";
-    }
-    const char *colon = strrchr(local, ':');
-    size_t len = colon != NULL ? (size_t)(colon - local) : strlen(local);
-    if (len > 1 && local[0] == '[' && local[len - 1] == ']') {
-        local++;
-        len -= 2;
-    }
-    (void)snprintf(member->host, sizeof member->host, "%.*s", (int)len, local);
+    (void)since_us;
+    return primary_state_of(owner->first_group) != PRIMARY_ELECTING;
 }
 
-static void view_get(struct call *call, struct view *view)
+/* False: the command runs again after the election. */
+static bool view_get(struct call *call, struct view *view)
 {
+    static const struct again again = {.is_ready = is_elected, .ms_max = PRIMARY_WAIT_MS_MAX};
     struct node *node = call->session->owner->node;
+
+    if (!is_elected(call->session->owner, 0) && again_later(call, &again)) {
+        return false;
+    }
     view->n = members_get(node, &view->info, view->members);
     view->primary = NULL;
     for (unsigned i = 0; i < view->n; i++) {
         member_name(node, view->members[i].id, view->names[i]);
-        if (view->members[i].self) {
-            replace_wildcard(&view->members[i], call->session->conn);
-        }
+        member_replace_wildcard(&view->members[i], call->session->conn);
         if (view->members[i].primary) {
             view->primary = &view->members[i];
         }
     }
+    return true;
 }
 
-/* Does this node know how far that one is? Only the leader does, of all. */
-static bool member_healthy(const struct view *view, const struct member *member)
+/* Clients stop asking a node that has failed. The primary never has: its slots would have no owner. */
+static bool member_healthy(const struct member *member)
 {
-    return member->self || member->leader || view->info.role != REPLICA_LEADER || member->connected;
+    return member->primary || member->connected;
 }
 
 void run_cluster_info(struct call *call)
 {
     struct view view;
     struct resp_buffer text;
-    view_get(call, &view);
+    if (!view_get(call, &view)) {
+        return;
+    }
     unsigned covered = view.info.leader != 0 ? KEY_SLOTS : 0;
     resp_buffer_init(&text);
     buffer_printf(&text, "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n",
@@ -90,18 +85,24 @@ static void slots_node(struct call *call, const struct view *view, const struct 
 void run_cluster_slots(struct call *call)
 {
     struct view view;
-    view_get(call, &view);
+    if (!view_get(call, &view)) {
+        return;
+    }
     if (view.primary == NULL) {
         resp_write_array(call->out, 0);
         return;
     }
     resp_write_array(call->out, 1);
-    resp_write_array(call->out, 2 + view.n);
+    unsigned n_healthy = 0;
+    for (unsigned i = 0; i < view.n; i++) {
+        n_healthy += member_healthy(&view.members[i]);
+    }
+    resp_write_array(call->out, 2 + n_healthy);
     resp_write_integer(call->out, 0);
     resp_write_integer(call->out, KEY_SLOTS - 1);
     slots_node(call, &view, view.primary);
     for (unsigned i = 0; i < view.n; i++) {
-        if (&view.members[i] != view.primary) {
+        if (&view.members[i] != view.primary && member_healthy(&view.members[i])) {
             slots_node(call, &view, &view.members[i]);
         }
     }
@@ -123,13 +124,15 @@ static void shards_node(struct call *call, const struct view *view, const struct
     call_bulk_text(call, "replication-offset");
     resp_write_integer(call->out, (int64_t)member->match);
     call_bulk_text(call, "health");
-    call_bulk_text(call, member_healthy(view, member) ? "online" : "fail");
+    call_bulk_text(call, member_healthy(member) ? "online" : "fail");
 }
 
 void run_cluster_shards(struct call *call)
 {
     struct view view;
-    view_get(call, &view);
+    if (!view_get(call, &view)) {
+        return;
+    }
     resp_write_array(call->out, 1);
     resp_write_map(call->out, call->proto, 2);
     call_bulk_text(call, "slots");
@@ -149,12 +152,14 @@ void run_cluster_nodes(struct call *call)
 {
     struct view view;
     struct resp_buffer text;
-    view_get(call, &view);
+    if (!view_get(call, &view)) {
+        return;
+    }
     resp_buffer_init(&text);
     for (unsigned i = 0; i < view.n; i++) {
         const struct member *m = &view.members[i];
         const char *primary = m != view.primary && view.primary != NULL ? view.names[view.primary - view.members] : "-";
-        bool healthy = member_healthy(&view, m);
+        bool healthy = member_healthy(m);
         buffer_printf(&text, "%s %s:%u@%u %s%s%s %s 0 0 %" PRIu64 " %s%s\n", view.names[i], m->host, m->port,
                       m->peer_port, m->self ? "myself," : "", m == view.primary ? "master" : "slave",
                       healthy ? "" : ",fail", primary, view.info.term, healthy ? "connected" : "disconnected",

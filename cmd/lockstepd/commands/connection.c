@@ -3,6 +3,7 @@
 
 #include "cmd/lockstepd/commands/users/login.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -82,10 +83,10 @@ static void hello_reply(struct call *call)
 {
     struct sessions *owner = call->session->owner;
     struct resp_buffer *out = call->out;
-    bool leader = replica_leader(group_replica(owner->first_group)) == owner->config->id;
+    const bool is_primary = primary_is_self(owner->node);
     resp_write_map(out, call->proto, 7);
     call_bulk_text(call, "server");
-    call_bulk_text(call, "lockstep");
+    call_bulk_text(call, owner->config->standalone ? "redis" : "lockstep");
     call_bulk_text(call, "version");
     call_bulk_text(call, REDIS_VERSION);
     call_bulk_text(call, "proto");
@@ -95,7 +96,7 @@ static void hello_reply(struct call *call)
     call_bulk_text(call, "mode");
     call_bulk_text(call, owner->config->redirect ? "cluster" : "standalone");
     call_bulk_text(call, "role");
-    call_bulk_text(call, leader ? "master" : "replica");
+    call_bulk_text(call, is_primary ? "master" : "replica");
     call_bulk_text(call, "modules");
     resp_write_array(out, 0);
 }

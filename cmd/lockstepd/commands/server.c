@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 
 #define DEBUG_SLEEP_MAX_S 600.0
@@ -42,8 +42,9 @@ void run_role(struct call *call)
     struct member members[REPLICA_SERVERS_MAX];
     const struct member *leader = NULL;
     unsigned n = members_get(call->session->owner->node, &info, members);
-    if (info.role == REPLICA_LEADER) {
-        role_leader(call, &info, members, n);
+    if (primary_is_self(call->session->owner->node)) {
+        const bool has_replicas = info.role == REPLICA_LEADER && !call->session->owner->config->standalone;
+        role_leader(call, &info, members, has_replicas ? n : 0);
         return;
     }
     for (unsigned i = 0; i < n; i++) {

@@ -62,9 +62,14 @@ struct config {
     char *tls_protocols;                              /* NULL: all */
     int tls_auth_clients, peer_auth;                  /* enum tls_auth */
     bool health_tls;
-    unsigned peer_port;   /* for other nodes */
-    unsigned health_port; /* for load balancers; 0: none */
-    char *peer_via;       /* other addresses for single nodes: config_find_via; NULL: none */
+    unsigned peer_port;     /* for other nodes */
+    unsigned health_port;   /* for load balancers; 0: none */
+    unsigned sentinel_port; /* 0: none */
+    char *sentinel_name;
+    char sentinel_password[PASSWORD_HASH_BYTES]; /* "": none */
+    bool sentinel_tls;
+    uint32_t sentinel_clients_max; /* set by descriptors_prepare */
+    char *peer_via;                /* other addresses for single nodes: config_find_via; NULL: none */
     char *cluster_name;
     struct config_member members[REPLICA_SERVERS_MAX]; /* the first members of a new cluster */
     unsigned n_members;                                /* 0: the node is a cluster of its own, or joins one */
@@ -102,6 +107,7 @@ struct config {
     bool own_default_user;    /* whatever the cluster has stored for it */
     bool protected_mode;      /* without a password, only clients of this machine are served */
     bool redirect;            /* answer -MOVED instead of forwarding */
+    bool standalone;          /* look like one Redis primary */
     uint32_t maxclients;
     uint64_t client_output_bytes, client_query_bytes, proto_max_bulk_len;
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */

@@ -97,6 +97,28 @@ static bool finish_ports(struct config *config, const struct config_member *own,
            refuse(error, "health-port %u is the port for clients or other nodes: choose another", config->health_port);
 }
 
+static bool finish_sentinel(struct config *config, const struct config_member *own, char *error)
+{
+    const unsigned port = config->sentinel_port;
+
+    if (!given(config, "sentinel-tls")) {
+        config->sentinel_tls = config->port == 0 || (own != NULL && own->port == config->tls_port);
+    }
+    for (const char *c = config->sentinel_name; *c != '\0'; c++) {
+        if (*c <= ' ' || *c > '~' || *c == ',') {
+            return refuse(error, "sentinel-master-name may hold only printable ASCII, without blanks and commas");
+        }
+    }
+    if (port != 0 && config->sentinel_tls && config->tls_port == 0) {
+        return refuse(error,
+                      "sentinel-tls yes needs tls-port: clients use TLS for both Sentinel and data, or for none");
+    }
+    return port == 0 ||
+           (port != config->port && port != config->tls_port && port != config->peer_port &&
+            port != config->health_port) ||
+           refuse(error, "sentinel-port %u is another port of this node, too: choose another, such as 26379", port);
+}
+
 bool config_check_tls(const struct config *config, char *error)
 {
     if ((config->tls_cert_file == NULL) != (config->tls_key_file == NULL)) {
@@ -154,6 +176,10 @@ static bool finish_reads(struct config *config, char *error)
 /* Clients that follow -MOVED expect one leader per slot, and a slot may hold keys of several regions. */
 static bool finish_redirect(const struct config *config, char *error)
 {
+    if (config->redirect && config->standalone) {
+        return refuse(error,
+                      "redirect yes is for clients in cluster mode, which standalone yes turns away: choose one");
+    }
     for (unsigned i = 1; i < config->n_members && config->redirect; i++) {
         if (strcmp(config->members[i].region, config->members[0].region) != 0) {
             return refuse(error, "redirect yes is not possible with several regions, since each has a leader of its "
@@ -209,7 +235,10 @@ bool config_finish(struct config *config, char *error)
     const struct config_member *own = NULL;
     char why[CONFIG_ERROR_MAX];
 
-    note(&errors, finish_join(config, why) && finish_members(config, &own, why) && finish_ports(config, own, why), why);
+    note(&errors,
+         finish_join(config, why) && finish_members(config, &own, why) && finish_ports(config, own, why) &&
+             finish_sentinel(config, own, why),
+         why);
     note(&errors, config_check_tls(config, why), why);
     note(&errors, finish_via(config, why), why);
     note(&errors, finish_heartbeat(config, why), why);

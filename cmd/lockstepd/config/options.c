@@ -61,6 +61,17 @@ static const struct config_option options[] = {
      "none."},
     {"health-tls", CONFIG_BOOL, FIELD(health_tls), 0, 0, "yes", CONFIG_FIXED,
      "With certificates, health-port speaks HTTPS. It asks for no certificate of the client. no: HTTP."},
+    {"sentinel-port", CONFIG_NUMBER32, FIELD(sentinel_port), 0, CONFIG_PORT_MAX, "0", CONFIG_FIXED,
+     "Port on which this node answers as a Redis Sentinel, so that clients find the leader. The usual one is 26379. 0: "
+     "none."},
+    {"sentinel-master-name", CONFIG_TEXT, FIELD(sentinel_name), 1, 128, "mymaster", CONFIG_FIXED,
+     "Name under which Sentinel clients ask for this cluster. Give all nodes the same one."},
+    {"sentinel-requirepass", CONFIG_PASSWORD, FIELD(sentinel_password), 0, 0, "", CONFIG_FIXED,
+     "Password of sentinel-port. The users of the cluster can log in there, too. \"\": the port tells anybody the "
+     "addresses of the nodes, as a Redis Sentinel without a password does."},
+    {"sentinel-tls", CONFIG_BOOL, FIELD(sentinel_tls), 0, 0, "no", CONFIG_FIXED,
+     "yes: sentinel-port speaks TLS, with the settings of tls-port. Without this option it does if port is 0, or if "
+     "this node's member line names tls-port."},
     {"cluster-name", CONFIG_TEXT, FIELD(cluster_name), 1, 64, "lockstep", CONFIG_FIXED,
      "Name of the cluster. A node refuses nodes of a cluster with another name."},
     {"member", CONFIG_MEMBER, FIELD(members), 0, 0, "", CONFIG_FIXED,
@@ -163,6 +174,9 @@ static const struct config_option options[] = {
     {"redirect", CONFIG_BOOL, FIELD(redirect), 0, 0, "no", CONFIG_NODE,
      "yes: a follower answers -MOVED and names the leader, as Redis Cluster does. no: it forwards the command. yes is "
      "not possible with several regions."},
+    {"standalone", CONFIG_BOOL, FIELD(standalone), 0, 0, "no", CONFIG_NODE,
+     "yes: to clients this node looks like one standalone Redis primary, whichever node leads: its role is master, it "
+     "has no replicas, and it refuses CLUSTER. Not for clients in cluster mode."},
     {"maxclients", CONFIG_NUMBER32, FIELD(maxclients), 1, 1000000, "10000", CONFIG_FIXED,
      "Most client connections at a time. Fewer, if the process may not open enough files (ulimit -n)."},
     {"client-output-limit", CONFIG_SIZE64, FIELD(client_output_bytes), 64 * KIB, 64 * GIB, "256mb", CONFIG_FIXED,

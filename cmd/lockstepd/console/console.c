@@ -115,7 +115,7 @@ static const struct acl_user *admit(struct console *console, const struct http_r
 {
     struct sessions *owner = console->sessions;
     const uint64_t now_ms = uv_now(owner->loop);
-    const struct acl_user *user = rights_admit(owner->rights, basic->name, basic->password, request->peer);
+    const struct acl_user *user = rights_admit(owner->rights, basic->name, basic->password, request->peer, "console");
 
     if (user == NULL) {
         attempts_note_failure(&console->attempts, request->peer, now_ms);
@@ -124,7 +124,7 @@ static const struct acl_user *admit(struct console *console, const struct http_r
     user = check(console, request, user);
     if (user != NULL &&
         (attempts_note_login(&console->attempts, request->peer, user->id, now_ms) || request->is_post)) {
-        audit_console_login(owner, basic->name, request->peer, true);
+        audit_elsewhere(owner, basic->name, request->peer, "console", "login");
     }
     return user;
 }

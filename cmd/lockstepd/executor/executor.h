@@ -98,6 +98,8 @@ void executor_frame_arriving(struct executor *executor, uint64_t peer);
 
 /* Does this node get commands executed? It leads, or has a link to the leader. */
 bool executor_has_leader(const struct executor *executor);
+/* It does not, but requests still wait for a leader instead of getting an error. */
+bool executor_awaits_leader(const struct executor *executor);
 
 /* Call these two at the end of each loop turn, before and after replica_turn_end: first the executor proposes what was
  * submitted, then it sends the replies to reads that the replica has confirmed. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* --- Fields of several lines -------------------------------------------------------------------------------------- */
@@ -14,7 +15,7 @@ void info_slaves_write(struct resp_buffer *out, struct sample *s, const struct g
     unsigned number = 0;
 
     (void)g;
-    for (unsigned i = 0; i < s->n_members; i++) {
+    for (unsigned i = 0; i < s->n_members && !s->owner->config->standalone; i++) {
         const struct member *m = &s->members[i];
         if (m->self || !m->connected) {
             continue;
@@ -128,15 +129,17 @@ void info_groups_write(struct resp_buffer *out, struct sample *s, const struct g
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-static bool condition_holds(enum info_condition when, const struct group_sample *g)
+static bool condition_holds(enum info_condition when, const struct sample *s)
 {
+    const struct group_sample *g = s->groups;
+
     switch (when) {
     case INFO_ALWAYS:
         break;
     case INFO_LEADER:
         return g->replica.role == REPLICA_LEADER;
     case INFO_FOLLOWER:
-        return g->replica.role != REPLICA_LEADER;
+        return !primary_is_self(s->owner->node);
     case INFO_LOADING:
         return g->is_loading;
     case INFO_LOADING_SNAPSHOT:
@@ -207,7 +210,7 @@ void run_info(struct call *call)
         }
         if (wanted && row->meaning == NULL) {
             buffer_printf(&text, "%s# %s\r\n", text.len > 0 ? "\r\n" : "", row->name);
-        } else if (wanted && condition_holds(row->when, s.groups)) {
+        } else if (wanted && condition_holds(row->when, &s)) {
             field_write(&text, row, &s);
         }
     }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
 
@@ -19,13 +20,14 @@ static void set_address(const struct config *config, const char *address, struct
         return;
     }
     (void)snprintf(member->host, sizeof member->host, "%s", known ? m.host : config->host);
+    (void)snprintf(member->region, sizeof member->region, "%s", m.region);
     member->port = m.port;
     member->peer_port = m.peer_port;
 }
 
-static void set_primary(const struct node *node, const struct replica_info *info, struct member *members)
+static void set_primary(uint64_t last_leader, const struct replica_info *info, struct member *members)
 {
-    const uint64_t leader = info->leader != 0 ? info->leader : node_last_leader(node);
+    const uint64_t leader = info->leader != 0 ? info->leader : last_leader;
     struct member *primary = info->n_servers > 0 ? &members[0] : NULL; /* this node is no member any more */
 
     for (unsigned i = 0; i < info->n_servers; i++) {
@@ -71,7 +73,7 @@ unsigned members_get_in(struct node *node, struct group *group, struct replica_i
         }
         set_address(node_config(node), info->servers[i].address, m);
     }
-    set_primary(node, info, members);
+    set_primary(node_last_leader(node, group), info, members);
     return info->n_servers;
 }
 
@@ -98,6 +100,24 @@ bool member_find_in(struct node *node, struct group *group, uint64_t id, struct 
         }
     }
     return false;
+}
+
+void member_replace_wildcard(struct member *member, const struct conn *conn)
+{
+    if (!member->self || (strcmp(member->host, "0.0.0.0") != 0 && strcmp(member->host, "::") != 0)) {
+        return;
+    }
+    const char *local = conn_local_name(conn);
+    if (local[0] == '/') { /* a Unix socket */
+        local = strchr(member->host, ':') != NULL ? "[::1]:0" : "127.0.0.1:0";
+    }
+    const char *colon = strrchr(local, ':');
+    size_t len = colon != NULL ? (size_t)(colon - local) : strlen(local);
+    if (len > 1 && local[0] == '[' && local[len - 1] == ']') {
+        local++;
+        len -= 2;
+    }
+    (void)snprintf(member->host, sizeof member->host, "%.*s", (int)len, local);
 }
 
 void member_name(struct node *node, uint64_t id, char name[NODE_NAME_LEN + 1])

@@ -10,6 +10,7 @@
 struct member {
     uint64_t id;
     char host[128];
+    char region[CONFIG_REGION_MAX + 1]; /* "": there are no regions */
     unsigned port, peer_port;
     bool self, leader, voter;
     /* The leader, as clients are told. While none is known it is the last one, or else this node: a client that is told
@@ -37,6 +38,8 @@ const char *members_own_role(const struct replica_info *info, const struct node_
 /* One member; false if it is unknown. */
 bool member_find(struct node *node, uint64_t id, struct member *member);
 bool member_find_in(struct node *node, struct group *group, uint64_t id, struct member *member);
+/* If this node listens on all addresses, a client is told the one that it has used. */
+void member_replace_wildcard(struct member *member, const struct conn *conn);
 /* The 40 hexadecimal digits that name a node in CLUSTER replies: the id, then part of the cluster's uuid. */
 void member_name(struct node *node, uint64_t id, char name[NODE_NAME_LEN + 1]);
 

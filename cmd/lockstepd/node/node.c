@@ -41,7 +41,7 @@ struct node {
     uv_timer_t cron;  /* keeps the loop turning every 100 ms: clocks, disk space */
     unsigned handles; /* of turn_end and cron: open */
     bool stopping;
-    uint64_t last_leader;
+    uint64_t last_leaders[CONFIG_GROUPS_MAX];
     uint64_t leaderless_ms; /* since when no leader is known; 0: one is, or there was none yet */
     bool members_changed;   /* a member, its address or its role may be another */
     bool told_loopback;     /* the log has the warning about --bind */
@@ -182,7 +182,7 @@ static void note_leader(struct node *node, uint64_t leader)
 {
     const uint64_t now_ms = uv_now(node->loop);
 
-    if (leader == 0 && node->last_leader != 0 && node->leaderless_ms == 0) {
+    if (leader == 0 && node->last_leaders[0] != 0 && node->leaderless_ms == 0) {
         node->leaderless_ms = now_ms;
     } else if (leader != 0 && node->leaderless_ms != 0) {
         note_latency(node, LATENCY_LEADERLESS, (now_ms - node->leaderless_ms) * 1000);
@@ -205,9 +205,11 @@ static void turn_end_cb(uv_prepare_t *handle)
     node_prefixes_turn_end(&node->prefixes);
     groups_turn_end(node->groups, node->watch.figures.last_cpu);
     if (node->members_changed) {
-        const uint64_t leader = replica_leader(group_replica(node_first_group(node)));
-        note_leader(node, leader);
-        node->last_leader = leader != 0 ? leader : node->last_leader;
+        note_leader(node, replica_leader(group_replica(node_first_group(node))));
+        for (unsigned i = 0; i < node_groups(node); i++) {
+            const uint64_t leader = replica_leader(group_replica(node_group(node, i)));
+            node->last_leaders[i] = leader != 0 ? leader : node->last_leaders[i];
+        }
         check_address(node);
         follow_memory(node); /* the members may be others */
         node->sessions.leaders_changed(node->sessions.ctx);
@@ -579,9 +581,15 @@ struct group *node_first_group(struct node *node)
     return groups_at(node->groups, 0);
 }
 
-uint64_t node_last_leader(const struct node *node)
+uint64_t node_last_leader(struct node *node, const struct group *group)
 {
-    return node->last_leader;
+    return node->last_leaders[node_number_of(node, group)];
+}
+
+unsigned node_sentinel_port(struct node *node, uint64_t id)
+{
+    return id == node->config->id ? node->config->sentinel_port
+                                  : node_links_sentinel_port(groups_links(node->groups, 0), id);
 }
 
 void node_tell(struct node *node, const void *frame, size_t len)

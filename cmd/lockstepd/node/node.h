@@ -74,13 +74,14 @@ struct group *node_group_of_key(struct node *node, struct iovec key);
 /* The group that INFO, CLUSTER and LOCKSTEP commands are about. */
 struct group *node_first_group(struct node *node);
 
-/* The newest leader that this node has known, also while none is known; 0: there was none since the start. */
-uint64_t node_last_leader(const struct node *node);
+/* The group's newest leader that this node has known, also while none is known; 0: there was none since the start. */
+uint64_t node_last_leader(struct node *node, const struct group *group);
+/* Of this node or another one. 0: it has none, or this node does not know it. */
+unsigned node_sentinel_port(struct node *node, uint64_t id);
 
 /* Send figures to all members that take them. */
 void node_tell(struct node *node, const void *frame, size_t len);
-/* Tell a member of the group about a client that waits. False: it is not connected, or its version takes no such
- * frames. */
+/* As node_links_send_waiter, on the links of this group. */
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
 struct server *node_server(struct node *node);

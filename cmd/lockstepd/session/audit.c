@@ -136,13 +136,13 @@ void audit_login(struct session *s, struct iovec user, bool ok)
     }
 }
 
-void audit_console_login(struct sessions *owner, struct iovec user, const char *from, bool ok)
+void audit_elsewhere(struct sessions *owner, struct iovec user, const char *from, const char *at, const char *event)
 {
     struct resp_buffer line;
 
-    if (is_on(owner) && (ok || takes_refusal(owner))) {
-        begin_line(&line, owner, from, user, ok ? "login" : "login-failed");
-        audit_line_text(&line, "at", text_of("console"));
+    if (is_on(owner) && (event != NULL || takes_refusal(owner))) {
+        begin_line(&line, owner, from, user, event != NULL ? event : "login-failed");
+        audit_line_text(&line, "at", text_of(at));
         end_line(owner, &line);
     }
 }

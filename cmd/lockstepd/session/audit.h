@@ -36,8 +36,8 @@ struct audit {
 
 /* Has AUTH or HELLO succeeded? */
 void audit_login(struct session *session, struct iovec user, bool ok);
-/* The same of a browser at the console, `from` an address. */
-void audit_console_login(struct sessions *sessions, struct iovec user, const char *from, bool ok);
+/* An event of a client without a session (rights_admit), such as "login". NULL: its login has failed. */
+void audit_elsewhere(struct sessions *sessions, struct iovec user, const char *from, const char *at, const char *event);
 /* `session` is NULL if the client is connected to another node. */
 void audit_refusal(struct sessions *sessions, const struct session *session, const char *user,
                    const struct acl_decision *decision, enum acl_context context);

@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/messages/monitor.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/fill.h"
@@ -37,7 +37,6 @@ bool dispatch_is_elsewhere(struct session *s, const struct store_command *comman
     char text[256];
     struct member member;
     struct iovec key = {.iov_base = NULL};
-    int n;
 
     if (!s->owner->config->redirect || command->keys[0].use == 0) {
         return false;
@@ -49,15 +48,13 @@ bool dispatch_is_elsewhere(struct session *s, const struct store_command *comman
     if ((s->readonly || s->read_mode != EXEC_LINEARIZABLE) && !exec_is_write(command)) {
         return false; /* a read that this node may answer */
     }
-    const uint64_t leader = replica_leader(group_replica(node_group_of_key(s->owner->node, key)));
-    if (leader == s->owner->config->id) {
-        return false;
+    struct group *group = node_group_of_key(s->owner->node, key);
+    if (primary_state_of(group) != PRIMARY_UP ||
+        !member_find(s->owner->node, replica_leader(group_replica(group)), &member) || member.self) {
+        return false; /* without a living leader it waits for one, as any request does */
     }
-    if (leader != 0 && member_find(s->owner->node, leader, &member)) {
-        n = snprintf(text, sizeof text, ERROR_MOVED, key_slot(key.iov_base, key.iov_len), member.host, member.port);
-    } else {
-        n = snprintf(text, sizeof text, ERROR_CLUSTERDOWN);
-    }
+    const int n =
+        snprintf(text, sizeof text, ERROR_MOVED, key_slot(key.iov_base, key.iov_len), member.host, member.port);
     resp_write_error(out, text, (size_t)n);
     return true;
 }
@@ -164,13 +161,6 @@ static void run_here(struct session *s, const struct command_entry *entry, const
     out->max = max;
 }
 
-/* A web page can make a browser send commands in the body of a request to any port. As in Redis, the first line or the
- * Host header of such a request ends the connection, before the body is looked at. */
-static bool is_http(struct iovec name)
-{
-    return arg_is(name, "post") || arg_is(name, "host:");
-}
-
 /* Words of a command that this node runs by itself: all its clients wait until the command ends. */
 #define OWN_WORDS_MAX 65535u
 
@@ -195,7 +185,7 @@ static void refuse(struct session *s, const struct command_entry *entry, const s
         buffer_printf(out, "-ERR '%s' takes at most %u arguments\r\n", entry->name, OWN_WORDS_MAX - 1);
     } else if (entry != NULL) {
         reply_wrong_arity(out, entry->name);
-    } else if (is_http(argv[0])) {
+    } else if (arg_is_http(argv[0])) {
         node_log(s->owner->node, 1, "HTTP on the port for clients, from %s: the connection is closed",
                  conn_peer_name(s->conn));
         conn_close(s->conn, "HTTP");

@@ -172,10 +172,11 @@ void rights_note_refusal(struct session *s, struct iovec name)
 
 /* --- Clients without a session ------------------------------------------------------------------------------------ */
 
-const struct acl_user *rights_admit(struct rights *rights, struct iovec name, struct iovec password, const char *from)
+const struct acl_user *rights_admit(struct rights *rights, struct iovec name, struct iovec password, const char *from,
+                                    const char *at)
 {
     const struct acl_user *user = acl_users_find(&rights->users, name);
-    const struct acl_decision refused = {ACL_WRONG_PASSWORD, {(void *)(uintptr_t) "console", 7}};
+    const struct acl_decision refused = {ACL_WRONG_PASSWORD, {(void *)(uintptr_t)at, strlen(at)}};
     char client[80];
 
     if (user != NULL && !rights->is_ignorant && acl_user_fits(user, password)) {
@@ -183,7 +184,7 @@ const struct acl_user *rights_admit(struct rights *rights, struct iovec name, st
     }
     const int len = snprintf(client, sizeof client, "addr=%s", from);
     log_refusal(rights, &refused, ACL_TOPLEVEL, name, (struct iovec){client, (size_t)len});
-    audit_console_login(rights->sessions, name, from, false);
+    audit_elsewhere(rights->sessions, name, from, at, NULL);
     return NULL;
 }
 

@@ -77,10 +77,12 @@ bool rights_login(struct session *session, struct iovec name, struct iovec passw
 /* A login as `name` was refused: ACL LOG shows it. */
 void rights_note_refusal(struct session *session, struct iovec name);
 
-/* --- Clients without a session: those of the console -------------------------------------------------------------- */
+/* --- Clients without a session: those of the console and Sentinel ------------------------------------------------- */
 
-/* `from` is their address. NULL: there is no such user, or this is not its password; ACL LOG shows the attempt. */
-const struct acl_user *rights_admit(struct rights *rights, struct iovec name, struct iovec password, const char *from);
+/* `from` is their address, `at` "console" or "sentinel". NULL: there is no such user, or this is not its password; ACL
+ * LOG shows the attempt. */
+const struct acl_user *rights_admit(struct rights *rights, struct iovec name, struct iovec password, const char *from,
+                                    const char *at);
 /* May clients from there use this node without a password, if their user needs none? */
 bool rights_trust_place(const struct rights *rights, const char *from);
 /* The user `default`, if clients from there need no password. NULL: they do. */

@@ -86,7 +86,7 @@ struct session {
     bool is_audited;            /* the audit log has all commands of its user */
     struct audit_read read;     /* the audit log has a line about that: further pieces need none */
     struct audit_note *audited; /* the change that the audit log will tell of when it is answered; NULL: none */
-    bool no_evict, no_touch, readonly;
+    bool no_evict, no_touch, readonly, wants_rdb;
     bool closes;                         /* the connection, once all requests have been answered */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */

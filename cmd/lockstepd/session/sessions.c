@@ -156,6 +156,13 @@ static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void 
                                                      : remote_waiters_receive(owner->blocks, group, peer, frame, len);
 }
 
+static void note_change(const struct sessions *owner)
+{
+    if (owner->changed != NULL) {
+        owner->changed(owner->changed_ctx);
+    }
+}
+
 static void linked_cb(void *ctx, struct group *group, uint64_t peer, bool connected)
 {
     struct sessions *owner = ctx;
@@ -164,11 +171,13 @@ static void linked_cb(void *ctx, struct group *group, uint64_t peer, bool connec
     if (group == owner->first_group) {
         subscriptions_linked(owner->subscriptions, peer, connected);
     }
+    note_change(owner);
 }
 
 static void leaders_changed_cb(void *ctx)
 {
     remote_waiters_leaders_changed(((struct sessions *)ctx)->blocks);
+    note_change(ctx);
 }
 
 struct sessions *sessions_new(const struct sessions_hooks *hooks)

@@ -73,7 +73,10 @@ struct sessions {
     struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
     struct overview *overview;             /* of all nodes: console/overview.h */
     struct collection *collection;         /* of HOTKEYS; NULL: there is none */
-    bool rewriting;                        /* the configuration file: CONFIG REWRITE */
+    void (*changed)(void *ctx);            /* a leader, a member or a link has changed; NULL: nobody wants to know */
+    void *changed_ctx;
+    bool is_syncing; /* a client gets an RDB file: SYNC */
+    bool rewriting;  /* the configuration file: CONFIG REWRITE */
 };
 
 /* Copies the hooks. NULL: out of memory. */

@@ -592,9 +592,10 @@ struct server *node_server(struct node *p)
     return NULL;
 }
 
-uint64_t node_last_leader(const struct node *p)
+uint64_t node_last_leader(struct node *p, const struct group *group)
 {
-    return replica_leader(p->groups[0].node->replica);
+    (void)p;
+    return replica_leader(group->node->replica);
 }
 
 void node_stats(struct node *p, struct node_stats *stats)

@@ -200,6 +200,9 @@ static bool read_pairs(struct call *call, struct config_set *set)
     if (trial.audit_users != NULL && trial.audit == NULL) {
         return set_failed(call, "audit-users", "there is no audit log: start the node with audit-log");
     }
+    if (trial.redirect && trial.standalone) {
+        return set_failed(call, "standalone", "it excludes redirect yes, which is for clients in cluster mode");
+    }
     if (trial.redirect && node_groups(call->session->owner->node) > 1) {
         return set_failed(call, "redirect", "each region has a leader of its own, and every node takes every command");
     }

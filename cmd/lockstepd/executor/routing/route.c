@@ -45,6 +45,14 @@ bool executor_has_leader(const struct executor *ex)
     return route_leader(ex) != 0;
 }
 
+bool executor_awaits_leader(const struct executor *ex)
+{
+    const uint64_t since_us = ex->route.leaderless_us; /* 0: the notice is still to come */
+
+    return route_leader(ex) == 0 &&
+           (since_us == 0 || exec_now_us(ex) < since_us + (uint64_t)ex->config.forward_timeout_ms * 1000);
+}
+
 void route_leader_changed(struct executor *ex)
 {
     if (route_leader(ex) != 0) {

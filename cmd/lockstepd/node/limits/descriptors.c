@@ -40,7 +40,11 @@ static uint64_t raise_limit(void)
 bool descriptors_prepare(struct config *config, unsigned n_groups)
 {
     const uint64_t limit = raise_limit();
-    const uint32_t own = descriptors_own(n_groups);
+    const uint32_t files = descriptors_own(n_groups);
+    /* The Sentinel port takes as many clients as the other ports together, but at most a quarter of the room. */
+    config->sentinel_clients_max =
+        config->sentinel_port != 0 ? descriptors_clients(limit, files, 4 * config->maxclients) / 4 : 0;
+    const uint32_t own = files + config->sentinel_clients_max;
     const uint32_t clients = descriptors_clients(limit, own, config->maxclients);
     char text[256];
 

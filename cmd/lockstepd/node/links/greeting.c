@@ -43,7 +43,8 @@ struct hello greeting_own(const struct greeting *g, uint64_t peer)
                           .rho_ppm = config->clock_rate_error_ppm,
                           .feature_level = info.feature_level_max,
                           .port = self.peer_port,
-                          .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS};
+                          .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS | HELLO_HANDOVER,
+                          .sentinel_port = (uint16_t)config->sentinel_port};
     memcpy(hello.group, group_uuid(g->group), sizeof hello.group);
     (void)snprintf(hello.host, sizeof hello.host, "%s", self.host);
     return hello;

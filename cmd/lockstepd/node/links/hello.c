@@ -14,7 +14,7 @@ struct wire_hello {
     uint64_t id, incarnation, peer;
     uint32_t election_timeout_ms, heartbeat_ms, rho_ppm, feature_level;
     char host[HELLO_HOST_BYTES];
-    uint32_t takes; /* earlier versions took these bytes for a part of the host, behind its NUL */
+    uint16_t takes, sentinel_port; /* earlier versions took these bytes for a part of the host, behind its NUL */
     uint32_t port, peer_copy;
 };
 static_assert(sizeof(struct wire_hello) == HELLO_BYTES, "wire format");
@@ -33,6 +33,7 @@ void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES])
                            .rho_ppm = hello->rho_ppm,
                            .feature_level = hello->feature_level,
                            .takes = hello->takes,
+                           .sentinel_port = hello->sentinel_port,
                            .port = hello->port,
                            .peer_copy = hello->peer_copy};
 
@@ -66,7 +67,8 @@ const char *hello_decode(const void *bytes, size_t len, struct hello *hello)
                             .rho_ppm = w.rho_ppm,
                             .feature_level = w.feature_level,
                             .port = w.port,
-                            .takes = w.takes};
+                            .takes = w.takes,
+                            .sentinel_port = w.sentinel_port};
     memcpy(hello->group, w.group, sizeof hello->group);
     (void)snprintf(hello->host, sizeof hello->host, "%s", w.host);
     return NULL;

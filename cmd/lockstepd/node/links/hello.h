@@ -15,7 +15,8 @@
 enum hello_takes {
     HELLO_FIGURES = 1, /* FIGURES_CHANNEL (observe/figures.h) */
     HELLO_WAITERS = 2, /* WAITERS_CHANNEL (waiter_message.h) */
-    HELLO_CENSUS = 4   /* CENSUS_CHANNEL (node/census.h) */
+    HELLO_CENSUS = 4,  /* CENSUS_CHANNEL (node/census.h) */
+    HELLO_HANDOVER = 8 /* HANDOVER_CHANNEL (handover.h) */
 };
 
 struct hello {
@@ -28,7 +29,8 @@ struct hello {
     uint32_t feature_level;      /* the highest that the sender understands */
     char host[HELLO_HOST_BYTES]; /* where the sender can be dialled */
     uint32_t port;
-    uint32_t takes; /* frames that the sender understands: bits of hello_takes */
+    uint16_t takes;         /* frames that the sender understands: bits of hello_takes */
+    uint16_t sentinel_port; /* of the sender; 0: none */
 };
 
 void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES]);

@@ -29,6 +29,7 @@ struct linked {
     struct known_node answer;     /* who answered at the node's address; copy 0: nobody */
     uint32_t feature_level;       /* the highest that `answer` understands */
     uint32_t takes;               /* enum hello_takes, of `answer` */
+    unsigned sentinel_port;       /* of `answer`; 0: none */
     bool counts;                  /* frames of `caller` are handled */
     bool says_lost;               /* it refuses this node, since the group was lost */
     bool was_heard;               /* it has accepted or refused this node */

@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/links/greeting.h"
+#include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/observe/figures.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
@@ -257,6 +258,7 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
         linked->answer = linked_identity(&hello);
         linked->feature_level = hello.feature_level;
         linked->takes = hello.takes;
+        linked->sentinel_port = hello.sentinel_port;
         note_answer(l, linked);
     } else {
         linked->caller = linked_identity(&hello);
@@ -296,6 +298,9 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
     }
     if (*(const uint8_t *)frame == WAITERS_CHANNEL || *(const uint8_t *)frame == CENSUS_CHANNEL) {
         return l->config.waiter(l->config.ctx, peer_id, frame, len);
+    }
+    if (*(const uint8_t *)frame == HANDOVER_CHANNEL) {
+        return handover_receive(group_replica(l->config.group), frame, len);
     }
     return group_receive(l->config.group, peer_id, connection, frame, len);
 }
@@ -589,9 +594,19 @@ void node_links_tell(struct node_links *l, const void *frame, size_t len)
 bool node_links_send_waiter(struct node_links *l, uint64_t peer, struct iovec frame)
 {
     const struct linked *linked = linked_find(&l->nodes, peer);
-    const uint32_t needs = *(const uint8_t *)frame.iov_base == CENSUS_CHANNEL ? HELLO_CENSUS : HELLO_WAITERS;
+    static const uint32_t needs[] = {
+        [WAITERS_CHANNEL] = HELLO_WAITERS, [CENSUS_CHANNEL] = HELLO_CENSUS, [HANDOVER_CHANNEL] = HELLO_HANDOVER};
+    const uint8_t channel = *(const uint8_t *)frame.iov_base;
 
-    return linked != NULL && (linked->takes & needs) != 0 && node_links_send(l, peer, &frame, 1);
+    assert(channel < sizeof needs / sizeof needs[0] && needs[channel] != 0);
+    return linked != NULL && (linked->takes & needs[channel]) != 0 && node_links_send(l, peer, &frame, 1);
+}
+
+unsigned node_links_sentinel_port(struct node_links *l, uint64_t peer)
+{
+    const struct linked *linked = linked_find(&l->nodes, peer);
+
+    return linked != NULL ? linked->sentinel_port : 0;
 }
 
 uint64_t node_links_bytes(const struct node_links *l, uint64_t peer)

@@ -1,0 +1,247 @@
+/* SYNC and REPLCONF, as far as `redis-cli --rdb` uses them: the dataset as an RDB file, without a replication stream.
+ * As in Redis, a child process writes the file from its copy-on-write view of the memory, so the node goes on serving.
+ * The file has all writes that were acknowledged before the command. The node passes it from a pipe to the client. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/session.h"
+#include "store/export.h"
+
+#define CATCH_UP_MS_MAX 5000u
+#define PIECE_BYTES 65536u
+#define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
+
+struct sync {
+    struct wait wait;  /* first */
+    uint64_t since_us; /* when the earlier requests had ended, on the scale of env */
+    int pipe;          /* from the child; -1: there is none yet */
+    uv_poll_t poll;    /* of the pipe: only wakes the loop */
+};
+
+/* --- The child ---------------------------------------------------------------------------------------------------- */
+
+static void put_nowhere(void *ctx, const void *data, size_t len)
+{
+    (void)ctx, (void)data, (void)len;
+}
+
+static void put_file(void *file, const void *data, size_t len)
+{
+    if (fwrite(data, 1, len, file) != len) {
+        _exit(1); /* the client has gone */
+    }
+}
+
+/* A file that lacks something must not pass for a backup. */
+static void refuse_cb(void *file, unsigned database, struct iovec name, const char *what)
+{
+    (void)database, (void)name;
+    (void)fprintf(file, "-ERR An RDB file has no place for %s of a key. Use lockstep backup, or lockstep export\r\n",
+                  what);
+    (void)fflush(file);
+    _exit(1);
+}
+
+/* If memory runs out, the kernel shall end the child, not the node. */
+static void volunteer_for_oom(void)
+{
+    FILE *score = fopen("/proc/self/oom_score_adj", "we");
+
+    if (score != NULL) {
+        (void)fputs("1000", score);
+        (void)fclose(score);
+    }
+}
+
+__attribute__((noreturn)) static void run_child(struct store *store, int pipe)
+{
+    static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGSEGV, SIGABRT, SIGBUS};
+
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
+        (void)signal(signals[i], SIG_DFL);
+    }
+    /* Sockets and the lock of the data directory must close when the node closes them. */
+    FILE *file = dup2(pipe, STDOUT_FILENO) >= 0 ? fdopen(STDOUT_FILENO, "w") : NULL;
+    closefrom(STDERR_FILENO + 1);
+    if (file == NULL || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) {
+        _exit(1);
+    }
+    volunteer_for_oom();
+    store_set_pause(store, &(struct store_pause){.ask = NULL});
+    struct store_export export = {.put = put_nowhere, .left_out = refuse_cb, .ctx = file};
+    store_export_rdb(store, &export); /* the reply begins with the length */
+    (void)fprintf(file, "$%" PRIu64 "\r\n", export.bytes);
+    export.put = put_file;
+    store_export_rdb(store, &export);
+    _exit(fflush(file) != 0);
+}
+
+/* --- The node ----------------------------------------------------------------------------------------------------- */
+
+/* Returns 0, or an errno. */
+static int start_child(struct sync *sync)
+{
+    const struct sessions *owner = sync->wait.session->owner;
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return errno;
+    }
+    (void)signal(SIGCHLD, SIG_IGN); /* the kernel reaps it; the client sees whether the file is whole */
+    const pid_t pid = fork();
+    if (pid == 0) {
+        run_child(group_store(owner->first_group), ends[1]);
+    }
+    const int error = pid < 0 ? errno : -uv_poll_init(owner->loop, &sync->poll, ends[0]);
+    (void)close(ends[1]);
+    if (error != 0) {
+        (void)close(ends[0]);
+        return error;
+    }
+    sync->pipe = ends[0];
+    sync->poll.data = sync;
+    return 0;
+}
+
+/* True: the error is written. */
+static bool try_start(struct sync *sync)
+{
+    const struct sessions *owner = sync->wait.session->owner;
+    struct env *env = group_env(owner->first_group);
+    const bool is_ready =
+        replica_fresh_us(group_replica(owner->first_group)) >= sync->since_us && !executor_uses_store(owner->executor);
+    const int error = is_ready ? start_child(sync) : 0;
+
+    if (error == 0 && (is_ready || env->ops->now_us(env) < sync->since_us + (uint64_t)CATCH_UP_MS_MAX * 1000)) {
+        return false;
+    }
+    struct call call = wait_call(&sync->wait);
+    if (error != 0) {
+        call_error(&call, "ERR Can't start the process that writes the file: %s. Use lockstep export", strerror(error));
+    } else {
+        call_error(&call, ERROR_TRYAGAIN);
+    }
+    return true;
+}
+
+static void begin_cb(struct wait *wait)
+{
+    struct env *env = group_env(wait->session->owner->first_group);
+
+    ((struct sync *)wait)->since_us = env->ops->now_us(env);
+}
+
+static void readable_cb(uv_poll_t *poll, int status, int events)
+{
+    (void)poll, (void)status, (void)events;
+}
+
+/* Called in each loop iteration. While the client takes nothing, the pipe fills, and the child waits. */
+static bool answer_cb(struct wait *wait, bool late)
+{
+    struct sync *sync = (struct sync *)wait;
+    struct conn *conn = wait->session->conn;
+    char piece[PIECE_BYTES];
+
+    (void)late;
+    if (sync->pipe < 0 && try_start(sync)) {
+        return true;
+    }
+    if (sync->pipe < 0) {
+        return false;
+    }
+    if (conn_output_bytes(conn) >= BACKLOG_BYTES_MAX) {
+        (void)uv_poll_stop(&sync->poll);
+        return false;
+    }
+    (void)uv_poll_start(&sync->poll, UV_READABLE, readable_cb);
+    const ssize_t len = read(sync->pipe, piece, sizeof piece);
+    if (len > 0) {
+        conn_write(conn, piece, (size_t)len);
+    } else if (len == 0 || (errno != EAGAIN && errno != EINTR)) {
+        session_finish(wait->session);
+        return true;
+    }
+    return false;
+}
+
+static void closed_cb(uv_handle_t *poll)
+{
+    struct sync *sync = poll->data;
+
+    (void)close(sync->pipe);
+    free(sync);
+}
+
+static void release_cb(struct wait *wait)
+{
+    struct sync *sync = (struct sync *)wait;
+
+    wait->session->owner->is_syncing = false;
+    if (sync->pipe >= 0) {
+        uv_close((uv_handle_t *)&sync->poll, closed_cb);
+    } else {
+        free(sync);
+    }
+}
+
+/* NULL: the client may have the file. */
+static const char *refusal(const struct session *s)
+{
+    const bool gets_messages = !list_empty(&s->subscriptions) || !list_empty(&s->redirected) ||
+                               !list_empty(&s->monitor_link) || s->tracking != NULL;
+
+    if (!s->wants_rdb || gets_messages || s->reply_mode != SESSION_REPLY_ON) {
+        return "ERR Lockstep has no Redis replicas: SYNC is only for redis-cli --rdb. To follow changes, use lockstep "
+               "feed";
+    }
+    if (node_groups(s->owner->node) > 1) {
+        return "ERR A cluster with regions has several datasets: use lockstep export";
+    }
+    return s->owner->is_syncing ? "ERR This node sends an RDB file already: try again later, or ask another node"
+                                : NULL;
+}
+
+void run_sync(struct call *call)
+{
+    struct sessions *owner = call->session->owner;
+    const char *error = refusal(call->session);
+    struct sync *sync = error == NULL ? malloc(sizeof *sync) : NULL;
+
+    if (sync == NULL) {
+        call_error(call, "%s", error != NULL ? error : ERROR_NO_MEMORY);
+        return;
+    }
+    *sync = (struct sync){
+        .wait = {.begin = begin_cb, .answer = answer_cb, .release = release_cb, .deadline_ms = WAIT_NO_DEADLINE},
+        .pipe = -1};
+    owner->is_syncing = true;
+    session_wait(call->session, &sync->wait);
+}
+
+void run_replconf(struct call *call)
+{
+    if (call->argc % 2 == 0) {
+        call_syntax_error(call);
+        return;
+    }
+    for (unsigned i = 1; i < call->argc; i += 2) {
+        char option[64];
+        if (arg_is(call->argv[i], "rdb-only")) {
+            call->session->wants_rdb = arg_is(call->argv[i + 1], "1");
+        } else if (!arg_is(call->argv[i], "capa")) {
+            (void)arg_text(call->argv[i], option, sizeof option);
+            call_error(call, "ERR Unrecognized REPLCONF option: %s", option);
+            return;
+        }
+    }
+    call_ok(call);
+}

@@ -1,0 +1,73 @@
+#include "cmd/lockstepd/node/primary.h"
+
+#include <string.h>
+
+enum primary_state primary_state_of(struct group *group)
+{
+    const struct executor *executor = group_executor(group);
+
+    if (executor_has_leader(executor)) {
+        return PRIMARY_UP;
+    }
+    return executor_awaits_leader(executor) ? PRIMARY_ELECTING : PRIMARY_LOST;
+}
+
+static struct group *home_group(struct node *node, const char *region)
+{
+    struct replica_info info;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        replica_info(group_replica(group), &info);
+        if (!group_is_retired(group) && strcmp(info.placement.home, region) == 0) {
+            return group;
+        }
+    }
+    return node_first_group(node);
+}
+
+void primary_view_take(struct node *node, struct primary_view *view)
+{
+    struct member self = {0}, all[REPLICA_SERVERS_MAX];
+    struct replica_info info;
+
+    const bool is_member = member_find(node, node_config(node)->id, &self);
+    view->group = home_group(node, self.region);
+    view->state = primary_state_of(view->group);
+    view->n = 0;
+    const unsigned n = members_get_in(node, view->group, &info, all);
+    view->term = info.term;
+    for (unsigned i = 0; i < n; i++) {
+        if (!is_member || strcmp(all[i].region, self.region) == 0) {
+            view->members[view->n++] = all[i];
+        }
+    }
+    for (unsigned i = 0; i < view->n && primary_of(view) == NULL; i++) {
+        view->members[i].primary = view->members[i].connected;
+    }
+}
+
+const struct member *primary_of(const struct primary_view *view)
+{
+    for (unsigned i = 0; i < view->n; i++) {
+        if (view->members[i].primary) {
+            return &view->members[i];
+        }
+    }
+    return NULL;
+}
+
+bool primary_is_self(struct node *node)
+{
+    const struct config *config = node_config(node);
+    struct primary_view view;
+
+    if (config->standalone || replica_leader(group_replica(node_first_group(node))) == config->id) {
+        return true;
+    }
+    if (config->sentinel_port == 0) {
+        return false;
+    }
+    primary_view_take(node, &view);
+    return view.state == PRIMARY_UP && primary_of(&view) != NULL && primary_of(&view)->self;
+}

@@ -1,0 +1,37 @@
+/* The node that Redis clients are told is the primary, by Sentinel, CLUSTER, ROLE, INFO and HELLO. Every node takes
+ * every command, so this is advice: it saves the client a hop. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_PRIMARY_H
+#define LOCKSTEP_LOCKSTEPD_NODE_PRIMARY_H
+
+#include "cmd/lockstepd/node/members.h"
+
+/* During an election, a question for the primary waits this long for the result. Many clients ask only once, or
+ * seldom, and would stay with the dead leader. It is below the shortest usual timeout of clients, 1 s. */
+#define PRIMARY_WAIT_MS_MAX 900u
+
+enum primary_state {
+    PRIMARY_UP,       /* the group's leader is known, and linked to this node */
+    PRIMARY_ELECTING, /* it is not, and requests wait for a new one */
+    PRIMARY_LOST      /* this node is cut off, or the group has no majority */
+};
+enum primary_state primary_state_of(struct group *group);
+
+/* This node's region, or the whole cluster if it has no regions. */
+struct primary_view {
+    struct group *group; /* whose home the region is; without one, the first group */
+    enum primary_state state;
+    uint64_t term;
+    struct member members[REPLICA_SERVERS_MAX]; /* of the region; one of them is `primary`, unless there is none */
+    unsigned n;
+};
+/* The primary is the group's leader, or during an election the last one. If that is in another region, it is the first
+ * member of this region that is linked. */
+void primary_view_take(struct node *node, struct primary_view *view);
+/* NULL: this node knows no members. */
+const struct member *primary_of(const struct primary_view *view);
+
+/* Does this node call itself `master`? The first group's leader does, every node with `standalone yes`, and the node
+ * that its own Sentinel port names, since clients check that. */
+bool primary_is_self(struct node *node);
+
+#endif

@@ -1,0 +1,82 @@
+/* Inside sentinel/: the state of the port and its clients. */
+#ifndef LOCKSTEP_LOCKSTEPD_SENTINEL_INTERNAL_H
+#define LOCKSTEP_LOCKSTEPD_SENTINEL_INTERNAL_H
+
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/node/primary.h"
+#include "cmd/lockstepd/sentinel/sentinel.h"
+#include "cmd/lockstepd/util/interests.h"
+
+enum sentinel_topic { SENTINEL_CHANNEL, SENTINEL_PATTERN };
+
+struct sentinel {
+    struct sessions *sessions;
+    struct server *server;
+    struct list clients;
+    struct interests topics;                      /* of sentinel_client.subscriptions */
+    struct timeout tick;                          /* time alone turns PRIMARY_ELECTING into PRIMARY_LOST */
+    struct primary_view view;                     /* the newest one: subscribers have been told of it */
+    unsigned sentinel_ports[REPLICA_SERVERS_MAX]; /* of view.members */
+    bool has_served;                              /* there was a leader since clients were last sent away */
+};
+
+struct sentinel_client {
+    struct sentinel *sentinel;
+    struct conn *conn;
+    struct list link; /* in sentinel.clients */
+    struct list subscriptions;
+    unsigned n_subscriptions;
+    int proto;
+    char *name;          /* NULL: none */
+    bool knows_password; /* sentinel-requirepass */
+    char *user;          /* of the cluster, as whom the client has logged in; NULL: none ... */
+    uint64_t user_serial;
+    /* A question that waits for an election, and the end of that wait. NULL: none. */
+    struct iovec *argv;
+    unsigned argc;
+    struct timeout deadline;
+};
+
+struct sentinel_command {
+    const char *name; /* "container|subcommand" for a subcommand */
+    int arity;        /* as in COMMAND INFO */
+    enum {
+        SENTINEL_NO_AUTH = 1,    /* allowed before a login */
+        SENTINEL_SUBSCRIBED = 2, /* allowed for a subscriber in RESP2 */
+        SENTINEL_WAITS = 4       /* names the primary, so it waits for an election */
+    } flags;
+    void (*run)(struct sentinel_client *client, struct call *call);
+    const char *usage, *summary; /* for HELP; NULL: it is another name, and not listed */
+};
+
+/* --- commands.c --- */
+
+/* The command that the client may run. NULL: the error, or the help, is written. */
+const struct sentinel_command *sentinel_command_find(const struct sentinel_client *client, struct call *call);
+/* Does the client know sentinel-requirepass, or may its user run LOCKSTEP TRANSFER? */
+bool sentinel_may_fail_over(const struct sentinel_client *client);
+
+/* --- queries.c --- */
+
+void sentinel_run_address(struct sentinel_client *client, struct call *call);
+void sentinel_run_master(struct sentinel_client *client, struct call *call);
+void sentinel_run_masters(struct sentinel_client *client, struct call *call);
+void sentinel_run_replicas(struct sentinel_client *client, struct call *call);
+void sentinel_run_sentinels(struct sentinel_client *client, struct call *call);
+void sentinel_run_myid(struct sentinel_client *client, struct call *call);
+void sentinel_run_ckquorum(struct sentinel_client *client, struct call *call);
+void sentinel_run_failover(struct sentinel_client *client, struct call *call);
+void sentinel_run_reset(struct sentinel_client *client, struct call *call);
+void sentinel_run_info(struct sentinel_client *client, struct call *call);
+void sentinel_run_role(struct sentinel_client *client, struct call *call);
+
+/* --- events.c --- */
+
+/* Take a new view, and tell subscribers how it differs from the last one. */
+void sentinel_refresh(struct sentinel *sentinel);
+/* SUBSCRIBE and PSUBSCRIBE; UNSUBSCRIBE and PUNSUBSCRIBE. */
+void sentinel_run_subscribe(struct sentinel_client *client, struct call *call);
+void sentinel_run_unsubscribe(struct sentinel_client *client, struct call *call);
+void sentinel_unsubscribe_all(struct sentinel_client *client);
+
+#endif
