@@ -10,6 +10,7 @@ x-node: &node
   restart: unless-stopped
 
 x-options: &options
+  LOCKSTEPD_STANDALONE: "yes"
   LOCKSTEPD_MEMBER: |
     1 node1:7379
     2 node2:7379

@@ -57,7 +57,7 @@ def run_guide(name, count=3, killed=()):
 def readme():
     """README.md, with the cluster of ./dev demo, and the examples of docs/reference/reads.md."""
     with Machines(1) as machines:
-        machines[0].run("build/lockstep dev --nodes 3 --dir $HOME/data >$HOME/demo 2>&1 &\n"
+        machines[0].run("build/lockstep dev --nodes 3 --dir $HOME/data -- --standalone yes >$HOME/demo 2>&1 &\n"
                         "until grep -q ready $HOME/demo; do sleep 0.05; done\n")
         run, left_out = run_page(read("README.md"), machines)
         return "%d blocks run, %d left out" % (run + run_page(read("docs/reference/reads.md"), machines)[0], left_out)
@@ -96,6 +96,12 @@ def guide_monitor():
 def guide_feed():
     """Follow all changes of keys."""
     return run_guide("feed")
+
+
+@test
+def guide_sentinel():
+    """Set up Sentinel."""
+    return run_guide("sentinel")
 
 
 @test

@@ -60,6 +60,7 @@ def install(machine, base):
     machine.run("in_root() { chroot %s env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin \"$@\"; }\n" % ROOT_OF_POD)
     succeed(machine, "in_root dpkg --install /lockstep.deb >/dev/null")
     expect_equal(succeed(machine, "in_root stat -c '%U %G %a' /etc/lockstep.conf"), "root lockstep 660\n", "the owner")
+    succeed(machine, "grep -q '^standalone yes' %s/etc/lockstep.conf" % ROOT_OF_POD)
     members = "".join("member %d 10.0.0.%d:7379\n" % (i, i) for i in (1, 2, 3))
     succeed(machine, "cat >%s/etc/lockstep.conf <<END\nid %d\nbind 10.0.0.%d\ndir /var/lib/lockstep\n%sEND\n"
             % (ROOT_OF_POD, machine.number, machine.number, members))
@@ -90,6 +91,7 @@ def package_in_a_clean_debian():
             succeed(first, "in_root chmod %d /etc/lockstep.conf" % old)
             succeed(first, "in_root " + command)
             expect_equal(succeed(first, "in_root stat -c %a /etc/lockstep.conf"), "%d\n" % new, "the mode after " + command)
+        succeed(first, "! grep -q standalone %s/etc/lockstep.conf" % ROOT_OF_POD)  # an upgrade adds nothing
         succeed(first, "grep -q 'member 3' %s/etc/lockstep.conf" % ROOT_OF_POD)
         succeed(first, "in_root dpkg --purge lockstep >/dev/null")
         succeed(first, "test -e %s/var/lib/lockstep/state" % ROOT_OF_POD)

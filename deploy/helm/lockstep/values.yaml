@@ -17,6 +17,7 @@ initialNodes: 3
 idsAbove: 0
 
 # Further options of lockstepd, for example {maxmemory-policy: allkeys-lru}: docs/reference/options.md.
+# A new release has {standalone: yes, sentinel-port: 26379} unless you give other values; an upgrade adds neither.
 options: {}
 
 # The first password of the user default, from a secret that you have made. Without secretName there is none. To change it

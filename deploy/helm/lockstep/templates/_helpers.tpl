@@ -10,6 +10,27 @@
 {{- else }}{{ toString . | quote }}{{ end }}
 {{- end }}
 
+{{/* "true" if the release was first installed with the defaults for Redis clients. An upgrade keeps what it had. */}}
+{{- define "lockstep.isNew" -}}
+{{- $kept := lookup "v1" "ConfigMap" .Release.Namespace (include "lockstep.name" .) }}
+{{- if $kept }}{{ eq (get $kept.data "clientDefaults") "true" }}{{ else }}{{ .Release.IsInstall }}{{ end }}
+{{- end }}
+
+{{/* The options of lockstepd with those defaults, as YAML. */}}
+{{- define "lockstep.options" -}}
+{{- $options := deepCopy (.Values.options | default dict) }}
+{{- if eq (include "lockstep.isNew" .) "true" }}
+{{- if not (or (hasKey $options "standalone") (hasKey $options "redirect")) }}{{ $_ := set $options "standalone" true }}{{ end }}
+{{- if not (hasKey $options "sentinel-port") }}{{ $_ := set $options "sentinel-port" 26379 }}{{ end }}
+{{- end }}
+{{- toYaml $options }}
+{{- end }}
+
+{{/* Empty if there is none. */}}
+{{- define "lockstep.sentinelPort" -}}
+{{- with get (include "lockstep.options" . | fromYaml) "sentinel-port" | int }}{{ . }}{{ end }}
+{{- end }}
+
 {{- define "lockstep.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}

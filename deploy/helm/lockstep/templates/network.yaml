@@ -12,6 +12,9 @@ spec:
     - ports:
         - port: redis
         - port: health
+        {{- with include "lockstep.sentinelPort" . }}
+        - port: sentinel
+        {{- end }}
     - ports:
         - port: nodes
       from:

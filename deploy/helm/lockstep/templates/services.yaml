@@ -8,6 +8,9 @@ spec:
   selector: {{- include "lockstep.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 7379, targetPort: redis}
+    {{- with include "lockstep.sentinelPort" . }}
+    - {name: sentinel, port: {{ . }}, targetPort: sentinel}
+    {{- end }}
 ---
 # Gives each node a name, under which the others find it. They must find it before it is ready.
 apiVersion: v1
@@ -21,5 +24,8 @@ spec:
   selector: {{- include "lockstep.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 7379, targetPort: redis}
+    {{- with include "lockstep.sentinelPort" . }}
+    - {name: sentinel, port: {{ . }}, targetPort: sentinel}
+    {{- end }}
     - {name: nodes, port: 17379, targetPort: nodes}
     - {name: health, port: 8379, targetPort: health}

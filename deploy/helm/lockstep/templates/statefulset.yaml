@@ -7,6 +7,7 @@ metadata:
   labels: {{- include "lockstep.labels" . | nindent 4 }}
 data:
   idsAbove: {{ .Values.idsAbove | quote }}
+  clientDefaults: {{ include "lockstep.isNew" . | quote }} # read by the next helm upgrade
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -102,7 +103,7 @@ spec:
             - {name: LOCKSTEPD_BIND, value: 0.0.0.0}
             - {name: LOCKSTEPD_HEALTH_PORT, value: "8379"}
             - {name: LOCKSTEPD_HEALTH_TLS, value: "no"}
-            {{- range $option, $value := .Values.options }}
+            {{- range $option, $value := include "lockstep.options" . | fromYaml }}
             - {name: LOCKSTEPD_{{ $option | upper | replace "-" "_" }}, value: {{ include "lockstep.value" $value }}}
             {{- end }}
             {{- with .Values.password }}{{ if .secretName }}
@@ -126,6 +127,9 @@ spec:
             - {name: redis, containerPort: 7379}
             - {name: nodes, containerPort: 17379}
             - {name: health, containerPort: 8379}
+            {{- with include "lockstep.sentinelPort" . }}
+            - {name: sentinel, containerPort: {{ . }}}
+            {{- end }}
           # With the policy Parallel, a rolling update deletes a pod although another one is down, and ignores the disruption
           # budget. So a deleted pod serves on until the cluster can spare it. The pause lets clients move away, and lets
           # pods that are deleted together all pass the check.
