@@ -118,6 +118,8 @@ def sentinel_describes_the_cluster_in_the_words_of_redis():
                 expect_error(sentinel, "ERR", *refused)
             expect_equal(sentinel.once("HELLO", 3, "SETNAME", "me")[b"mode"], b"sentinel", "HELLO")
             expect_equal(sentinel.once("CLIENT", "GETNAME"), b"me", "CLIENT GETNAME")
+            for setting in (("TRACKING", "ON", "OPTIN"), ("NO-EVICT", "ON")):  # rueidis sends them
+                expect_equal(sentinel.once("CLIENT", *setting), "OK", "CLIENT " + setting[0])
             expect_equal(sentinel.once("SENTINEL", "MASTER", NAME)[b"port"], b"%d" % leader.port, "a map in RESP3")
             expect_equal(
                 sentinel.pipeline([("UNSUBSCRIBE",), ("SUBSCRIBE", "a"), ("PSUBSCRIBE", "a"), ("PING",), ("UNSUBSCRIBE",)]),

@@ -186,7 +186,8 @@ static void run_client_getname(struct sentinel_client *c, struct call *call)
     }
 }
 
-/* For what has no effect here: this port has no list of clients, and no file of its own. */
+/* For what has no effect here: this port has no keys, no list of clients, and no file of its own. Libraries
+ * prepare a connection to a Sentinel like any other, and give up on an error. */
 static void run_nothing(struct sentinel_client *c, struct call *call)
 {
     (void)c;
@@ -223,6 +224,8 @@ static const struct sentinel_command commands[] = {
     {"client|getname", 2, 0, run_client_getname, "GETNAME", "Return its name."},
     {"client|setname", 3, 0, run_client_setname, "SETNAME <name>", "Give it a name."},
     {"client|setinfo", 4, 0, run_nothing, "SETINFO <attribute> <value>", "Accepted, and has no effect."},
+    {"client|tracking", -3, 0, run_nothing, NULL, NULL},
+    {"client|no-evict", 3, 0, run_nothing, NULL, NULL},
     {"sentinel|get-master-addr-by-name", 3, SENTINEL_WAITS, sentinel_run_address,
      "GET-MASTER-ADDR-BY-NAME <master-name>", "Return the host and port of the leader."},
     {"sentinel|get-primary-addr-by-name", 3, SENTINEL_WAITS, sentinel_run_address, NULL, NULL},
