@@ -24,5 +24,8 @@ bool store_lock_check(struct store *store, const struct iovec *argv, unsigned ar
 uint64_t store_elements_of(const struct store *store, unsigned database, struct iovec key, const char *type);
 /* May XREADGROUP with ">" get new entries of this key, or an error? */
 bool store_group_has_news(const struct store *store, unsigned database, struct iovec key, struct iovec group);
+/* The time from which XREADGROUP with CLAIM may get a pending entry of this key. UINT64_MAX: none is pending. */
+uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec key, struct iovec group,
+                              uint64_t idle_min_ms);
 
 #endif

@@ -39,6 +39,8 @@ struct store_reply;
  * - a transaction with a condition on a key of the wrong type gets -EXECABORT;
  * - a command that would store something, and finds nothing to store, ends the fill of an absent key. */
 #define STORE_LEVEL_REFUSALS 7u
+/* From this level on, streams behave as in Redis 8.8. Below it, as in Redis 7.0. */
+#define STORE_LEVEL_STREAMS 8u
 
 /* The first word of a comment is how COMMAND INFO names the flag; without one clients are not told. */
 enum command_flags {

@@ -1,5 +1,5 @@
 /* Redis's RDB format, which DUMP, FUNCTION DUMP and the files of redis-server are written in: numbers, texts, and the
- * elements of values in all the forms that Redis 2 to 7.4 and Valkey write. docs/internals/FORMATS.md, section RDB,
+ * elements of values in all the forms that Redis 2 to 8.8 and Valkey write. docs/internals/FORMATS.md, section RDB,
  * describes it. Knows nothing of keys and commands. Bytes may be hostile: whatever they say, memory and time are
  * bounded by their length and by what this header says. Any thread. */
 #ifndef LOCKSTEP_STORE_RDB_H
@@ -10,8 +10,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define RDB_VERSION 10u     /* of Redis 7.0, which is written */
-#define RDB_VERSION_MAX 82u /* of Valkey 10, the newest that is read */
+#define RDB_VERSION 10u         /* of Redis 7.0, which is written */
+#define RDB_VERSION_STREAMS 14u /* of Redis 8.8, for streams with producers or released entries */
+#define RDB_VERSION_MAX 82u     /* of Valkey 10, the newest that is read */
 /* From here on versions are Valkey's: only they have hashes whose fields have deadlines. */
 #define RDB_VERSION_VALKEY 80u
 /* Behind the payload of a DUMP: the version and the checksum of all before it. */
@@ -77,6 +78,8 @@ struct rdb_type;
 /* NULL: there is no such type, or it is none that Lockstep has. */
 const struct rdb_type *rdb_type_find(unsigned type, unsigned version);
 enum rdb_kind rdb_type_kind(const struct rdb_type *type);
+/* Of a type of streams: 1, 2 from Redis 7.0 on, 3 from 7.2, 4 from 8.6, and 5 from 8.8 on. 0: it is another type. */
+unsigned rdb_stream_form(const struct rdb_type *type);
 
 /* Go past a value, behind the byte of its type, without reading the texts. `*bytes` is a bound of what the value will
  * add to store_memory, and of the memory that is needed to read it. False: the bytes are malformed. */

@@ -282,9 +282,12 @@ void store_add_work(struct store *store, uint64_t bytes);
     X(STORE_EVENT_XGROUP_DESTROY, "xgroup-destroy")                                                                    \
     X(STORE_EVENT_XGROUP_CREATECONSUMER, "xgroup-createconsumer")                                                      \
     X(STORE_EVENT_XGROUP_DELCONSUMER, "xgroup-delconsumer")                                                            \
-    X(STORE_EVENT_XREADGROUP, "xreadgroup") /* Redis tells nobody of this one and the next two */                      \
+    X(STORE_EVENT_XREADGROUP, "xreadgroup") /* Redis tells nobody of this one and the next five */                     \
     X(STORE_EVENT_XACK, "xack")                                                                                        \
     X(STORE_EVENT_XCLAIM, "xclaim")                                                                                    \
+    X(STORE_EVENT_XNACK, "xnack")                                                                                      \
+    X(STORE_EVENT_XIDMP, "xidmp") /* settings, records or counters of idempotent producers */                          \
+    X(STORE_EVENT_XSEEN, "xseen") /* a consumer has asked for entries, and got none */                                 \
     X(STORE_EVENT_LEDGER, "ledger")                                                                                    \
     X(STORE_EVENT_ZADD, "zadd")                                                                                        \
     X(STORE_EVENT_ZINCR, "zincr")                                                                                      \

@@ -7,7 +7,10 @@
 #include "store/commands/number.h"
 #include "store/commands/real.h"
 #include "store/keyspace/keyspace.h"
-#include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_queue.h"
+
+/* So many pending entries that were deleted are passed over. Behind them only the command itself can tell. */
+#define DELETED_LOOKS_MAX 256u
 
 static const char *read_seconds(struct iovec arg, uint64_t *ms)
 {
@@ -87,4 +90,25 @@ bool store_group_has_news(const struct store *store, unsigned database, struct i
         return true;
     }
     return stream_has_behind(&stream, group.last); /* not the last id that was ever added: that entry may be deleted */
+}
+
+uint64_t store_group_claim_ms(const struct store *store, unsigned database, struct iovec name, struct iovec group_name,
+                              uint64_t idle_min_ms)
+{
+    const struct key *key = keyspace_find_in(store, database, name);
+    struct value stream;
+    struct stream_group group;
+    struct stream_pending pending;
+    struct place entry;
+    uint64_t time_ms;
+
+    if (key == NULL || key_type(key) != KEYSPACE_STREAM) {
+        return UINT64_MAX;
+    }
+    value_open(&stream, key, KEYSPACE_STREAM);
+    bool found = stream_group_find(&stream, group_name, &group) && stream_queue_first(&stream, group.number, &pending);
+    for (unsigned n = 0; found && n < DELETED_LOOKS_MAX && !stream_seek(&stream, pending.id, &entry); n++) {
+        found = stream_queue_next(&stream, &pending);
+    }
+    return found && !__builtin_add_overflow(pending.delivered_ms, idle_min_ms, &time_ms) ? time_ms : UINT64_MAX;
 }

@@ -9,6 +9,7 @@
 
 #include "store/commands/call.h"
 #include "store/commands/popped.h"
+#include "store/commands/streams/add.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
@@ -29,7 +30,8 @@ enum form {
     FORM_MEMBER,   /* of SMOVE */
     FORM_ENTRY,    /* of a stream, with its id */
     FORM_TRIM,
-    FORM_PART /* SETRANGE with what was written */
+    FORM_DELETED, /* the entries that have gone from a stream */
+    FORM_PART     /* SETRANGE with what was written */
 };
 
 /* Events of collections. `as_it_is`: commands that can be repeated as they are, each between blanks. */
@@ -67,7 +69,7 @@ static const struct rule {
     [STORE_EVENT_ZPOPMAX] = {" zpopmax ", FORM_POP},
     [STORE_EVENT_XADD] = {"", FORM_ENTRY},
     [STORE_EVENT_XTRIM] = {"", FORM_TRIM},
-    [STORE_EVENT_XDEL] = {" xdel ", FORM_WHOLE},
+    [STORE_EVENT_XDEL] = {" xdel ", FORM_DELETED},
     [STORE_EVENT_XSETID] = {" xsetid ", FORM_WHOLE},
     [STORE_EVENT_XGROUP_CREATE] = {" xgroup ", FORM_WHOLE},
     [STORE_EVENT_XGROUP_SETID] = {" xgroup ", FORM_WHOLE},
@@ -78,6 +80,9 @@ static const struct rule {
     [STORE_EVENT_XREADGROUP] = {"", FORM_NONE},
     [STORE_EVENT_XACK] = {"", FORM_NONE},
     [STORE_EVENT_XCLAIM] = {"", FORM_NONE},
+    [STORE_EVENT_XNACK] = {"", FORM_NONE},
+    [STORE_EVENT_XIDMP] = {"", FORM_NONE},
+    [STORE_EVENT_XSEEN] = {"", FORM_NONE},
     /* Strings that are too long to be repeated with each change. */
     [STORE_EVENT_APPEND] = {"", FORM_PART},
     [STORE_EVENT_SETRANGE] = {"", FORM_PART},
@@ -135,7 +140,7 @@ static struct payload dump(struct store *store, const struct key *key)
     }
     (void)rdb_save(store, key, &writer);
     rdb_write_end(&writer);
-    rdb_footer(footer, rdb_save_version(key), writer.crc);
+    rdb_footer(footer, writer.version, writer.crc);
     put_cb(&payload, footer, sizeof footer);
     return payload;
 }
@@ -225,26 +230,7 @@ static void write_pop(const struct store_change *change, const struct store_call
     }
 }
 
-/* Which argument of XADD is the id? */
-static unsigned id_place(const struct store_call *call, bool *trims)
-{
-    unsigned at = 2;
-    *trims = false;
-    for (; at + 1 < call->argc; at++) {
-        const struct iovec word = call->argv[at], next = call->argv[at + 1];
-        if (arg_is(word, "NOMKSTREAM")) {
-            continue;
-        }
-        if (!arg_is(word, "MAXLEN") && !arg_is(word, "MINID") && !arg_is(word, "LIMIT")) {
-            break;
-        }
-        *trims = true;
-        at += next.iov_len == 1 && memchr("~=", *(const char *)next.iov_base, 2) != NULL ? 2 : 1;
-    }
-    return at;
-}
-
-static void write_popped(const struct store_change *change, struct store_effect *effect)
+static void write_popped(const struct store_change *change, const char *command, struct store_effect *effect)
 {
     struct iovec *members = popped_members(change->store, &effect->n_tail);
     effect->payload = members;
@@ -253,7 +239,7 @@ static void write_popped(const struct store_change *change, struct store_effect 
         effect->kind = STORE_EFFECT_TOO_LARGE;
         return;
     }
-    add_text(effect, "SREM");
+    add_text(effect, command);
     add(effect, change->name);
 }
 
@@ -268,24 +254,27 @@ static void write_entry(const struct store_change *change, const struct store_ca
 {
     struct value stream;
     struct stream_head head;
-    bool trims;
-    const unsigned at = id_place(call, &trims);
+    const struct stream_addition_layout layout = stream_addition_layout(call->argv, call->argc);
     value_open(&stream, change->key, KEYSPACE_STREAM);
     stream_head_read(&stream, &head);
     add_text(effect, "XADD");
     add(effect, change->name);
-    if (trims) {
+    if (layout.trims) {
         write_length(effect, &stream);
     }
     (void)snprintf(effect->numbers[0], sizeof effect->numbers[0], "%" PRIu64 "-%" PRIu64, head.last.ms, head.last.seq);
     add_text(effect, effect->numbers[0]);
-    effect->tail = call->argv + at + 1;
-    effect->n_tail = call->argc - at - 1;
+    effect->tail = call->argv + layout.id + 1;
+    effect->n_tail = call->argc - layout.id - 1;
 }
 
 static void write_trim(const struct store_change *change, struct store_effect *effect)
 {
     struct value stream;
+    if (popped_any(change->store)) { /* ACKED has left older entries */
+        write_popped(change, "XDEL", effect);
+        return;
+    }
     value_open(&stream, change->key, KEYSPACE_STREAM);
     add_text(effect, "XTRIM");
     add(effect, change->name);
@@ -369,7 +358,10 @@ static void write_command(const struct store_change *change, size_t value_bytes_
         effect->n_tail = call->argc - 4;
         break;
     case FORM_POPPED:
-        write_popped(change, effect);
+        write_popped(change, "SREM", effect);
+        break;
+    case FORM_DELETED:
+        write_popped(change, "XDEL", effect);
         break;
     case FORM_NONE:
         effect->kind = STORE_EFFECT_NONE;

@@ -8,13 +8,15 @@
 
 #include "store/arg.h"
 #include "store/commands/collections/sort_options.h"
-#include "store/commands/collections/stream_read.h"
+#include "store/commands/streams/add.h"
+#include "store/commands/streams/read.h"
 #include "store/commands/keys/databases.h"
 #include "store/commands/number.h"
 #include "store/commands/strings/bits.h"
 #include "store/guards/receipt.h"
 #include "store/keyspace/keyspace.h"
 #include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_producer.h"
 #include "store/rdb.h"
 #include "store/value/hll.h"
 #include "store/value/ledger/ledger.h"
@@ -517,6 +519,34 @@ uint64_t growth_claim(struct store_growth *g, const struct iovec *argv, unsigned
     return grow_group(g, argv[1], argv[3], argc - 5);
 }
 
+/* Up to `n` entries that are pending in the group are delivered again. Those that are not pending yet are counted with
+ * their turn already. Gives the bytes as a number of new pending entries. */
+static uint64_t turns_of(const struct store_growth *g, struct iovec name, struct iovec group, uint64_t n)
+{
+    const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
+    const bool is_known = key != NULL && key_type(key) == KEYSPACE_STREAM && groups_of(g, name) != STREAM_REPLACED;
+    const uint64_t unknown = larger(is_known ? 0 : size_of(g, name).most, STORE_GROWTH_PLAIN_BYTES);
+    const uint64_t pending =
+        (is_known ? stream_pending_for(key, group) : 0) + unknown / (STREAM_PENDING_BYTES_MAX - STREAM_TURN_BYTES);
+    return (pending < n ? pending : n) * STREAM_TURN_BYTES / STREAM_PENDING_BYTES_MAX + 1;
+}
+
+uint64_t growth_autoclaim(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    int64_t most = STREAM_AUTOCLAIM_COUNT, count;
+    for (unsigned i = 7; i < argc; i++) {
+        most = arg_integer(argv[i], &count) && count > most ? count : most;
+    }
+    return grow_group(g, argv[1], argv[3], turns_of(g, argv[1], argv[2], (uint64_t)most));
+}
+
+uint64_t growth_producers(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    const uint64_t bytes = STREAM_RECORD_BYTES_MAX + (argc > 3 ? argv[2].iov_len + 2 * argv[3].iov_len : 0);
+    note_more(g, argv[1], bytes);
+    return bytes;
+}
+
 /* Entries that the group may have before it once all earlier writes are applied. */
 static uint64_t entries_for(const struct store_growth *g, struct iovec name, struct iovec group)
 {
@@ -537,6 +567,7 @@ uint64_t growth_deliver(struct store_growth *g, const struct iovec *argv, unsign
     unsigned n;
     uint64_t bytes = 0, most = STREAM_READ_ENTRIES_MAX;
     int64_t count;
+    bool claims = false;
     struct iovec group = {0}, consumer = {0};
     const unsigned keys = store_command_streams(argv, argc, &n);
     for (unsigned i = 1; i + 2 < keys; i++) {
@@ -546,13 +577,32 @@ uint64_t growth_deliver(struct store_growth *g, const struct iovec *argv, unsign
             i += 2;
         } else if (arg_is(argv[i], "COUNT") && arg_integer(argv[i + 1], &count)) {
             most = count > 0 && (uint64_t)count < STREAM_READ_ENTRIES_MAX ? (uint64_t)count : STREAM_READ_ENTRIES_MAX;
+        } else if (arg_is(argv[i], "CLAIM")) {
+            claims = true;
         }
     }
     for (unsigned i = keys; i < keys + n; i++) {
-        const uint64_t entries = arg_is(argv[i + n], ">") ? entries_for(g, argv[i], group) : 0;
-        bytes += grow_group(g, argv[i], consumer, entries < most ? entries : most);
+        const bool wants_new = arg_is(argv[i + n], ">");
+        const uint64_t entries = wants_new ? entries_for(g, argv[i], group) : 0;
+        const uint64_t turns = claims || !wants_new ? turns_of(g, argv[i], group, most) : 0;
+        bytes += grow_group(g, argv[i], consumer, (entries < most ? entries : most) + turns);
     }
     return bytes;
+}
+
+/* The stream may be new. The iid of IDMP is kept twice. */
+uint64_t growth_entry(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    const unsigned idmp = stream_addition_layout(argv, argc).idmp;
+    uint64_t bytes = STREAM_GROUP_BYTES_MAX;
+    for (unsigned i = 1; i < argc; i++) {
+        bytes += argv[i].iov_len + KEYSPACE_ELEMENT_BYTES_MAX;
+    }
+    bytes += idmp > 0 ? STREAM_RECORD_BYTES_MAX + 2 * STREAM_IID_BYTES + argv[idmp + 2].iov_len : 0;
+    if (bytes > STORE_GROWTH_PLAIN_BYTES) {
+        note_more(g, argv[1], bytes);
+    }
+    return bytes + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
 }
 
 uint64_t growth_deadline(struct store_growth *g, const struct iovec *argv, unsigned argc)
@@ -586,8 +636,7 @@ static uint64_t growth_plain(struct store_growth *g, const struct store_command 
                              unsigned argc)
 {
     const bool adds = (command->categories & CATEGORY_STRING) == 0;
-    const bool has_head = (command->categories & CATEGORY_STREAM) != 0;
-    uint64_t bytes = has_head ? STREAM_GROUP_BYTES_MAX : NUMBER_INTEGER_BYTES_MAX;
+    uint64_t bytes = NUMBER_INTEGER_BYTES_MAX;
     for (unsigned i = 1; i < argc; i++) {
         bytes += argv[i].iov_len + (adds ? KEYSPACE_ELEMENT_BYTES_MAX : 0);
     }

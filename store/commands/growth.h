@@ -6,6 +6,7 @@
 #include "store/growth.h"
 
 uint64_t growth_append(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_autoclaim(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_bitfield(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_claim(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_copy(struct store_growth *growth, const struct iovec *argv, unsigned argc);
@@ -14,6 +15,10 @@ uint64_t growth_counted_pairs(struct store_growth *growth, const struct iovec *a
 uint64_t growth_deadline(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_deliver(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_element(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+/* XADD. */
+uint64_t growth_entry(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+/* XCFGSET and XIDMPRECORD. */
+uint64_t growth_producers(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* IDMP and CHECK: the command behind, and the receipt. */
 uint64_t growth_guarded(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_receipts(struct store_growth *growth, const struct iovec *argv, unsigned argc);

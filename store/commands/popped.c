@@ -38,6 +38,11 @@ void popped_add(struct store *store, struct iovec member)
     popped->n++;
 }
 
+bool popped_any(const struct store *store)
+{
+    return store->popped.n > 0 || store->popped.is_full;
+}
+
 struct iovec *popped_members(const struct store *store, unsigned *n)
 {
     const struct popped *popped = &store->popped;

@@ -1,5 +1,6 @@
-/* Inside store/: the members that the running SPOP has taken. Its words don't tell them, and observers may ask
- * (store/effect.h). Nothing is kept if there are no observers. */
+/* Inside store/: the members that the running SPOP has taken, or the ids of the entries that a command has deleted from
+ * a stream. Its words don't tell them, and observers may ask (store/effect.h). Nothing is kept if there are no
+ * observers. */
 #ifndef LOCKSTEP_STORE_COMMANDS_POPPED_H
 #define LOCKSTEP_STORE_COMMANDS_POPPED_H
 
@@ -19,6 +20,7 @@ struct popped {
 
 void popped_begin(struct store *store);
 void popped_add(struct store *store, struct iovec member);
+bool popped_any(const struct store *store);
 /* The members, to be freed; they point into the store. NULL: they are too many. */
 struct iovec *popped_members(const struct store *store, unsigned *n);
 

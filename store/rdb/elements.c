@@ -35,6 +35,8 @@ static const struct rdb_type types[] = {
     {.number = 22, .kind = RDB_HASH, .deadlines = RDB_DEADLINES_OF_VALKEY},
     {.number = 24, .kind = RDB_HASH, .deadlines = RDB_DEADLINES_OF_REDIS},
     {.number = 25, .kind = RDB_HASH, .packing = RDB_LISTPACK, .deadlines = RDB_DEADLINES_OF_REDIS},
+    {.number = 26, .kind = RDB_STREAM, .stream = 4},
+    {.number = 27, .kind = RDB_STREAM, .stream = 5},
 };
 
 const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
@@ -43,7 +45,8 @@ const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
         if (types[i].number == type) {
             const bool of_valkey = version >= RDB_VERSION_VALKEY,
                        needs_valkey = types[i].deadlines == RDB_DEADLINES_OF_VALKEY;
-            return types[i].deadlines == RDB_NO_DEADLINES || of_valkey == needs_valkey ? &types[i] : NULL;
+            const bool is_common = types[i].deadlines == RDB_NO_DEADLINES && types[i].stream <= 3;
+            return is_common || of_valkey == needs_valkey ? &types[i] : NULL;
         }
     }
     return NULL;
@@ -52,6 +55,11 @@ const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
 enum rdb_kind rdb_type_kind(const struct rdb_type *type)
 {
     return type->kind;
+}
+
+unsigned rdb_stream_form(const struct rdb_type *type)
+{
+    return type->stream;
 }
 
 /* --- Scores and deadlines ----------------------------------------------------------------------------------------- */

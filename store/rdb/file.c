@@ -44,8 +44,9 @@ static void write_key(void *ctx, const struct key *key)
     if (!rdb_saves(saving->store, key)) {
         return;
     }
-    if (w->old && rdb_save_version(key) > RDB_VERSION) {
-        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), "the deadlines of fields");
+    const char *omitted = rdb_save_omits(saving->store, key, w);
+    if (omitted != NULL) {
+        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), omitted);
     }
     if (deadline_ms != KEYSPACE_NO_DEADLINE) {
         write_byte(w, OP_DEADLINE_MS);

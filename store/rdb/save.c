@@ -105,7 +105,8 @@ enum {
     TYPE_HASH = 4,
     TYPE_ZSET = 5,
     TYPE_STREAM = 19,
-    TYPE_HASH_TIMED = 22
+    TYPE_HASH_TIMED = 22,
+    TYPE_STREAM_NEW = 27
 };
 
 static bool is_timed(const struct key *key)
@@ -133,9 +134,14 @@ bool rdb_saves(const struct store *store, const struct key *key)
     return count(store, &value) > 0;
 }
 
-unsigned rdb_save_version(const struct key *key)
+const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *w)
 {
-    return is_timed(key) ? RDB_VERSION_VALKEY : RDB_VERSION;
+    struct value stream;
+    if (key_type(key) != KEYSPACE_STREAM) {
+        return w->old && is_timed(key) ? "the deadlines of fields" : NULL;
+    }
+    value_open(&stream, key, KEYSPACE_STREAM);
+    return rdb_stream_has_producers(store, &stream) ? "the settings and idempotent IDs of its producers" : NULL;
 }
 
 static unsigned type_of(const struct value *value, bool timed)
@@ -188,7 +194,9 @@ static bool save(struct store *store, const struct key *key, bool named, struct 
         value_open(&value, key, key_type(key));
     }
     const bool timed = !is_string && value.timed && !w->old;
-    rdb_write_number(w, is_string ? TYPE_STRING : type_of(&value, timed), 1);
+    const bool is_new_stream = !named && key_type(key) == KEYSPACE_STREAM && rdb_stream_is_new(store, &value);
+    w->version = timed ? RDB_VERSION_VALKEY : is_new_stream ? RDB_VERSION_STREAMS : RDB_VERSION;
+    rdb_write_number(w, is_string ? TYPE_STRING : is_new_stream ? TYPE_STREAM_NEW : type_of(&value, timed), 1);
     if (named) {
         rdb_write_text(w, key_name(key));
     }
@@ -196,7 +204,7 @@ static bool save(struct store *store, const struct key *key, bool named, struct 
         return save_text(store, w, key_value(key));
     }
     if (key_type(key) == KEYSPACE_STREAM) {
-        return rdb_save_stream(store, &value, w);
+        return rdb_save_stream(store, &value, is_new_stream, w);
     }
     rdb_write_length(w, count(store, &value));
     bool goes_on = true;

@@ -11,8 +11,9 @@ struct rdb_writer {
     /* public */
     void (*put)(void *ctx, const void *data, size_t len); /* NULL: the bytes are only counted */
     void *ctx;
-    bool old;     /* for RDB_VERSION: fields of hashes lose their deadlines */
-    uint64_t len; /* so far */
+    bool old;         /* for RDB_VERSION: fields of hashes lose their deadlines */
+    unsigned version; /* after rdb_save: from which on the value can be read */
+    uint64_t len;     /* so far */
     uint64_t crc;
     /* private */
     size_t waiting; /* in the buffer */
@@ -29,11 +30,11 @@ void rdb_write_end(struct rdb_writer *writer);
 
 /* Does the value have anything to be saved? All fields of a hash may have expired. */
 bool rdb_saves(const struct store *store, const struct key *key);
-/* The version from which on the key's value can be read. */
-unsigned rdb_save_version(const struct key *key);
+/* What rdb_save_key leaves out of the value, in words; NULL: nothing. */
+const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *writer);
 /* The byte of the type, and the value. False: the read is given up. */
 bool rdb_save(struct store *store, const struct key *key, struct rdb_writer *writer);
-/* The same with the name between type and value, as in a file. */
+/* The same with the name between type and value, as in a file. There all streams have the form of Redis 7.0. */
 bool rdb_save_key(struct store *store, const struct key *key, struct rdb_writer *writer);
 
 #endif

@@ -3,6 +3,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/rdb/types.h"
 #include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_producer.h"
 
 /* An element takes at most so many times the bytes that it has in a text with packed elements: the integer -32768 takes
  * 2 bytes in an intset, and 7 in a set. */
@@ -93,7 +94,23 @@ static bool skip_group(struct rdb_reader *r, unsigned version, struct bound *bou
         ok = skip_text(r, bound, 2) && rdb_skip_bytes(r, version >= 3 ? 2 * TIME_BYTES : TIME_BYTES) &&
              rdb_take_length(r, &pending) && pending <= r->left && rdb_skip_bytes(r, pending * ID_BYTES);
     }
-    return ok;
+    return ok && (version < 5 || (rdb_take_length(r, &n) && n <= r->left && rdb_skip_bytes(r, n * ID_BYTES)));
+}
+
+/* Two settings, the records of each idempotent producer, and two counters. */
+static bool skip_producers(struct rdb_reader *r, struct bound *bound)
+{
+    uint64_t producers = 0, n = 0;
+    bool ok = rdb_skip_lengths(r, 2) && rdb_take_length(r, &producers);
+    bound->value += STREAM_RECORD_BYTES_MAX;
+    for (; ok && producers > 0; producers--) {
+        ok = skip_text(r, bound, 1) && rdb_take_length(r, &n);
+        for (; ok && n > 0; n--) {
+            ok = skip_text(r, bound, 2) && rdb_skip_lengths(r, 2);
+            bound->value += STREAM_RECORD_BYTES_MAX;
+        }
+    }
+    return ok && rdb_skip_lengths(r, 2);
 }
 
 /* Reads no more of the node than its head needs. */
@@ -139,7 +156,7 @@ static bool skip_stream(struct rdb_reader *r, const struct rdb_type *type, struc
     for (; ok && n > 0; n--) {
         ok = skip_group(r, type->stream, bound);
     }
-    return ok;
+    return ok && (type->stream < 4 || skip_producers(r, bound));
 }
 
 bool rdb_value_skip(struct rdb_reader *r, const struct rdb_type *type, uint64_t *bytes)

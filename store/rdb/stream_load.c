@@ -2,14 +2,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/command.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/rdb/stream.h"
 #include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_producer.h"
 
 struct loading {
     struct value_change *stream;
     struct rdb_reader *reader;
-    unsigned form; /* of streams: 1 to 3 */
+    unsigned form; /* of streams: 1 to 5 */
+    unsigned level;
 };
 
 static bool take_id(struct rdb_reader *r, struct stream_id *id)
@@ -125,31 +128,43 @@ static struct stream_pending *find_pending(const struct pending *pending, struct
     return NULL;
 }
 
+/* The ids of `n` pending entries of a consumer. If `owner` is the group: of released entries, in their order. */
+static bool load_taken(struct loading *l, struct pending *pending, uint64_t owner, uint64_t n)
+{
+    for (uint64_t i = 0; i < n; i++) {
+        struct stream_id id;
+        struct stream_pending *p = take_raw_id(l->reader, &id) ? find_pending(pending, id) : NULL;
+        if (p == NULL || p->consumer != 0) {
+            return false;
+        }
+        p->consumer = owner;
+        if (stream_pending_is_released(p)) {
+            p->delivered_ms = 0;
+            p->turn = i;
+        }
+        pending->taken++;
+        stream_pending_write(l->stream, p);
+        (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY);
+    }
+    return true;
+}
+
 static bool load_consumer(struct loading *l, uint64_t group, struct pending *pending)
 {
     struct stream_consumer consumer;
     struct rdb_text name;
-    uint64_t seen_ms, active_ms, n = 0;
+    uint64_t seen_ms, active_ms = 0, n = 0;
     if (!rdb_take_text(l->reader, STORE_VALUE_BYTES_MAX, &name)) {
         return false;
     }
-    bool ok = rdb_take_number(l->reader, 8, &seen_ms) && (l->form < 3 || rdb_take_number(l->reader, 8, &active_ms)) &&
-              rdb_take_length(l->reader, &n) && seen_ms <= INT64_MAX &&
-              stream_consumer_see(l->stream, group, name.bytes, seen_ms, &consumer);
+    const bool ok = rdb_take_number(l->reader, 8, &seen_ms) &&
+                    (l->form < 3 || rdb_take_number(l->reader, 8, &active_ms)) && rdb_take_length(l->reader, &n) &&
+                    seen_ms <= INT64_MAX && stream_consumer_see(l->stream, group, name.bytes, seen_ms, &consumer);
     rdb_text_free(&name);
-    const uint64_t number = ok ? consumer.number : 0;
-    for (; ok && n > 0; n--) {
-        struct stream_id id;
-        struct stream_pending *p = take_raw_id(l->reader, &id) ? find_pending(pending, id) : NULL;
-        ok = p != NULL && p->consumer == 0;
-        if (ok) {
-            p->consumer = number;
-            pending->taken++;
-            stream_pending_write(l->stream, p);
-            (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY);
-        }
+    if (ok && l->form >= 3 && l->level >= STORE_LEVEL_STREAMS) {
+        stream_consumer_set_active(l->stream, &consumer, active_ms <= INT64_MAX ? active_ms : STREAM_NEVER);
     }
-    return ok;
+    return ok && load_taken(l, pending, consumer.number, n);
 }
 
 static bool load_consumers(struct loading *l, uint64_t group)
@@ -160,6 +175,9 @@ static bool load_consumers(struct loading *l, uint64_t group)
     for (; ok && n > 0; n--) {
         ok = load_consumer(l, group, &pending);
         (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY);
+    }
+    if (ok && l->form >= 5) {
+        ok = rdb_take_length(l->reader, &n) && load_taken(l, &pending, group, n);
     }
     ok = ok && pending.taken == pending.n;
     free(pending.at);
@@ -179,7 +197,7 @@ static bool load_group(struct loading *l)
     if (ok) {
         if (l->form < 2) { /* before Redis 7.0 groups did not count what they read */
             struct stream_extent extent;
-            stream_extent_read(&l->stream->value, &extent);
+            stream_extent_read(&l->stream->value, l->level, &extent);
             group.entries_read = stream_added_up_to(&extent, group.last);
         }
         group.name = name.bytes;
@@ -189,16 +207,81 @@ static bool load_group(struct loading *l)
     return ok && load_consumers(l, group.number);
 }
 
-bool rdb_load_stream(struct rdb_reader *reader, const struct rdb_type *type, struct value_change *stream)
+/* --- Producers ---------------------------------------------------------------------------------------------------- */
+
+static bool load_record(struct loading *l, struct stream_producers *producers, struct iovec producer)
 {
-    struct loading loading = {.stream = stream, .reader = reader, .form = type->stream};
+    struct rdb_text iid;
+    if (!rdb_take_text(l->reader, STORE_VALUE_BYTES_MAX, &iid)) {
+        return false;
+    }
+    struct stream_record record = {.producer = producer, .iid = iid.bytes};
+    const bool ok = take_id(l->reader, &record.id);
+    if (ok && record.id.ms >= stream_records_from_ms(producers, store_time_ms(l->stream->store))) {
+        stream_record_add(l->stream, producers, &record);
+    }
+    (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY + producer.iov_len + iid.bytes.iov_len);
+    rdb_text_free(&iid);
+    return ok;
+}
+
+/* The name is looked up for each record. So it counts as elements each time, or a short payload could take very long.
+ */
+static bool load_producer(struct loading *l, struct stream_producers *producers)
+{
+    struct rdb_text name;
+    uint64_t n = 0;
+    if (!rdb_take_text(l->reader, STORE_VALUE_BYTES_MAX, &name)) {
+        return false;
+    }
+    bool ok = rdb_take_length(l->reader, &n);
+    for (; ok && n > 0; n--) {
+        ok = rdb_count_elements(l->reader, name.bytes.iov_len / KEYSPACE_WORK_KEY) &&
+             load_record(l, producers, name.bytes);
+    }
+    (void)keyspace_goes_on(l->stream->store, KEYSPACE_WORK_KEY + name.bytes.iov_len);
+    rdb_text_free(&name);
+    return ok;
+}
+
+static bool load_producers(struct loading *l)
+{
+    uint64_t duration_s, records_max, n;
+    if (!rdb_take_length(l->reader, &duration_s) || !rdb_take_length(l->reader, &records_max) ||
+        !rdb_take_length(l->reader, &n) || duration_s < 1 || duration_s > STREAM_IDMP_DURATION_S_MAX ||
+        records_max < 1 || records_max > STREAM_IDMP_RECORDS_MAX) {
+        return false;
+    }
+    struct stream_producers producers = {.duration_s = (uint32_t)duration_s, .records_max = (uint32_t)records_max};
+    bool ok = true;
+    for (; ok && n > 0; n--) {
+        ok = load_producer(l, &producers);
+    }
+    ok = ok && rdb_take_length(l->reader, &producers.added) && rdb_take_length(l->reader, &producers.duplicates);
+    /* A stream that has never had producers can be dumped for older versions of Redis. */
+    if (ok && (duration_s != STREAM_IDMP_DURATION_S || records_max != STREAM_IDMP_RECORDS || producers.numbers > 0 ||
+               producers.added > 0 || producers.duplicates > 0)) {
+        stream_producers_write(l->stream, &producers);
+    }
+    return ok;
+}
+
+/* --- The whole ---------------------------------------------------------------------------------------------------- */
+
+bool rdb_load_stream(struct rdb_reader *reader, const struct rdb_type *type, unsigned level,
+                     struct value_change *stream)
+{
+    struct loading loading = {.stream = stream, .reader = reader, .form = type->stream, .level = level};
     struct stream_id newest;
     uint64_t n = 0;
+    if (loading.form > 3 && level < STORE_LEVEL_STREAMS) {
+        return false;
+    }
     stream_head_write(stream, &(struct stream_head){0});
     bool ok = load_entries(&loading, &newest) && load_head(&loading, newest) && rdb_take_length(reader, &n);
     for (; ok && n > 0; n--) {
         ok = load_group(&loading);
         (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
     }
-    return ok;
+    return ok && (loading.form < 4 || load_producers(&loading));
 }

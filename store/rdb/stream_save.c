@@ -1,12 +1,14 @@
-/* Streams with their consumer groups, to the RDB format of Redis 7.0. entries.c describes the nodes. */
+/* Streams with their consumer groups, to the RDB format of Redis 7.0 or 8.8. entries.c describes the nodes. */
 #include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/command.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/rdb/stream.h"
-#include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_producer.h"
+#include "store/value/stream/stream_queue.h"
 
 enum { ENTRY_HAS_NAMES_OF_NODE = 2 };
 
@@ -245,29 +247,67 @@ static void write_id(struct rdb_writer *w, struct stream_id id)
     rdb_write_length(w, id.seq);
 }
 
-static bool write_consumers(struct store *store, const struct value *stream, uint64_t group, struct rdb_writer *w)
+static bool write_taken(struct store *store, const struct value *stream, uint64_t owner, struct rdb_writer *w)
+{
+    struct stream_pending pending;
+    struct place place;
+    bool goes_on = true;
+    for (bool more = stream_first(stream, STREAM_TAKEN, owner, &place); more && goes_on; more = stream_next(&place)) {
+        stream_pending_read(place.element, &pending);
+        write_raw_id(w, pending.id);
+        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
+    }
+    return goes_on;
+}
+
+/* In the form 2 a consumer with an empty name gets the released entries, beside its own. It would be the first one. */
+static bool write_consumers(struct store *store, const struct value *stream, uint64_t group, bool is_new,
+                            struct rdb_writer *w)
 {
     struct stream_consumer consumer;
-    struct stream_pending pending;
-    struct place place, taken;
+    struct place place;
+    uint64_t released = is_new ? 0 : stream_count(stream, STREAM_TAKEN, group);
+    const bool adds_one = released > 0 && !stream_consumer_find(stream, group, (struct iovec){0}, &consumer);
     bool goes_on = true;
-    rdb_write_length(w, stream_count(stream, STREAM_CONSUMER, group));
+    rdb_write_length(w, stream_count(stream, STREAM_CONSUMER, group) + adds_one);
+    if (adds_one) {
+        rdb_write_length(w, 0);
+        rdb_write_number(w, 0, 8);
+        rdb_write_length(w, released);
+        goes_on = write_taken(store, stream, group, w);
+        released = 0;
+    }
     for (bool more = stream_first(stream, STREAM_CONSUMER, group, &place); more && goes_on;
          more = stream_next(&place)) {
         stream_consumer_read(place.element, &consumer);
         rdb_write_text(w, consumer.name);
         rdb_write_number(w, consumer.seen_ms, 8);
-        rdb_write_length(w, stream_count(stream, STREAM_TAKEN, consumer.number));
-        for (bool has = stream_first(stream, STREAM_TAKEN, consumer.number, &taken); has; has = stream_next(&taken)) {
-            stream_pending_read(taken.element, &pending);
-            write_raw_id(w, pending.id);
-            goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT) && goes_on;
+        if (is_new) {
+            rdb_write_number(w, stream_consumer_active_ms(stream, &consumer), 8);
         }
+        rdb_write_length(w, stream_count(stream, STREAM_TAKEN, consumer.number) + released);
+        goes_on = write_taken(store, stream, consumer.number, w) &&
+                  (released == 0 || write_taken(store, stream, group, w)) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        released = 0;
     }
     return goes_on;
 }
 
-static bool write_group(struct store *store, const struct value *stream, struct iovec element, struct rdb_writer *w)
+/* In the order in which they will be claimed. */
+static bool write_released(struct store *store, const struct value *stream, uint64_t group, struct rdb_writer *w)
+{
+    struct stream_pending pending;
+    bool more = stream_queue_first(stream, group, &pending), goes_on = true;
+    rdb_write_length(w, stream_count(stream, STREAM_TAKEN, group));
+    for (; more && goes_on && stream_pending_is_released(&pending); more = stream_queue_next(stream, &pending)) {
+        write_raw_id(w, pending.id);
+        goes_on = keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    return goes_on;
+}
+
+static bool write_group(struct store *store, const struct value *stream, struct iovec element, bool is_new,
+                        struct rdb_writer *w)
 {
     struct stream_group group;
     struct stream_pending pending;
@@ -285,17 +325,89 @@ static bool write_group(struct store *store, const struct value *stream, struct 
         rdb_write_length(w, pending.deliveries);
         goes_on = keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT) && goes_on;
     }
-    return write_consumers(store, stream, group.number, w) && goes_on;
+    return goes_on && write_consumers(store, stream, group.number, is_new, w) &&
+           (!is_new || write_released(store, stream, group.number, w));
 }
 
-bool rdb_save_stream(struct store *store, const struct value *stream, struct rdb_writer *w)
+/* --- Producers ---------------------------------------------------------------------------------------------------- */
+
+static bool write_producer(struct store *store, const struct value *stream, struct iovec element, uint64_t from_ms,
+                           struct rdb_writer *w)
+{
+    struct stream_producer producer;
+    struct stream_record record;
+    struct place place;
+    stream_producer_read(element, &producer);
+    uint64_t n = stream_producer_records(stream, producer.number, from_ms, &place);
+    bool goes_on = rdb_write_string(store, w, producer.name);
+    rdb_write_length(w, n);
+    for (; n > 0 && goes_on; n--) {
+        stream_record_at(stream, place.element, &record);
+        goes_on = rdb_write_string(store, w, record.iid) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+        write_id(w, record.id);
+        (void)stream_next(&place);
+    }
+    return goes_on;
+}
+
+/* Records that have expired are left out. */
+static bool write_producers(struct store *store, const struct value *stream, struct rdb_writer *w)
+{
+    struct stream_producers producers;
+    struct place place;
+    bool goes_on = true;
+    (void)stream_producers_read(stream, &producers);
+    const uint64_t from_ms = stream_records_from_ms(&producers, store_time_ms(store));
+    rdb_write_length(w, producers.duration_s);
+    rdb_write_length(w, producers.records_max);
+    rdb_write_length(w, stream_count(stream, STREAM_PRODUCER, 0));
+    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &place); more && goes_on; more = stream_next(&place)) {
+        goes_on =
+            write_producer(store, stream, place.element, from_ms, w) && keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    rdb_write_length(w, producers.added);
+    rdb_write_length(w, producers.duplicates);
+    return goes_on;
+}
+
+bool rdb_stream_has_producers(const struct store *store, const struct value *stream)
+{
+    struct stream_producers producers;
+    struct stream_producer producer;
+    struct place place, oldest;
+    (void)stream_producers_read(stream, &producers);
+    const uint64_t from_ms = stream_records_from_ms(&producers, store_time_ms(store));
+    bool has = producers.duration_s != STREAM_IDMP_DURATION_S || producers.records_max != STREAM_IDMP_RECORDS;
+    for (bool more = stream_first(stream, STREAM_PRODUCER, 0, &place); more && !has; more = stream_next(&place)) {
+        stream_producer_read(place.element, &producer);
+        has = stream_producer_records(stream, producer.number, from_ms, &oldest) > 0;
+    }
+    return has;
+}
+
+/* --- The whole ---------------------------------------------------------------------------------------------------- */
+
+bool rdb_stream_is_new(struct store *store, const struct value *stream)
+{
+    struct stream_group group;
+    struct place place, other;
+    bool is_new = stream_first(stream, STREAM_PRODUCERS, 0, &other);
+    for (bool more = stream_first(stream, STREAM_GROUP, 0, &place); more && !is_new;
+         more = stream_next(&place) && keyspace_goes_on(store, KEYSPACE_WORK_KEY)) {
+        stream_group_read(place.element, &group);
+        is_new = stream_first(stream, STREAM_TAKEN, group.number, &other);
+    }
+    return is_new;
+}
+
+bool rdb_save_stream(struct store *store, const struct value *stream, bool is_new, struct rdb_writer *w)
 {
     struct stream_extent extent;
     struct place place;
     if (!write_entries(store, stream, w)) {
         return false;
     }
-    stream_extent_read(stream, &extent);
+    stream_extent_read(stream, STORE_LEVEL_MAX, &extent);
     rdb_write_length(w, extent.length);
     write_id(w, extent.head.last);
     write_id(w, extent.first);
@@ -304,7 +416,7 @@ bool rdb_save_stream(struct store *store, const struct value *stream, struct rdb
     rdb_write_length(w, stream_count(stream, STREAM_GROUP, 0));
     bool goes_on = true;
     for (bool more = stream_first(stream, STREAM_GROUP, 0, &place); more && goes_on; more = stream_next(&place)) {
-        goes_on = write_group(store, stream, place.element, w);
+        goes_on = write_group(store, stream, place.element, is_new, w);
     }
-    return goes_on;
+    return goes_on && (!is_new || write_producers(store, stream, w));
 }

@@ -29,7 +29,7 @@ struct rdb_type {
     bool nodes;        /* a list of such texts; their number stands in front */
     bool tells_node;   /* in front of each node stands whether it is packed, or one large element */
     uint8_t deadlines; /* rdb_deadlines */
-    uint8_t stream;    /* which form of streams: 1 to 3 */
+    uint8_t stream;    /* which form of streams: 1 to 5. 3 has times of activity, 4 producers, and 5 released entries */
 };
 
 /* What `tells_node` says. */

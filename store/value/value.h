@@ -22,7 +22,7 @@
 #define VALUE_SMALL_TIMED 128u
 
 /* Longest element of a second index. */
-#define VALUE_INDEX_BYTES_MAX 32u
+#define VALUE_INDEX_BYTES_MAX 40u
 /* Elements of one mark in an index whose type has `index_distinct`. */
 #define VALUE_INDEX_ALIKE_MAX 16u
 

@@ -11,6 +11,7 @@ import random
 import shutil
 import sys
 
+import reference
 from differential import Driver, RedisServer
 from resp_client import Connection
 
@@ -71,6 +72,11 @@ def streams(chance):
                      [b"XREADGROUP", b"GROUP", b"g1", b"c2", b"COUNT", b"90", b"STREAMS", b"stream", b">"]]
         yield commands
         yield commands + [[b"XTRIM", b"stream", b"MAXLEN", b"0"]]
+        if reference.since(redis=(8, 8)):
+            yield commands + [[b"XCFGSET", b"stream", b"IDMP-DURATION", b"5000"],
+                              [b"XADD", b"stream", b"IDMP", b"p", b"17", b"*", b"a", b"b"],
+                              [b"XADD", b"stream", b"IDMPAUTO", b"5", b"*", b"a", b"b"],
+                              [b"XNACK", b"stream", b"g1", b"FATAL", b"IDS", b"3", b"5-4", b"3-2", b"4-3", b"FORCE"]]
 
 
 READS = {b"string": [b"GET"], b"list": [b"LRANGE", 0, -1], b"set": [b"SMEMBERS"], b"hash": [b"HGETALL"],
@@ -96,9 +102,14 @@ def value_of_stream(connection, key):
     """Its entries, what XINFO says but for the shape of memory, and what is pending for whom."""
     info = connection.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0)[1]
     info = dict(zip([name for _, name in info[::2]], info[1::2]))
-    for name in (b"radix-tree-keys", b"radix-tree-nodes"):
-        del info[name]
+    left_out = {b"radix-tree-keys", b"radix-tree-nodes"}
+    if not reference.since(redis=(8, 8)):  # it lacks these, or computes the lag in another way
+        left_out |= {b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates",
+                     b"nacked-count", b"lag"}
+    info = {name: item for name, item in info.items() if name not in left_out}
     for _, group in info[b"groups"][1]:
+        group[:] = [item for name, field in zip(group[::2], group[1::2]) if name[1] not in left_out
+                    for item in (name, field)]
         names = [name for _, name in group[::2]]
         for _, consumer in group[2 * names.index(b"consumers") + 1][1]:
             words = [name for _, name in consumer[::2]]
@@ -159,6 +170,7 @@ def main():
     server = RedisServer(options.redis_server, "--enable-debug-command", "yes")
     driver = Driver(options.start)
     try:
+        reference.learn(server.address)
         carry_all(Connection(server.address), Connection(driver.address), options.seed)
     finally:
         server.close()

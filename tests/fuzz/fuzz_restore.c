@@ -137,7 +137,7 @@ static void load(struct store *store)
 
 static int is_stream(uint8_t type)
 {
-    return type == 15 || type == 19 || type == 21;
+    return type == 15 || type == 19 || type == 21 || type == 26 || type == 27;
 }
 
 static void run(const uint8_t *payload, size_t len)

@@ -453,12 +453,12 @@ def import_takes_no_part_for_the_whole():
 
 @test
 def import_reads_streams_of_redis_8():
-    """Released entries stay pending. A type that can't be read is refused before any write."""
+    """Released entries stay released. A type that can't be read is refused before any write."""
     with Cluster(1) as cluster:
         node, path = cluster.nodes[0], os.path.join(cluster.dir, "dump.rdb")
         head, end = b"REDIS0014\x00\x01k\x01v", b"\xff" + bytes(8)
         for value, code, words in ((b"\x1c\x01a\x00", 1, "RDB type 28"),
-                                   (b"\x1b\x04jobs" + bytes.fromhex(STREAM_8_8), 0, "XADD IDMP")):
+                                   (b"\x1b\x04jobs" + bytes.fromhex(STREAM_8_8), 0, "2 keys are equal")):
             expect_equal(node.call("DBSIZE"), 0, "keys")
             with open(path, "wb") as file:
                 file.write(head + value + end)
@@ -466,6 +466,8 @@ def import_reads_streams_of_redis_8():
         expect_equal(node.call("XLEN", "jobs"), 4, "entries")
         expect_equal([row[:2] for row in node.call("XPENDING", "jobs", "g", "-", "+", 9)],
                      [[b"1-0", b""], [b"2-0", b"w"], [b"3-0", b""]], "pending entries")
+        claimed = node.call("XREADGROUP", "GROUP", "g", "x", "CLAIM", 0, "COUNT", 2, "STREAMS", "jobs", ">")[0][1]
+        expect_equal([entry[0] for entry in claimed], [b"3-0", b"1-0"], "the order of the released entries")
 
 
 @test

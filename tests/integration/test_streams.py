@@ -4,7 +4,8 @@ import threading
 import time
 
 from cluster import PATIENCE, Cluster, wait_for
-from harness import expect, expect_equal, expect_same_content, test
+from harness import cluster_test, expect, expect_equal, expect_same_content, test
+from test_blocking import expect_blocked, leader_and_follower
 
 ENTRIES = 3000
 
@@ -63,3 +64,22 @@ def an_entry_goes_to_one_consumer():
             expect(all(owners[entry_id] == consumer.name.encode() for entry_id in consumer.got),
                    "%s got an entry that belongs to another consumer" % consumer.name)
         expect_same_content(cluster)
+
+
+@cluster_test(3)
+def a_blocked_consumer_claims(cluster):
+    """What becomes idle while it waits, and what is released, on the leader and on a follower."""
+    leader, follower = leader_and_follower(cluster)
+    for key, node in (("s", leader), ("t", follower)):
+        with leader.client() as writer, node.client(timeout=PATIENCE) as reader:
+            writer.pipeline([["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"], ["XADD", key, "1-0", "job", 1],
+                             ["XREADGROUP", "GROUP", "g", "slow", "STREAMS", key, ">"]])
+            entry, = reader.call("XREADGROUP", "GROUP", "g", "c", "CLAIM", 200, "BLOCK", 0, "STREAMS", key, ">")[0][1]
+            expect(entry[0] == b"1-0" and entry[2] >= 200 and entry[3] == 1, "the idle entry is %s", entry)
+            reader.send("XREADGROUP", "GROUP", "g", "d", "CLAIM", 10**9, "BLOCK", 0, "STREAMS", key, ">")
+            expect_blocked(cluster, 1)
+            writer.call("XNACK", key, "g", "FAIL", "IDS", 1, "1-0")
+            entry, = reader.read()[0][1]
+            expect_equal((entry[0], entry[3]), (b"1-0", 2), "the released entry")
+            expect_equal(reader.call("XREADGROUP", "GROUP", "g", "c", "CLAIM", 10**9, "BLOCK", 20, "STREAMS", key, ">"),
+                         None, "the reply when the time is over")

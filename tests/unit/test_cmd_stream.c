@@ -42,18 +42,20 @@ static const struct probe_row rows[] = {
     {THREE "XREAD STREAMS s x", "-ERR Invalid stream ID specified as stream command argument"},
     {"SET s 1; XREAD STREAMS t s 0 0", "-WRONGTYPE Operation against a key holding the wrong kind of value"},
     {"XREAD STREAMS s t 0",
-     "-ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."},
+     "-ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."},
     {"XREAD COUNT 1 COUNT 2", "-ERR syntax error"},
     {"XREAD BLOCK -1 STREAMS s 0", "-ERR timeout is negative"},
     {"XREAD NOACK STREAMS s 0", "-ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."},
     {"XINFO STREAM s", "-ERR no such key"},
     {THREE "XDEL s 1-1; XINFO STREAM s",
-     "%10 $length :2 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $2-5 $max-deleted-entry-id $1-1 "
-     "$entries-added :3 $recorded-first-entry-id $2-0 $groups :0 $first-entry *2 $2-0 *2 $b $2 $last-entry *2 $2-5 "
+     "%16 $length :2 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $2-5 $max-deleted-entry-id $1-1 "
+     "$entries-added :3 $recorded-first-entry-id $2-0 $idmp-duration :100 $idmp-maxsize :100 $pids-tracked :0 "
+     "$iids-tracked :0 $iids-added :0 $iids-duplicates :0 $groups :0 $first-entry *2 $2-0 *2 $b $2 $last-entry *2 $2-5 "
      "*4 $c $3 $d $4"},
     {THREE "XINFO STREAM s FULL COUNT 1",
-     "%9 $length :3 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $2-5 $max-deleted-entry-id $0-0 "
-     "$entries-added :3 $recorded-first-entry-id $1-1 $entries *1 *2 $1-1 *2 $a $1 $groups *0"},
+     "%15 $length :3 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $2-5 $max-deleted-entry-id $0-0 "
+     "$entries-added :3 $recorded-first-entry-id $1-1 $idmp-duration :100 $idmp-maxsize :100 $pids-tracked :0 "
+     "$iids-tracked :0 $iids-added :0 $iids-duplicates :0 $entries *1 *2 $1-1 *2 $a $1 $groups *0"},
     /* Removing */
     {THREE "XDEL s 2-0 9-9", ":1"},
     {THREE "XDEL s 1-1 2-0 2-5; XLEN s", ":0"},

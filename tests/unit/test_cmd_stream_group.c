@@ -11,9 +11,8 @@
 
 static const struct probe_row rows[] = {
     /* XGROUP */
-    {"XGROUP CREATE s g 0",
-     "-ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to "
-     "use the MKSTREAM option to create an empty stream automatically."},
+    {"XGROUP CREATE s g 0", "-ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want "
+                            "to use the MKSTREAM option to create an empty stream automatically."},
     {"XGROUP CREATE s g $ MKSTREAM; XLEN s", ":0"},
     {THREE "XGROUP CREATE s g 0", "-BUSYGROUP Consumer Group name already exists"},
     {"XADD s 1 a 1; XGROUP SETID s g 0", "-NOGROUP No such consumer group 'g' for key name 's'"},
@@ -71,12 +70,14 @@ static const struct probe_row rows[] = {
     /* What a group remembers */
     {THREE ONE_READ "XINFO GROUPS s",
      "*1 %6 $name $g $consumers :1 $pending :1 $last-delivered-id $1-1 $entries-read :1 $lag :2"},
-    {THREE ONE_READ "XINFO CONSUMERS s g", "*1 %3 $name $alice $pending :1 $idle :0"},
+    {THREE ONE_READ "XINFO CONSUMERS s g", "*1 %4 $name $alice $pending :1 $idle :0 $inactive :0"},
     {THREE ONE_READ "XINFO STREAM s FULL COUNT 1",
-     "%9 $length :3 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $3-0 $max-deleted-entry-id $0-0 "
-     "$entries-added :3 $recorded-first-entry-id $1-1 $entries *1 *2 $1-1 *2 $a $1 $groups *1 %7 $name $g "
-     "$last-delivered-id $1-1 $entries-read :1 $lag :2 $pel-count :1 $pending *1 *4 $1-1 $alice :" START_MS " :1 "
-     "$consumers *1 %4 $name $alice $seen-time :" START_MS " $pel-count :1 $pending *1 *3 $1-1 :" START_MS " :1"},
+     "%15 $length :3 $radix-tree-keys :1 $radix-tree-nodes :2 $last-generated-id $3-0 $max-deleted-entry-id $0-0 "
+     "$entries-added :3 $recorded-first-entry-id $1-1 $idmp-duration :100 $idmp-maxsize :100 $pids-tracked :0 "
+     "$iids-tracked :0 $iids-added :0 $iids-duplicates :0 $entries *1 *2 $1-1 *2 $a $1 $groups *1 %8 $name $g "
+     "$last-delivered-id $1-1 $entries-read :1 $lag :2 $pel-count :1 $nacked-count :0 $pending *1 *4 $1-1 $alice "
+     ":" START_MS " :1 $consumers *1 %5 $name $alice $seen-time :" START_MS " $active-time :" START_MS
+     " $pel-count :1 $pending *1 *3 $1-1 :" START_MS " :1"},
     {THREE ALL_READ "COPY s t; XACK s g 1 2 3; XPENDING t g", "*4 :3 $1-1 $3-0 *1 *2 $alice $3"},
     /* XSETID */
     {THREE "XSETID s 9; XADD s 9-* a 1", "$9-1"},
@@ -145,6 +146,13 @@ static const struct {
     {THREE "XLEN s", "XREADGROUP GROUP g a-longer-name COUNT 1 STREAMS s >"},
     {THREE "XLEN s", "XCLAIM s g a-longer-name 0 1-1 2 3 FORCE"},
     {THREE ALL_READ "XLEN s", "XAUTOCLAIM s g a-longer-name 0 0"},
+    {THREE ALL_READ "XLEN s", "XREADGROUP GROUP g alice CLAIM 0 STREAMS s >"},
+    {THREE ALL_READ "XLEN s", "XREADGROUP GROUP g alice STREAMS s 0"},
+    {THREE "XLEN s", "XNACK s g FAIL IDS 3 3 2 1-1 FORCE"},
+    {THREE "XLEN s", "XCFGSET s IDMP-MAXSIZE 1"},
+    {NULL, "XADD s IDMPAUTO p * a 1"},
+    {NULL, "XADD s IDMP p an-idempotent-id-that-is-so-long-that-it-must-be-counted-twice * a 1"},
+    {"XADD s 9000000000000 a 1", "XIDMPRECORD s p i 9000000000000"},
 };
 
 /* The group has read all of a stream, and another one takes its place. */

@@ -62,16 +62,19 @@ START_TEST(other_bytes_are_malformed)
 }
 END_TEST
 
-static const char *const adapted[][2] = {
-    {"XADD s MAXLEN = 1 LIMIT 5 1-0 LIMIT 7", "XADD s MAXLEN = 1 1-0 LIMIT 7"},
-    {"xadd LIMIT NOMKSTREAM KEEPREF IDMP p 1 MINID 3 4-0 f v", "xadd LIMIT NOMKSTREAM MINID 3 4-0 f v"},
-    {"XTRIM s MINID = 3-0 LIMIT 1000", "XTRIM s MINID = 3-0"},
-    {"XTRIM s IDMP", "XTRIM s IDMP"},
-    {"XDELEX s KEEPREF IDS 2 1-0 2-0", "XDEL s 1-0 2-0"},
-    {"XDELEX s DELREF IDS 1 1-0", "XDELEX s DELREF IDS 1 1-0"},
-    {"RESTORE-ASKING k 0 value", "RESTORE k 0 value"},
-    {"PUBLISH channel message", "nothing"},
-    {"REPLCONF GETACK *", "nothing"}};
+static const char *const adapted[][2] = {{"XADD s MAXLEN = 1 LIMIT 5 1-0 LIMIT 7", "XADD s MAXLEN = 1 1-0 LIMIT 7"},
+                                         {"xadd LIMIT NOMKSTREAM KEEPREF IDMP p 1 MINID 3 4-0 f v",
+                                          "xadd LIMIT NOMKSTREAM KEEPREF IDMP p 1 MINID 3 IMPORTED 4-0 f v"},
+                                         {"XADD s ACKED IDMPAUTO LIMIT MAXLEN = 2 LIMIT 9 4-0 f v",
+                                          "XADD s ACKED IDMPAUTO LIMIT MAXLEN = 2 IMPORTED 4-0 f v"},
+                                         {"XADD s IDMP p 1 * f v", "nothing"},
+                                         {"XCFGSET s IDMP-MAXSIZE 5", "XCFGSET s IDMP-MAXSIZE 5"},
+                                         {"XTRIM s MINID = 3-0 LIMIT 1000", "XTRIM s MINID = 3-0"},
+                                         {"XTRIM s IDMP", "XTRIM s IDMP"},
+                                         {"XDELEX s DELREF IDS 1 1-0", "XDELEX s DELREF IDS 1 1-0"},
+                                         {"RESTORE-ASKING k 0 value", "RESTORE k 0 value"},
+                                         {"PUBLISH channel message", "nothing"},
+                                         {"REPLCONF GETACK *", "nothing"}};
 
 START_TEST(commands_are_adapted)
 {

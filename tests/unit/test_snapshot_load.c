@@ -179,12 +179,47 @@ static struct store *sample_with_ledger(void)
     return store;
 }
 
+/* Two entries are pending, and a second consumer has got nothing. From STORE_LEVEL_STREAMS on there is a producer. */
+static struct store *sample_with_groups(void)
+{
+    static const char *const lines[] = {"XADD s 1 a 1",
+                                        "XADD s 2 b 2",
+                                        "XGROUP CREATE s g 0",
+                                        "XREADGROUP GROUP g ann STREAMS s >",
+                                        "XREADGROUP GROUP g bob STREAMS s >",
+                                        "XCLAIM s g ann 0 1",
+                                        "XADD s IDMP p i * c 3",
+                                        "PEXPIRE s 5000"};
+    struct store *store = probe_store(PROBE_SEED);
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        tell_at(store, 1700000000000, lines[i]);
+    }
+    return store;
+}
+
+static struct store *sample_with_older_groups(void)
+{
+    entry_level = STORE_LEVEL_STREAMS - 1;
+    struct store *store = sample_with_groups();
+    entry_level = STORE_LEVEL_MAX;
+    return store;
+}
+
+static struct store *sample_with_producers(void)
+{
+    struct store *store = sample_with_groups();
+    tell_at(store, 1700000000000, "XNACK s g FAIL IDS 1 2");
+    return store;
+}
+
 static const struct {
     struct store *(*sample)(void);
     const char *file;
 } collections[] = {{sample_with_collections, "snapshot-collections-v3.hex"},
                    {sample_with_ledger, "snapshot-ledger-v3.hex"},
-                   {sample_with_journal, "snapshot-journal-v3.hex"}};
+                   {sample_with_journal, "snapshot-journal-v3.hex"},
+                   {sample_with_older_groups, "snapshot-groups-v3.hex"},
+                   {sample_with_producers, "snapshot-producers-v3.hex"}};
 
 START_TEST(collections_have_the_bytes_of_the_golden_file)
 {
@@ -684,7 +719,8 @@ int main(void)
     tcase_add_test(tests, ledger_with_money_is_protected_in_what_is_loaded);
     tcase_add_test(tests, settings_have_the_bytes_of_the_golden_file);
     tcase_add_test(tests, a_snapshot_has_the_settings_of_its_instant);
-    tcase_add_loop_test(tests, collections_have_the_bytes_of_the_golden_file, 0, 3);
+    tcase_add_loop_test(tests, collections_have_the_bytes_of_the_golden_file, 0,
+                        (int)(sizeof collections / sizeof collections[0]));
     tcase_add_test(tests, tokens_have_the_bytes_of_the_golden_file);
     tcase_add_test(tests, prefixes_have_the_bytes_of_the_golden_file);
     tcase_add_test(tests, a_snapshot_has_the_prefixes_of_its_instant);

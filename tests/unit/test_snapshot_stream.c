@@ -203,6 +203,8 @@ static void write_stream(struct history *history, bool grow)
                                         "XGROUP CREATE %s group 0 MKSTREAM",
                                         "XREADGROUP GROUP group %s COUNT 5 STREAMS %s >",
                                         "XAUTOCLAIM %s group %s 0 0 COUNT 3",
+                                        "XADD %s IDMPAUTO %s * field value",
+                                        "XREADGROUP GROUP group %s COUNT 5 CLAIM 2 STREAMS %s >",
                                         "XTRIM %s MAXLEN 300",
                                         "XGROUP DELCONSUMER %s group %s",
                                         "XGROUP DESTROY %s group"};
@@ -210,10 +212,11 @@ static void write_stream(struct history *history, bool grow)
     struct iovec argv[12];
     char line[200];
     unsigned argc = 0;
-    const unsigned kind = grow ? draw(history, 5) : draw(history, 200) == 0 ? 7 : 5 + (draw(history, 20) == 0);
+    const unsigned kind = grow ? draw(history, 7) : draw(history, 200) == 0 ? 9 : 7 + (draw(history, 20) == 0);
     snprintf(name.text, sizeof name.text, "stream:%u", draw(history, 8));
     snprintf(consumer.text, sizeof consumer.text, "consumer%u", draw(history, 5));
-    const char *first = kind == 3 ? consumer.text : name.text, *second = kind == 3 ? name.text : consumer.text;
+    const bool reads = kind == 3 || kind == 6;
+    const char *first = reads ? consumer.text : name.text, *second = reads ? name.text : consumer.text;
     snprintf(line, sizeof line, lines[kind], first, second);
     for (char *at = strtok(line, " "); at != NULL; at = strtok(NULL, " ")) {
         argv[argc++] = word(at);

@@ -39,7 +39,7 @@ static enum command_file_next take_argument(struct command_file *file, char **at
     if (memcmp(*at + len, "\r\n", 2) != 0) {
         return COMMAND_FILE_MALFORMED;
     }
-    if (file->argc == file->argv_capacity) {
+    if (file->argc + 1 >= file->argv_capacity) {
         const size_t capacity = 2 * file->argv_capacity + 16;
         struct iovec *grown = realloc(file->argv, capacity * sizeof *grown);
         if (grown == NULL) {

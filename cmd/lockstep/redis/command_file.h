@@ -12,7 +12,7 @@ struct command_file {
     /* public */
     int fd;             /* borrowed */
     uint64_t at;        /* where the next command begins */
-    struct iovec *argv; /* of the last command, until the next call; the caller may change the array */
+    struct iovec *argv; /* of the last command, until the next call; the caller may change it, and add a word */
     unsigned argc;
     /* private */
     size_t argv_capacity;

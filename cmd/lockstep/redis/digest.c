@@ -95,6 +95,11 @@ static bool digest_group(struct rdb_reader *reader, unsigned form, uint64_t *dig
         }
         *digest += consumer;
     }
+    ok = ok && (form < 5 || rdb_take_length(reader, &n));
+    for (uint64_t released = group; ok && n > 0; n--) {
+        ok = mix_raw_id(reader, &released);
+        *digest += released;
+    }
     return ok;
 }
 
@@ -120,7 +125,7 @@ bool value_digest_entries(struct rdb_reader *reader, struct value_digest *digest
     return next == RDB_END;
 }
 
-/* The entries, the last id, and the consumer groups. */
+/* The entries, the last id, and the consumer groups. Records of producers are left out: they expire. */
 static bool digest_stream(struct rdb_reader *reader, unsigned form, struct value_digest *digest)
 {
     uint64_t groups = 0;

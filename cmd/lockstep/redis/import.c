@@ -108,12 +108,6 @@ void import_forget(struct import *import, uint64_t tag)
 
 bool import_leaves_out(struct import *import, const struct rdb_item *key)
 {
-    if (key->had_producers && !import->told_producers) {
-        import->told_producers = true;
-        import_fail(
-            "note: a producer uses XADD IDMP, which Lockstep does not have. Its entries are copied, but not the "
-            "ids by which Redis detects its retries");
-    }
     if (key->type != NULL && key->database < STORE_DATABASES) {
         return false;
     }

@@ -40,8 +40,7 @@ struct import {
     uint64_t others;        /* keys of the cluster that the source does not have */
     uint64_t digest;        /* the sum over all equal keys */
     const char *incomplete; /* why the cluster may lack data although no key differs; NULL: no reason */
-    bool told_producers;
-    unsigned reported; /* problems that were printed one by one */
+    unsigned reported;      /* problems that were printed one by one */
     uint64_t begun_ms, ended_ms;
     /* Keys under way, by their tag */
     struct target target;

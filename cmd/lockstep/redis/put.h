@@ -31,11 +31,12 @@ struct put_deleted {
     size_t n;
     struct rdb_reader groups; /* where the consumer groups begin */
 };
-/* `form` 1 to 3: what the type of the stream says. `deleted` begins as zeros, and put_deleted_free must follow. False:
+/* `form`: see rdb_stream_form. `deleted` begins as zeros, and put_deleted_free must follow. False:
  * the stream is malformed, or memory is exhausted. */
 bool put_deleted_find(struct put_deleted *deleted, struct rdb_reader reader, unsigned form);
 bool put_deleted_has(const struct put_deleted *deleted, const uint8_t *id);
-/* For RESTORE: the stream's groups with these entries alone. free() the bytes, also if false was returned. */
+/* For RESTORE: the stream's groups with these entries alone, and its producers. free() the bytes, also if false was
+ * returned. */
 bool put_deleted_payload(const struct put_deleted *deleted, const struct rdb_item *key, unsigned form,
                          struct iovec *payload);
 void put_deleted_free(struct put_deleted *deleted);

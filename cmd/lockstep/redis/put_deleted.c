@@ -1,6 +1,6 @@
 /* The pending entries of a large stream that were deleted from it. Redis keeps them until somebody acknowledges or
  * claims them. XCLAIM can make no such entry pending, but RESTORE can: it gets the stream's groups without any entries.
- */
+ * The records of idempotent producers come along, since their entries may have been deleted, too. */
 #include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,16 +60,21 @@ static bool add_pending(struct rdb_reader *r, struct put_deleted *deleted)
     return ok;
 }
 
+static bool skip_ids(struct rdb_reader *r)
+{
+    uint64_t n;
+    return rdb_take_length(r, &n) && n <= r->left / PUT_ID_BYTES && rdb_skip_bytes(r, n * PUT_ID_BYTES);
+}
+
 static bool add_group(struct rdb_reader *r, unsigned form, struct put_deleted *deleted)
 {
-    uint64_t consumers, n;
+    uint64_t consumers;
     bool ok = rdb_skip_texts(r, 1) && rdb_skip_lengths(r, form >= 2 ? 3 : 2) && add_pending(r, deleted) &&
               rdb_take_length(r, &consumers);
     for (; ok && consumers > 0; consumers--) {
-        ok = rdb_skip_texts(r, 1) && rdb_skip_bytes(r, form >= 3 ? 16 : 8) && rdb_take_length(r, &n) &&
-             n <= r->left / PUT_ID_BYTES && rdb_skip_bytes(r, n * PUT_ID_BYTES);
+        ok = rdb_skip_texts(r, 1) && rdb_skip_bytes(r, form >= 3 ? 16 : 8) && skip_ids(r);
     }
-    return ok;
+    return ok && (form < 5 || skip_ids(r));
 }
 
 bool put_deleted_find(struct put_deleted *deleted, struct rdb_reader reader, unsigned form)
@@ -128,15 +133,10 @@ static bool copy_pending(const struct put_deleted *deleted, struct rdb_reader *r
     return ok;
 }
 
-static bool copy_consumer(const struct put_deleted *deleted, struct rdb_reader *r, unsigned form, FILE *to)
+static bool copy_ids(const struct put_deleted *deleted, struct rdb_reader *r, FILE *to)
 {
-    const size_t times = form >= 3 ? 16 : 8;
     uint64_t n, found = 0;
-    if (!copy_head(r, 0, to) || r->left < times) {
-        return false;
-    }
-    fwrite(r->at, 1, times, to);
-    if (!rdb_skip_bytes(r, times) || !rdb_take_length(r, &n) || n > r->left / PUT_ID_BYTES) {
+    if (!rdb_take_length(r, &n) || n > r->left / PUT_ID_BYTES) {
         return false;
     }
     for (uint64_t i = 0; i < n; i++) {
@@ -151,6 +151,17 @@ static bool copy_consumer(const struct put_deleted *deleted, struct rdb_reader *
     return rdb_skip_bytes(r, n * PUT_ID_BYTES);
 }
 
+static bool copy_consumer(const struct put_deleted *deleted, struct rdb_reader *r, unsigned form, FILE *to)
+{
+    const size_t times = form >= 3 ? 16 : 8;
+    if (!copy_head(r, 0, to) || r->left < times) {
+        return false;
+    }
+    fwrite(r->at, 1, times, to);
+    return rdb_skip_bytes(r, times) && copy_ids(deleted, r, to);
+}
+
+/* The groups, and the producers behind them. */
 static bool copy_groups(const struct put_deleted *deleted, unsigned form, FILE *to)
 {
     struct rdb_reader r = deleted->groups;
@@ -163,8 +174,9 @@ static bool copy_groups(const struct put_deleted *deleted, unsigned form, FILE *
         for (; ok && consumers > 0; consumers--) {
             ok = copy_consumer(deleted, &r, form, to);
         }
+        ok = ok && (form < 5 || copy_ids(deleted, &r, to));
     }
-    return ok;
+    return ok && (form < 4 || fwrite(r.at, 1, r.left, to) == r.left);
 }
 
 bool put_deleted_payload(const struct put_deleted *deleted, const struct rdb_item *key, unsigned form,

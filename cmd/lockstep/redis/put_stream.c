@@ -15,7 +15,7 @@ struct stream {
     struct target *target;
     const struct rdb_item *key;
     struct rdb_reader reader;
-    unsigned form; /* 1 to 3: what type_number says */
+    unsigned form; /* see rdb_stream_form */
     struct put_deleted deleted;
 };
 
@@ -107,6 +107,7 @@ static bool put_head(struct stream *s)
 
 /* Delivered entries of a group. */
 struct pending {
+    const uint8_t *raw; /* the id in the value */
     char id[ID_BYTES];
     uint64_t time_ms, deliveries;
 };
@@ -125,31 +126,38 @@ static bool take_pending(struct stream *s, struct group *group)
     bool ok = group->pending != NULL;
     for (uint64_t i = 0; ok && i < group->n; i++) {
         struct pending *p = &group->pending[i];
+        p->raw = s->reader.at;
         ok = take_raw_id(s, p->id) && rdb_take_number(&s->reader, 8, &p->time_ms) &&
              rdb_take_length(&s->reader, &p->deliveries);
     }
     return ok || malformed(s);
 }
 
-/* `*at`: where to look. Both lists are in the order of the ids. */
-static bool claim(const struct stream *s, const struct group *group, struct iovec consumer, const char *id,
-                  uint64_t *at)
+static int compare_pending(const void *id, const void *pending)
+{
+    return memcmp(id, ((const struct pending *)pending)->raw, PUT_ID_BYTES);
+}
+
+/* Reads an id. NULL: it is not pending in the group. */
+static const struct pending *take_pending_id(struct stream *s, const struct group *group)
+{
+    const uint8_t *raw = s->reader.at;
+    return rdb_skip_bytes(&s->reader, PUT_ID_BYTES)
+               ? bsearch(raw, group->pending, group->n, sizeof *group->pending, compare_pending)
+               : NULL;
+}
+
+static bool claim(const struct stream *s, const struct group *group, struct iovec consumer, const struct pending *p)
 {
     char time[NUMBER_BYTES], deliveries[NUMBER_BYTES];
-    while (*at < group->n && strcmp(group->pending[*at].id, id) != 0) {
-        ++*at;
-    }
-    if (*at == group->n) {
-        return malformed(s);
-    }
-    snprintf(time, sizeof time, "%" PRIu64, group->pending[*at].time_ms);
-    snprintf(deliveries, sizeof deliveries, "%" PRIu64, group->pending[*at].deliveries);
+    snprintf(time, sizeof time, "%" PRIu64, p->time_ms);
+    snprintf(deliveries, sizeof deliveries, "%" PRIu64, p->deliveries);
     const struct iovec argv[] = {request_word("XCLAIM"),
                                  s->key->name,
                                  group->name,
                                  consumer,
                                  request_word("0"),
-                                 request_word(id),
+                                 request_word(p->id),
                                  request_word("TIME"),
                                  request_word(time),
                                  request_word("RETRYCOUNT"),
@@ -162,7 +170,7 @@ static bool claim(const struct stream *s, const struct group *group, struct iove
 static bool put_consumer(struct stream *s, const struct group *group)
 {
     struct rdb_text name;
-    uint64_t time, n = 0, at = 0;
+    uint64_t time, n = 0;
     if (!rdb_take_text(&s->reader, RDB_TEXT_BYTES_MAX, &name)) {
         return malformed(s);
     }
@@ -174,12 +182,31 @@ static bool put_consumer(struct stream *s, const struct group *group)
         ok = malformed(s);
     }
     for (; ok && n > 0; n--) {
-        const uint8_t *raw = s->reader.at;
-        char id[ID_BYTES];
-        ok = take_raw_id(s, id) ? put_deleted_has(&s->deleted, raw) || claim(s, group, name.bytes, id, &at)
-                                : malformed(s);
+        const struct pending *p = take_pending_id(s, group);
+        ok = p != NULL ? put_deleted_has(&s->deleted, p->raw) || claim(s, group, name.bytes, p) : malformed(s);
     }
     rdb_text_free(&name);
+    return ok;
+}
+
+/* Entries that XNACK has released, in their order. Those that were deleted are there already: they only move. */
+static bool put_released(struct stream *s, const struct group *group)
+{
+    char deliveries[NUMBER_BYTES];
+    uint64_t n = 0;
+    bool ok = rdb_take_length(&s->reader, &n) || malformed(s);
+    for (; ok && n > 0; n--) {
+        const struct pending *p = take_pending_id(s, group);
+        if (p == NULL) {
+            return malformed(s);
+        }
+        snprintf(deliveries, sizeof deliveries, "%" PRIu64, p->deliveries);
+        const struct iovec argv[] = {
+            request_word("XNACK"),    s->key->name,         group->name,         request_word("FAIL"),
+            request_word("IDS"),      request_word("1"),    request_word(p->id), request_word("RETRYCOUNT"),
+            request_word(deliveries), request_word("FORCE")};
+        ok = send(s, argv, 10);
+    }
     return ok;
 }
 
@@ -204,6 +231,7 @@ static bool put_group(struct stream *s)
     for (; ok && n > 0; n--) {
         ok = put_consumer(s, &group);
     }
+    ok = ok && (s->form < 5 || put_released(s, &group));
     free(group.pending);
     rdb_text_free(&name);
     return ok;
@@ -217,7 +245,7 @@ static bool put_deleted(struct stream *s)
     if (!put_deleted_find(&s->deleted, s->reader, s->form)) {
         return malformed(s);
     }
-    if (s->deleted.n == 0) {
+    if (s->deleted.n == 0 && s->form < 4) {
         return true;
     }
     const bool made = put_deleted_payload(&s->deleted, s->key, s->form, &payload);

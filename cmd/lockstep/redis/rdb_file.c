@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/redis/newer_stream.h"
 #include "store/arg.h"
 
 #define HEADER_BYTES 9u /* REDIS0010 or VALKEY080 */
@@ -292,9 +291,6 @@ static enum rdb_item_kind take_key(struct rdb_reader *r, uint64_t op, struct rdb
     }
     item->name = item->text.bytes;
     item->type_number = (unsigned)op;
-    if (newer_stream_is(item->type_number, r->version)) {
-        return newer_stream_take(r, item) ? RDB_ITEM_KEY : RDB_ITEM_FAILED;
-    }
     item->type = rdb_type_find((unsigned)op, r->version);
     const uint8_t *begin = r->at;
     const bool ok = item->type != NULL ? rdb_value_skip(r, item->type, &bytes)
@@ -305,8 +301,7 @@ static enum rdb_item_kind take_key(struct rdb_reader *r, uint64_t op, struct rdb
 
 static bool is_known(uint64_t op, unsigned version)
 {
-    return op >= OP_SLOT_INFO || op == TYPE_MODULE || newer_stream_is((unsigned)op, version) ||
-           rdb_type_find((unsigned)op, version) != NULL;
+    return op >= OP_SLOT_INFO || op == TYPE_MODULE || rdb_type_find((unsigned)op, version) != NULL;
 }
 
 enum rdb_item_kind rdb_file_next(struct rdb_file *file, struct rdb_item *item)
@@ -341,11 +336,4 @@ enum rdb_item_kind rdb_file_next(struct rdb_file *file, struct rdb_item *item)
 void rdb_item_free(struct rdb_item *item)
 {
     rdb_text_free(&item->text);
-    free(item->rewritten);
-    item->rewritten = NULL;
-}
-
-unsigned rdb_stream_form(const struct rdb_type *type)
-{
-    return type == rdb_type_find(15, RDB_VERSION) ? 1 : type == rdb_type_find(19, RDB_VERSION) ? 2 : 3;
 }

@@ -42,10 +42,8 @@ struct rdb_item {
     unsigned type_number;
     const struct rdb_type *type;
     struct iovec value; /* behind the byte of the type */
-    bool had_producers; /* a stream whose records of XADD IDMP were dropped */
     /* private */
     struct rdb_text text;
-    char *rewritten; /* holds `value`, or NULL */
 };
 
 /* False: file->error says why. `path` is borrowed until rdb_file_close, which must follow after true. */
@@ -62,8 +60,6 @@ bool rdb_file_find_end(struct rdb_file *file);
 enum rdb_item_kind rdb_file_next(struct rdb_file *file, struct rdb_item *item);
 void rdb_item_free(struct rdb_item *item);
 
-/* Of a type of streams: 1, 2 from Redis 7.0 on, 3 from Redis 7.2 on. */
-unsigned rdb_stream_form(const struct rdb_type *type);
 /* Goes past `n` texts. False: there are fewer. */
 bool rdb_skip_texts(struct rdb_reader *reader, unsigned n);
 

@@ -13,8 +13,8 @@ unsigned replay_number(struct iovec argument)
 
 static bool changes_no_data(struct iovec name)
 {
-    /* PFCOUNT only caches its result. The last two are about XADD IDMP, whose records are not copied. */
-    static const char *const names[] = {"PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT", "XCFGSET", "XIDMPRECORD"};
+    /* PFCOUNT only caches its result. */
+    static const char *const names[] = {"PING", "REPLCONF", "PUBLISH", "SPUBLISH", "PFCOUNT"};
     bool found = false;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         found = found || arg_is(name, names[i]);
@@ -22,48 +22,46 @@ static bool changes_no_data(struct iovec name)
     return found;
 }
 
-/* Returns how many arguments are left. */
-static unsigned drop(struct iovec *argv, unsigned argc, unsigned at, unsigned n)
+/* Redis has made the trimming exact, so LIMIT no longer counts. With IDMP it has put in the id, unless it has detected
+ * a retry. Returns how many arguments there are now; 0: the command has added nothing. */
+static unsigned adapt_stream_options(struct iovec *argv, unsigned argc)
 {
-    memmove(argv + at, argv + at + n, (argc - at - n) * sizeof *argv);
-    return argc - n;
-}
-
-/* Redis has made the trimming exact, so LIMIT no longer counts. KEEPREF is the default. */
-static unsigned drop_stream_options(struct iovec *argv, unsigned argc)
-{
-    for (unsigned at = 2; at < argc;) {
+    bool is_idempotent = false;
+    unsigned at = 2;
+    while (at + 1 < argc) {
         const struct iovec word = argv[at];
-        const unsigned dropped = arg_is(word, "KEEPREF")                             ? 1
-                                 : arg_is(word, "LIMIT") || arg_is(word, "IDMPAUTO") ? 2
-                                 : arg_is(word, "IDMP")                              ? 3
-                                                                                     : 0;
-        if (dropped > 0 && at + dropped <= argc) {
-            argc = drop(argv, argc, at, dropped);
+        if (arg_is(word, "LIMIT")) {
+            argc -= 2;
+            memmove(argv + at, argv + at + 2, (argc - at) * sizeof *argv);
+        } else if (arg_is(word, "IDMP") || arg_is(word, "IDMPAUTO")) {
+            is_idempotent = true;
+            at += arg_is(word, "IDMP") ? 3 : 2;
         } else if (arg_is(word, "MAXLEN") || arg_is(word, "MINID")) {
-            at += at + 1 < argc && (arg_is(argv[at + 1], "=") || arg_is(argv[at + 1], "~")) ? 3 : 2;
-        } else if (arg_is(word, "NOMKSTREAM")) {
+            at += arg_is(argv[at + 1], "=") || arg_is(argv[at + 1], "~") ? 3 : 2;
+        } else if (arg_is(word, "NOMKSTREAM") || arg_is(word, "KEEPREF") || arg_is(word, "DELREF") ||
+                   arg_is(word, "ACKED")) {
             at++;
         } else {
             break;
         }
     }
-    return argc;
+    if (!is_idempotent || at >= argc) {
+        return argc;
+    }
+    if (arg_is(argv[at], "*")) {
+        return 0;
+    }
+    memmove(argv + at + 1, argv + at, (argc - at) * sizeof *argv);
+    argv[at] = request_word("IMPORTED");
+    return argc + 1;
 }
 
 static unsigned adapt(struct iovec *argv, unsigned argc)
 {
-    if (arg_is(argv[0], "XADD") || arg_is(argv[0], "XTRIM") || arg_is(argv[0], "XDELEX")) {
-        argc = drop_stream_options(argv, argc);
-    }
-    if (arg_is(argv[0], "XDELEX") && argc > 4 && arg_is(argv[2], "IDS") && replay_number(argv[3]) == argc - 4) {
-        argv[0] = request_word("XDEL");
-        argc = drop(argv, argc, 2, 2);
-    }
     if (arg_is(argv[0], "RESTORE-ASKING")) {
         argv[0] = request_word("RESTORE");
     }
-    return argc;
+    return arg_is(argv[0], "XADD") || arg_is(argv[0], "XTRIM") ? adapt_stream_options(argv, argc) : argc;
 }
 
 bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, struct target_request *write)
@@ -80,5 +78,5 @@ bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, st
         return false;
     }
     *write = (struct target_request){.database = replay->database, .argv = argv, .argc = adapt(argv, argc)};
-    return true;
+    return write->argc > 0;
 }

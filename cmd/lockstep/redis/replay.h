@@ -1,5 +1,5 @@
 /* Turns the commands of an append-only file or a replication stream into writes that Lockstep takes. Follows SELECT,
- * drops what changes no data, and removes options that only a replica of Redis accepts. One thread. */
+ * drops what changes no data, and adapts options that only a replica of Redis accepts. One thread. */
 #ifndef LOCKSTEP_LOCKSTEP_REDIS_REPLAY_H
 #define LOCKSTEP_LOCKSTEP_REDIS_REPLAY_H
 
@@ -11,7 +11,8 @@ struct replay {
     bool in_transaction;
 };
 
-/* False: there is nothing to write. Otherwise `write` borrows `argv`, which may have been changed. The commands of a
+/* False: there is nothing to write. Otherwise `write` borrows `argv`, which may have been changed, and must have room
+ * for one more word. The commands of a
  * transaction are written one by one: no client reads the data yet. */
 bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, struct target_request *write);
 /* The number of a database, or a count; UINT_MAX: the argument is none. */

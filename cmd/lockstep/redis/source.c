@@ -8,7 +8,6 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/lockstep/redis/newer_stream.h"
 
 /* Keys that are asked for at once: the server keeps the replies in its memory. */
 #define READ_KEYS 64u
@@ -311,11 +310,7 @@ static bool read_key(struct source *s, const struct name *name, const struct sou
         key.type = rdb_type_find(key.type_number, bytes.version);
         key.value = (struct iovec){.iov_base = (void *)(uintptr_t)bytes.at, .iov_len = bytes.left};
     }
-    const bool ok = !newer_stream_is(key.type_number, bytes.version) || newer_stream_take(&bytes, &key) ||
-                    source_fail(s, "a stream in version %u of the RDB format can't be read", bytes.version);
-    const bool goes_on = ok && reader->each(reader->ctx, &key, bytes.version);
-    rdb_item_free(&key);
-    return goes_on;
+    return reader->each(reader->ctx, &key, bytes.version);
 }
 
 bool source_read(struct source *s, const struct name *names, size_t n, const struct source_reader *reader)

@@ -81,7 +81,7 @@ static uint8_t flags_of(const struct store_change *change, const struct store_ef
     if (change->event == STORE_EVENT_FLUSH || change->event == STORE_EVENT_SWAP) {
         return (uint8_t)(flags | EVENT_ALL_KEYS);
     }
-    if (change->event == STORE_EVENT_FILL || change->name.iov_base == NULL) {
+    if (change->event == STORE_EVENT_FILL || change->event == STORE_EVENT_XSEEN || change->name.iov_base == NULL) {
         return EVENT_INNER;
     }
     flags |= (change->removed ? EVENT_REMOVED : 0u) | (change->expires ? EVENT_EXPIRES : 0u);

@@ -3,7 +3,7 @@
 
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/ledger_text.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 
 /* A reservation ends after a year at the latest: until then the journal can't be trimmed behind it. */
 #define PENDING_SECONDS_MAX (366 * 24 * 60 * 60)

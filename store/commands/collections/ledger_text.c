@@ -1,7 +1,7 @@
 #include "store/commands/collections/ledger_text.h"
 
 #include "store/commands/collections/collection.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 #include "store/commands/number.h"
 
 static void reply_number_field(struct store_call *call, const char *name, int64_t number)

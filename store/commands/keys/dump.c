@@ -34,7 +34,7 @@ void cmd_dump(struct store_call *call)
     call->reply->ops->bulk_begin(call->reply, measure.len + RDB_FOOTER_BYTES);
     if (rdb_save(call->store, key, &writer)) {
         rdb_write_end(&writer);
-        rdb_footer(footer, rdb_save_version(key), writer.crc);
+        rdb_footer(footer, writer.version, writer.crc);
         put_piece(call->reply, footer, sizeof footer);
     }
 }
@@ -129,7 +129,7 @@ static bool restore_collection(struct restore *restore)
     value_change_begin_new(&value, call->store, call->argv[1], (enum keyspace_type)rdb_type_kind(restore->type));
     value.deadline_ms = deadline_of(restore);
     const bool ok = rdb_type_kind(restore->type) == RDB_STREAM
-                        ? rdb_load_stream(&restore->reader, restore->type, &value)
+                        ? rdb_load_stream(&restore->reader, restore->type, call->level, &value)
                         : add_elements(restore, &value);
     if (ok && !is_dead(restore)) {
         value_change_end(&value, STORE_EVENT_RESTORE);

@@ -39,7 +39,7 @@ static uint64_t mark_of(uint64_t kind, struct iovec label)
     } else if (label.iov_len >= sizeof more) {
         more = stream_number_read(label.iov_base, sizeof more);
     }
-    return kind << 60 | (more < most ? more : most);
+    return stream_kind_rank((unsigned)kind) << 60 | (more < most ? more : most);
 }
 
 uint64_t ledger_mark(struct iovec element)

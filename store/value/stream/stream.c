@@ -7,6 +7,7 @@
 
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/value/stream/stream_element.h"
+#include "store/value/stream/stream_queue.h"
 #include "store/value/types.h"
 #include "store/value/zset.h"
 
@@ -52,9 +53,14 @@ static const struct {
     [STREAM_GROUP] = {.name = 31, .bytes_min = 31},
     [STREAM_CONSUMER] = {.has_section = true, .name = 21, .bytes_min = 21},
     [STREAM_NAME] = {.has_section = true, .bytes_min = 7},
-    [STREAM_PENDING] = {.has_section = true, .has_id = true, .bytes_min = 45, .bytes_max = 45},
+    [STREAM_PENDING] = {.has_section = true, .has_id = true, .bytes_min = 45, .bytes_max = 51},
     [STREAM_TAKEN] = {.has_section = true, .has_id = true, .bytes_min = 23, .bytes_max = 23},
     [STREAM_ENTRY] = {.has_id = true, .bytes_min = ENTRY_HEAD_BYTES + 2},
+    [STREAM_ACTIVE] = {.has_section = true, .bytes_min = 15, .bytes_max = 15},
+    [STREAM_PRODUCERS] = {.bytes_min = 31, .bytes_max = 31},
+    [STREAM_PRODUCER] = {.name = 7, .bytes_min = 7},
+    [STREAM_SENT] = {.has_section = true, .name = 31, .bytes_min = 31},
+    [STREAM_SENT_AT] = {.has_section = true, .has_id = true, .bytes_min = 23},
 };
 
 static struct iovec label_of(struct iovec element)
@@ -70,7 +76,7 @@ static struct iovec label_of(struct iovec element)
 /* The kind and the section in one number, in the order of elements. */
 static uint64_t section_key(enum stream_kind kind, uint64_t section)
 {
-    return (uint64_t)kind << 48 | section;
+    return stream_kind_rank(kind) << 48 | section;
 }
 
 static uint64_t section_of(struct iovec element)
@@ -83,7 +89,8 @@ static uint64_t section_of(struct iovec element)
  * the elements themselves are compared. */
 static uint64_t mark_of(uint64_t section, struct iovec label)
 {
-    const enum stream_kind kind = (enum stream_kind)(section >> 48);
+    const uint64_t rank = section >> 48;
+    const enum stream_kind kind = rank == stream_kind_rank(STREAM_ENTRY) ? STREAM_ENTRY : (enum stream_kind)rank;
     const unsigned bits = layouts[kind].has_section ? 44 : 60;
     const uint64_t most = (UINT64_C(1) << bits) - 1, number = section & UINT64_C(0xffffffffffff);
     uint64_t first = 0;
@@ -94,9 +101,9 @@ static uint64_t mark_of(uint64_t section, struct iovec label)
     /* The first bytes of ids are zeros. */
     first = !layouts[kind].has_id ? first >> (64 - bits) : first < most ? first : most;
     if (number >= 0xffff) {
-        return (uint64_t)kind << 60 | UINT64_C(0xffff) << 44;
+        return rank << 60 | UINT64_C(0xffff) << 44;
     }
-    return (uint64_t)kind << 60 | number << 44 | first;
+    return rank << 60 | number << 44 | first;
 }
 
 static uint64_t mark(struct iovec element)
@@ -149,6 +156,23 @@ void stream_put(struct value_change *stream, const uint8_t *head, size_t head_by
     }
 }
 
+bool stream_remove(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label)
+{
+    struct place place;
+    const bool found = stream_find(&stream->value, kind, section, label, &place);
+    if (found) {
+        value_remove(stream, &place);
+    }
+    return found;
+}
+
+bool stream_remove_id(struct value_change *stream, enum stream_kind kind, uint64_t section, struct stream_id id)
+{
+    uint8_t label[STREAM_ID_BYTES];
+    (void)stream_id_write(label, id);
+    return stream_remove(stream, kind, section, (struct iovec){label, sizeof label});
+}
+
 bool stream_is_in(const struct place *place, enum stream_kind kind, uint64_t section)
 {
     return place->element.iov_base != NULL && section_of(place->element) == section_key(kind, section);
@@ -172,6 +196,11 @@ static uint64_t rank_of(const struct value *stream, uint64_t section)
     struct place place;
     (void)find(stream, section, (struct iovec){0}, &place);
     return place.element.iov_base != NULL ? place_rank(&place) : stream->count;
+}
+
+uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section)
+{
+    return rank_of(stream, section_key(kind, section));
 }
 
 uint64_t stream_count(const struct value *stream, enum stream_kind kind, uint64_t section)
@@ -202,9 +231,12 @@ static bool fields_valid(const uint8_t *at, const uint8_t *end)
 static bool valid(struct iovec element)
 {
     const uint8_t *at = element.iov_base;
-    if (element.iov_len == 0 || at[0] > STREAM_ENTRY || element.iov_len < layouts[at[0]].bytes_min ||
+    if (element.iov_len == 0 || at[0] > STREAM_SENT_AT || element.iov_len < layouts[at[0]].bytes_min ||
         (layouts[at[0]].bytes_max > 0 && element.iov_len > layouts[at[0]].bytes_max)) {
         return false;
+    }
+    if (at[0] == STREAM_PENDING) { /* with a turn, or without */
+        return element.iov_len == layouts[at[0]].bytes_min || element.iov_len == layouts[at[0]].bytes_max;
     }
     return at[0] != STREAM_ENTRY || fields_valid(at + ENTRY_HEAD_BYTES, at + element.iov_len);
 }
@@ -215,8 +247,14 @@ static const char *encoding(const struct value *stream)
     return "stream";
 }
 
-const struct value_type value_stream = {
-    .type = KEYSPACE_STREAM, .order = {.mark = mark}, .valid = valid, .want = want, .encoding = encoding};
+const struct value_type value_stream = {.type = KEYSPACE_STREAM,
+                                        .order = {.mark = mark},
+                                        .valid = valid,
+                                        .want = want,
+                                        .encoding = encoding,
+                                        .index_order = {.mark = stream_queue_mark},
+                                        .index_want = stream_queue_want,
+                                        .index_element = stream_queue_element};
 
 /* --- The head ----------------------------------------------------------------------------------------------------- */
 
@@ -247,6 +285,19 @@ bool stream_seek(const struct value *stream, struct stream_id id, struct place *
     uint8_t label[STREAM_ID_BYTES];
     (void)stream_id_write(label, id);
     return stream_find(stream, STREAM_ENTRY, 0, (struct iovec){label, sizeof label}, place);
+}
+
+bool stream_last_id(const struct value *stream, struct stream_id *id)
+{
+    struct place place;
+    const uint8_t *end;
+    const bool exists =
+        stream->count > 0 && value_at(stream, stream->count - 1, &place) && stream_is_in(&place, STREAM_ENTRY, 0);
+    *id = (struct stream_id){0, 0};
+    if (exists) {
+        (void)stream_entry_read(place.element, id, &end);
+    }
+    return exists;
 }
 
 bool stream_has_behind(const struct value *stream, struct stream_id id)

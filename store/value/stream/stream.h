@@ -1,6 +1,6 @@
 /* Inside store/: streams. A stream is one ordered sequence of elements of several kinds: its head, which is the first
- * one, its consumer groups with what they are about to process, and its entries by id. Knows nothing of commands.
- * Groups, consumers and pending entries: stream_group.h. */
+ * one, its consumer groups with what they are about to process, its idempotent producers, and its entries by id. Knows
+ * nothing of commands. Groups, consumers and pending entries: stream_group.h. Producers: stream_producer.h. */
 #ifndef LOCKSTEP_STORE_VALUE_STREAM_STREAM_H
 #define LOCKSTEP_STORE_VALUE_STREAM_STREAM_H
 
@@ -19,8 +19,8 @@ bool stream_id_previous(struct stream_id *id);
 
 /* --- Elements ----------------------------------------------------------------------------------------------------- */
 
-/* The kinds of elements, in their order. The first byte of an element is its kind: part of the format. A kind with
- * sections has one for each group or consumer, by its number. */
+/* The kinds of elements, in their order, except that entries come last. The first byte of an element is its kind: part
+ * of the format. A kind with sections has one for each group, consumer or producer, by its number. */
 enum stream_kind {
     STREAM_HEAD,     /* one */
     STREAM_GROUP,    /* by name */
@@ -28,11 +28,19 @@ enum stream_kind {
     STREAM_NAME,     /* of a consumer: the only element in its section */
     STREAM_PENDING,  /* delivered, and not acknowledged: in a section for each group, by id */
     STREAM_TAKEN,    /* the same, in a section for each consumer */
-    STREAM_ENTRY     /* by id */
+    STREAM_ENTRY,    /* by id */
+    /* From STORE_LEVEL_STREAMS on: */
+    STREAM_ACTIVE, /* when a consumer last got an entry, if that is not when it was last seen: alone in its section */
+    STREAM_PRODUCERS, /* settings and counters of all producers: at most one */
+    STREAM_PRODUCER,  /* by name */
+    STREAM_SENT,      /* idempotency records: in a section for each producer, by idempotent id */
+    STREAM_SENT_AT    /* the same, the oldest first */
 };
 
 /* Elements of this kind and section; 0 for kinds without sections. */
 uint64_t stream_count(const struct value *stream, enum stream_kind kind, uint64_t section);
+/* Elements of the stream before this section. */
+uint64_t stream_rank(const struct value *stream, enum stream_kind kind, uint64_t section);
 /* Put `place` on the first of them. False: there is none. Then stream_next walks through them. */
 bool stream_first(const struct value *stream, enum stream_kind kind, uint64_t section, struct place *place);
 bool stream_next(struct place *place);
@@ -60,6 +68,8 @@ void stream_head_write(struct value_change *stream, const struct stream_head *he
 uint64_t stream_length(const struct value *stream);
 /* Put `place` on the first entry whose id is not below this one. True: it has this id. */
 bool stream_seek(const struct value *stream, struct stream_id id, struct place *place);
+/* The id of the newest entry. False: there is none, and the id is 0-0. */
+bool stream_last_id(const struct value *stream, struct stream_id *id);
 /* Are there entries with higher ids? */
 bool stream_has_behind(const struct value *stream, struct stream_id id);
 /* The id of the entry at `place`, and its fields: names and values in turn, as a run (store/value/tree/packed.h) up to

@@ -9,7 +9,7 @@
 
 #include "store/value/stream/stream.h"
 
-#define STREAM_NUMBER_BYTES 6u /* of a group or consumer */
+#define STREAM_NUMBER_BYTES 6u /* of a group, consumer or producer */
 #define STREAM_ID_BYTES 16u
 #define STREAM_SECTION_BYTES (1 + STREAM_NUMBER_BYTES)
 
@@ -39,6 +39,18 @@ static inline uint8_t *stream_id_write(uint8_t *to, struct stream_id id)
     return stream_number_write(stream_number_write(to, id.ms, 8), id.seq, 8);
 }
 
+/* The place of a kind in the order of elements, below 16. */
+static inline uint64_t stream_kind_rank(unsigned kind)
+{
+    return kind == STREAM_ENTRY ? 15 : kind;
+}
+
+static inline uint8_t *stream_section_write(uint8_t *to, enum stream_kind kind, uint64_t section)
+{
+    *to = (uint8_t)kind;
+    return stream_number_write(to + 1, section, STREAM_NUMBER_BYTES);
+}
+
 /* Put `place` on the first element that does not come before the one with this label: an id, a name, or nothing. True:
  * it is this one. */
 bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t section, struct iovec label,
@@ -47,5 +59,8 @@ bool stream_find(const struct value *stream, enum stream_kind kind, uint64_t sec
 bool stream_is_in(const struct place *place, enum stream_kind kind, uint64_t section);
 /* Puts an element at its place, or instead of the one there. The name may be empty. */
 void stream_put(struct value_change *stream, const uint8_t *head, size_t head_bytes, struct iovec name);
+/* False: there is no such element. */
+bool stream_remove(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label);
+bool stream_remove_id(struct value_change *stream, enum stream_kind kind, uint64_t section, struct stream_id id);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "store/command.h"
 #include "store/value/stream/stream_element.h"
 
 #define GROUP_HEAD_BYTES (1 + STREAM_NUMBER_BYTES + STREAM_ID_BYTES + 8u)
@@ -18,28 +19,17 @@ static uint64_t take_number(struct value_change *stream)
     return head.numbers;
 }
 
-static uint8_t *section_write(uint8_t *to, enum stream_kind kind, uint64_t section)
+/* All that is pending for a consumer, or released, if `owner` is the group. */
+static void remove_taken(struct value_change *stream, uint64_t group, uint64_t owner)
 {
-    *to = (uint8_t)kind;
-    return stream_number_write(to + 1, section, STREAM_NUMBER_BYTES);
-}
-
-/* False: there is no such element. */
-static bool remove_element(struct value_change *stream, enum stream_kind kind, uint64_t section, struct iovec label)
-{
+    struct stream_pending pending;
     struct place place;
-    const bool found = stream_find(&stream->value, kind, section, label, &place);
-    if (found) {
-        value_remove(stream, &place);
+    while (stream_first(&stream->value, STREAM_TAKEN, owner, &place)) {
+        stream_pending_read(place.element, &pending);
+        pending.group = group;
+        stream_pending_remove(stream, &pending);
+        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
     }
-    return found;
-}
-
-static bool remove_id(struct value_change *stream, enum stream_kind kind, uint64_t section, struct stream_id id)
-{
-    uint8_t label[STREAM_ID_BYTES];
-    (void)stream_id_write(label, id);
-    return remove_element(stream, kind, section, (struct iovec){label, sizeof label});
 }
 
 /* --- Groups ------------------------------------------------------------------------------------------------------- */
@@ -90,7 +80,8 @@ void stream_group_remove(struct value_change *stream, struct iovec name)
         stream_consumer_remove(stream, &consumer);
         (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
     }
-    (void)remove_element(stream, STREAM_GROUP, 0, name);
+    remove_taken(stream, group.number, group.number);
+    (void)stream_remove(stream, STREAM_GROUP, 0, name);
 }
 
 /* --- Consumers ---------------------------------------------------------------------------------------------------- */
@@ -133,11 +124,11 @@ bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iov
     if (is_new) {
         consumer->group = group;
         consumer->number = take_number(stream);
-        (void)section_write(number, STREAM_NAME, consumer->number);
+        (void)stream_section_write(number, STREAM_NAME, consumer->number);
         stream_put(stream, number, sizeof number, name);
     }
     if (is_new || consumer->seen_ms != time_ms) {
-        uint8_t *to = section_write(head, STREAM_CONSUMER, group);
+        uint8_t *to = stream_section_write(head, STREAM_CONSUMER, group);
         (void)stream_number_write(stream_number_write(to, consumer->number, STREAM_NUMBER_BYTES), time_ms, 8);
         stream_put(stream, head, sizeof head, name);
     }
@@ -146,19 +137,32 @@ bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iov
     return is_new;
 }
 
+uint64_t stream_consumer_active_ms(const struct value *stream, const struct stream_consumer *consumer)
+{
+    struct place place;
+    return stream_first(stream, STREAM_ACTIVE, consumer->number, &place)
+               ? stream_number_read((const uint8_t *)place.element.iov_base + STREAM_SECTION_BYTES, 8)
+               : consumer->seen_ms;
+}
+
+void stream_consumer_set_active(struct value_change *stream, const struct stream_consumer *consumer, uint64_t time_ms)
+{
+    uint8_t bytes[STREAM_SECTION_BYTES + 8];
+    if (time_ms == consumer->seen_ms) {
+        (void)stream_remove(stream, STREAM_ACTIVE, consumer->number, (struct iovec){0});
+    } else if (time_ms != stream_consumer_active_ms(&stream->value, consumer)) {
+        (void)stream_number_write(stream_section_write(bytes, STREAM_ACTIVE, consumer->number), time_ms, 8);
+        stream_put(stream, bytes, sizeof bytes, (struct iovec){0});
+    }
+}
+
 void stream_consumer_remove(struct value_change *stream, const struct stream_consumer *consumer)
 {
     const uint64_t group = consumer->group, number = consumer->number;
-    struct stream_pending pending;
-    struct place place;
-    (void)remove_element(stream, STREAM_CONSUMER, group, consumer->name); /* here the name may end */
-    (void)remove_element(stream, STREAM_NAME, number, (struct iovec){0});
-    while (stream_first(&stream->value, STREAM_TAKEN, number, &place)) {
-        stream_pending_read(place.element, &pending);
-        pending.group = group;
-        stream_pending_remove(stream, &pending);
-        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
-    }
+    (void)stream_remove(stream, STREAM_CONSUMER, group, consumer->name); /* here the name may end */
+    (void)stream_remove(stream, STREAM_NAME, number, (struct iovec){0});
+    (void)stream_remove(stream, STREAM_ACTIVE, number, (struct iovec){0});
+    remove_taken(stream, group, number);
 }
 
 /* --- Pending entries ---------------------------------------------------------------------------------------------- */
@@ -177,6 +181,9 @@ void stream_pending_read(struct iovec element, struct stream_pending *pending)
     pending->consumer = stream_number_read(at, STREAM_NUMBER_BYTES);
     pending->delivered_ms = stream_number_read(at + STREAM_NUMBER_BYTES, 8);
     pending->deliveries = stream_number_read(at + STREAM_NUMBER_BYTES + 8, 8);
+    if (element.iov_len > PENDING_BYTES) {
+        pending->turn = stream_number_read((const uint8_t *)element.iov_base + PENDING_BYTES, STREAM_TURN_BYTES);
+    }
 }
 
 bool stream_pending_seek(const struct value *stream, enum stream_kind kind, uint64_t section, struct stream_id id,
@@ -201,37 +208,83 @@ bool stream_pending_find(const struct value *stream, uint64_t group, struct stre
 
 void stream_pending_write(struct value_change *stream, const struct stream_pending *pending)
 {
-    uint8_t bytes[PENDING_BYTES];
+    uint8_t bytes[PENDING_BYTES + STREAM_TURN_BYTES];
     struct stream_pending old;
     const bool is_known = stream_pending_find(&stream->value, pending->group, pending->id, &old);
     if (is_known && old.consumer != pending->consumer) {
-        (void)remove_id(stream, STREAM_TAKEN, old.consumer, old.id);
+        (void)stream_remove_id(stream, STREAM_TAKEN, old.consumer, old.id);
     }
     if (!is_known || old.consumer != pending->consumer) {
-        uint8_t *end = stream_id_write(section_write(bytes, STREAM_TAKEN, pending->consumer), pending->id);
+        uint8_t *end = stream_id_write(stream_section_write(bytes, STREAM_TAKEN, pending->consumer), pending->id);
         stream_put(stream, bytes, (size_t)(end - bytes), (struct iovec){0});
     }
-    uint8_t *to = stream_id_write(section_write(bytes, STREAM_PENDING, pending->group), pending->id);
+    uint8_t *to = stream_id_write(stream_section_write(bytes, STREAM_PENDING, pending->group), pending->id);
     to = stream_number_write(to, pending->consumer, STREAM_NUMBER_BYTES);
-    (void)stream_number_write(stream_number_write(to, pending->delivered_ms, 8), pending->deliveries, 8);
-    stream_put(stream, bytes, sizeof bytes, (struct iovec){0});
+    to = stream_number_write(stream_number_write(to, pending->delivered_ms, 8), pending->deliveries, 8);
+    (void)stream_number_write(to, pending->turn, STREAM_TURN_BYTES);
+    stream_put(stream, bytes, pending->turn > 0 ? sizeof bytes : PENDING_BYTES, (struct iovec){0});
 }
 
 void stream_pending_remove(struct value_change *stream, const struct stream_pending *pending)
 {
     const struct stream_pending gone = *pending;
-    (void)remove_id(stream, STREAM_PENDING, gone.group, gone.id);
-    (void)remove_id(stream, STREAM_TAKEN, gone.consumer, gone.id);
+    (void)stream_remove_id(stream, STREAM_PENDING, gone.group, gone.id);
+    (void)stream_remove_id(stream, STREAM_TAKEN, gone.consumer, gone.id);
+}
+
+struct stream_id stream_delivered_to_all(const struct value_change *stream)
+{
+    struct stream_id last = STREAM_ID_MAX;
+    struct stream_group group;
+    struct place place;
+    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &place); more; more = stream_next(&place)) {
+        stream_group_read(place.element, &group);
+        last = stream_id_compare(group.last, last) < 0 ? group.last : last;
+        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_ELEMENT);
+    }
+    return last;
+}
+
+bool stream_is_referenced(const struct value_change *stream, struct stream_id id)
+{
+    struct stream_group group;
+    struct stream_pending pending;
+    struct place place;
+    for (bool more = stream_first(&stream->value, STREAM_GROUP, 0, &place); more; more = stream_next(&place)) {
+        stream_group_read(place.element, &group);
+        if (stream_id_compare(group.last, id) < 0 || stream_pending_find(&stream->value, group.number, id, &pending)) {
+            return true;
+        }
+        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+    }
+    return false;
+}
+
+void stream_unreference(struct value_change *stream, struct stream_id id)
+{
+    const uint64_t first = stream_rank(&stream->value, STREAM_GROUP, 0);
+    struct stream_group group;
+    struct stream_pending pending;
+    struct place place;
+    /* By rank, because a removal ends all places. Groups come before all that is removed. */
+    for (uint64_t i = first; value_at(&stream->value, i, &place) && stream_is_in(&place, STREAM_GROUP, 0); i++) {
+        stream_group_read(place.element, &group);
+        if (stream_pending_find(&stream->value, group.number, id, &pending)) {
+            stream_pending_remove(stream, &pending);
+        }
+        (void)keyspace_goes_on(stream->store, KEYSPACE_WORK_KEY);
+    }
 }
 
 /* --- Progress ----------------------------------------------------------------------------------------------------- */
 
-void stream_extent_read(const struct value *stream, struct stream_extent *extent)
+void stream_extent_read(const struct value *stream, unsigned level, struct stream_extent *extent)
 {
     struct place place;
     const uint8_t *end;
     stream_head_read(stream, &extent->head);
     extent->length = stream_length(stream);
+    extent->is_strict = level >= STORE_LEVEL_STREAMS;
     extent->first = (struct stream_id){0, 0};
     if (extent->length > 0 && stream_first(stream, STREAM_ENTRY, 0, &place)) {
         (void)stream_entry_read(place.element, &extent->first, &end);
@@ -251,22 +304,38 @@ uint64_t stream_entries_for(const struct key *key, const struct iovec *name)
     return place.element.iov_base != NULL ? stream.count - place_rank(&place) : 0;
 }
 
-/* Has XDEL perhaps removed an entry between those that are there, from `id` on? */
+uint64_t stream_pending_for(const struct key *key, struct iovec name)
+{
+    struct stream_group group;
+    struct value stream;
+    value_open(&stream, key, KEYSPACE_STREAM);
+    return stream_group_find(&stream, name, &group) ? stream_count(&stream, STREAM_PENDING, group.number) : 0;
+}
+
+static bool is_zero(struct stream_id id)
+{
+    return id.ms == 0 && id.seq == 0;
+}
+
+/* Has XDEL perhaps removed an entry from `id` on? Redis 7.0 counts only those between the entries that are there. */
 static bool has_gap_behind(const struct stream_extent *extent, struct stream_id id)
 {
     const struct stream_id deleted = extent->head.deleted;
-    return extent->length > 0 && (deleted.ms > 0 || deleted.seq > 0) &&
-           stream_id_compare(extent->first, deleted) <= 0 && stream_id_compare(id, deleted) <= 0;
+    return extent->length > 0 && !is_zero(deleted) && stream_id_compare(id, deleted) <= 0 &&
+           (extent->is_strict || stream_id_compare(extent->first, deleted) <= 0);
 }
 
 uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id id)
 {
     const struct stream_head *head = &extent->head;
     const int to_last = stream_id_compare(id, head->last), to_first = stream_id_compare(id, extent->first);
-    if (head->added == 0) {
-        return 0;
+    if (head->added == 0 || (extent->length == 0 && to_last <= 0)) {
+        return head->added;
     }
-    if (to_last == 0 || (extent->length == 0 && to_last < 0)) {
+    if (extent->is_strict && !is_zero(id) && stream_id_compare(id, head->deleted) < 0) {
+        return STREAM_READ_UNKNOWN;
+    }
+    if (to_last == 0) {
         return head->added;
     }
     if (to_last > 0 || to_first > 0 || has_gap_behind(extent, extent->first)) {
@@ -277,7 +346,10 @@ uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id
 
 void stream_group_pass(struct stream_group *group, const struct stream_extent *extent, struct stream_id id)
 {
-    if (group->entries_read != STREAM_READ_UNKNOWN && !has_gap_behind(extent, id)) {
+    const bool skips_none =
+        extent->is_strict ? stream_id_compare(group->last, extent->first) >= 0 && !has_gap_behind(extent, group->last)
+                          : !has_gap_behind(extent, id);
+    if (group->entries_read != STREAM_READ_UNKNOWN && skips_none) {
         group->entries_read++;
     } else if (extent->head.added > 0) {
         group->entries_read = stream_added_up_to(extent, id);
@@ -287,9 +359,11 @@ void stream_group_pass(struct stream_group *group, const struct stream_extent *e
 
 bool stream_group_lag(const struct stream_group *group, const struct stream_extent *extent, uint64_t *lag)
 {
+    const bool has_all_ahead = extent->length == 0 || (stream_id_compare(group->last, extent->first) < 0 &&
+                                                       stream_id_compare(extent->head.deleted, extent->first) < 0);
     uint64_t n_read = group->entries_read;
-    if (extent->head.added == 0) {
-        *lag = 0;
+    if (extent->head.added == 0 || (extent->is_strict && has_all_ahead)) {
+        *lag = extent->head.added == 0 ? 0 : extent->length;
         return true;
     }
     if (n_read == STREAM_READ_UNKNOWN || has_gap_behind(extent, group->last)) {

@@ -36,11 +36,16 @@ struct stream_consumer {
     uint64_t group, number;
     uint64_t seen_ms; /* when it last asked for entries */
 };
+/* Instead of a time: the consumer has never got an entry. */
+#define STREAM_NEVER UINT64_MAX
 void stream_consumer_read(struct iovec element, struct stream_consumer *consumer);
 bool stream_consumer_find(const struct value *stream, uint64_t group, struct iovec name,
                           struct stream_consumer *consumer);
 /* The name of a consumer by its number. */
 struct iovec stream_consumer_name(const struct value *stream, uint64_t number);
+/* When the consumer last got an entry that became pending. Unless that was set, it is when the consumer was seen. */
+uint64_t stream_consumer_active_ms(const struct value *stream, const struct stream_consumer *consumer);
+void stream_consumer_set_active(struct value_change *stream, const struct stream_consumer *consumer, uint64_t time_ms);
 /* Finds or adds the consumer, which is seen at `time_ms`. The name must not point into the stream. True: it is new. */
 bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iovec name, uint64_t time_ms,
                          struct stream_consumer *consumer);
@@ -50,15 +55,29 @@ void stream_consumer_remove(struct value_change *stream, const struct stream_con
 /* --- Pending entries ---------------------------------------------------------------------------------------------- */
 
 /* What a pending entry adds to the stream at most: two elements with their lengths. */
-#define STREAM_PENDING_BYTES_MAX 70u
+#define STREAM_PENDING_BYTES_MAX 76u
+/* What it may add when it is delivered again. */
+#define STREAM_TURN_BYTES 6u
 
 struct stream_pending {
     uint64_t group;
     struct stream_id id;
-    uint64_t consumer;
+    uint64_t consumer; /* or the number of the group, if XNACK has released the entry */
     uint64_t delivered_ms;
     uint64_t deliveries;
+    uint64_t turn; /* orders the deliveries of one millisecond: stream_queue.h */
 };
+
+static inline bool stream_pending_is_released(const struct stream_pending *pending)
+{
+    return pending->consumer == pending->group;
+}
+
+static inline uint64_t stream_pending_idle_ms(const struct stream_pending *pending, uint64_t now_ms)
+{
+    return now_ms > pending->delivered_ms ? now_ms - pending->delivered_ms : 0;
+}
+
 /* An element of STREAM_PENDING or STREAM_TAKEN; of the latter only `id` and `consumer`. */
 void stream_pending_read(struct iovec element, struct stream_pending *pending);
 /* Put `place` on the first one of the group, or of the consumer, whose id is not below this one. False: there is none.
@@ -70,6 +89,12 @@ bool stream_pending_find(const struct value *stream, uint64_t group, struct stre
 /* Adds one, or changes the one with this id, which may belong to another consumer. */
 void stream_pending_write(struct value_change *stream, const struct stream_pending *pending);
 void stream_pending_remove(struct value_change *stream, const struct stream_pending *pending);
+/* The highest id that every group has delivered. May pause. */
+struct stream_id stream_delivered_to_all(const struct value_change *stream);
+/* Is the entry pending in some group, or still to be delivered to one? Searches every group, and may pause. */
+bool stream_is_referenced(const struct value_change *stream, struct stream_id id);
+/* The entry is pending in no group any more. Searches every group, and may pause. */
+void stream_unreference(struct value_change *stream, struct stream_id id);
 
 /* --- Progress ----------------------------------------------------------------------------------------------------- */
 
@@ -78,10 +103,13 @@ struct stream_extent {
     struct stream_head head;
     struct stream_id first; /* of the entries that are there */
     uint64_t length;
+    bool is_strict; /* from STORE_LEVEL_STREAMS on, more cases count as unknown, in which Redis 7.0 guesses wrong */
 };
-void stream_extent_read(const struct value *stream, struct stream_extent *extent);
+void stream_extent_read(const struct value *stream, unsigned level, struct stream_extent *extent);
 /* Entries that this group has not delivered yet; without a group all of them. `key` is a stream. */
 uint64_t stream_entries_for(const struct key *key, const struct iovec *group);
+/* Entries that are pending in this group. `key` is a stream. */
+uint64_t stream_pending_for(const struct key *key, struct iovec group);
 /* How many entries were ever added up to `id`, or STREAM_READ_UNKNOWN if that does not follow from the stream alone. */
 uint64_t stream_added_up_to(const struct stream_extent *extent, struct stream_id id);
 /* The entry `id`, which comes next, is delivered. Changes `group` alone. */

@@ -77,8 +77,8 @@ void notify_change(struct subscriptions *subscriptions, uint32_t events, const s
     if (change->has_new_consumer) {
         notify(subscriptions, events, change, store_event_name(STORE_EVENT_XGROUP_CREATECONSUMER));
     }
-    if (change->event == STORE_EVENT_XREADGROUP || change->event == STORE_EVENT_XACK ||
-        change->event == STORE_EVENT_XCLAIM || change->event == STORE_EVENT_FILL) {
+    if ((change->event >= STORE_EVENT_XREADGROUP && change->event <= STORE_EVENT_XSEEN) ||
+        change->event == STORE_EVENT_FILL) {
         return; /* as in Redis; a fill changes no key */
     }
     if (change->created) {

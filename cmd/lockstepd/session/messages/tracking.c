@@ -491,6 +491,7 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_PREFIXES:
     case STORE_EVENT_SCRIPTS:
     case STORE_EVENT_FILL:
+    case STORE_EVENT_XSEEN:
         return;
     default:
         if (change->name.iov_base != NULL) {

@@ -19,6 +19,12 @@ static const char no_group_error[] = "NOGROUP the consumer group this client was
 
 #define ID_BYTES 48u /* two numbers with a dash */
 
+/* Pending entries become idle without any event. So a client that claims them looks again by itself: when the oldest
+ * one is due, and at least this often, since XCLAIM can make an entry older ... */
+#define CLAIM_POLL_MS_MAX 1000u
+/* ... but not more often than this while nothing is pending, or while its tries find nothing. */
+#define CLAIM_POLL_MS_MIN 100u
+
 /* A client of this node that waits. */
 struct blocked {
     union { /* first */
@@ -84,6 +90,15 @@ static void stand(struct blocked *b)
     remote_waiters_tell(&b->waiter);
 }
 
+static uint64_t claim_poll_ms(const struct waiter *w)
+{
+    const uint64_t due_ms = waiter_claim_in_ms(w);
+    const uint64_t fresh_ms = w->idle_min_ms > CLAIM_POLL_MS_MIN ? w->idle_min_ms : CLAIM_POLL_MS_MIN;
+    const uint64_t ms = due_ms == 0 ? CLAIM_POLL_MS_MIN : due_ms < fresh_ms ? due_ms : fresh_ms;
+
+    return ms < CLAIM_POLL_MS_MAX ? ms : CLAIM_POLL_MS_MAX;
+}
+
 /* There was nothing (`was_told`), or the request was refused. */
 static void wait_on(struct blocked *b, bool was_told)
 {
@@ -106,7 +121,11 @@ static void wait_on(struct blocked *b, bool was_told)
     } else if (was_told) {
         stand(b);
     }
-    (was_told ? wait_park : wait_retry)(&b->wait, again);
+    if (was_told && b->waiter.claims) {
+        wait_park_for(&b->wait, claim_poll_ms(&b->waiter), again);
+    } else {
+        (was_told ? wait_park : wait_retry)(&b->wait, again);
+    }
 }
 
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
@@ -519,10 +538,16 @@ static void find_kind(struct blocked *b)
                      : name[0] == 'x' ? WAITS_FOR_STREAM
                      : name[1] == 'z' ? WAITS_FOR_ZSET
                                       : WAITS_FOR_LIST;
-    for (unsigned i = 1; strcmp(name, "xreadgroup") == 0 && !waiter_is_consumer(&b->waiter) && i + 1 < b->wait.argc;
-         i++) {
-        if (arg_is(b->wait.argv[i], "GROUP")) {
-            b->waiter.consumers = b->wait.argv[i + 1];
+    const struct iovec *argv = b->wait.argv;
+    int64_t idle_ms;
+
+    for (unsigned i = 1; strcmp(name, "xreadgroup") == 0 && i + 1 < b->wait.argc && !arg_is(argv[i], "STREAMS"); i++) {
+        if (arg_is(argv[i], "GROUP")) {
+            b->waiter.consumers = argv[i + 1];
+            i += 2;
+        } else if (arg_is(argv[i], "CLAIM") && arg_integer(argv[i + 1], &idle_ms)) {
+            b->waiter.claims = true;
+            b->waiter.idle_min_ms = (uint64_t)idle_ms;
         }
     }
 }

@@ -166,6 +166,18 @@ static void wake_groups(struct waited_key *key)
     }
 }
 
+/* Entries were released. Each node wakes its own clients that claim: the leader's line does not know who does. */
+static void wake_claimers(struct waited_key *key)
+{
+    for (; key != NULL; key = next_of(key)) {
+        for (struct waited_key *c = waiter_is_consumer(key->by) ? key : NULL; c != NULL; c = next_consumer(c)) {
+            if (c->by->claims) {
+                wake_here(c->by);
+            }
+        }
+    }
+}
+
 static void wake_all(struct blocks *blocks)
 {
     for (struct list *l = blocks->all.next; l != &blocks->all; l = l->next) {
@@ -256,6 +268,9 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_XREADGROUP:
         wake_readers(first_for(blocks, WAITS_FOR_STREAM, db, name), STREAM_WAS_READ);
         return;
+    case STORE_EVENT_XNACK:
+        wake_claimers(first_for(blocks, WAITS_FOR_STREAM, db, name));
+        return;
     case STORE_EVENT_EXPIRE:
     case STORE_EVENT_PERSIST:
     case STORE_EVENT_PUBLISH:
@@ -265,6 +280,8 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_FILL:
     case STORE_EVENT_XACK:
     case STORE_EVENT_XCLAIM:
+    case STORE_EVENT_XIDMP:
+    case STORE_EVENT_XSEEN:
     case STORE_EVENT_XGROUP_CREATECONSUMER:
     case STORE_EVENT_XGROUP_DELCONSUMER:
         return; /* nothing is there that was not there before */
@@ -443,6 +460,19 @@ static bool has_something(const struct waiter *w, const struct waited_key *wante
     return left > 0;
 }
 
+uint64_t waiter_claim_in_ms(const struct waiter *w)
+{
+    const uint64_t now_ms = replica_cluster_time(group_replica(w->group));
+    uint64_t soonest_ms = executor_uses_store(group_executor(w->group)) ? 0 : UINT64_MAX;
+
+    for (unsigned i = 0; i < w->n_keys && soonest_ms > now_ms; i++) {
+        const uint64_t ms =
+            store_group_claim_ms(group_store(w->group), w->database, w->keys[i].name, w->consumers, w->idle_min_ms);
+        soonest_ms = ms < soonest_ms ? ms : soonest_ms;
+    }
+    return soonest_ms > now_ms ? soonest_ms - now_ms : 0;
+}
+
 bool waiter_may_take(const struct waiter *w)
 {
     bool may = executor_uses_store(group_executor(w->group)); /* nobody can look now */
@@ -450,7 +480,7 @@ bool waiter_may_take(const struct waiter *w)
     for (unsigned i = 0; i < w->n_keys && !may; i++) {
         may = has_something(w, &w->keys[i]);
     }
-    return may;
+    return may || (w->claims && waiter_claim_in_ms(w) == 0);
 }
 
 bool waiter_is_overtaking(const struct waiter *w)

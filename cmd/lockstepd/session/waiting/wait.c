@@ -157,11 +157,22 @@ void wait_park(struct wait *wait, bool again)
     park_until(wait, wait->deadline_ms, again);
 }
 
-void wait_retry(struct wait *wait, bool again)
+static void park_for(struct wait *wait, uint64_t ms, bool again)
 {
-    const uint64_t at_ms = uv_now(wait->sessions->loop) + RETRY_MS;
+    const uint64_t at_ms = uv_now(wait->sessions->loop) + ms;
 
     park_until(wait, at_ms < wait->deadline_ms ? at_ms : wait->deadline_ms, again);
+}
+
+void wait_park_for(struct wait *wait, uint64_t ms, bool again)
+{
+    wait->looks = false;
+    park_for(wait, ms, again);
+}
+
+void wait_retry(struct wait *wait, bool again)
+{
+    park_for(wait, RETRY_MS, again);
 }
 
 static void try_answer(struct wait *wait)

@@ -103,6 +103,8 @@ void wait_go_now(struct wait *wait);
 void wait_wake(struct wait *wait);
 /* There was nothing. Try again at once (`again`), or else when woken or at the deadline. */
 void wait_park(struct wait *wait, bool again);
+/* The same, but try again after `ms` in any case. */
+void wait_park_for(struct wait *wait, uint64_t ms, bool again);
 /* The request was refused, so nobody knows whether there is something. The same, but try again soon in any case. */
 void wait_retry(struct wait *wait, bool again);
 

@@ -35,6 +35,8 @@ struct waiter {
     unsigned database;
     enum waits_for kind;
     struct iovec consumers;  /* XREADGROUP: the name of the consumer group; else NULL */
+    bool claims;             /* XREADGROUP CLAIM of this node: it takes pending entries, too ... */
+    uint64_t idle_min_ms;    /* ... that have been idle for so long */
     struct waited_key *keys; /* live as long as the waiter */
     unsigned n_keys;
     uint64_t node; /* that the client is connected to; 0: this one */
@@ -75,6 +77,9 @@ const char *waits_type(enum waits_for kind);
 /* Does this node's copy have something for the client, beside what others try to take who have waited longer? True also
  * while the store is in use, when nobody can look. */
 bool waiter_may_take(const struct waiter *waiter);
+/* In how many milliseconds a client that claims can get a pending entry, as far as this node's copy tells. 0: now, or
+ * nobody can look. Above INT32_MAX if nothing is pending. */
+uint64_t waiter_claim_in_ms(const struct waiter *waiter);
 /* A new client has found that its only key has a value. Would it take what is for those who have waited longer? False
  * also if the key has another type: then the client gets an error. */
 bool waiter_is_overtaking(const struct waiter *waiter);

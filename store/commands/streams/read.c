@@ -1,7 +1,7 @@
 /* Streams: reading their entries. */
 #include "store/commands/collections/ledger_text.h"
-#include "store/commands/collections/stream_read.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/read.h"
+#include "store/commands/streams/text.h"
 
 void cmd_xlen(struct store_call *call)
 {
@@ -77,22 +77,43 @@ static bool parse_number_option(struct store_call *call, unsigned at, struct str
     return true;
 }
 
+/* The value of CLAIM. False: the error has been replied. */
+static bool parse_claim(struct store_call *call, struct iovec arg, struct stream_reading *reading)
+{
+    int64_t number;
+    const bool ok = arg_integer(arg, &number);
+    if (!ok || number < 0) {
+        reply_error(call, "ERR min-idle-time %s",
+                    ok ? "must be a positive integer" : "is not an integer or out of range");
+        return false;
+    }
+    reading->claims = true;
+    reading->idle_min_ms = (uint64_t)number;
+    return true;
+}
+
 /* One of the options before STREAMS. Gives the number of its arguments; 0: the error has been replied. */
 static unsigned parse_option(struct store_call *call, unsigned at, bool by_group, struct stream_reading *reading)
 {
     const struct iovec option = call->argv[at];
     const bool names_group = arg_is(option, "GROUP") && at + 2 < call->argc;
+    const bool claims = arg_is(option, "CLAIM") && call->level >= STORE_LEVEL_STREAMS;
     if (arg_is(option, "COUNT") || arg_is(option, "BLOCK")) {
         return parse_number_option(call, at, reading) ? 2 : 0;
     }
-    if (!names_group && !arg_is(option, "NOACK")) {
+    if (!names_group && !claims && !arg_is(option, "NOACK")) {
         reply_syntax_error(call);
         return 0;
     }
     if (!by_group) {
         reply_error(call, "ERR The %s option is only supported by XREADGROUP. You called XREAD instead.",
-                    names_group ? "GROUP" : "NOACK");
+                    names_group ? "GROUP"
+                    : claims    ? "CLAIM"
+                                : "NOACK");
         return 0;
+    }
+    if (claims) {
+        return parse_claim(call, call->argv[at + 1], reading) ? 2 : 0;
     }
     if (names_group) {
         reading->group = call->argv[at + 1];
@@ -117,6 +138,9 @@ bool stream_reading_parse(struct store_call *call, bool by_group, struct stream_
     reading->keys = store_command_streams(call->argv, call->argc, &reading->n);
     if (at + 1 >= call->argc) {
         reply_syntax_error(call);
+    } else if (reading->keys == 0 && call->level >= STORE_LEVEL_STREAMS) {
+        reply_error(call, "ERR Unbalanced '%s' list of streams: for each stream key an %s must be specified.",
+                    call->command->name, by_group ? "ID or '>'" : "ID, '+', or '$'");
     } else if (reading->keys == 0) {
         reply_error(call, "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.");
     } else if (by_group && reading->group.iov_base == NULL) {
@@ -139,6 +163,12 @@ static bool parse_position(struct store_call *call, const struct value *stream, 
     if (arg_is(arg, "$")) {
         journal_head_read(stream, &head);
         *id = head.last;
+        return true;
+    }
+    if (arg_is(arg, "+") && call->level >= STORE_LEVEL_STREAMS) {
+        if (stream_last_id(stream, id)) {
+            (void)stream_id_previous(id);
+        }
         return true;
     }
     if (arg_is(arg, ">")) {

@@ -1,8 +1,9 @@
 /* XINFO: what a stream is made of. */
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/ledger_text.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 #include "store/value/stream/stream_group.h"
+#include "store/value/stream/stream_producer.h"
 
 /* Entries of one of Redis's nodes. Only the two figures about its tree depend on it. */
 #define NODE_ENTRIES 100u
@@ -52,9 +53,40 @@ static void reply_edge(struct store_call *call, const char *name, const struct v
     }
 }
 
-/* The 7 fields that all forms begin with. */
-static void reply_stream(struct store_call *call, const struct value *stream)
+/* Does the reply have the fields that came after Redis 7.0? */
+static bool has_new_fields(const struct store_call *call)
 {
+    return call->level >= STORE_LEVEL_STREAMS;
+}
+
+/* 6 fields. Expired records don't count, nor do producers that have no others. */
+static void reply_producers(struct store_call *call, const struct value *stream)
+{
+    struct stream_producers producers;
+    struct stream_producer producer;
+    struct place place, oldest;
+    uint64_t n_producers = 0, n_records = 0;
+    bool more = stream_producers_read(stream, &producers) && stream_first(stream, STREAM_PRODUCER, 0, &place);
+    const uint64_t from_ms = stream_records_from_ms(&producers, keyspace_read_time_ms(call->store));
+    while (more) {
+        stream_producer_read(place.element, &producer);
+        const uint64_t n = stream_producer_records(stream, producer.number, from_ms, &oldest);
+        n_producers += n > 0;
+        n_records += n;
+        more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+    }
+    reply_count(call, "idmp-duration", producers.duration_s);
+    reply_count(call, "idmp-maxsize", producers.records_max);
+    reply_count(call, "pids-tracked", n_producers);
+    reply_count(call, "iids-tracked", n_records);
+    reply_count(call, "iids-added", producers.added);
+    reply_count(call, "iids-duplicates", producers.duplicates);
+}
+
+/* Begins a map with the fields that all forms have, which `n_more` others will follow. A ledger has no producers. */
+static void reply_stream(struct store_call *call, const struct value *stream, size_t n_more)
+{
+    const bool has_producers = has_new_fields(call) && !journal_is_ledger(stream);
     const uint64_t length = stream_length(stream);
     const uint64_t nodes = (length + NODE_ENTRIES - 1) / NODE_ENTRIES;
     struct stream_head head;
@@ -62,6 +94,7 @@ static void reply_stream(struct store_call *call, const struct value *stream)
     struct place place;
     journal_head_read(stream, &head);
     (void)find_edge(stream, false, &place, &first);
+    reply_map(call, (has_producers ? 13 : 7) + n_more);
     reply_count(call, "length", length);
     reply_count(call, "radix-tree-keys", nodes);
     reply_count(call, "radix-tree-nodes", nodes + 1);
@@ -69,6 +102,9 @@ static void reply_stream(struct store_call *call, const struct value *stream)
     reply_position(call, "max-deleted-entry-id", head.deleted);
     reply_count(call, "entries-added", head.added);
     reply_position(call, "recorded-first-entry-id", first);
+    if (has_producers) {
+        reply_producers(call, stream);
+    }
 }
 
 /* The stream, or ledger, argv[2]. False: the error has been replied. */
@@ -114,6 +150,9 @@ static void reply_pending(struct store_call *call, const struct value *stream, e
     const uint64_t n = stream_count(stream, kind, section);
     bool more = stream_first(stream, kind, section, &place);
     reply_count(call, "pel-count", n);
+    if (kind == STREAM_PENDING && has_new_fields(call)) {
+        reply_count(call, "nacked-count", stream_count(stream, STREAM_TAKEN, group));
+    }
     reply_name(call, "pending");
     reply_array(call, n < count ? n : count);
     for (; more && count > 0; count--) {
@@ -138,8 +177,8 @@ static void reply_full_group(struct store_call *call, const struct value *stream
     struct stream_extent extent;
     struct stream_consumer consumer;
     struct place place;
-    stream_extent_read(stream, &extent);
-    reply_map(call, 7);
+    stream_extent_read(stream, call->level, &extent);
+    reply_map(call, has_new_fields(call) ? 8 : 7);
     reply_name(call, "name");
     reply_bulk(call, group->name);
     reply_position(call, "last-delivered-id", group->last);
@@ -150,10 +189,13 @@ static void reply_full_group(struct store_call *call, const struct value *stream
     bool more = stream_first(stream, STREAM_CONSUMER, group->number, &place);
     while (more) {
         stream_consumer_read(place.element, &consumer);
-        reply_map(call, 4);
+        reply_map(call, has_new_fields(call) ? 5 : 4);
         reply_name(call, "name");
         reply_bulk(call, consumer.name);
         reply_count(call, "seen-time", consumer.seen_ms);
+        if (has_new_fields(call)) {
+            reply_count(call, "active-time", stream_consumer_active_ms(stream, &consumer)); /* STREAM_NEVER is -1 */
+        }
         reply_pending(call, stream, STREAM_TAKEN, consumer.number, group->number, count);
         more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
@@ -168,7 +210,7 @@ void xinfo_groups(struct store_call *call)
     if (!find_stream(call, false, &stream)) {
         return;
     }
-    stream_extent_read(&stream, &extent);
+    stream_extent_read(&stream, call->level, &extent);
     reply_array(call, stream_count(&stream, STREAM_GROUP, 0));
     bool more = stream_first(&stream, STREAM_GROUP, 0, &place);
     while (more) {
@@ -204,11 +246,18 @@ void xinfo_consumers(struct store_call *call)
     bool more = stream_first(&stream, STREAM_CONSUMER, group.number, &place);
     while (more) {
         stream_consumer_read(place.element, &consumer);
-        reply_map(call, 3);
+        reply_map(call, has_new_fields(call) ? 4 : 3);
         reply_name(call, "name");
         reply_bulk(call, consumer.name);
         reply_count(call, "pending", stream_count(&stream, STREAM_TAKEN, consumer.number));
         reply_count(call, "idle", now > consumer.seen_ms ? now - consumer.seen_ms : 0);
+        if (has_new_fields(call)) {
+            const uint64_t active_ms = stream_consumer_active_ms(&stream, &consumer);
+            reply_count(call, "inactive",
+                        active_ms == STREAM_NEVER ? STREAM_NEVER
+                        : now > active_ms         ? now - active_ms
+                                                  : 0);
+        }
         more = stream_next(&place) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
 }
@@ -227,8 +276,7 @@ static void reply_full(struct store_call *call, const struct value *stream, int6
     const uint64_t count = limit > 0 ? (uint64_t)limit : UINT64_MAX;
     struct stream_group group;
     struct place place;
-    reply_map(call, 9);
-    reply_stream(call, stream);
+    reply_stream(call, stream, 2);
     reply_name(call, "entries");
     stream_reply_range(call, stream, border, false, count);
     reply_name(call, "groups");
@@ -268,8 +316,7 @@ void xinfo_stream(struct store_call *call)
         reply_full(call, &stream, count);
         return;
     }
-    reply_map(call, 10);
-    reply_stream(call, &stream);
+    reply_stream(call, &stream, 3);
     reply_count(call, "groups", count_groups(&stream));
     reply_edge(call, "first-entry", &stream, false);
     reply_edge(call, "last-entry", &stream, true);

@@ -1,6 +1,6 @@
 /* Inside store/: ids and entries of streams, as clients write and see them. */
-#ifndef LOCKSTEP_STORE_COMMANDS_COLLECTIONS_STREAM_TEXT_H
-#define LOCKSTEP_STORE_COMMANDS_COLLECTIONS_STREAM_TEXT_H
+#ifndef LOCKSTEP_STORE_COMMANDS_STREAMS_TEXT_H
+#define LOCKSTEP_STORE_COMMANDS_STREAMS_TEXT_H
 
 #include "store/commands/call.h"
 #include "store/value/stream/stream.h"
@@ -10,6 +10,20 @@ bool stream_id_parse(struct iovec arg, uint64_t seq, struct stream_id *id, bool 
 /* A border of XRANGE: "-", "+", an id, or "(" and an id, which is then excluded. False: the error has been replied. */
 bool stream_border_parse(struct store_call *call, struct iovec arg, bool begins, struct stream_id *id);
 
+/* Arguments that are ids. */
+struct stream_ids {
+    const struct iovec *at;
+    unsigned n;
+};
+/* False: one is invalid, and the error has been replied. */
+bool stream_ids_check(struct store_call *call, struct stream_ids ids);
+/* After that check. */
+struct stream_id stream_ids_at(struct stream_ids ids, unsigned i);
+
+#define STREAM_ID_TEXT_BYTES 42u
+/* Gives a part of `text`. */
+struct iovec stream_id_format(struct stream_id id, char text[STREAM_ID_TEXT_BYTES]);
+
 void stream_reply_invalid_id(struct store_call *call);
 /* Wrong arguments of a subcommand of this container. */
 void stream_reply_syntax(struct store_call *call, const char *container);
@@ -17,6 +31,8 @@ void stream_reply_no_group(struct store_call *call, struct iovec stream, struct 
 void stream_reply_id(struct store_call *call, struct stream_id id);
 /* An entry: its id and its fields. */
 void stream_reply_entry(struct store_call *call, struct iovec element);
+/* The same as the first two elements of a longer array. */
+void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t array_length);
 /* Up to `count` entries from border[0] to border[1]; backward: from border[1] on. Gives their number. */
 uint64_t stream_reply_range(struct store_call *call, const struct value *stream, const struct stream_id border[2],
                             bool backward, uint64_t count);

@@ -1,43 +1,32 @@
-/* XCLAIM and XAUTOCLAIM: pending entries go to another consumer. */
+/* XCLAIM, XAUTOCLAIM and XNACK: pending entries go to another consumer, or to none. */
 #include "store/commands/collections/collection.h"
-#include "store/commands/collections/stream_text.h"
-#include "store/value/stream/stream_group.h"
+#include "store/commands/streams/consumer.h"
+#include "store/commands/streams/read.h"
+#include "store/commands/streams/text.h"
+#include "store/value/stream/stream_queue.h"
 
 struct claim {
-    struct value_change stream;
-    struct stream_group group;
+    struct visit visit;
     uint64_t idle_min_ms;
-    uint64_t delivered_ms; /* the new time of delivery */
-    int64_t deliveries;    /* the new count; -1: one more, unless only ids are replied */
+    int64_t deliveries; /* the new count; -1: one more, unless only ids are replied */
     bool only_ids;
     bool force;            /* entries that are pending for nobody become so */
     struct stream_id last; /* LASTID */
-    uint64_t consumer;     /* 0: not looked for yet */
     size_t n;              /* claimed */
 };
 
-static void claim_init(const struct store_call *call, struct claim *claim)
+static void claim_init(struct claim *claim)
 {
-    claim->delivered_ms = store_time_ms(call->store);
     claim->deliveries = -1;
     claim->only_ids = claim->force = false;
     claim->last = (struct stream_id){0, 0};
-    claim->consumer = 0;
     claim->n = 0;
 }
 
-/* The stream argv[1] and its group argv[2]. False: the error has been replied. */
+/* False: the error has been replied. */
 static bool claim_begin(struct store_call *call, struct claim *claim)
 {
-    if (!collection_change(call, call->argv[1], KEYSPACE_STREAM, &claim->stream)) {
-        return false;
-    }
-    if (!stream_group_find(&claim->stream.value, call->argv[2], &claim->group)) {
-        stream_reply_no_group(call, call->argv[1], call->argv[2]);
-        return false;
-    }
-    claim->group.name = call->argv[2]; /* the stream will change */
-    return true;
+    return visit_begin(call, call->argv[1], call->argv[2], call->argv[3], &claim->visit);
 }
 
 static bool parse_idle(struct store_call *call, const char *name, struct claim *claim)
@@ -51,37 +40,29 @@ static bool parse_idle(struct store_call *call, const char *name, struct claim *
     return true;
 }
 
-static uint64_t idle_ms(const struct store_call *call, const struct stream_pending *pending)
+/* A released entry can be claimed at once. */
+static bool is_idle(const struct store_call *call, const struct claim *claim, const struct stream_pending *pending)
 {
-    const uint64_t now = store_time_ms(call->store);
-    return now > pending->delivered_ms ? now - pending->delivered_ms : 0;
+    return stream_pending_is_released(pending) ||
+           stream_pending_idle_ms(pending, store_time_ms(call->store)) >= claim->idle_min_ms;
 }
 
 /* `entry` is the place of the entry. */
 static void take(struct store_call *call, struct claim *claim, struct stream_pending *pending,
                  const struct place *entry)
 {
-    struct stream_consumer consumer;
     if (claim->only_ids) {
         stream_reply_id(call, pending->id);
     } else {
         stream_reply_entry(call, entry->element);
     }
-    if (claim->consumer == 0) {
-        if (stream_consumer_see(&claim->stream, claim->group.number, call->argv[3], store_time_ms(call->store),
-                                &consumer)) {
-            claim->stream.mutation.has_new_consumer = true;
-        }
-        claim->consumer = consumer.number;
-    }
-    pending->consumer = claim->consumer;
-    pending->delivered_ms = claim->delivered_ms;
     if (claim->deliveries >= 0) {
         pending->deliveries = (uint64_t)claim->deliveries;
     } else if (!claim->only_ids) {
-        pending->deliveries++;
+        pending->deliveries = visit_count(&claim->visit, pending->deliveries);
     }
-    stream_pending_write(&claim->stream, pending);
+    visit_deliver(&claim->visit, pending);
+    claim->visit.is_active = true;
     claim->n++;
 }
 
@@ -108,7 +89,7 @@ static bool parse_claim_number(struct store_call *call, unsigned at, struct clai
     if (option == 0 && __builtin_sub_overflow(now, number, &number)) {
         number = -1;
     }
-    claim->delivered_ms = (uint64_t)(number < 0 || number > now ? now : number);
+    claim->visit.delivered_ms = (uint64_t)(number < 0 || number > now ? now : number);
     return true;
 }
 
@@ -143,18 +124,18 @@ static void claim_one(struct store_call *call, struct claim *claim, struct strea
 {
     struct stream_pending pending;
     struct place entry;
-    const bool is_pending = stream_pending_find(&claim->stream.value, claim->group.number, id, &pending);
-    if (!stream_seek(&claim->stream.value, id, &entry)) {
+    const bool is_pending = stream_pending_find(&claim->visit.stream.value, claim->visit.group.number, id, &pending);
+    if (!stream_seek(&claim->visit.stream.value, id, &entry)) {
         if (is_pending) { /* the entry was removed meanwhile */
-            stream_pending_remove(&claim->stream, &pending);
+            stream_pending_remove(&claim->visit.stream, &pending);
         }
         return;
     }
-    if (is_pending ? idle_ms(call, &pending) < claim->idle_min_ms : !claim->force) {
+    if (is_pending ? !is_idle(call, claim, &pending) : !claim->force) {
         return;
     }
     if (!is_pending) {
-        pending = (struct stream_pending){.group = claim->group.number, .id = id, .deliveries = 1};
+        pending = (struct stream_pending){.id = id, .deliveries = 1};
     }
     take(call, claim, &pending, &entry);
 }
@@ -164,7 +145,7 @@ void cmd_xclaim(struct store_call *call)
     struct claim claim;
     struct stream_id id;
     unsigned ids_end = 5;
-    claim_init(call, &claim);
+    claim_init(&claim);
     if (!claim_begin(call, &claim) || !parse_idle(call, "XCLAIM", &claim)) {
         return;
     }
@@ -177,9 +158,9 @@ void cmd_xclaim(struct store_call *call)
             return;
         }
     }
-    if (stream_id_compare(claim.last, claim.group.last) > 0) {
-        claim.group.last = claim.last;
-        stream_group_write(&claim.stream, &claim.group);
+    if (stream_id_compare(claim.last, claim.visit.group.last) > 0) {
+        claim.visit.group.last = claim.last;
+        stream_group_write(&claim.visit.stream, &claim.visit.group);
     }
     reply_array_open(call);
     for (unsigned i = 5; i < ids_end; i++) {
@@ -188,12 +169,11 @@ void cmd_xclaim(struct store_call *call)
         (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
     reply_array_close(call, claim.n);
-    value_change_end(&claim.stream, STORE_EVENT_XCLAIM);
+    visit_end(&claim.visit, STORE_EVENT_XCLAIM);
 }
 
 /* --- XAUTOCLAIM --------------------------------------------------------------------------------------------------- */
 
-#define AUTOCLAIM_COUNT 100
 /* For each one that is wanted, so many pending entries are looked at. */
 #define AUTOCLAIM_LOOKS 10u
 
@@ -205,7 +185,7 @@ struct range {
 
 static bool parse_autoclaim(struct store_call *call, struct claim *claim, struct stream_id *from, uint64_t *count)
 {
-    int64_t number = AUTOCLAIM_COUNT;
+    int64_t number = STREAM_AUTOCLAIM_COUNT;
     if (!parse_idle(call, "XAUTOCLAIM", claim) || !stream_border_parse(call, call->argv[5], true, from)) {
         return false;
     }
@@ -229,14 +209,14 @@ static bool parse_autoclaim(struct store_call *call, struct claim *claim, struct
 /* Up to where to go: the reply begins with that, and so it must be known before anything is claimed. */
 static void find_end(struct store_call *call, const struct claim *claim, uint64_t count, struct range *range)
 {
-    const struct value *stream = &claim->stream.value;
+    const struct value *stream = &claim->visit.stream.value;
     uint64_t looks = count * AUTOCLAIM_LOOKS;
     struct stream_pending pending;
     struct place place, entry;
-    bool more = stream_pending_seek(stream, STREAM_PENDING, claim->group.number, range->from, &place);
+    bool more = stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, range->from, &place);
     for (; more && count > 0 && looks > 0; looks--) {
         stream_pending_read(place.element, &pending);
-        if (idle_ms(call, &pending) >= claim->idle_min_ms || !stream_seek(stream, pending.id, &entry)) {
+        if (is_idle(call, claim, &pending) || !stream_seek(stream, pending.id, &entry)) {
             count--;
         }
         more = stream_next(&place);
@@ -253,24 +233,24 @@ static void find_end(struct store_call *call, const struct claim *claim, uint64_
 /* Walk through the range: claim entries that are there, or else give up those that are not. */
 static size_t walk_range(struct store_call *call, struct claim *claim, const struct range *range, bool claims)
 {
-    const struct value *stream = &claim->stream.value;
+    const struct value *stream = &claim->visit.stream.value;
     struct stream_id id = range->from;
     struct stream_pending pending;
     struct place place, entry;
     size_t removed = 0;
     bool more = true;
-    while (more && stream_pending_seek(stream, STREAM_PENDING, claim->group.number, id, &place)) {
+    while (more && stream_pending_seek(stream, STREAM_PENDING, claim->visit.group.number, id, &place)) {
         stream_pending_read(place.element, &pending);
         id = pending.id;
         if (!range->to_last && stream_id_compare(id, range->end) >= 0) {
             break;
         }
         const bool there = stream_seek(stream, id, &entry);
-        if (there && claims && idle_ms(call, &pending) >= claim->idle_min_ms) {
+        if (there && claims && is_idle(call, claim, &pending)) {
             take(call, claim, &pending, &entry);
         } else if (!there && !claims) {
             stream_reply_id(call, id);
-            stream_pending_remove(&claim->stream, &pending);
+            stream_pending_remove(&claim->visit.stream, &pending);
             removed++;
         }
         more = stream_id_next(&id);
@@ -284,7 +264,7 @@ void cmd_xautoclaim(struct store_call *call)
     struct claim claim;
     struct range range;
     uint64_t count;
-    claim_init(call, &claim);
+    claim_init(&claim);
     if (!parse_autoclaim(call, &claim, &range.from, &count) || !claim_begin(call, &claim)) {
         return;
     }
@@ -296,5 +276,126 @@ void cmd_xautoclaim(struct store_call *call)
     reply_array_close(call, claim.n);
     reply_array_open(call);
     reply_array_close(call, walk_range(call, &claim, &range, false));
-    value_change_end(&claim.stream, STORE_EVENT_XCLAIM);
+    visit_end(&claim.visit, STORE_EVENT_XCLAIM);
+}
+
+/* --- XNACK -------------------------------------------------------------------------------------------------------- */
+
+/* What becomes of the number of deliveries. */
+enum release_mode {
+    RELEASE_SILENT, /* the last one does not count */
+    RELEASE_FAIL,   /* it stays */
+    RELEASE_FATAL   /* it is the highest possible one */
+};
+
+struct release {
+    enum release_mode mode;
+    struct stream_ids ids;
+    int64_t deliveries; /* RETRYCOUNT; -1: as the mode says */
+    bool force;         /* entries that are pending for nobody become so */
+};
+
+/* Gives the number of arguments that an option takes; 0: the error has been replied. */
+static unsigned parse_release_option(struct store_call *call, unsigned at, struct release *release)
+{
+    const struct iovec option = call->argv[at];
+    const bool more = at + 1 < call->argc;
+    int64_t number = 0;
+    const bool is_number = more && arg_integer(call->argv[at + 1], &number);
+    if (arg_is(option, "FORCE")) {
+        release->force = true;
+        return 1;
+    }
+    if (more && arg_is(option, "IDS")) {
+        if (!is_number || number < 1 || number > INT32_MAX) {
+            reply_error(call, "ERR numids must be a positive integer");
+        } else if (number > call->argc - at - 2) {
+            reply_error(call, "ERR number of IDs doesn't match numids");
+        } else {
+            release->ids = (struct stream_ids){call->argv + at + 2, (unsigned)number};
+            return 2 + release->ids.n;
+        }
+    } else if (!more || !arg_is(option, "RETRYCOUNT")) {
+        reply_error(call, "ERR Unrecognized XNACK option '%.*s'", (int)option.iov_len, (const char *)option.iov_base);
+    } else if (!is_number) {
+        reply_not_integer(call);
+    } else if (number < 0) {
+        reply_error(call, "ERR Invalid RETRYCOUNT value, must be >= 0");
+    } else {
+        release->deliveries = number;
+        return 2;
+    }
+    return 0;
+}
+
+/* False: the error has been replied. */
+static bool parse_release(struct store_call *call, struct release *release)
+{
+    const struct iovec mode = call->argv[3];
+    *release = (struct release){.mode = arg_is(mode, "SILENT") ? RELEASE_SILENT
+                                        : arg_is(mode, "FAIL") ? RELEASE_FAIL
+                                                               : RELEASE_FATAL,
+                                .deliveries = -1};
+    if (release->mode == RELEASE_FATAL && !arg_is(mode, "FATAL")) {
+        reply_error(call, "ERR mode must be SILENT, FAIL, or FATAL");
+        return false;
+    }
+    for (unsigned at = 4, n; at < call->argc; at += n) {
+        n = parse_release_option(call, at, release);
+        if (n == 0) {
+            return false;
+        }
+    }
+    if (release->ids.n == 0) {
+        reply_error(call, "ERR syntax error, expected IDS keyword");
+        return false;
+    }
+    return stream_ids_check(call, release->ids);
+}
+
+/* False: the entry is not pending, and can't be made so. */
+static bool release_one(struct value_change *stream, const struct release *release, uint64_t group, struct stream_id id)
+{
+    struct stream_pending pending;
+    struct place entry;
+    const bool is_pending = stream_pending_find(&stream->value, group, id, &pending);
+    if (!is_pending && (!release->force || !stream_seek(&stream->value, id, &entry))) {
+        return false;
+    }
+    pending = (struct stream_pending){
+        .group = group, .id = id, .consumer = group, .deliveries = is_pending ? pending.deliveries : 0};
+    if (release->deliveries >= 0) {
+        pending.deliveries = (uint64_t)release->deliveries;
+    } else if (release->mode == RELEASE_FATAL) {
+        pending.deliveries = INT64_MAX;
+    } else if (release->mode == RELEASE_SILENT && pending.deliveries > 0) {
+        pending.deliveries--;
+    }
+    pending.turn = stream_queue_turn(&stream->value, &pending);
+    stream_pending_write(stream, &pending);
+    return true;
+}
+
+void cmd_xnack(struct store_call *call)
+{
+    struct value_change stream;
+    struct stream_group group;
+    struct release release;
+    int64_t released = 0;
+    if (!collection_change(call, call->argv[1], KEYSPACE_STREAM, &stream)) {
+        return;
+    }
+    if (!stream_group_find(&stream.value, call->argv[2], &group)) {
+        stream_reply_no_group(call, call->argv[1], call->argv[2]);
+        return;
+    }
+    if (!parse_release(call, &release)) {
+        return;
+    }
+    for (unsigned i = 0; i < release.ids.n; i++) {
+        released += release_one(&stream, &release, group.number, stream_ids_at(release.ids, i));
+        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+    }
+    value_change_end(&stream, STORE_EVENT_XNACK);
+    reply_integer(call, released);
 }

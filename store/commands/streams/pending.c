@@ -1,6 +1,6 @@
 /* XPENDING: what was delivered and not acknowledged. */
 #include "store/commands/collections/collection.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 #include "store/commands/number.h"
 #include "store/value/stream/stream_group.h"
 
@@ -101,7 +101,7 @@ static void reply_pending(struct store_call *call, const struct value *stream, c
     reply_array(call, 4);
     stream_reply_id(call, pending->id);
     reply_bulk(call, stream_consumer_name(stream, pending->consumer));
-    reply_integer(call, (int64_t)idle);
+    reply_integer(call, stream_pending_is_released(pending) ? -1 : (int64_t)idle);
     reply_integer(call, (int64_t)pending->deliveries);
 }
 
@@ -127,8 +127,8 @@ static void reply_filtered(struct store_call *call, const struct value *stream, 
             break;
         }
         if (kind == STREAM_PENDING || stream_pending_find(stream, group, pending.id, &pending)) {
-            const uint64_t idle = now > pending.delivered_ms ? now - pending.delivered_ms : 0;
-            if (idle >= filter->idle_min_ms) {
+            const uint64_t idle = stream_pending_idle_ms(&pending, now);
+            if (idle >= filter->idle_min_ms || stream_pending_is_released(&pending)) {
                 reply_pending(call, stream, &pending, idle);
                 n++;
             }

@@ -1,6 +1,6 @@
 /* XGROUP and XACK: consumer groups of streams, and what their consumers have processed. */
 #include "store/commands/collections/collection.h"
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 #include "store/value/stream/stream_group.h"
 
 /* --- XGROUP ------------------------------------------------------------------------------------------------------- */
@@ -87,6 +87,17 @@ static bool parse_last(struct store_call *call, const struct value *stream, bool
     return true;
 }
 
+/* A group can't have read more entries than were ever added. */
+static uint64_t entries_read_of(const struct store_call *call, const struct value *stream,
+                                const struct position *position)
+{
+    struct stream_head head;
+    stream_head_read(stream, &head);
+    const bool is_cut = call->level >= STORE_LEVEL_STREAMS && position->entries_read != STREAM_READ_UNKNOWN &&
+                        position->entries_read > head.added;
+    return is_cut ? head.added : position->entries_read;
+}
+
 void xgroup_create(struct store_call *call)
 {
     struct value_change stream;
@@ -101,7 +112,7 @@ void xgroup_create(struct store_call *call)
         return;
     }
     group.name = call->argv[3];
-    group.entries_read = position.entries_read;
+    group.entries_read = entries_read_of(call, &stream.value, &position);
     stream_group_add(&stream, &group);
     value_change_end(&stream, STORE_EVENT_XGROUP_CREATE);
     reply_ok(call);
@@ -116,7 +127,7 @@ void xgroup_setid(struct store_call *call)
         !parse_last(call, &stream.value, true, &group.last)) {
         return;
     }
-    group.entries_read = position.entries_read;
+    group.entries_read = entries_read_of(call, &stream.value, &position);
     stream_group_write(&stream, &group);
     value_change_end(&stream, STORE_EVENT_XGROUP_SETID);
     reply_ok(call);
@@ -148,6 +159,9 @@ void xgroup_createconsumer(struct store_call *call)
     const bool is_new = !stream_consumer_find(&stream.value, group.number, call->argv[4], &consumer);
     if (is_new) {
         stream_consumer_see(&stream, group.number, call->argv[4], store_time_ms(call->store), &consumer);
+        if (call->level >= STORE_LEVEL_STREAMS) {
+            stream_consumer_set_active(&stream, &consumer, STREAM_NEVER);
+        }
         value_change_end(&stream, STORE_EVENT_XGROUP_CREATECONSUMER);
     }
     reply_integer(call, is_new);
@@ -201,21 +215,17 @@ void cmd_xack(struct store_call *call)
     struct value_change stream;
     struct stream_group group;
     struct stream_pending pending;
-    struct stream_id id;
     int64_t acknowledged = 0;
     if (!collection_change(call, call->argv[1], KEYSPACE_STREAM, &stream)) {
         return;
     }
     const bool found = stream_group_find(&stream.value, call->argv[2], &group);
-    for (unsigned i = 3; found && i < call->argc; i++) {
-        if (!stream_id_parse(call->argv[i], 0, &id, NULL)) {
-            stream_reply_invalid_id(call);
-            return;
-        }
+    const struct stream_ids ids = {call->argv + 3, found ? call->argc - 3 : 0};
+    if (!stream_ids_check(call, ids)) {
+        return;
     }
-    for (unsigned i = 3; found && i < call->argc; i++) {
-        (void)stream_id_parse(call->argv[i], 0, &id, NULL);
-        if (stream_pending_find(&stream.value, group.number, id, &pending)) {
+    for (unsigned i = 0; i < ids.n; i++) {
+        if (stream_pending_find(&stream.value, group.number, stream_ids_at(ids, i), &pending)) {
             stream_pending_remove(&stream, &pending);
             acknowledged++;
         }

@@ -1,10 +1,8 @@
-#include "store/commands/collections/stream_text.h"
+#include "store/commands/streams/text.h"
 
 #include <string.h>
 
 #include "store/commands/collections/ledger_text.h"
-
-#define ID_TEXT_BYTES 42u
 
 /* The decimal digits, which end before `end`. Gives where they begin. */
 static char *digits_before(char *end, uint64_t number)
@@ -16,17 +14,21 @@ static char *digits_before(char *end, uint64_t number)
     return end;
 }
 
-void stream_reply_id(struct store_call *call, struct stream_id id)
+struct iovec stream_id_format(struct stream_id id, char text[STREAM_ID_TEXT_BYTES])
 {
-    char text[ID_TEXT_BYTES];
-    char *const end = text + sizeof text;
-    if (call->reply == NULL) {
-        return;
-    }
+    char *const end = text + STREAM_ID_TEXT_BYTES;
     char *at = digits_before(end, id.seq);
     *--at = '-';
     at = digits_before(at, id.ms);
-    reply_bulk(call, (struct iovec){.iov_base = at, .iov_len = (size_t)(end - at)});
+    return (struct iovec){.iov_base = at, .iov_len = (size_t)(end - at)};
+}
+
+void stream_reply_id(struct store_call *call, struct stream_id id)
+{
+    char text[STREAM_ID_TEXT_BYTES];
+    if (call->reply != NULL) {
+        reply_bulk(call, stream_id_format(id, text));
+    }
 }
 
 /* Redis reads numbers in ids by strtoull, which skips blanks and a plus sign. */
@@ -63,6 +65,26 @@ bool stream_id_parse(struct iovec arg, uint64_t seq, struct stream_id *id, bool 
     }
     return parse_number(text, ms_len, &id->ms) &&
            (dash == NULL || parse_number(dash + 1, arg.iov_len - ms_len - 1, &id->seq));
+}
+
+bool stream_ids_check(struct store_call *call, struct stream_ids ids)
+{
+    struct stream_id id;
+    for (unsigned i = 0; i < ids.n; i++) {
+        if (!stream_id_parse(ids.at[i], 0, &id, NULL)) {
+            stream_reply_invalid_id(call);
+            return false;
+        }
+        (void)keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT);
+    }
+    return true;
+}
+
+struct stream_id stream_ids_at(struct stream_ids ids, unsigned i)
+{
+    struct stream_id id;
+    (void)stream_id_parse(ids.at[i], 0, &id, NULL);
+    return id;
 }
 
 void stream_reply_invalid_id(struct store_call *call)
@@ -116,6 +138,11 @@ static unsigned count_fields(const uint8_t *at, const uint8_t *end)
 
 void stream_reply_entry(struct store_call *call, struct iovec element)
 {
+    stream_reply_entry_in(call, element, 2);
+}
+
+void stream_reply_entry_in(struct store_call *call, struct iovec element, size_t array_length)
+{
     struct stream_id id;
     struct iovec field;
     const uint8_t *end;
@@ -123,7 +150,7 @@ void stream_reply_entry(struct store_call *call, struct iovec element)
     if (call->reply == NULL) {
         return;
     }
-    reply_array(call, 2);
+    reply_array(call, array_length);
     stream_reply_id(call, id);
     reply_array(call, count_fields(at, end));
     while (at < end && keyspace_goes_on(call->store, sizeof field)) {

@@ -1,0 +1,15 @@
+/* Inside store/: the arguments of XADD, for those who need them without executing it. */
+#ifndef LOCKSTEP_STORE_COMMANDS_STREAMS_ADD_H
+#define LOCKSTEP_STORE_COMMANDS_STREAMS_ADD_H
+
+#include "store/commands/call.h"
+
+/* Where the options are. Nothing is checked. */
+struct stream_addition_layout {
+    unsigned id;   /* the fields follow it */
+    unsigned idmp; /* the word IDMP or IDMPAUTO, which two more arguments follow; 0: there is none */
+    bool trims;
+};
+struct stream_addition_layout stream_addition_layout(const struct iovec *argv, unsigned argc);
+
+#endif

@@ -1,0 +1,83 @@
+#include "store/commands/streams/consumer.h"
+
+#include "store/commands/collections/collection.h"
+#include "store/commands/streams/text.h"
+#include "store/value/stream/stream_queue.h"
+
+bool visit_begin(struct store_call *call, struct iovec stream, struct iovec group, struct iovec consumer,
+                 struct visit *visit)
+{
+    if (!collection_change(call, stream, KEYSPACE_STREAM, &visit->stream)) {
+        return false;
+    }
+    if (!stream_group_find(&visit->stream.value, group, &visit->group)) {
+        stream_reply_no_group(call, stream, group);
+        return false;
+    }
+    visit->group.name = group; /* the stream will change */
+    visit->consumer = (struct stream_consumer){.name = consumer};
+    visit->delivered_ms = store_time_ms(call->store);
+    visit->level = call->level;
+    visit->active_ms = STREAM_NEVER;
+    visit->turn = 0;
+    visit->last = (struct stream_id){0, 0};
+    visit->is_active = visit->has_turn = false;
+    return true;
+}
+
+void visit_see(struct visit *visit)
+{
+    struct value_change *stream = &visit->stream;
+    struct stream_consumer before;
+    if (visit->consumer.number != 0) {
+        return;
+    }
+    if (stream_consumer_find(&stream->value, visit->group.number, visit->consumer.name, &before)) {
+        visit->active_ms = stream_consumer_active_ms(&stream->value, &before);
+    }
+    if (stream_consumer_see(stream, visit->group.number, visit->consumer.name, store_time_ms(stream->store),
+                            &visit->consumer)) {
+        stream->mutation.has_new_consumer = true;
+    }
+}
+
+struct stream_pending visit_queue_end(struct visit *visit)
+{
+    struct stream_pending end = {.group = visit->group.number, .delivered_ms = visit->delivered_ms};
+    if (!visit->has_turn && visit->level >= STORE_LEVEL_STREAMS) {
+        visit->turn = stream_queue_turn(&visit->stream.value, &end);
+        visit->has_turn = true;
+    }
+    end.turn = visit->turn;
+    return end;
+}
+
+void visit_deliver(struct visit *visit, struct stream_pending *pending)
+{
+    visit_see(visit);
+    pending->group = visit->group.number;
+    pending->consumer = visit->consumer.number;
+    pending->delivered_ms = visit->delivered_ms;
+    (void)visit_queue_end(visit);
+    /* Among rising ids the turn need not change. */
+    visit->turn += visit->has_turn && stream_id_compare(pending->id, visit->last) < 0;
+    visit->last = pending->id;
+    pending->turn = visit->turn;
+    stream_pending_write(&visit->stream, pending);
+}
+
+uint64_t visit_count(const struct visit *visit, uint64_t deliveries)
+{
+    return deliveries + (deliveries != INT64_MAX || visit->level < STORE_LEVEL_STREAMS);
+}
+
+void visit_end(struct visit *visit, enum store_event event)
+{
+    const bool has_changed = visit->stream.changed;
+    if (visit->level >= STORE_LEVEL_STREAMS) {
+        visit_see(visit);
+        stream_consumer_set_active(&visit->stream, &visit->consumer,
+                                   visit->is_active ? visit->consumer.seen_ms : visit->active_ms);
+    }
+    value_change_end(&visit->stream, has_changed ? event : STORE_EVENT_XSEEN);
+}

@@ -1,0 +1,40 @@
+/* Inside store/: trimming a stream, for XTRIM and XADD. */
+#ifndef LOCKSTEP_STORE_COMMANDS_STREAMS_REMOVE_H
+#define LOCKSTEP_STORE_COMMANDS_STREAMS_REMOVE_H
+
+#include "store/commands/call.h"
+#include "store/value/stream/stream.h"
+
+/* With DELREF and ACKED each entry is looked up in each consumer group. One call makes at most so many look-ups. */
+#define STREAM_LOOKUPS_MAX (UINT64_C(1) << 24)
+
+/* What becomes of an entry that consumer groups refer to. */
+enum stream_references {
+    REFERENCES_DEFAULT, /* no option was given: as KEEPREF */
+    REFERENCES_KEEP,    /* it goes, and stays pending */
+    REFERENCES_DELETE,  /* it goes, and is no longer pending */
+    REFERENCES_ACKED    /* it stays */
+};
+
+enum trim_by { TRIM_NONE, TRIM_LENGTH, TRIM_ID };
+
+/* All zero: nothing is trimmed. */
+struct trim {
+    enum trim_by by;
+    enum stream_references references;
+    bool about; /* ~: Redis removes whole blocks. Here it is exact, but for LIMIT */
+    bool limited;
+    uint64_t length;
+    struct stream_id id;
+    uint64_t limit;
+};
+
+/* An option at argv[*at]; moves *at to its last word. *known is false if there is none. False: the error has been
+ * replied. */
+bool trim_parse_option(struct store_call *call, unsigned *at, struct trim *trim, bool *known);
+/* Do the options fit together? False: the error has been replied. */
+bool trim_check(struct store_call *call, const struct trim *trim);
+/* Gives the number of entries that are removed. */
+uint64_t trim_stream(struct value_change *stream, const struct trim *trim);
+
+#endif

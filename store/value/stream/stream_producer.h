@@ -1,0 +1,59 @@
+/* Inside store/: the idempotent producers of a stream (XADD IDMP). For each producer the stream keeps a record of the
+ * latest idempotent ids (iids), with the entry that each one has added. A record expires `duration_s` after the time in
+ * the id of its entry. Expired records count as absent, and later additions remove them. Names must not point into the
+ * stream. Knows nothing of commands. */
+#ifndef LOCKSTEP_STORE_VALUE_STREAM_STREAM_PRODUCER_H
+#define LOCKSTEP_STORE_VALUE_STREAM_STREAM_PRODUCER_H
+
+#include "store/value/stream/stream.h"
+
+#define STREAM_IDMP_DURATION_S 100u
+#define STREAM_IDMP_DURATION_S_MAX 86400u
+#define STREAM_IDMP_RECORDS 100u
+#define STREAM_IDMP_RECORDS_MAX 10000u
+/* What a record adds to a stream at most, beside the name of its producer, and twice its iid. */
+#define STREAM_RECORD_BYTES_MAX 112u
+
+/* Of all producers of a stream. */
+struct stream_producers {
+    uint32_t duration_s;
+    uint32_t records_max; /* of each producer */
+    uint64_t added;       /* records that were ever added */
+    uint64_t duplicates;  /* retries that were detected */
+    uint64_t numbers;     /* producers that were ever made: each has one as its number */
+};
+/* False: the stream has never had any, nor settings for them, and `producers` has the defaults. */
+bool stream_producers_read(const struct value *stream, struct stream_producers *producers);
+void stream_producers_write(struct value_change *stream, const struct stream_producers *producers);
+/* Removes all producers with their records. */
+void stream_producers_clear(struct value_change *stream);
+/* Records whose ids have a lower time than this have expired at `time_ms`. */
+uint64_t stream_records_from_ms(const struct stream_producers *producers, uint64_t time_ms);
+
+struct stream_producer {
+    struct iovec name;
+    uint64_t number;
+};
+/* An element of STREAM_PRODUCER. */
+void stream_producer_read(struct iovec element, struct stream_producer *producer);
+/* Gives how many of its records have not expired, and puts `place` on the oldest one, for stream_record_at. */
+uint64_t stream_producer_records(const struct value *stream, uint64_t number, uint64_t from_ms, struct place *place);
+
+struct stream_record {
+    struct iovec producer, iid;
+    struct stream_id id;
+};
+/* An element of STREAM_SENT_AT. Sets `iid`, which is borrowed until the stream changes, and `id`. */
+void stream_record_at(const struct value *stream, struct iovec element, struct stream_record *record);
+/* Sets `id`. False: the producer has no such record, or it has expired. */
+bool stream_record_find(const struct value *stream, uint64_t from_ms, struct stream_record *record);
+/* Adds a record, or replaces the one with this iid. The oldest one of a producer that has too many goes, and so do
+ * some that have expired. Counts in `producers`, which the caller then writes. May pause. */
+void stream_record_add(struct value_change *stream, struct stream_producers *producers,
+                       const struct stream_record *record);
+
+/* The iid of IDMPAUTO: the same for the same fields in any order, and the same as in Redis. May pause. */
+#define STREAM_IID_BYTES 16u
+void stream_iid_of(struct store *store, const struct iovec *fields, unsigned n, uint8_t iid[STREAM_IID_BYTES]);
+
+#endif
