@@ -88,7 +88,9 @@ def table(stream):
         ids = [stream.pick([b"0", given(), given(), given(), b"$"] + [b"+"] * has_all()) for _ in range(n)]
         if has_all() and stream.chance(0.02):
             options = [b"CLAIM", b"0"]
-        return options + [b"STREAMS"] + [key() for _ in range(n)] + (ids if stream.chance(0.97) or not has_all() else ids[1:])
+        if has_all() and stream.chance(0.03):
+            ids.pop()
+        return options + [b"STREAMS"] + [key() for _ in range(n)] + ids
 
     def read_group():
         options = stream.pick([[], [], [], [b"COUNT", b"%d" % number(4)], [b"NOACK"], [b"COUNT", b"1", b"noack"],
