@@ -12,6 +12,10 @@
 #include "store/reply_record.h"
 #include "store/store.h"
 
+/* For nodes: followed by pairs such as `EVALSHA sha`, `EVAL text` and `FCALL name`. Replies 0 if all have the flag
+ * no-writes, else 1. */
+#define SCRIPT_WRITES_COMMAND "lockstep.writes"
+
 struct store_scripts;
 
 /* A command that a script calls. All borrowed. */
@@ -22,6 +26,8 @@ struct store_script_call {
     int proto; /* in which the script wants the reply: 2 or 3 */
 };
 
+enum { SCRIPT_CALL_COUNTS = 1u << 0, SCRIPT_CALL_FAILED = 1u << 1, SCRIPT_CALL_SHOWS = 1u << 2 };
+
 /* What scripts reach of the node on which they run. */
 struct store_script_node {
     /* The row of a command that the store does not have, or of its subcommand. NULL: unknown. */
@@ -29,6 +35,9 @@ struct store_script_node {
     /* Called for each command that is executed. If `reply` is empty, it is a command of the node, which answers it now.
      * Otherwise the node may replace the reply. */
     void (*called)(void *ctx, const struct store_script_call *call, struct reply_record *reply);
+    /* For the host, which knows whose script it is: count the call, or show it to monitors, by the bits of `how`. */
+    void (*observe)(void *ctx, const struct store_script_call *call, unsigned how);
+    bool (*is_monitored)(void *ctx);
     void *ctx;
 };
 
@@ -42,6 +51,8 @@ struct store_script_host {
     const char *(*check_user)(void *ctx, const struct iovec *argv, unsigned argc);
     /* A script executes this command now. Optional. */
     void (*calls)(void *ctx, const struct store_command *command);
+    /* It has been executed. Optional, and only called with a `node`. */
+    void (*called)(void *ctx, const struct store_script_call *call, bool failed);
     /* redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
     void (*log)(void *ctx, int level, const char *text, size_t len);
     void *ctx;
@@ -50,6 +61,10 @@ struct store_script_host {
 /* Borrows the store. NULL: out of memory. */
 struct store_scripts *store_scripts_new(struct store *store, const struct store_script_host *host);
 void store_scripts_free(struct store_scripts *scripts);
+
+/* While the host is asked: does a function run? Then the second gives the reply to FUNCTION STATS. */
+bool store_scripts_run_function(const struct store_scripts *scripts);
+void store_scripts_describe(const struct store_scripts *scripts, uint64_t duration_ms, struct store_reply *reply);
 
 /* Must the request run in a trial, because it is a script or has one inside? */
 bool store_request_has_script(const struct store_request *request);

@@ -248,6 +248,9 @@ static bool execute(lua_State *lua, struct iovec *argv, unsigned argc)
     if (s->host.node != NULL && !reply->failed) {
         const struct store_script_call call = {.argv = argv, .argc = argc, .database = s->database, .proto = s->proto};
         s->host.node->called(s->host.node->ctx, &call, reply);
+        if (s->host.called != NULL) {
+            s->host.called(s->host.ctx, &call, reply->failed || reply->data[0] == REPLY_ERROR);
+        }
         if (command == NULL || (command->flags & COMMAND_PUBSUB) != 0) {
             interpreter_step(lua); /* the node's work is not counted, and grows with its channels and patterns */
         }

@@ -58,15 +58,17 @@ struct store_scripts {
     unsigned n_compiled;
     uint64_t n_calls, n_compared;
     uint64_t functions_digest; /* of the libraries that are loaded; 0: none were */
+    size_t n_functions;        /* in them */
     /* The script that runs. */
-    const char *ended;         /* why the script must end: its error reply. Scripts can't catch this */
-    const char *refusal;       /* the last error that it got for a limit that Redis does not have; NULL: none */
-    bool read_only;            /* it may not write */
-    unsigned database;         /* selected by the script */
-    uint64_t random;           /* state of math.random */
-    bool allows_oom;           /* it may add data above the memory limit */
-    int proto;                 /* of RESP, for replies that the script gets */
-    struct reply_record reply; /* of the command that the script calls */
+    const struct store_queued *fcall; /* its command, if it is a function; else NULL */
+    const char *ended;                /* why the script must end: its error reply. Scripts can't catch this */
+    const char *refusal;              /* the last error that it got for a limit that Redis does not have; NULL: none */
+    bool read_only;                   /* it may not write */
+    unsigned database;                /* selected by the script */
+    uint64_t random;                  /* state of math.random */
+    bool allows_oom;                  /* it may add data above the memory limit */
+    int proto;                        /* of RESP, for replies that the script gets */
+    struct reply_record reply;        /* of the command that the script calls */
 };
 
 /* --- trial -------------------------------------------------------------------------------------------------------- */

@@ -150,6 +150,16 @@ static void run_eval(struct store_scripts *s, const struct iovec *argv, unsigned
     }
 }
 
+/* A client's SHA-1 in lower case. False: the word is none. */
+static bool read_sha(struct iovec word, char sha[SCRIPT_SHA_BYTES])
+{
+    for (size_t i = 0; i < SCRIPT_SHA_BYTES && word.iov_len == SCRIPT_SHA_BYTES; i++) {
+        const char c = ((const char *)word.iov_base)[i];
+        sha[i] = (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c);
+    }
+    return word.iov_len == SCRIPT_SHA_BYTES;
+}
+
 static void run_evalsha(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply)
 {
     char sha[SCRIPT_SHA_BYTES];
@@ -158,14 +168,11 @@ static void run_evalsha(struct store_scripts *s, const struct iovec *argv, unsig
     if (!eval_read_keys(argv, argc, &run)) {
         return;
     }
-    for (size_t i = 0; i < sizeof sha && argv[1].iov_len == sizeof sha; i++) {
-        const char c = ((const char *)argv[1].iov_base)[i];
-        sha[i] = (char)(c >= 'A' && c <= 'Z' ? c | 0x20 : c);
-    }
-    if (argv[1].iov_len == sizeof sha) {
+    const bool is_sha = read_sha(argv[1], sha);
+    if (is_sha) {
         note_use(s, sha); /* first: it may move the text */
     }
-    if (argv[1].iov_len != sizeof sha || !find_text(s, sha, &known)) {
+    if (!is_sha || !find_text(s, sha, &known)) {
         eval_reply_error(reply, "NOSCRIPT No matching script. Please use EVAL.");
         return;
     }
@@ -173,6 +180,36 @@ static void run_evalsha(struct store_scripts *s, const struct iovec *argv, unsig
     if (shebang_read(run.text, &run.header, &reply->reply) && eval_may_run(s, &run)) {
         interpreter_run(s, &run);
     }
+}
+
+/* --- lockstep.writes ---------------------------------------------------------------------------------------------- */
+
+/* The flags of what EVAL, EVALSHA or FCALL would run. 0: it is unknown. Errors go to `errors`. */
+static unsigned flags_of(struct store_scripts *s, struct iovec command, struct iovec script,
+                         struct reply_record *errors)
+{
+    char sha[SCRIPT_SHA_BYTES];
+    struct script_text known = {.text = script};
+    struct script_header header;
+    if (arg_is(command, "fcall")) {
+        return functions_flags(s, script, errors);
+    }
+    if (arg_is(command, "evalsha") && (!read_sha(script, sha) || !find_text(s, sha, &known))) {
+        return 0;
+    }
+    return shebang_read(known.text, &header, &errors->reply) ? header.flags : 0;
+}
+
+static void run_writes(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply)
+{
+    struct reply_record errors;
+    bool writes = false;
+    reply_record_init(&errors);
+    for (unsigned i = 1; i + 1 < argc && !writes; i += 2) {
+        writes = (flags_of(s, argv[i], argv[i + 1], &errors) & SCRIPT_NO_WRITES) == 0;
+    }
+    reply_record_fini(&errors);
+    reply->reply.ops->integer(&reply->reply, writes);
 }
 
 /* --- SCRIPT ------------------------------------------------------------------------------------------------------- */
@@ -250,6 +287,8 @@ void eval_command(struct store_scripts *s, const struct store_command *command, 
         run_evalsha(s, argv, argc, reply);
     } else if (strncmp(command->name, "eval", 4) == 0) {
         run_eval(s, argv, argc, reply);
+    } else if (strcmp(command->name, SCRIPT_WRITES_COMMAND) == 0) {
+        run_writes(s, argv, argc, reply);
     } else {
         run_script(s, argv, argc, reply);
     }

@@ -51,8 +51,29 @@ static void run_fcall(struct store_scripts *s, const struct store_queued *words,
     if (!arg_integer(words->argv[2], &n)) {
         eval_reply_error(reply, "ERR Bad number of keys provided");
     } else if (eval_read_keys(words->argv, words->argc, &run) && libraries_load(s, reply)) {
+        s->fcall = words;
         interpreter_call(s, fcall_main, &run, reply);
+        s->fcall = NULL;
     }
+}
+
+static int flags_main(lua_State *lua)
+{
+    struct script_run *run = lua_touserdata(lua, 1);
+    if (libraries_push_function(lua, run->text)) {
+        lua_getfield(lua, -1, "flags");
+        run->header.flags = (unsigned)lua_tointeger(lua, -1);
+    }
+    return 0;
+}
+
+unsigned functions_flags(struct store_scripts *s, struct iovec name, struct reply_record *errors)
+{
+    struct script_run run = {.text = name};
+    if (libraries_load(s, errors)) {
+        interpreter_call(s, flags_main, &run, errors);
+    }
+    return run.header.flags;
 }
 
 /* --- FUNCTION LOAD ------------------------------------------------------------------------------------------------ */
@@ -352,32 +373,34 @@ static void run_list(struct store_scripts *s, const struct iovec *argv, unsigned
 
 /* --- Others ------------------------------------------------------------------------------------------------------- */
 
-static int count_main(lua_State *lua)
+bool store_scripts_run_function(const struct store_scripts *s)
 {
-    size_t *count = lua_touserdata(lua, 1);
-    const struct script_texts *texts = libraries_texts(interpreter_engine(lua));
-    struct script_text text;
-    for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
-        if (text.origin == SCRIPT_LIBRARY) {
-            (void)libraries_push_library(lua, (struct iovec){(char *)text.name.iov_base + 1, text.name.iov_len - 1});
-            *count += lua_objlen(lua, -1);
-            lua_settop(lua, 1);
-        }
-    }
-    return 0;
+    return s->fcall != NULL;
 }
 
-static void run_stats(struct store_scripts *s, struct reply_record *record)
+static void give_running(const struct store_queued *fcall, uint64_t duration_ms, struct store_reply *reply)
 {
-    struct store_reply *reply = &record->reply;
-    size_t functions = 0;
-    if (!libraries_load(s, record)) {
-        return;
+    reply->ops->aggregate(reply, STORE_MAP, 3);
+    give_text(reply, "name");
+    reply->ops->bulk(reply, fcall->argv[1].iov_base, fcall->argv[1].iov_len);
+    give_text(reply, "command");
+    reply->ops->aggregate(reply, STORE_ARRAY, fcall->argc);
+    for (unsigned i = 0; i < fcall->argc; i++) {
+        reply->ops->bulk(reply, fcall->argv[i].iov_base, fcall->argv[i].iov_len);
     }
-    interpreter_call(s, count_main, &functions, record);
+    give_text(reply, "duration_ms");
+    reply->ops->integer(reply, (int64_t)duration_ms);
+}
+
+void store_scripts_describe(const struct store_scripts *s, uint64_t duration_ms, struct store_reply *reply)
+{
     reply->ops->aggregate(reply, STORE_MAP, 2);
     give_text(reply, "running_script");
-    reply->ops->null(reply);
+    if (s->fcall != NULL) {
+        give_running(s->fcall, duration_ms, reply);
+    } else {
+        reply->ops->null(reply);
+    }
     give_text(reply, "engines");
     reply->ops->aggregate(reply, STORE_MAP, 1);
     give_text(reply, "LUA");
@@ -385,7 +408,14 @@ static void run_stats(struct store_scripts *s, struct reply_record *record)
     give_text(reply, "libraries_count");
     reply->ops->integer(reply, libraries_texts(s)->n_libraries);
     give_text(reply, "functions_count");
-    reply->ops->integer(reply, (int64_t)functions);
+    reply->ops->integer(reply, (int64_t)s->n_functions);
+}
+
+static void run_stats(struct store_scripts *s, struct reply_record *record)
+{
+    if (libraries_load(s, record)) {
+        store_scripts_describe(s, 0, &record->reply);
+    }
 }
 
 static void run_delete(struct store_scripts *s, struct iovec name, struct reply_record *reply)

@@ -24,6 +24,8 @@ struct library_options {
 /* Add a library, and reply its name. False: the error is given. */
 bool functions_add(struct store_scripts *s, struct iovec code, const struct library_options *options,
                    struct reply_record *reply);
+/* The flags of a function. 0: it has none, or there is no such function. */
+unsigned functions_flags(struct store_scripts *s, struct iovec name, struct reply_record *errors);
 /* The subcommand does not take so many arguments. */
 void functions_reply_arity(struct iovec word, struct reply_record *reply);
 void functions_flush(struct store_scripts *s, struct store_reply *reply);

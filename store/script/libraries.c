@@ -257,8 +257,9 @@ static void add_library(lua_State *lua, struct iovec name)
 static int load_main(lua_State *lua)
 {
     struct reply_record *reply = lua_touserdata(lua, 1);
-    const struct store_scripts *s = interpreter_engine(lua);
+    struct store_scripts *s = interpreter_engine(lua);
     struct script_text text;
+    s->n_functions = 0;
     lua_newtable(lua);
     set_registry(lua, &libraries_key);
     lua_newtable(lua);
@@ -269,6 +270,7 @@ static int load_main(lua_State *lua)
             if (!libraries_push_new(lua, text.text, &reply->reply)) {
                 return 0;
             }
+            s->n_functions += lua_objlen(lua, -1);
             add_library(lua, (struct iovec){(char *)text.name.iov_base + 1, text.name.iov_len - 1});
         }
     }

@@ -62,14 +62,51 @@ def figures_are_those_of_redis():
 
 
 @test
+def a_follower_counts_the_commands_of_its_clients():
+    """As a redis-server does, also those in transactions and scripts. The leader, which executes them, does not."""
+    if shutil.which("redis-server") is None:
+        raise Skip("there is no redis-server")
+    calls = """set a 1|incr a|lpush a 1|set a|get a|sort nolist store x|rpush l a|blpop l 0|publish a b|eval x 0
+multi|set a x|incr a|xgroup create s g 0 mkstream|exec|xgroup destroy s g
+eval redis.call('set','a','x')redis.pcall('incr','a')redis.call('xgroup','create','s','h','0') 0"""
+    with Cluster(3) as cluster, Redis(cluster) as redis, redis.client() as theirs:
+        def attempt():
+            leader, follower = cluster.wait_leader(everywhere=True), cluster.followers()[0]
+            theirs.call("FLUSHALL")
+            follower.once("FLUSHALL")
+            leader.call("CONFIG", "RESETSTAT")
+            with follower.client() as ours, follower.client() as monitor:
+                answers(ours, calls)
+                answers(theirs, calls)
+                expect_equal(sorted(set(calls_of(ours)) ^ set(calls_of(theirs))), [], "differences in INFO commandstats")
+                ours.pipeline([["EVAL", "return redis.call('INCR', 'n')", 0], ["DECR", "n"]] * 300)
+                for name, n in ("eval", 302), ("decr", 300):  # most are not timed, so the leader does not report them
+                    expect_equal(node_calls(ours, name).split(",")[0], "calls=%d" % n, name)
+                expect(b"latency_percentiles_usec_set:" in ours.call("INFO", "latencystats"), "SET has no time")
+                expect(b"cmdstat_set:" not in leader.call("INFO", "commandstats"), "the leader counts SET, too")
+                monitor.call("MONITOR")
+                ours.once("EVAL", "redis.call('SELECT', 2) redis.call('SET', 'a', 'b')", 0)
+                lines = [monitor.read() for _ in range(3)]
+                expect(lines[2].endswith(' [2 lua] "SET" "a" "b"'), "MONITOR shows %r", lines)
+        undisturbed(cluster, attempt)
+
+
+@test
 def slow_commands_are_in_the_log_of_the_node_that_executes_them():
-    """With the address of their client, or of the node that has sent them. Passwords are not shown."""
+    """With the address of their client, or of the node that has sent them, which logs them too. Passwords are not shown."""
     with Cluster(3) as cluster:
         def attempt():
             leader, follower = cluster.wait_leader(everywhere=True), cluster.followers()[0]
-            leader.call("CONFIG", "SET", "slowlog-log-slower-than", "0")
-            leader.call("SLOWLOG", "RESET")
-            follower.once("SET", "a", "x" * 200)
+            for node in leader, follower:
+                node.call("CONFIG", "SET", "slowlog-log-slower-than", "0")
+                node.call("SLOWLOG", "RESET")
+            with follower.client() as client:
+                client.call("CLIENT", "SETNAME", "far")
+                client.once("SET", "a", "x" * 200)
+                client.pipeline([["MULTI"], ["RPUSH", "l", "a", "b"], ["EXEC"]])
+                found = {entry[3][0].lower(): entry for entry in client.call("SLOWLOG", "GET", "-1")}
+            expect_equal(found[b"set"][5], b"far", "the name of the follower's client")
+            expect_equal(found[b"rpush"][3][1:], [b"l", b"a", b"b"], "the arguments of a command in a transaction")
             with leader.client() as client:
                 client.call("CLIENT", "SETNAME", "me")
                 client.once("MSET", *range(80))
@@ -160,6 +197,19 @@ def paused_clients_wait():
         operator.call("CLIENT", "PAUSE", "100000", "WRITE")
         expect_equal(client.call("GET", "k"), b"1", "a read during a pause of writes")
         expect_equal(client.call("EVAL_RO", "return redis.call('GET', 'k')", "1", "k"), b"1", "a script that reads")
+        library = ("#!lua name=l\n"
+                   "redis.register_function{function_name='r', callback=function() return 7 end, flags={'no-writes'}}")
+        reading = "#!lua flags=no-writes\nreturn 7"
+        for call in (["EVAL", reading, 0], ["EVALSHA", client.call("SCRIPT", "LOAD", reading), 0]):
+            expect_equal(client.call(*call), 7, "%s with no-writes" % call[0])
+        expect_equal(client.pipeline([["MULTI"], ["EVAL", reading, 0], ["EXEC"]])[2], [7], "the same in a transaction")
+        for call, reply in ((["FUNCTION", "LOAD", library], b"l"), (["EVAL", "return 7", 0], 7), (["PFCOUNT", "none"], 0)):
+            client.send(*call)
+            wait_for(lambda: b"flags=b" in operator.call("CLIENT", "LIST"), what="%s to wait" % call[0])
+            operator.call("CLIENT", "UNPAUSE")
+            expect_equal(client.read(), reply, "%s after the pause" % call[0])
+            operator.call("CLIENT", "PAUSE", "100000", "WRITE")
+        expect_equal(client.call("FCALL", "r", 0), 7, "a function with no-writes")
         client.socket.sendall(b"SET k 2\r\nGET k\r\nINCR k\r\n")
         wait_for(lambda: b"flags=b" in operator.call("CLIENT", "LIST"), what="SET to wait")
         expect_equal(operator.call("GET", "k"), b"1", "the value that a paused client wants to change")

@@ -172,6 +172,36 @@ def an_endless_script_holds_up_nobody_else(cluster):
         expect_error(client, "ERR", "EVAL", "return x", 0)
 
 
+def answer_of(client, *words):
+    client.send(*words)
+    return str(client.read())
+
+
+@undisturbed_test(3)
+def a_threshold_makes_writes_busy(cluster):
+    """With busy-reply-threshold, on the leader and on a follower. Reads go on, and so do clients of a node without it."""
+    leader, (follower, other) = cluster.leader(), cluster.followers()
+    leader.call("FUNCTION", "LOAD", "REPLACE", "#!lua name=l\nredis.register_function('f', function() %s end)" % ENDLESS)
+    other.call("SET", "k", "v")
+    for node, call, kill, wrong in ((leader, ["EVAL", ENDLESS, 0], "SCRIPT", "FUNCTION"),
+                                    (follower, ["FCALL", "f", 0], "FUNCTION", "SCRIPT")):
+        node.call("CONFIG", "SET", "busy-reply-threshold", 10)
+        with node.client() as running, node.client() as client:
+            running.send(*call)
+            wait_for(lambda client=client: "BUSY" in answer_of(client, "PING"), what="PING to be refused")
+            expect_error(client, "BUSY", "SET", "k", "w")
+            expect_error(client, "BUSY", wrong, "KILL")
+            client.call("MULTI")
+            expect_error(client, "EXECABORT", "EXEC")
+            expect_equal([client.call("GET", "k"), other.call("PING")], [b"v", "PONG"], "a read, and PING at another node")
+            if kill == "FUNCTION":
+                stats = client.call("FUNCTION", "STATS")
+                expect_equal([stats[1][1], stats[3][1][3]], [b"f", 1], "the function that runs, and the number of functions")
+            expect_equal(client.call(kill, "KILL"), "OK", "KILL")
+            expect_equal(client.call("PING"), "PONG", "PING after KILL")
+            expect("killed" in str(running.read()), "the script was not killed")
+
+
 @test
 def scripts_run_in_the_group_of_their_keys():
     """Each group has all scripts and functions. Keys of another group are refused, declared or not."""

@@ -241,6 +241,11 @@ bool executor_is_full_for(struct executor *executor, const struct store_command 
     (void)executor, (void)argv, (void)argc;
     return fake_full && (command->flags & COMMAND_DENYOOM) != 0;
 }
+enum exec_script executor_long_script(const struct executor *executor, uint64_t ms)
+{
+    (void)executor, (void)ms;
+    return EXEC_NO_SCRIPT;
+}
 bool executor_congested(struct executor *executor)
 {
     return fake_congested || (executor != NULL && fake_group_of(executor) == fake_congested_group);

@@ -37,7 +37,7 @@ static const struct {
      {.reason = "the socket gets the group of the process",
       .instead = "run the node with that group",
       .matters = true}},
-    {{"lua-time-limit"}, {.reason = "scripts never cause -BUSY"}},
+    {{"lua-time-limit"}, {.reason = "it has a newer name", .instead = "use busy-reply-threshold"}},
     {{"loadmodule"}, {.reason = "Lockstep has no modules", .matters = true}},
     {{"enable-module-command", "vset-*", "array-*"}, {.reason = "it belongs to features that Lockstep does not have"}},
     {{"stream-idmp-*"}, {.reason = "XCFGSET sets it for each stream"}},

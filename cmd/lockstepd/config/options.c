@@ -226,7 +226,9 @@ static const struct config_option options[] = {
     {"hll-sparse-max-bytes", CONFIG_SIZE64, FIELD(hll_sparse_bytes), 0, INT64_MAX, "3000", CONFIG_NODE,
      "Has no effect. It is accepted because applications of Redis set it."},
     {"busy-reply-threshold", CONFIG_NUMBER64, FIELD(busy_reply_ms), 0, INT64_MAX, "5000", CONFIG_NODE,
-     "Has no effect: nobody gets -BUSY while a script runs. It is accepted because applications of Redis set it."},
+     "Milliseconds that a script may run before writes and PING of this node's other clients get -BUSY. With 0 and "
+     "with "
+     "the default, writes wait for the script instead."},
     {"enable-debug-command", CONFIG_BOOL, FIELD(enable_debug_command), 0, 0, "no", CONFIG_FIXED,
      "Allow DEBUG SLEEP, which stops the node for a while. Only for tests."},
     {"loglevel", CONFIG_LEVEL, FIELD(loglevel), 0, 0, "info", CONFIG_NODE,

@@ -159,6 +159,10 @@ bool executor_receive(struct executor *ex, uint64_t from, const void *frame, siz
     case WIRE_USES:
         store_add_uses(ex->config.store, (struct iovec){(void *)(uintptr_t)reader.at, reader.left});
         return true;
+    case WIRE_CALLS:
+        return calls_receive(ex, from, &reader);
+    case WIRE_SCRIPT:
+        return long_script_receive(ex, from, &reader);
     case WIRE_BUSY:
         forward_peer_works(ex, from);
         break;

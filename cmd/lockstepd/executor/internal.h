@@ -18,7 +18,9 @@
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/queue.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/executor/remote/forward.h"
+#include "cmd/lockstepd/executor/remote/long_script.h"
 #include "cmd/lockstepd/executor/reads/local_read.h"
 #include "cmd/lockstepd/executor/remote/proxy.h"
 #include "cmd/lockstepd/executor/remote/recovery.h"
@@ -50,6 +52,7 @@ struct executor {
     struct forward forward;
     struct recovery recovery;
     struct stops stops;
+    struct long_script long_script;
     struct exec_session own; /* for commands of the node itself */
     struct proxies proxies;
     struct env_timer timer; /* turns the loop at the next deadline ... */
@@ -73,29 +76,39 @@ struct executor {
 
 /* --- Figures ------------------------------------------------------------------------------------------------------ */
 
-/* For calls that are timed. */
+/* A command that has been executed. */
+struct exec_metered {
+    const struct exec_session *session;
+    const struct exec_request *request; /* of which it is a part; may be NULL unless the session reports */
+    const struct store_request *in;
+    const struct store_reply *reply; /* may be NULL */
+};
+
+/* For calls that are timed, and for those that another node counts. */
 void exec_meter_start(struct executor *ex, const struct store_reply *reply);
-void exec_meter_stop(struct executor *ex, const struct exec_session *session, const struct store_request *in,
-                     const struct store_reply *reply);
+void exec_meter_stop(struct executor *ex, const struct exec_metered *call, bool is_timed);
 
 /* Around the execution of a command of a client. `reply` may be NULL. */
-static inline void exec_meter_begin(struct executor *ex, const struct store_command *command, struct store_reply *reply)
+static inline void exec_meter_begin(struct executor *ex, const struct exec_session *session,
+                                    const struct store_command *command, struct store_reply *reply)
 {
     struct meter *meter = ex->config.meter;
 
     if (reply != NULL) {
         reply->has_error = false;
     }
-    if (meter_begin(meter, meter_row_of(meter, command))) {
+    if (meter_begin(meter, session->reports ? meter_row_elsewhere(meter) : meter_row_of(meter, command)) ||
+        (session->wants & WIRE_WANTS_TIMES) != 0) {
         exec_meter_start(ex, reply);
     }
 }
 
-static inline void exec_meter_end(struct executor *ex, const struct exec_session *session,
-                                  const struct store_request *in, const struct store_reply *reply)
+static inline void exec_meter_end(struct executor *ex, const struct exec_metered *call)
 {
-    if (meter_end(ex->config.meter, reply != NULL && reply->has_error)) {
-        exec_meter_stop(ex, session, in, reply);
+    const bool is_timed = meter_end(ex->config.meter, call->reply != NULL && call->reply->has_error);
+
+    if (is_timed || call->session->reports) {
+        exec_meter_stop(ex, call, is_timed);
     }
 }
 

@@ -202,11 +202,12 @@ static void give_kept(struct exec_request *request)
     }
 }
 
-/* A request that goes on at another node is counted there. */
+/* A request that goes on at another node, or is reported to it, is counted there. */
 static void count_rejected(struct executor *ex, const struct exec_request *request)
 {
     struct meter *meter = ex->config.meter;
-    const bool goes_on = request->session->is_proxy && exec_outcome_declines((enum exec_outcome)request->outcome);
+    const bool goes_on = request->session->reports ||
+                         (request->session->is_proxy && exec_outcome_declines((enum exec_outcome)request->outcome));
 
     if (meter != NULL && request->command != NULL && !request->is_look && !goes_on && request->session != &ex->own) {
         meter->rows[meter_row_of(meter, request->command)].rejected++;
@@ -274,7 +275,7 @@ bool queue_deliver(struct exec_session *s)
     return head != NULL;
 }
 
-void queue_answered(struct exec_request *request, enum exec_outcome outcome)
+static inline void set_done(struct exec_request *request, enum exec_outcome outcome)
 {
     const struct exec_kept *kept = request->kept;
 
@@ -286,7 +287,20 @@ void queue_answered(struct exec_request *request, enum exec_outcome outcome)
     }
     request->outcome = (uint8_t)outcome;
     set_state(request, EXEC_DONE);
+}
+
+void queue_answered(struct exec_request *request, enum exec_outcome outcome)
+{
+    set_done(request, outcome);
     (void)queue_deliver(request->session);
+}
+
+void queue_answered_at_once(struct exec_request *request)
+{
+    set_done(request, EXEC_REFUSED); /* the log will not have it */
+    if (queue_before(request) == NULL) {
+        queue_make_due(request->session);
+    }
 }
 
 /* --- Requests that were not executed ------------------------------------------------------------------------------ */

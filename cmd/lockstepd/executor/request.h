@@ -81,6 +81,9 @@ struct exec_session {
     bool is_proxy;         /* the owner is a session of another node ... */
     uint64_t peer;         /* ... with this id ... */
     uint64_t node_session; /* ... which numbers its writes within this node session */
+    /* remote/calls.c */
+    bool reports;  /* the owner's node counts the commands ... */
+    uint8_t wants; /* ... and has asked for this last: bits of enum wire_wants */
     /* queue.c */
     struct list queue;     /* requests that have not ended, oldest first */
     struct list link;      /* in queues.due or queues.waiting */
@@ -140,6 +143,7 @@ struct exec_request {
     bool is_answered;                    /* it is a script that has run: its record holds only the effects */
     bool asks_leader;                    /* a read that has waited in vain for this node's copy */
     bool may_be_executed;                /* by an attempt whose reply this node's log can't give */
+    bool is_counted;                     /* a remote request needs no count when its reply comes (remote/calls.h) */
     struct list queue_link;
     struct list link;            /* in the list that belongs to the state */
     struct store_record *record; /* a copy of what was handed in, NULL while nobody needs one */
@@ -219,6 +223,9 @@ void executor_submit_transaction(struct executor *executor, struct exec_session 
 /* Is there no memory for a command that a client queues in a transaction? Redis refuses it at once. */
 bool executor_is_full_for(struct executor *executor, const struct store_command *command, const struct iovec *argv,
                           unsigned argc);
+enum exec_script { EXEC_NO_SCRIPT, EXEC_SCRIPT, EXEC_FUNCTION };
+/* What the leader has been running for at least `ms`, as far as this node knows. */
+enum exec_script executor_long_script(const struct executor *executor, uint64_t ms);
 /* True: too much is waiting. Submit nothing more until executor_config.relieved is called. */
 bool executor_congested(struct executor *executor);
 

@@ -53,7 +53,7 @@ static uint64_t choose_next(struct meter *m, uint64_t calls)
 void meter_time_all(struct meter *m, bool all)
 {
     m->times_all = all;
-    for (unsigned i = 0; i < m->n_rows; i++) {
+    for (unsigned i = 0; i <= m->n_rows; i++) {
         m->rows[i].next = 0;
     }
 }
@@ -85,6 +85,24 @@ static struct meter_row *move_call(struct meter *m, struct meter_call *call)
     return to;
 }
 
+static void note_time(struct meter *m, struct meter_row *row, const struct meter_call *call)
+{
+    meter_cover(row, call->ns, call->is_sample ? row->calls - row->covered : 1);
+    if (call->ns >= m->slow_ns) {
+        m->slow(m->ctx, call);
+    }
+}
+
+void meter_add(struct meter *m, const struct meter_call *call, bool failed)
+{
+    const unsigned row = meter_row_of(m, call->command);
+
+    meter_count(m, row, 1, failed);
+    if (call->ns > 0) {
+        note_time(m, &m->rows[row], call);
+    }
+}
+
 void meter_stop(struct meter *m, struct meter_call *call)
 {
     const uint64_t ns = m->spent_ns + uv_hrtime() - m->since_ns;
@@ -94,14 +112,12 @@ void meter_stop(struct meter *m, struct meter_call *call)
     if (m->asked && ns < TOO_SHORT_NS) {
         return;
     }
-    meter_cover(row, ns, m->asked || ns >= LONG_NS ? 1 : row->calls - row->covered);
     if (!m->asked) {
         row->next = choose_next(m, row->calls);
     }
     call->ns = ns;
-    if (ns >= m->slow_ns) {
-        m->slow(m->ctx, call);
-    }
+    call->is_sample = !m->asked && ns < LONG_NS;
+    note_time(m, row, call);
     if (m->each != NULL) {
         m->each(m->ctx, call);
     }
@@ -179,6 +195,12 @@ const struct store_command *meter_find(const struct store_command *command, cons
     return sub != NULL ? sub : named != NULL ? named : command;
 }
 
+const struct store_command *meter_counted_as(const struct store_command *command, const struct iovec *argv,
+                                             unsigned argc)
+{
+    return store_command_measured(meter_find(command, argv, argc), argv, argc);
+}
+
 bool meter_init(struct meter *m, unsigned n_others)
 {
     unsigned n = 0;
@@ -187,7 +209,7 @@ bool meter_init(struct meter *m, unsigned n_others)
         n++;
     }
     *m = (struct meter){.slow_ns = UINT64_MAX, .n_rows = n + n_others, .first = store_command_at(0), .random = 1};
-    m->rows = calloc(m->n_rows, sizeof *m->rows);
+    m->rows = calloc(m->n_rows + 1, sizeof *m->rows);
     if (m->rows == NULL) {
         return false;
     }
@@ -197,10 +219,10 @@ bool meter_init(struct meter *m, unsigned n_others)
 
 void meter_reset(struct meter *m)
 {
-    for (unsigned i = 0; i < m->n_rows; i++) {
+    for (unsigned i = 0; i <= m->n_rows; i++) {
         free(m->rows[i].histogram);
     }
-    memset(m->rows, 0, m->n_rows * sizeof *m->rows);
+    memset(m->rows, 0, (m->n_rows + 1) * sizeof *m->rows);
     mark_rows(m);
 }
 

@@ -1,4 +1,4 @@
-/* Counts the commands that this node executes, and measures how long each kind takes. For INFO commandstats, LATENCY
+/* Counts the commands of this node's clients, and measures how long each kind takes. For INFO commandstats, LATENCY
  * and SLOWLOG. Knows nothing of sessions and replies. Loop thread only.
  *
  * Reading the clock twice takes a tenth of the time of a short command, so most calls are only counted. These are
@@ -40,6 +40,7 @@ struct meter_call {
     const struct iovec *argv;
     unsigned argc;
     uint64_t ns;
+    bool is_sample; /* it stands for the calls before it that were not timed */
     uint64_t bytes; /* of the request and its reply; only for `each` */
 };
 
@@ -75,6 +76,14 @@ static inline unsigned meter_row_of(const struct meter *meter, const struct stor
 
 /* The row under which a call counts if that of its command stands in: the one that the client has named. */
 const struct store_command *meter_find(const struct store_command *command, const struct iovec *argv, unsigned argc);
+/* The same for any call: also the command behind IDMP or CHECK. */
+const struct store_command *meter_counted_as(const struct store_command *command, const struct iovec *argv,
+                                             unsigned argc);
+/* The row of calls that another node counts. They are timed here, and may be slow, but the row is shown nowhere. */
+static inline unsigned meter_row_elsewhere(const struct meter *meter)
+{
+    return meter->n_rows;
+}
 /* Time all calls, or only some of the short ones. */
 void meter_time_all(struct meter *meter, bool all);
 
@@ -105,6 +114,9 @@ static inline void meter_count(struct meter *meter, unsigned row, unsigned calls
     meter->rows[row].calls += calls;
     meter->rows[row].failed += failed;
 }
+
+/* A call that another node has executed, with its time or 0. */
+void meter_add(struct meter *meter, const struct meter_call *call, bool failed);
 
 /* Instead of meter_end: the call was given up, and will be made again. */
 static inline void meter_undo(struct meter *meter)

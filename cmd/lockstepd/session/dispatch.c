@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/primary.h"
+#include "cmd/lockstepd/session/busy.h"
 #include "cmd/lockstepd/session/messages/monitor.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/fill.h"
@@ -263,6 +264,19 @@ static bool is_forbidden(struct session *s, const struct client_request *r, stru
     return refusal.error != NULL;
 }
 
+/* Does a long script keep the command out? Then the error is written. */
+static bool is_busy(struct session *s, const struct client_request *r, struct resp_buffer *out)
+{
+    const char *error = busy_refusal(s, r->entry, r->argv, r->argc);
+
+    if (error != NULL && strcmp(r->entry->name, "exec") == 0) {
+        multi_refuse_exec(s, error, out);
+    } else if (error != NULL) {
+        resp_write_error(out, error, strlen(error));
+    }
+    return error != NULL;
+}
+
 /* True: the reply is written. */
 static bool execute(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
@@ -317,7 +331,7 @@ static void route(struct session *s, const struct client_request *r, struct resp
     } else if (is_loading(s, entry, r->argv, r->argc)) {
         resp_write_error(out, ERROR_LOADING, sizeof ERROR_LOADING - 1);
         reject(s, r);
-    } else if (store_would_refuse(s, entry, r->argv, r->argc, out)) {
+    } else if (store_would_refuse(s, entry, r->argv, r->argc, out) || is_busy(s, r, out)) {
         reject(s, r);
     } else if (r->refusal != NULL) {
         resp_write_error(out, r->refusal, strlen(r->refusal));
@@ -422,7 +436,8 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     if (entry != NULL && entry->run == NULL && !s->slow && !owner->config->redirect &&
         !replica_is_loading(group_replica(owner->first_group)) && store_command_arity_ok(entry->row, argc) &&
         (!s->first.exec.user.is_restricted || rights_allow(s, entry, argv, argc)) &&
-        !audit_is_always_told(entry->row)) {
+        !audit_is_always_told(entry->row) &&
+        (!busy_is_on(owner->config) || busy_refusal(s, entry, argv, argc) == NULL)) {
         submit(s, entry->row, argv, argc); /* the straight path */
     } else {
         route_slowly(s, entry, argv, argc);

@@ -85,15 +85,12 @@ unsigned multi_count(const struct session *s)
     return s->multi != NULL ? s->multi->n : 0;
 }
 
-bool multi_writes(const struct session *s)
+struct store_queued multi_command(const struct session *s, unsigned i)
 {
-    bool writes = false;
+    assert(i < multi_count(s));
+    const struct queued *q = &s->multi->commands[i];
 
-    for (unsigned i = 0; i < multi_count(s) && !writes; i++) {
-        const struct queued *q = &s->multi->commands[i];
-        writes = q->local == NULL && exec_may_change(store_command_find(q->argv[0].iov_base, q->argv[0].iov_len));
-    }
-    return writes;
+    return (struct store_queued){.argv = q->argv, .argc = q->argc, .database = q->database};
 }
 
 size_t multi_bytes(const struct session *s)

@@ -25,8 +25,8 @@ void multi_free(struct multi *multi); /* NULL is fine */
 
 /* The group of the keys that the open transaction watches and uses; the first group while there are none. */
 struct group *multi_group(const struct session *session);
-/* Is there a queued command that goes through the log? */
-bool multi_writes(const struct session *session);
+/* The words of a queued command; borrowed. One that was refused for want of memory has only its name. */
+struct store_queued multi_command(const struct session *session, unsigned i);
 /* Of the open transaction: commands, and bytes of their arguments. */
 unsigned multi_count(const struct session *session);
 size_t multi_bytes(const struct session *session);

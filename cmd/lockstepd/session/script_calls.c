@@ -106,14 +106,30 @@ static void called_cb(void *ctx, const struct store_script_call *call, struct re
         reply_record_clear(reply);
         reply->reply.ops->integer(&reply->reply, subscriptions_receivers(owner->subscriptions, call->argv));
     }
-    meter_count(&owner->observer.meter, leaf_of(entry, call->argv, call->argc)->number, 1,
-                reply->failed || reply->data[0] == REPLY_ERROR);
-    if (!list_empty(&owner->monitors)) {
+}
+
+static bool is_monitored_cb(void *ctx)
+{
+    return !list_empty(&((struct sessions *)ctx)->monitors);
+}
+
+static void observe_cb(void *ctx, const struct store_script_call *call, unsigned how)
+{
+    struct sessions *owner = ctx;
+    const struct command_entry *entry =
+        command_table_find(owner->commands, call->argv[0].iov_base, call->argv[0].iov_len);
+
+    if ((how & SCRIPT_CALL_COUNTS) != 0 && entry != NULL) { /* a newer leader has more commands */
+        meter_count(&owner->observer.meter, leaf_of(entry, call->argv, call->argc)->number, 1,
+                    (how & SCRIPT_CALL_FAILED) != 0);
+    }
+    if ((how & SCRIPT_CALL_SHOWS) != 0 && is_monitored_cb(owner)) {
         monitor_show_scripted(owner, call);
     }
 }
 
 struct store_script_node script_calls_node(struct sessions *owner)
 {
-    return (struct store_script_node){.find = find_cb, .called = called_cb, .ctx = owner};
+    return (struct store_script_node){
+        .find = find_cb, .called = called_cb, .observe = observe_cb, .is_monitored = is_monitored_cb, .ctx = owner};
 }

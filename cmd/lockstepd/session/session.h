@@ -5,6 +5,7 @@
  *   replies       the order of replies
  *   multi, watch  transactions, and the keys on which they depend
  *   rights        whether the user may execute a command
+ *   busy          whether a long script keeps the command out
  *   audit         what the audit log is told of
  *   slow_calls    commands that took long
  *   sessions      all sessions of a node

@@ -204,7 +204,7 @@ void read_execute(struct executor *ex, struct exec_session *s, const struct stor
     struct meter *meter = is_look ? NULL : ex->config.meter;
 
     if (meter != NULL) {
-        exec_meter_begin(ex, in->command, reply);
+        exec_meter_begin(ex, s, in->command, reply);
     }
     if (in->database != 0) {
         store_select(store, in->database);
@@ -220,7 +220,7 @@ void read_execute(struct executor *ex, struct exec_session *s, const struct stor
     if (meter != NULL && ex->work.gave_up) {
         meter_undo(meter);
     } else if (meter != NULL) {
-        exec_meter_end(ex, s, in, reply);
+        exec_meter_end(ex, &(struct exec_metered){s, ex->work.request, in, reply});
     }
     exec_session_saw(s, store_revision(store));
 }

@@ -25,6 +25,13 @@ void forward_remove(struct executor *ex, const struct exec_request *request)
     ring_remove(ring_of(ex, request->number), request);
 }
 
+struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t number)
+{
+    struct exec_request *request = ring_get(ring_of(ex, number), number);
+
+    return request != NULL && request->session->route == peer ? request : NULL;
+}
+
 static void report(struct executor *ex, struct exec_request *request, enum exec_outcome outcome)
 {
     forward_remove(ex, request);
@@ -71,7 +78,8 @@ static void choose_frame(struct executor *ex, uint64_t leader, size_t len)
     const struct wire_route route = {.term = replica_term(ex->replica),
                                      .prefixes = ex->ownership.digest,
                                      .node_session = numbers ? ex->recovery.session : 0,
-                                     .floor = numbers ? ex->recovery.floor : 0};
+                                     .floor = numbers ? ex->recovery.floor : 0,
+                                     .wants = f->route.wants};
 
     if (f->frame_peer != leader || memcmp(&f->route, &route, sizeof route) != 0 ||
         f->frame.len + len > WIRE_FRAME_BYTES) {
@@ -80,6 +88,7 @@ static void choose_frame(struct executor *ex, uint64_t leader, size_t len)
     if (f->frame_count == 0) {
         f->frame_peer = leader;
         f->route = route;
+        f->route.wants = 0;
         f->frame_plain = f->next;
         f->frame_numbered = ex->recovery.next;
         f->frame_deadline_us = exec_now_us(ex) + (uint64_t)ex->config.forward_timeout_ms * 1000;
@@ -128,6 +137,8 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
     if (!numbered) {
         queue_hand_out(request, EXEC_REMOTE);
     }
+    request->is_counted = f->route.node_session == 0; /* by the leader */
+    f->route.wants |= request->is_counted ? 0 : calls_wanted(ex, in);
     append(ex, request);
     ex->stats.forwarded_out++;
 }
@@ -194,6 +205,7 @@ static void answered(struct executor *ex, struct exec_request *request, const st
     request->written = reply->has_written ? reply->revision : 0;
     request->clears = reply->clears;
     s->alive_us = ex->forward.replied_us;
+    calls_answered(ex, request, reply);
     give_reply(request, reply);
     stops_look_at(ex, s);
     queue_answered(request, reply->outcome);
@@ -203,10 +215,10 @@ static void answered(struct executor *ex, struct exec_request *request, const st
 static bool receive_reply(struct executor *ex, uint64_t from, const struct wire_reply *reply)
 {
     const struct forward *f = &ex->forward;
-    struct exec_request *request = ring_get(ring_of(ex, reply->number), reply->number);
+    struct exec_request *request = forward_find(ex, from, reply->number);
     const bool numbered = is_numbered(reply->number);
 
-    if (request == NULL || request->session->route != from) {
+    if (request == NULL) {
         return true; /* its outcome is known already, or it was given up */
     }
     if ((f->frame_count > 0 && reply->number >= (numbered ? f->frame_numbered : f->frame_plain)) ||

@@ -36,6 +36,8 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
 void forward_peer_works(struct executor *ex, uint64_t peer);
 /* False: malformed. */
 bool forward_receive_replies(struct executor *ex, uint64_t from, struct wire_reader *reader);
+/* The request of this number that the node has. NULL: its outcome is known already, or it was given up. */
+struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t number);
 /* Replies of that node may be lost. */
 void forward_replies_lost(struct executor *ex, uint64_t peer);
 void forward_leader_changed(struct executor *ex);

@@ -269,6 +269,19 @@ static void end_cb(struct exec_request *request)
     }
 }
 
+void proxy_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc)
+{
+    const struct proxy *p = (const struct proxy *)request->session;
+
+    assert(p->session.is_proxy);
+    call.number = ((const struct proxy_request *)request)->number;
+    wire_call_append(&p->out->calls, &call, argv, argc);
+    p->out->calls_count++;
+    if (p->out->calls.len > WIRE_FRAME_BYTES) {
+        reply_queue_send_calls(p->out, &p->session.executor->config);
+    }
+}
+
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
 /* The bytes of a request that another node has sent, as a record. *old is to be freed after it was used. NULL:
@@ -348,6 +361,9 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     q->number = wire->number;
     ex->stats.forwarded_in++;
     p->session.user = wire->user;
+    p->session.reports = q->route.node_session != 0;
+    p->session.wants =
+        (uint8_t)(q->route.wants | (list_empty(&p->session.queue) ? 0 : p->session.wants & WIRE_WANTS_WORDS));
     queue_add(&p->session, &q->request, in->command);
     if (q->route.node_session != 0 && exec_is_write(in->command)) {
         p->session.node_session = q->route.node_session;
@@ -458,6 +474,7 @@ static void tell_busy(struct executor *ex)
 void proxies_flush(struct executor *ex)
 {
     tell_busy(ex);
+    long_script_tell(ex);
     for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
         reply_queue_flush(&ex->proxies.replies[i], &ex->config);
     }

@@ -9,10 +9,9 @@
 
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/remote/reply_queue.h"
+#include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/util/buckets.h"
 #include "cmd/lockstepd/util/spares.h"
-
-struct wire_reader;
 
 /* The maximum number of members of a cluster, and the same number of former members whose requests are still
  * unfinished. */
@@ -34,6 +33,8 @@ bool proxies_receive_requests(struct executor *ex, uint64_t from, struct wire_re
 /* What keeps this node from executing a request of a proxy now? EXEC_UNDECIDED: nothing. */
 enum exec_outcome proxy_judge(const struct executor *ex, const struct exec_request *request,
                               const struct store_request *input);
+/* Send the call to the node of a proxy's request, ahead of the reply. */
+void proxy_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc);
 /* A session of that node says STOP, or GO. */
 void proxies_stop(struct executor *ex, uint64_t peer, uint64_t session, bool stop);
 /* All sessions of that node go on, since their STOP was for requests that they gave up. */

@@ -133,7 +133,7 @@ static void claim_reads(struct executor *ex, const struct exec_request *write, u
             forward_remove(ex, read);
         }
         queue_hand_out(read, EXEC_RIDER);
-        read->is_look = true; /* the leader has counted it */
+        read->is_look = read->is_look || read->is_counted;
         read->number = record;
         list_push(before, &read->link);
         before = &read->link;
@@ -156,6 +156,13 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
     write->may_be_executed = false;
     write->number = record;
     write->is_answered = stamp->kind == STORE_STAMP_REPLY;
+    if (write->is_answered) { /* others are counted when they are applied */
+        const struct iovec reply = stamp->reply;
+        calls_answered(
+            ex, write,
+            &(struct wire_reply){
+                .outcome = EXEC_EXECUTED, .recorded = true, .bytes = reply.iov_base, .len = (uint32_t)reply.iov_len});
+    }
     struct store_reply *kept = write->is_answered ? queue_keep_reply(write) : NULL;
     if (kept != NULL) {
         struct reply_reader reader;

@@ -43,6 +43,7 @@ void reply_queue_init(struct reply_queue *q)
 {
     *q = (struct reply_queue){.peer = 0};
     resp_buffer_init(&q->frame);
+    resp_buffer_init(&q->calls);
 }
 
 static void waiting_free(struct reply_queue *q)
@@ -56,6 +57,7 @@ void reply_queue_fini(struct reply_queue *q)
 {
     waiting_free(q);
     resp_buffer_fini(&q->frame);
+    resp_buffer_fini(&q->calls);
 }
 
 void reply_queue_drop(struct reply_queue *q)
@@ -132,8 +134,21 @@ static bool frame_send(const struct executor_config *config, struct reply_queue 
     return waiting_add(config, q);
 }
 
+void reply_queue_send_calls(struct reply_queue *q, const struct executor_config *config)
+{
+    if (q->calls_count == 0) {
+        return;
+    }
+    if (!q->calls.failed && link_takes(config, q, q->calls.len)) {
+        (void)wire_send(config->env, q->peer, WIRE_CALLS, 0, q->calls_count, &q->calls);
+    }
+    q->calls_count = 0;
+    resp_buffer_clear(&q->calls);
+}
+
 void reply_queue_flush(struct reply_queue *q, const struct executor_config *config)
 {
+    reply_queue_send_calls(q, config);
     if (!waiting_send(config, q)) {
         waiting_free(q);
         q->lost = true;

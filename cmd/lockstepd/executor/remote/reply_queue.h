@@ -11,8 +11,10 @@
 struct reply_queue {
     /* public */
     uint64_t peer;
-    struct resp_buffer frame;     /* that is being filled ... */
-    uint32_t frame_count;         /* ... and the replies in it */
+    struct resp_buffer frame; /* that is being filled ... */
+    uint32_t frame_count;     /* ... and the replies in it */
+    struct resp_buffer calls; /* the same for reports of calls (calls.h) */
+    uint32_t calls_count;
     unsigned sessions;            /* the owner's: those that will write here */
     uint64_t node_session, floor; /* the owner's: as the peer has named them last (recovery.h) */
     /* private */
@@ -23,7 +25,9 @@ struct reply_queue {
 
 void reply_queue_init(struct reply_queue *queue);
 void reply_queue_fini(struct reply_queue *queue);
-/* Complete the frame, and give the link what it takes now. */
+/* Give the reports to the link, or drop them if it takes nothing now. */
+void reply_queue_send_calls(struct reply_queue *queue, const struct executor_config *config);
+/* The same, then complete the frame, and give the link what it takes now. */
 void reply_queue_flush(struct reply_queue *queue, const struct executor_config *config);
 /* The link broke or is new: drop the complete frames. The peer need not be told. */
 void reply_queue_drop(struct reply_queue *queue);

@@ -47,7 +47,7 @@ static enum exec_outcome outcome_of(uint32_t flags)
 }
 
 struct head {
-    uint8_t channel, version, type, reserved;
+    uint8_t channel, version, type, wants;
     uint32_t count;
     uint64_t subject;
 };
@@ -66,6 +66,14 @@ struct reply_item {
     uint32_t len, flags;
 };
 static_assert(sizeof(struct reply_item) == 24, "wire format");
+
+struct call_item {
+    uint64_t number, ns;
+    uint32_t len;
+    uint8_t flags, database, reserved[2];
+};
+static_assert(sizeof(struct call_item) == 24, "wire format");
+enum { CALL_SAMPLE = 1u << 0, CALL_FAILED = 1u << 1, CALL_SCRIPTED = 1u << 2, CALL_CUT = 1u << 3 };
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
@@ -128,6 +136,27 @@ void wire_reply_end(struct resp_buffer *items, size_t at, const struct wire_repl
     pad(items, item.len);
 }
 
+void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc)
+{
+    struct call_item item = {.number = call->number,
+                             .ns = call->ns,
+                             .flags =
+                                 (uint8_t)((call->is_sample ? CALL_SAMPLE : 0) | (call->failed ? CALL_FAILED : 0) |
+                                           (call->is_scripted ? CALL_SCRIPTED : 0) | (call->is_cut ? CALL_CUT : 0)),
+                             .database = call->database};
+
+    for (unsigned i = 0; i < argc; i++) {
+        item.len += (uint32_t)(sizeof(uint32_t) + argv[i].iov_len);
+    }
+    resp_buffer_append(items, &item, sizeof item);
+    for (unsigned i = 0; i < argc; i++) {
+        const uint32_t len = (uint32_t)argv[i].iov_len;
+        resp_buffer_append(items, &len, sizeof len);
+        resp_buffer_append(items, argv[i].iov_base, len);
+    }
+    pad(items, item.len);
+}
+
 bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t subject, uint32_t count,
                const struct resp_buffer *items)
 {
@@ -153,7 +182,7 @@ bool wire_send_requests(struct env *env, uint64_t peer, const struct wire_route 
     struct {
         struct head head;
         uint64_t words[3];
-    } front = {{EXECUTOR_CHANNEL, VERSION, (uint8_t)type, 0, count, route->term},
+    } front = {{EXECUTOR_CHANNEL, VERSION, (uint8_t)type, (uint8_t)route->wants, count, route->term},
                {route->prefixes, route->node_session, route->floor}};
     const struct iovec pieces[2] = {{&front, sizeof front.head + route_words(type) * sizeof(uint64_t)},
                                     {items->data, items->len}};
@@ -184,9 +213,9 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
     memcpy(words, reader->at, bytes);
     reader->at += bytes;
     reader->left -= bytes;
-    reader->route = (struct wire_route){head.subject, words[0], words[1], words[2]};
+    reader->route = (struct wire_route){head.subject, words[0], words[1], words[2], head.wants};
     return head.channel == EXECUTOR_CHANNEL && head.version == VERSION && head.type >= WIRE_REQUEST &&
-           head.type <= WIRE_USES;
+           head.type <= WIRE_SCRIPT;
 }
 
 /* The fixed part of an item, which ends with the length of what follows and 4 more bytes. */
@@ -264,6 +293,49 @@ bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply)
                                  .len = len};
     reader->malformed = reply->recorded && !reply_check(bytes, len);
     return !reader->malformed;
+}
+
+static_assert(offsetof(struct request_item, len) == offsetof(struct call_item, len), "next_item reads both");
+
+bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
+{
+    struct call_item item;
+    uint32_t left, len;
+    const uint8_t *at = next_item(reader, &item, &left);
+
+    if (at == NULL) {
+        return false;
+    }
+    *call = (struct wire_call){.number = item.number,
+                               .ns = item.ns,
+                               .is_sample = (item.flags & CALL_SAMPLE) != 0,
+                               .failed = (item.flags & CALL_FAILED) != 0,
+                               .is_scripted = (item.flags & CALL_SCRIPTED) != 0,
+                               .is_cut = (item.flags & CALL_CUT) != 0,
+                               .database = item.database,
+                               .words = at};
+    while (left >= sizeof len) {
+        memcpy(&len, at, sizeof len);
+        if (len > left - sizeof len) {
+            break;
+        }
+        at += sizeof len + len;
+        left -= (uint32_t)sizeof len + len;
+        call->argc++;
+    }
+    reader->malformed = left > 0;
+    return !reader->malformed;
+}
+
+void wire_call_words(const struct wire_call *call, struct iovec *argv)
+{
+    const uint8_t *at = call->words;
+
+    for (uint32_t i = 0, len; i < call->argc; i++) {
+        memcpy(&len, at, sizeof len);
+        argv[i] = (struct iovec){(void *)(uintptr_t)(at + sizeof len), len};
+        at += sizeof len + len;
+    }
 }
 
 bool wire_is_complete(const struct wire_reader *reader)

@@ -25,7 +25,15 @@ enum wire_type {
     WIRE_JUDGED,   /* as WIRE_REQUEST, in a group with prefixes */
     WIRE_BUSY,     /* the leader works on something long, and will answer. Since feature level 3 */
     WIRE_NUMBERED, /* as WIRE_JUDGED, with a node session. Since feature level 8 */
-    WIRE_USES      /* keys that a follower has read. Since feature level 8 */
+    WIRE_USES,     /* keys that a follower has read. Since feature level 8 */
+    WIRE_CALLS,    /* commands that the leader has executed for requests (calls.h). Since feature level 8 */
+    WIRE_SCRIPT    /* how long the leader's script has run (long_script.h). Since feature level 8 */
+};
+
+/* What the sender of numbered requests wants to be told in WIRE_CALLS. */
+enum wire_wants {
+    WIRE_WANTS_TIMES = 1u << 0, /* of all calls, not only of samples and long ones */
+    WIRE_WANTS_WORDS = 1u << 1  /* all arguments of what scripts call */
 };
 
 /* How a request is written. */
@@ -42,6 +50,7 @@ struct wire_route {
     uint64_t prefixes;     /* the digest of the prefixes by which the requests were judged; 0: there are none */
     uint64_t node_session; /* within which the writes are numbered; 0: they are not */
     uint64_t floor;        /* writes of that session with lower numbers must not be executed any more */
+    uint64_t wants;        /* bits of enum wire_wants */
 };
 
 struct wire_request {
@@ -66,6 +75,19 @@ struct wire_reply {
     uint32_t len;
 };
 
+struct wire_call {
+    uint64_t number; /* of the request */
+    uint64_t ns;     /* 0: it was not timed */
+    bool is_sample;  /* meter_call.is_sample */
+    bool failed;
+    bool is_scripted; /* a script has called it ... */
+    uint8_t database; /* ... in this database */
+    bool is_cut;      /* only the first words are there */
+    /* When it is received. 0: the call is the request itself. */
+    uint32_t argc;
+    const uint8_t *words; /* for wire_call_words */
+};
+
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
 void wire_request_append(struct resp_buffer *items, const struct wire_request *request);
@@ -77,6 +99,8 @@ void wire_reply_end(struct resp_buffer *items, size_t item, const struct wire_re
 size_t wire_reply_len(const struct resp_buffer *items, size_t item);
 /* Keep only the first `len` bytes of that reply. */
 void wire_reply_cut(struct resp_buffer *items, size_t item, size_t len);
+
+void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc);
 
 /* `subject` is the term or the session in the head; `items` may be NULL. False: nothing was given to the link. */
 bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t subject, uint32_t count,
@@ -104,6 +128,9 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
 /* The next item; its bytes are borrowed from the frame. False: there is none, or the frame is malformed. */
 bool wire_next_request(struct wire_reader *reader, struct wire_request *request);
 bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply);
+bool wire_next_call(struct wire_reader *reader, struct wire_call *call);
+/* Fills `call.argc` words, which are borrowed from the frame. */
+void wire_call_words(const struct wire_call *call, struct iovec *argv);
 /* Has the whole frame been read, and was it well-formed? */
 bool wire_is_complete(const struct wire_reader *reader);
 

@@ -62,9 +62,10 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
     assert(request->state == EXEC_WRITE);
     prefetch_request(request->link.next);
     a->revision = store_revision(ex->config.store);
-    /* The effects of scripts are not what clients have sent, and neither are commands of the node itself. */
-    a->is_metered = a->batch != NULL && ex->config.meter != NULL && !request->is_answered && !request->is_look &&
-                    request->session != &ex->own;
+    /* The effects of scripts are not what clients have sent, and neither are commands of the node itself. A follower
+     * may apply a request of its own before the leader has reported it. */
+    a->is_metered = (a->batch != NULL || !request->is_counted) && ex->config.meter != NULL && !request->is_answered &&
+                    !request->is_look && request->session != &ex->own;
     a->sink = request->is_answered ? NULL : queue_reply(request);
     ex->work.request = request;
     return a->sink;
@@ -75,7 +76,7 @@ static void executes_cb(void *ctx, const struct store_command *command)
     const struct applying *a = ctx;
 
     if (a->is_metered) {
-        exec_meter_begin(a->executor, command, a->sink);
+        exec_meter_begin(a->executor, a->request->session, command, a->sink);
     }
 }
 
@@ -83,9 +84,9 @@ static void executed_cb(void *ctx, const struct store_command *command, const st
 {
     const struct applying *a = ctx;
 
-    if (a->is_metered && meter_end(a->executor->config.meter, a->sink != NULL && a->sink->has_error)) {
-        exec_meter_stop(a->executor, a->request->session,
-                        &(struct store_request){.command = command, .argv = argv, .argc = argc}, a->sink);
+    if (a->is_metered) {
+        const struct store_request in = {.command = command, .argv = argv, .argc = argc};
+        exec_meter_end(a->executor, &(struct exec_metered){a->request->session, a->request, &in, a->sink});
     }
 }
 

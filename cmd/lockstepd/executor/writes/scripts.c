@@ -62,6 +62,22 @@ static void calls_cb(void *ctx, const struct store_command *command)
     }
 }
 
+/* This node's monitors see the call in any case. */
+static void called_cb(void *ctx, const struct store_script_call *call, bool failed)
+{
+    const struct executor *ex = ctx;
+    const struct store_script_node *node = ex->config.script_node;
+    const bool reports = ex->scripts.request->session->reports;
+
+    node->observe(node->ctx, call,
+                  SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
+    if (reports) {
+        calls_report(ex->scripts.request,
+                     (struct wire_call){.is_scripted = true, .failed = failed, .database = (uint8_t)call->database},
+                     call->argv, call->argc);
+    }
+}
+
 static const char *check_user_cb(void *ctx, const struct iovec *argv, unsigned argc)
 {
     const struct executor *ex = ctx;
@@ -90,10 +106,15 @@ static enum store_trial_result run_one(struct scripts *s, const struct store_req
 }
 
 /* The commands of a transaction are not timed one by one here. */
-static void count_transaction(struct meter *meter, const struct store_request *request)
+static void count_transaction(struct meter *meter, const struct exec_request *owner,
+                              const struct store_request *request)
 {
     for (unsigned i = 0; i < request->n_commands; i++) {
         const struct store_queued *queued = &request->commands[i];
+        if (owner->session->reports) {
+            calls_report(owner, (struct wire_call){.ns = 0}, queued->argv, queued->argc);
+            continue;
+        }
         const struct store_command *command = store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
         meter_count(meter, meter_row_of(meter, meter_find(command, queued->argv, queued->argc)), 1, false);
     }
@@ -106,21 +127,21 @@ static enum store_trial_result run_metered(struct executor *ex, const struct exe
                                            struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
-    struct meter *meter = session != &ex->own ? ex->config.meter : NULL;
+    struct meter *meter = session != &ex->own && !s->request->is_look ? ex->config.meter : NULL;
 
     if (meter == NULL) {
         return run_one(s, request, scripts_left, effects);
     }
     if (request->command != NULL) {
-        exec_meter_begin(ex, store_command_measured(request->command, request->argv, request->argc),
+        exec_meter_begin(ex, session, store_command_measured(request->command, request->argv, request->argc),
                          &s->batch->replies.reply);
     }
     const enum store_trial_result result = run_one(s, request, scripts_left, effects);
     const bool is_done = result == STORE_TRIAL_ANSWERED && !s->gives_up;
     if (is_done && request->command == NULL) {
-        count_transaction(meter, request);
+        count_transaction(meter, s->request, request);
     } else if (is_done) {
-        exec_meter_end(ex, session, request, &s->batch->replies.reply);
+        exec_meter_end(ex, &(struct exec_metered){session, s->request, request, &s->batch->replies.reply});
     } else {
         meter_undo(meter);
     }
@@ -237,6 +258,31 @@ void scripts_give_up(struct executor *ex)
     s->gives_up = false;
 }
 
+enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us)
+{
+    const struct scripts *s = &ex->scripts;
+    const bool runs = scripts_are_running(ex) && s->batch->effects == NULL && !s->killed;
+
+    *since_us = runs ? s->request_us : 0;
+    return !runs ? EXEC_NO_SCRIPT : store_scripts_run_function(s->engine) ? EXEC_FUNCTION : EXEC_SCRIPT;
+}
+
+bool scripts_describe(struct executor *ex, struct exec_request *request, const struct store_request *in)
+{
+    uint64_t since_us;
+
+    if (in->argc != 2 || !arg_is(in->argv[0], "function") || !arg_is(in->argv[1], "stats") ||
+        scripts_running(ex, &since_us) != EXEC_FUNCTION) {
+        return false;
+    }
+    struct store_reply *reply = queue_keep_reply(request);
+    if (reply != NULL) {
+        store_scripts_describe(ex->scripts.engine, (exec_now_us(ex) - since_us) / 1000, reply);
+    }
+    queue_answered_at_once(request);
+    return true;
+}
+
 const char *scripts_kill(struct executor *ex, const struct store_request *in)
 {
     if (in->argc != 2 || !arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few words */
@@ -328,8 +374,12 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
 
 bool scripts_init(struct executor *ex)
 {
-    const struct store_script_host host = {
-        .ask = ask_cb, .node = ex->config.script_node, .calls = calls_cb, .check_user = check_user_cb, .ctx = ex};
+    const struct store_script_host host = {.ask = ask_cb,
+                                           .node = ex->config.script_node,
+                                           .calls = calls_cb,
+                                           .called = called_cb,
+                                           .check_user = check_user_cb,
+                                           .ctx = ex};
     struct scripts *s = &ex->scripts;
 
     s->engine = store_scripts_new(ex->config.store, &host);

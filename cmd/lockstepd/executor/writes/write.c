@@ -101,6 +101,8 @@ bool write_submit(struct executor *ex, struct exec_request *request, const struc
         const char *killed = scripts_kill(ex, in);
         if (killed != NULL) {
             queue_refuse(request, killed);
+        }
+        if (killed != NULL || scripts_describe(ex, request, in)) {
             return true;
         }
     }

@@ -1,14 +1,63 @@
 #include "cmd/lockstepd/session/waiting/client_pause.h"
 
-#include <string.h>
+#include <stdlib.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/script.h"
 
 /* A long pause ends after a year. */
 #define PAUSE_MS_MAX ((int64_t)366 * 86400 * 1000)
+
+/* --- What a pause of writes holds --------------------------------------------------------------------------------- */
+
+enum hold { HOLD_NOT, HOLD_BY_FLAGS /* of a script, which the leader knows */, HOLD };
+
+/* As in Redis, PFCOUNT counts as a write: its key is specified so. */
+static enum hold hold_of_command(struct store_queued words)
+{
+    const struct store_command *command = store_command_find(words.argv[0].iov_base, words.argv[0].iov_len);
+
+    if (command == NULL || !store_command_arity_ok(command, words.argc)) {
+        return HOLD_NOT;
+    }
+    command = store_command_as_read(command, words.argv, words.argc);
+    if ((command->flags & COMMAND_SCRIPT) == 0) {
+        return exec_may_change(command) || (command->keys[0].use & KEY_RW) != 0 ? HOLD : HOLD_NOT;
+    }
+    if (command->keys[0].use != 0) {
+        return exec_may_change(command) ? HOLD_BY_FLAGS : HOLD_NOT;
+    }
+    return (store_command_measured(command, words.argv, words.argc)->flags & COMMAND_WRITE) != 0 ? HOLD : HOLD_NOT;
+}
+
+static bool is_exec(const struct store_queued *request)
+{
+    return arg_is(request->argv[0], "exec");
+}
+
+static unsigned count_commands(const struct session *s, const struct store_queued *request)
+{
+    return is_exec(request) ? multi_count(s) : 1;
+}
+
+static struct store_queued command_at(const struct session *s, const struct store_queued *request, unsigned i)
+{
+    return is_exec(request) ? multi_command(s, i) : *request;
+}
+
+static enum hold hold_of(const struct session *s, const struct store_queued *request)
+{
+    enum hold most = HOLD_NOT;
+
+    for (unsigned i = 0; i < count_commands(s, request) && most != HOLD; i++) {
+        const enum hold hold = hold_of_command(command_at(s, request, i));
+        most = hold > most ? hold : most;
+    }
+    return most;
+}
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
@@ -22,14 +71,40 @@ static void try_cb(struct wait *wait)
     }
 }
 
-static bool writes(const struct session *s, const struct client_request *request)
+static void pass_cb(struct wait *wait)
 {
-    const struct command_entry *entry = request->entry;
+    struct client_pause *pause = &wait->session->owner->pause;
 
-    if (strcmp(entry->name, "exec") == 0) {
-        return multi_writes(s);
+    pause->passes = wait->session;
+    dispatch_again(wait);
+    pause->passes = NULL;
+}
+
+static void read_flags_cb(struct wait *wait, struct wait_reply *reply)
+{
+    wait->run = reply->first.kind == REPLY_INTEGER && reply->first.integer == 0 ? pass_cb : try_cb;
+    wait_go(wait);
+}
+
+static void ask_for_flags_cb(struct wait *wait)
+{
+    const struct store_queued request = {.argv = wait->argv, .argc = wait->argc};
+    const unsigned n = count_commands(wait->session, &request);
+    struct iovec *argv = malloc((1 + 2 * (size_t)n) * sizeof *argv);
+    unsigned argc = 0;
+
+    if (argv != NULL) {
+        argv[argc++] = (struct iovec){(void *)(uintptr_t)SCRIPT_WRITES_COMMAND, sizeof SCRIPT_WRITES_COMMAND - 1};
     }
-    return entry->stored && exec_may_change(store_command_as_read(entry->row, request->argv, request->argc));
+    for (unsigned i = 0; i < n && argv != NULL; i++) {
+        const struct store_queued words = command_at(wait->session, &request, i);
+        if (hold_of_command(words) == HOLD_BY_FLAGS) {
+            argv[argc++] = words.argv[0];
+            argv[argc++] = words.argv[1];
+        }
+    }
+    wait_ask(wait, &(struct wait_question){.reader = read_flags_cb, .argv = argv, .argc = argc, .is_look = true});
+    free(argv);
 }
 
 /* In Redis CLIENT UNPAUSE waits, too, if everything is paused. Then nobody could end the pause. Before it, a new client
@@ -44,8 +119,19 @@ bool client_pause_takes(struct session *s, struct client_request *request)
 {
     const struct client_pause *pause = &s->owner->pause;
 
-    return pause->end_ms != 0 && !ends_pauses(request) && (pause->all || writes(s, request)) &&
-           dispatch_later(s, request, try_cb);
+    if (pause->end_ms == 0 || ends_pauses(request)) {
+        return false;
+    }
+    const enum hold hold =
+        pause->all ? HOLD : hold_of(s, &(struct store_queued){.argv = request->argv, .argc = request->argc});
+    if (hold == HOLD_BY_FLAGS) {
+        const bool asks = pause->passes != s && dispatch_later(s, request, ask_for_flags_cb);
+        if (asks) {
+            s->wait->looks = true;
+        }
+        return asks;
+    }
+    return hold == HOLD && dispatch_later(s, request, try_cb);
 }
 
 /* --- The pause ---------------------------------------------------------------------------------------------------- */

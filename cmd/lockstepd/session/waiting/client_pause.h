@@ -12,7 +12,8 @@ struct client_pause {
     /* public, read only */
     uint64_t end_ms; /* scale of uv_now; 0: there is no pause */
     /* private */
-    bool all; /* not only writes */
+    bool all;                     /* not only writes */
+    const struct session *passes; /* whose request is being routed, and has only scripts that do not write */
     struct timeout timeout;
 };
 

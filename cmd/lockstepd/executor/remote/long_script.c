@@ -1,0 +1,64 @@
+#include "cmd/lockstepd/executor/remote/long_script.h"
+
+#include "cmd/lockstepd/executor/internal.h"
+
+#define TELL_LEVEL 8u /* the feature level from which on all nodes know the frame */
+#define TELLS_PER_TIMEOUT 4u
+#define KIND_BITS 2u /* of the frame's subject; the others are milliseconds */
+
+static uint64_t timeout_us(const struct executor *ex)
+{
+    return (uint64_t)ex->config.election_timeout_ms * 1000;
+}
+
+void long_script_tell(struct executor *ex)
+{
+    struct long_script *l = &ex->long_script;
+    uint64_t since_us;
+    const enum exec_script kind = scripts_running(ex, &since_us);
+
+    if ((kind == EXEC_NO_SCRIPT && l->told_since_us == 0) || replica_feature_level(ex->replica) < TELL_LEVEL) {
+        return;
+    }
+    const uint64_t now_us = exec_now_us(ex);
+    if (since_us == l->told_since_us && now_us < l->told_us + timeout_us(ex) / TELLS_PER_TIMEOUT) {
+        return;
+    }
+    l->told_since_us = since_us;
+    l->told_us = now_us;
+    const uint64_t subject = kind == EXEC_NO_SCRIPT ? 0 : (now_us - since_us) / 1000 << KIND_BITS | kind;
+    for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
+        (void)wire_send(ex->config.env, ex->proxies.replies[i].peer, WIRE_SCRIPT, subject, 0, NULL);
+    }
+}
+
+bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_reader *reader)
+{
+    struct long_script *l = &ex->long_script;
+    const uint64_t kind = reader->subject & ((1u << KIND_BITS) - 1);
+
+    if (kind > EXEC_FUNCTION || !wire_is_complete(reader)) {
+        return false;
+    }
+    l->kind = (enum exec_script)kind;
+    l->leader = from;
+    l->heard_us = exec_now_us(ex);
+    l->ran_ms = reader->subject >> KIND_BITS;
+    return true;
+}
+
+enum exec_script executor_long_script(const struct executor *ex, uint64_t ms)
+{
+    const struct long_script *l = &ex->long_script;
+    uint64_t since_us;
+    const enum exec_script own = scripts_running(ex, &since_us);
+
+    if (own != EXEC_NO_SCRIPT) {
+        return (exec_now_us(ex) - since_us) / 1000 >= ms ? own : EXEC_NO_SCRIPT;
+    }
+    if (l->kind == EXEC_NO_SCRIPT || l->leader != route_leader(ex)) {
+        return EXEC_NO_SCRIPT;
+    }
+    const uint64_t age_us = exec_now_us(ex) - l->heard_us;
+    return age_us < timeout_us(ex) && l->ran_ms + age_us / 1000 >= ms ? l->kind : EXEC_NO_SCRIPT;
+}
