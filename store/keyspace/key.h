@@ -7,7 +7,8 @@
  *   name length  1 or 4 bytes
  *   value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
- *   place        4 bytes, index in the heap of deadlines: both only if the key or a field has a deadline
+ *   place        4 bytes, index in the heap of deadlines: both only if the key or a field has a deadline. A value
+ *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
  *   name, value
  *
  * Nothing is aligned: with short values the header is what counts. */
@@ -24,6 +25,7 @@
 enum { KEY_LOCK = 7 };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
 enum { KEY_IN_PIECES = KEY_LARGE };
+enum { KEY_WIDEST = 2 }; /* the width of a value length of 4 bytes */
 
 struct large;
 
@@ -71,7 +73,7 @@ static inline void key_view(const struct key *key, struct key_view *view)
         at += 4;
     }
     view->deadline = at;
-    at += key->info & KEY_HAS_DEADLINE ? KEY_DEADLINE_BYTES : 0;
+    at += key->info & (KEY_HAS_DEADLINE | KEY_WIDEST << KEY_VALUE_WIDTH_SHIFT) ? KEY_DEADLINE_BYTES : 0;
     view->name = at;
     view->value = at + view->name_len;
     view->bytes = (size_t)(view->value - (uint8_t *)key) + view->value_len;
@@ -85,14 +87,14 @@ static inline unsigned key_type_exact(const struct key *key)
 
 static inline unsigned key_value_width(size_t value_len)
 {
-    return value_len <= UINT8_MAX ? 0 : value_len <= UINT16_MAX ? 1 : 2;
+    return value_len <= UINT8_MAX ? 0 : value_len <= UINT16_MAX ? 1 : KEY_WIDEST;
 }
 
 /* Bytes before the name. */
 static inline size_t key_header_bytes(size_t name_len, size_t value_len, bool has_deadline)
 {
     return offsetof(struct key, rest) + (name_len <= UINT8_MAX ? 1u : 4u) + ((size_t)1 << key_value_width(value_len)) +
-           (has_deadline ? KEY_DEADLINE_BYTES : 0u);
+           (has_deadline || key_value_width(value_len) == KEY_WIDEST ? KEY_DEADLINE_BYTES : 0u);
 }
 
 static inline uint64_t key_revision_get(const struct key *key)

@@ -38,6 +38,13 @@ static bool use_nothing(const struct ranges *r, const struct iovec *argv, unsign
     return true;
 }
 
+/* A value of another length is neither read nor removed. */
+static bool use_if_equal(const struct ranges *r, const struct iovec *argv, unsigned argc)
+{
+    (void)argc;
+    return argv[2].iov_len != r->len;
+}
+
 static bool use_range(const struct ranges *r, const struct iovec *argv, unsigned argc)
 {
     return use_between(r, argv + 2, argc - 2);
@@ -118,7 +125,7 @@ bool ranges_of_command(const struct ranges *ranges, const struct store_command *
         {"ttl", use_nothing},         {"pttl", use_nothing},      {"expiretime", use_nothing},
         {"pexpiretime", use_nothing}, {"expire", use_nothing},    {"pexpire", use_nothing},
         {"expireat", use_nothing},    {"pexpireat", use_nothing}, {"persist", use_nothing},
-        {"setnx", use_nothing},       {"msetnx", use_nothing},
+        {"setnx", use_nothing},       {"msetnx", use_nothing},    {"delifeq", use_if_equal},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (strcmp(rows[i].name, command->name) == 0) {

@@ -2,7 +2,7 @@
 
 Each server is measured with 1,000 and with --elements keys, beside one value of each type with as many elements. The cost
 is the CPU time of the server's main thread; Lockstep runs as one node, without snapshots.
-Commands whose cost grows more than three times as fast as the peer's are listed."""
+Commands whose cost grows more than three times as fast as the peer's are listed; the exit code is 1 if one has no reason."""
 
 import os
 import socket
@@ -15,6 +15,7 @@ from values import Own, Peer, find_peer
 
 SMALL = 1000
 FACTOR = 3
+NOISE_US = 3.0  # smaller costs count as this one
 CHUNK = 5000  # elements that one script adds
 FILL = """for i = tonumber(ARGV[1]), tonumber(ARGV[2]) do
     local m = string.format('%07d', i)
@@ -79,6 +80,15 @@ XGROUP CREATE stream h 500; XGROUP DESTROY stream h|XREADGROUP GROUP g c COUNT 1
 XACK stream g 999-9|XDEL stream 999-9|XADD stream * f v; XTRIM stream MAXLEN 99999999|XTRIM stream MINID 1
 XSETID stream 99999999999999-0|PUBLISH channel x|SPUBLISH channel x
 """
+# Why the cost of the rows that begin so may grow faster. docs/BENCHMARKS.md has the same.
+REASONS = {
+    ("RENAME str",): "a string lies behind its name in one block, so RENAME copies it, and hashes it for the digest",
+    ("COPY str", "BITOP"): "linear in both servers; the old and the new string are hashed for the digest, too",
+    ("BITPOS str 1 (script)", "BITCOUNT str (script)"): "a script first copies the range that the command may read",
+    ("HGETALL hash (script)", "HKEYS hash (script)", "HVALS hash (script)", "SMEMBERS set (script)",
+     "SUNION set few (script)", "ZUNION 2 zset zfew (script)"):
+        "linear in both servers; a million Lua strings miss the processor's cache",
+}
 # Executes the commands in ARGV, each after the number of its words.
 SCRIPT = """local at = 1
 while at < #ARGV do
@@ -173,19 +183,22 @@ def run(args: Any, say: Callable[[str], None]) -> int:
     own = [measure(Own(directory, 1), n) for n in (SMALL, args.elements)]
     peer = [measure(Peer(path, directory), n) for n in (SMALL, args.elements)]
     say(f"CPU time in us with {SMALL} and {args.elements} elements: Lockstep, {os.path.basename(path)}; ratio of growth")
-    listed, refused = [], []
+    listed: list[tuple[str, str | None]] = []
+    refused = []
     for key in own[0]:
         name = key[0] + (" (script)" if key[1] else "")
         costs = [cost for each in own + peer if (cost := each[key]) is not None]
         if len(costs) < 4:
             refused.append(name)
             continue
-        ratio = costs[1] / costs[0] / (costs[3] / costs[2])
+        small, large, peer_small, peer_large = (max(cost, NOISE_US) for cost in costs)
+        ratio = large / small / max(1.0, peer_large / peer_small)  # a peer that gets faster is taken as constant
         line = f"{name:<72}" + "".join(f"{cost:11.1f}" for cost in costs) + f"{ratio:8.1f}"
         say(line)
-        listed += [line] if ratio > FACTOR else []
+        if ratio > FACTOR and large > peer_large:
+            listed.append((line, next((why for names, why in REASONS.items() if name.startswith(names)), None)))
     say(f"\nRefused by one of the servers: {', '.join(refused) or 'none'}")
-    say(f"\nGrows more than {FACTOR} times as fast: {len(listed)} of {len(own[0]) - len(refused)}")
-    for line in listed:
-        say(line)
-    return 0
+    say(f"\nGrows more than {FACTOR} times as fast, and ends up slower: {len(listed)} of {len(own[0]) - len(refused)}")
+    for line, reason in listed:
+        say(f"{line}\n    {reason or 'NO REASON'}")
+    return 0 if all(reason for _, reason in listed) else 1

@@ -77,14 +77,11 @@ START_TEST(small_changes_cost_little)
     const struct store_pause pause = {.ask = ask_cb};
     struct store *store = probe_store(1);
     tell(store, "SETRANGE bits 20000000 x");
-    tell(store, "PEXPIREAT bits 100000"); /* makes room for the deadline */
     store_set_pause(store, &pause);
     for (unsigned i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         n_asked = 0;
         tell(store, lines[i]);
-        if (strcmp(lines[i], "PERSIST bits") != 0) {
-            ck_assert_msg(n_asked <= 1, "%s: asked %u times", lines[i], n_asked);
-        }
+        ck_assert_msg(n_asked <= 1, "%s: asked %u times", lines[i], n_asked);
         check(store);
     }
     store_free(store);

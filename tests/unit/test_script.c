@@ -510,7 +510,8 @@ START_TEST(a_part_of_a_long_string_costs_no_copy_of_it)
     n_asked = 0;
     ck_assert_str_eq(
         eval("redis.call('SETBIT', 'key', 9, 1) redis.call('BITFIELD', 'key', 'INCRBY', 'u8', '#70000', 1) "
-             "redis.call('STRLEN', 'key') return redis.call('GETRANGE', 'key', -1, -1)"),
+             "redis.call('STRLEN', 'key') redis.call('DELIFEQ', 'key', 'x') redis.call('EXPIRE', 'key', 9) "
+             "return redis.call('GETRANGE', 'key', -1, -1)"),
         "$x");
     ck_assert_uint_le(n_asked, 1);
 }

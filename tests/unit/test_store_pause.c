@@ -88,9 +88,8 @@ END_TEST
 /* The owner is asked at least once for each megabyte that is touched. */
 START_TEST(writes_of_large_values_pause)
 {
-    static const char *const commands[] = {
-        "SETRANGE key0 20000000 x", "COPY key0 key1", "RENAME key1 key2", "EXPIRE key2 1000",
-        "SETRANGE key2 30000000 z", "GETSET key2 1",  "DEL key0"};
+    static const char *const commands[] = {"SETRANGE key0 20000000 x", "COPY key0 key1", "RENAME key1 key2",
+                                           "SETRANGE key2 30000000 z", "GETSET key2 1",  "DEL key0"};
     for (unsigned i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         n_asked = 0;
         digest_before = store_digest(probe.store);

@@ -127,7 +127,7 @@ static uint8_t byte_in(const uint8_t *bytes, uint64_t at, struct bit_range range
     return (uint8_t)(ones ? bytes[at] | (~mask & 0xff) : bytes[at] & mask);
 }
 
-static uint64_t count_bytes(const uint8_t *bytes, uint64_t n)
+__attribute__((always_inline)) static inline uint64_t count_words(const uint8_t *bytes, uint64_t n)
 {
     uint64_t count = 0, word;
     for (; n >= sizeof word; n -= sizeof word, bytes += sizeof word) {
@@ -138,6 +138,24 @@ static uint64_t count_bytes(const uint8_t *bytes, uint64_t n)
         count += (uint64_t)__builtin_popcount(*bytes++);
     }
     return count;
+}
+
+#ifdef __x86_64__
+/* Not every x86-64 has the instruction, so the compiler calls a function for each word unless it is told otherwise. */
+__attribute__((target("popcnt"))) static uint64_t count_words_fast(const uint8_t *bytes, uint64_t n)
+{
+    return count_words(bytes, n);
+}
+#endif
+
+static uint64_t count_bytes(const uint8_t *bytes, uint64_t n)
+{
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("popcnt")) {
+        return count_words_fast(bytes, n);
+    }
+#endif
+    return count_words(bytes, n);
 }
 
 static uint64_t count_bits(struct store_call *call, const uint8_t *bytes, struct bit_range range)

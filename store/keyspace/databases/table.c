@@ -623,6 +623,9 @@ static unsigned segment_scan(const struct segment *segment, unsigned from, void 
             break;
         }
         found = slot_tag(slot);
+        for (unsigned ahead = place + WALK_AHEAD; ahead < place + WALK_AHEAD + 2 && ahead < capacity; ahead++) {
+            __builtin_prefetch(slot_key(segment->slots[ahead])); /* two, since empty slots fetch none */
+        }
         each(ctx, slot_key(slot));
     }
     return found;
