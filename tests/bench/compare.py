@@ -1,7 +1,7 @@
 """Scenario "compare": Lockstep beside Valkey, Redis and etcd. This file measures; report.py presents the results.
 
-In each round every system starts on empty data, runs all its loads and stops. The order of the systems rotates, so that a
-drift of the machine hits all alike."""
+In each round all systems start on empty data, and get each load one right after the other, in an order that rotates. The
+speed of a virtual machine drifts within seconds, so the runs that a ratio compares must be close together."""
 
 import collections
 import concurrent.futures
@@ -11,6 +11,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, NamedTuple
 
 import encrypted
@@ -42,20 +43,20 @@ TYPES = [Load("HGET", ["HGET hash {key}"], fill=HSET), Load("HSET", [HSET], fill
          Load("XADD", ["XADD stream MAXLEN ~ 1000 * field {value}"]),
          Load("EVAL of SET and GET", ["EVAL redis.call('SET',KEYS[1],ARGV[1])return(redis.call('GET',KEYS[1])) "
                                       "1 {key} {value}"])]
-TRANSFER = Load("LEDGER.TRANSFER", [ledger.RANDOM])
+TRANSFER = Load("LEDGER.TRANSFER", [ledger.RANDOM], fill="LEDGER.OPEN")
+LOADS = GETS + SETS + TYPES + [TRANSFER]
 
 
-def contenders(args: Any) -> dict[str, tuple[Callable[[], systems.System], list[Load]]]:
-    """By name: how to make the system, and its loads."""
-    place = os.path.join(args.dir, "compare")
+def contenders(args: Any) -> dict[str, tuple[Callable[[str], systems.System], list[Load]]]:
+    """By name: how to make the system in a directory, and its loads."""
     known = {
-        "lockstep": (True, lambda: systems.Lockstep(place, flags=args.flag), GETS + SETS + TYPES + [TRANSFER]),
-        "baseline": (args.baseline, lambda: systems.Lockstep(place, args.baseline, args.flag), GETS + SETS),
-        "valkey": (args.valkey, lambda: systems.Redis(place, args.valkey, durable=True), GETS + SETS + TYPES),
-        "redis": (args.redis, lambda: systems.Redis(place, args.redis, durable=True), GETS + SETS + TYPES),
-        "valkey-volatile": (args.valkey, lambda: systems.Redis(place, args.valkey), SETS),
-        "valkey-replicated": (args.valkey, lambda: systems.Redis(place, args.valkey, durable=True, replicas=2), SETS),
-        "etcd": (args.etcdbench, lambda: systems.Etcd(place), [each for each in SETS if each.depth == 1]),
+        "lockstep": (True, partial(systems.Lockstep, flags=args.flag), LOADS),
+        "baseline": (args.baseline, partial(systems.Lockstep, binary=args.baseline, flags=args.flag), GETS + SETS),
+        "valkey": (args.valkey, partial(systems.Redis, binary=args.valkey, durable=True), GETS + SETS + TYPES),
+        "redis": (args.redis, partial(systems.Redis, binary=args.redis, durable=True), GETS + SETS + TYPES),
+        "valkey-volatile": (args.valkey, partial(systems.Redis, binary=args.valkey), SETS),
+        "valkey-replicated": (args.valkey, partial(systems.Redis, binary=args.valkey, durable=True, replicas=2), SETS),
+        "etcd": (args.etcdbench, systems.Etcd, [each for each in SETS if each.depth == 1]),
     }
     return {name: (make, chosen) for name, (present, make, loads) in known.items()
             if present and (not args.systems or name in args.systems.split(","))
@@ -91,35 +92,45 @@ def run_load(args: Any, system: Any, each: Load, follower: bool) -> dict[str, fl
     raise RuntimeError(f"{each.name} could not be measured: {why}")
 
 
-def run_system(args: Any, name: str, system: Any, loads: list[Load]) -> Iterator[tuple[str, str, dict[str, float]]]:
-    filled = set()
-    for each in loads:
-        if each is TRANSFER:
-            ledger.open_accounts(system.cluster.leader())
-        elif each.fill not in filled and not isinstance(system, systems.Etcd):
-            filled.add(each.fill)
-            result = load(args, f"{HOST}:{system.server()[0]}", "-c", 4, "-P", 256, "--dist", "sequential", "--keys", KEYS,
-                          "--requests", KEYS, "--command", each.fill)
-            if result["errors"]:
-                raise RuntimeError(f"filling {name}: {result['first_error']}")
-        yield each.name, name, run_load(args, system, each, follower=False)
-        if isinstance(system, systems.Lockstep) and each in GETS + SETS:
-            yield each.name, name + "-follower", run_load(args, system, each, follower=True)
+def fill(args: Any, system: Any, each: Load) -> None:
+    if each is TRANSFER:
+        ledger.open_accounts(system.cluster.leader())
+    elif not isinstance(system, systems.Etcd):
+        result = load(args, f"{HOST}:{system.server()[0]}", "-c", 4, "-P", 256, "--dist", "sequential", "--keys", KEYS,
+                      "--requests", KEYS, "--command", each.fill)
+        if result["errors"]:
+            raise RuntimeError(f"filling for {each.name}: {result['first_error']}")
+    system.settle()
+
+
+def run_round(args: Any, chosen: dict[str, Any], number: int) -> Iterator[tuple[str, str, dict[str, float]]]:
+    with contextlib.ExitStack() as stack:
+        started = {name: stack.enter_context(make(os.path.join(args.dir, name))) for name, (make, _) in chosen.items()}
+        filled = set()
+        for each in LOADS:
+            names = [name for name, (_, loads) in chosen.items() if each in loads]
+            for name in names:
+                if (name, each.fill) not in filled:
+                    filled.add((name, each.fill))
+                    fill(args, started[name], each)
+            targets = names + [name + "-follower" for name in names
+                               if isinstance(started[name], systems.Lockstep) and each in GETS + SETS]
+            for i in range(len(targets)):
+                target = targets[(i + number) % len(targets)]
+                name = target.removesuffix("-follower")
+                yield each.name, target, run_load(args, started[name], each, follower=name != target)
 
 
 def measure_loads(args: Any) -> dict[str, dict[str, list[dict[str, float]]]]:
     """load -> system -> the figures of each round"""
-    runs: Any = {each.name: collections.defaultdict(list) for each in GETS + SETS + TYPES + [TRANSFER]}
-    chosen = list(contenders(args).items())
+    runs: Any = {each.name: collections.defaultdict(list) for each in LOADS}
+    chosen = contenders(args)
     if not chosen:
         raise RuntimeError("--systems and --only leave nothing to measure: see ./dev bench --options")
     for number in range(args.rounds):
-        first = number % len(chosen)
-        for name, (make, loads) in chosen[first:] + chosen[:first]:
-            with make() as system:
-                for title, target, figures in run_system(args, name, system, loads):
-                    runs[title][target].append(figures)
-                    say(f"round {number + 1} of {args.rounds}  {target:<18} {title:<20} {figures['rate']:9.0f}/s")
+        for title, target, figures in run_round(args, chosen, number):
+            runs[title][target].append(figures)
+            say(f"round {number + 1} of {args.rounds}  {title:<20} {target:<18} {figures['rate']:9.0f}/s")
     return {title: by_system for title, by_system in runs.items() if by_system}
 
 
@@ -219,7 +230,7 @@ def under_writes(node: Node, fault: Callable[[], Any]) -> dict[str, int]:
 def measure_failover(args: Any) -> dict[str, list[dict[str, int]]]:
     """fault -> what the client of a follower saw each time"""
     result = collections.defaultdict(list)
-    with systems.Lockstep(os.path.join(args.dir, "compare"), flags=args.flag) as system:
+    with systems.Lockstep(os.path.join(args.dir, "lockstep"), flags=args.flag) as system:
         cluster = system.cluster
 
         def hand_over(leader: Node) -> None:
