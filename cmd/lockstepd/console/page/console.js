@@ -216,7 +216,7 @@ function nodes(data) {
     const [wait, unit] = micros(now.sync_us);
     return [head, role(node, data), short(now.requests), short(now.clients), `${Math.round(now.busy / 10)} %`,
       [bytes(now.resident), level(now.resident, now.memory_limit)], [bytes(now.disk_free), level(now.disk_total - now.disk_free, now.disk_total)],
-      `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "no") : span(now.age_ms / 1000), span(now.uptime_s)];
+      `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "none") : span(now.age_ms / 1000), span(now.uptime_s)];
   });
   return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["CPU", "number", 1], ["Memory", "number", 1],
     ["Disk free", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Uptime", "number", 1]], rows, "This node is no member of a cluster yet.");
