@@ -15,7 +15,9 @@ struct store_export {
      */
     void (*left_out)(void *ctx, unsigned database, struct iovec name, const char *what);
     void *ctx;
-    bool for_valkey; /* the format of Valkey 9, in which fields of hashes keep their deadlines */
+    /* Nothing but ledgers is left out: the format of Valkey 9, with the streams of Redis 8.8. Only Lockstep reads that.
+     */
+    bool for_import;
     /* What was written */
     uint64_t keys, libraries, bytes;
 };

@@ -45,8 +45,11 @@ const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
         if (types[i].number == type) {
             const bool of_valkey = version >= RDB_VERSION_VALKEY,
                        needs_valkey = types[i].deadlines == RDB_DEADLINES_OF_VALKEY;
-            const bool is_common = types[i].deadlines == RDB_NO_DEADLINES && types[i].stream <= 3;
-            return is_common || of_valkey == needs_valkey ? &types[i] : NULL;
+            const bool has_new_streams = version <= RDB_VERSION_VALKEY; /* later ones of Valkey may use these numbers */
+            const bool exists = types[i].stream > 3
+                                    ? has_new_streams
+                                    : types[i].deadlines == RDB_NO_DEADLINES || of_valkey == needs_valkey;
+            return exists ? &types[i] : NULL;
         }
     }
     return NULL;

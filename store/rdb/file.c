@@ -77,11 +77,11 @@ void store_export_rdb(struct store *store, struct store_export *figures)
 {
     struct saving saving = {.store = store,
                             .figures = figures,
-                            .writer = {.put = figures->put, .ctx = figures->ctx, .old = !figures->for_valkey}};
+                            .writer = {.put = figures->put, .ctx = figures->ctx, .old = !figures->for_import}};
     char header[16];
     figures->keys = figures->libraries = 0;
-    snprintf(header, sizeof header, figures->for_valkey ? "VALKEY%03u" : "REDIS%04u",
-             figures->for_valkey ? RDB_VERSION_VALKEY : RDB_VERSION);
+    snprintf(header, sizeof header, figures->for_import ? "VALKEY%03u" : "REDIS%04u",
+             figures->for_import ? RDB_VERSION_VALKEY : RDB_VERSION);
     rdb_write(&saving.writer, header, strlen(header));
     write_libraries(&saving);
     for (saving.database = 0; saving.database < STORE_DATABASES; saving.database++) {

@@ -137,7 +137,7 @@ bool rdb_saves(const struct store *store, const struct key *key)
 const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *w)
 {
     struct value stream;
-    if (key_type(key) != KEYSPACE_STREAM) {
+    if (!w->old || key_type(key) != KEYSPACE_STREAM) {
         return w->old && is_timed(key) ? "the deadlines of fields" : NULL;
     }
     value_open(&stream, key, KEYSPACE_STREAM);
@@ -194,7 +194,7 @@ static bool save(struct store *store, const struct key *key, bool named, struct 
         value_open(&value, key, key_type(key));
     }
     const bool timed = !is_string && value.timed && !w->old;
-    const bool is_new_stream = !named && key_type(key) == KEYSPACE_STREAM && rdb_stream_is_new(store, &value);
+    const bool is_new_stream = !w->old && key_type(key) == KEYSPACE_STREAM && rdb_stream_is_new(store, &value);
     w->version = timed ? RDB_VERSION_VALKEY : is_new_stream ? RDB_VERSION_STREAMS : RDB_VERSION;
     rdb_write_number(w, is_string ? TYPE_STRING : is_new_stream ? TYPE_STREAM_NEW : type_of(&value, timed), 1);
     if (named) {

@@ -11,7 +11,7 @@ struct rdb_writer {
     /* public */
     void (*put)(void *ctx, const void *data, size_t len); /* NULL: the bytes are only counted */
     void *ctx;
-    bool old;         /* for RDB_VERSION: fields of hashes lose their deadlines */
+    bool old;         /* for RDB_VERSION: fields of hashes lose their deadlines, and streams their producers */
     unsigned version; /* after rdb_save: from which on the value can be read */
     uint64_t len;     /* so far */
     uint64_t crc;
@@ -34,7 +34,7 @@ bool rdb_saves(const struct store *store, const struct key *key);
 const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *writer);
 /* The byte of the type, and the value. False: the read is given up. */
 bool rdb_save(struct store *store, const struct key *key, struct rdb_writer *writer);
-/* The same with the name between type and value, as in a file. There all streams have the form of Redis 7.0. */
+/* The same with the name between type and value, as in a file. */
 bool rdb_save_key(struct store *store, const struct key *key, struct rdb_writer *writer);
 
 #endif

@@ -209,6 +209,22 @@ def import_replays_an_append_only_file_whole_or_not_at_all():
         expect("one of several" in run("import", part, "--addr", addr(cluster), "--replace", code=3), "a part is the whole")
 
 
+@test
+def import_replays_the_stream_commands_of_redis_8():
+    """Redis logs XADD IDMP with the ID that it has chosen, and a retry with "*"."""
+    first = b"%d-0" % (time.time() * 1000)
+    data = commands("XADD s 1-0 a 1", "XADD s 2-0 b 2", "XADD s 3-0 c 3", "XCFGSET s IDMP-DURATION 86400",
+                    "XADD s IDMPAUTO p KEEPREF %s d 4" % first.decode(), "XADD s IDMPAUTO p * d 4", "XGROUP CREATE s g 0",
+                    "XCLAIM s g c 0 1-0 2-0 3-0 FORCE LASTID 3-0", "XNACK s g FAIL IDS 1 3-0", "XACKDEL s g ACKED IDS 1 1-0",
+                    "XDELEX s DELREF IDS 1 2-0")
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        run("import", write(cluster, "appendonly.aof", data), "--addr", addr(cluster))
+        expect_equal(node.call("XADD", "s", "IDMPAUTO", "p", "*", "d", 4), first, "the ID of a retry")
+        expect_equal([entry[0] for entry in node.call("XRANGE", "s", "-", "+")], [b"3-0", first], "the entries")
+        expect_equal(node.call("XPENDING", "s", "g", "-", "+", 9), [[b"3-0", b"", -1, 2]], "the pending entries")
+
+
 def may(node, user, password, *command):
     with node.client() as client:
         try:

@@ -209,6 +209,6 @@ bool scratch_save(struct scratch *s, int fd)
     s->fd = fd;
     s->has_saved = true;
     store_export_rdb(s->store,
-                     &(struct store_export){.put = put_cb, .left_out = left_out_cb, .ctx = s, .for_valkey = true});
+                     &(struct store_export){.put = put_cb, .left_out = left_out_cb, .ctx = s, .for_import = true});
     return s->has_saved;
 }
