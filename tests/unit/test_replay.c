@@ -1,12 +1,12 @@
 /* The commands of append-only files and replication streams: how they are read, and what becomes of them. */
-#include "cmd/lockstep/redis/replay.h"
+#include "cmd/lockstep/redis/files/replay.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/redis/command_file.h"
-#include "cmd/lockstep/redis/temporary.h"
+#include "cmd/lockstep/redis/files/command_file.h"
+#include "cmd/lockstep/redis/files/temporary.h"
 #include "tests/unit/suite.h"
 
 static const char *joined(const struct iovec *argv, unsigned argc)

@@ -1,5 +1,5 @@
 /* The set of keys that an import has written. */
-#include "cmd/lockstep/redis/unconfirmed.h"
+#include "cmd/lockstep/redis/servers/unconfirmed.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "cmd/lockstep/redis/rdb_file.h"
+#include "cmd/lockstep/redis/files/rdb_file.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

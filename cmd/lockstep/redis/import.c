@@ -12,7 +12,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/redis/topology.h"
+#include "cmd/lockstep/redis/servers/topology.h"
 #include "cmd/lockstep/server_program.h"
 #include "store/store.h"
 

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/redis/digest.h"
 #include "cmd/lockstep/redis/names.h"
-#include "cmd/lockstep/redis/put.h"
+#include "cmd/lockstep/redis/target/put.h"
 
 /* Keys of the file that were not sent to the cluster. */
 struct import_passed {

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/unconfirmed.h"
+#include "cmd/lockstep/redis/servers/unconfirmed.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/command_file.h"
+#include "cmd/lockstep/redis/files/command_file.h"
 
 #include <errno.h>
 #include <stdbool.h>

@@ -14,11 +14,11 @@
 #include "cmd/lockstep/client/words.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/redis/command_file.h"
+#include "cmd/lockstep/redis/files/command_file.h"
 #include "cmd/lockstep/redis/import.h"
-#include "cmd/lockstep/redis/replay.h"
-#include "cmd/lockstep/redis/scratch.h"
-#include "cmd/lockstep/redis/temporary.h"
+#include "cmd/lockstep/redis/files/replay.h"
+#include "cmd/lockstep/redis/files/scratch.h"
+#include "cmd/lockstep/redis/files/temporary.h"
 #include "store/store.h"
 
 struct aof {

@@ -1,6 +1,6 @@
 /* Files without a name, which vanish with the process. They are in $TMPDIR, or else in /var/tmp. Any thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_TEMPORARY_H
-#define LOCKSTEP_LOCKSTEP_REDIS_TEMPORARY_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_FILES_TEMPORARY_H
+#define LOCKSTEP_LOCKSTEP_REDIS_FILES_TEMPORARY_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/topology.h"
+#include "cmd/lockstep/redis/servers/topology.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /* Turns the commands of an append-only file or a replication stream into writes that Lockstep takes. Follows SELECT,
  * drops what changes no data, and adapts options that only a replica of Redis accepts. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_REPLAY_H
-#define LOCKSTEP_LOCKSTEP_REDIS_REPLAY_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_FILES_REPLAY_H
+#define LOCKSTEP_LOCKSTEP_REDIS_FILES_REPLAY_H
 
-#include "cmd/lockstep/redis/target.h"
+#include "cmd/lockstep/redis/target/target.h"
 
 /* Begins as zeros. */
 struct replay {

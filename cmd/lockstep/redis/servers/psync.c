@@ -8,7 +8,7 @@
  *   < commands
  *
  * Before its two first lines the server sends empty ones, as a sign of life. */
-#include "cmd/lockstep/redis/psync.h"
+#include "cmd/lockstep/redis/servers/psync.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,7 +21,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
-#include "cmd/lockstep/redis/temporary.h"
+#include "cmd/lockstep/redis/files/temporary.h"
 
 #define MARK_BYTES 40u /* also of a replication id */
 #define LINE_BYTES 300u

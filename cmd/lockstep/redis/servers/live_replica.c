@@ -9,7 +9,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/redis/live.h"
+#include "cmd/lockstep/redis/servers/live.h"
 #include "store/arg.h"
 
 #define POLL_MS 5u

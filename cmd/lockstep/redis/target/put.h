@@ -1,10 +1,10 @@
 /* Writes a key from an RDB file or a DUMP to a cluster: with RESTORE, or in pieces if the value is too large for one
  * log entry. Executing the commands again does no harm. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_PUT_H
-#define LOCKSTEP_LOCKSTEP_REDIS_PUT_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_TARGET_PUT_H
+#define LOCKSTEP_LOCKSTEP_REDIS_TARGET_PUT_H
 
-#include "cmd/lockstep/redis/rdb_file.h"
-#include "cmd/lockstep/redis/target.h"
+#include "cmd/lockstep/redis/files/rdb_file.h"
+#include "cmd/lockstep/redis/target/target.h"
 
 /* A value in the RDB format above this size goes in pieces of about PUT_PIECE_BYTES. So does a collection that may take
  * more than PUT_COLLECTION_BYTES in memory: RESTORE refuses very many elements in few bytes. */

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/target.h"
+#include "cmd/lockstep/redis/target/target.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* Sends commands to a cluster, many at a time, and looks at the replies in order. If a connection breaks, or the leader
  * changes, the commands that are not answered yet are sent again, also to another node. So they must be such that
  * executing them twice does no harm. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_TARGET_H
-#define LOCKSTEP_LOCKSTEP_REDIS_TARGET_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_TARGET_TARGET_H
+#define LOCKSTEP_LOCKSTEP_REDIS_TARGET_TARGET_H
 
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/client/request.h"

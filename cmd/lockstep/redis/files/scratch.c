@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/scratch.h"
+#include "cmd/lockstep/redis/files/scratch.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstep/redis/temporary.h"
+#include "cmd/lockstep/redis/files/temporary.h"
 #include "store/arg.h"
 #include "store/export.h"
 #include "store/script.h"

@@ -1,7 +1,7 @@
 /* Reads the commands that follow the snapshot in an append-only file or in a replication stream. The file may still
  * grow. Knows nothing of what the commands mean. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_COMMAND_FILE_H
-#define LOCKSTEP_LOCKSTEP_REDIS_COMMAND_FILE_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_FILES_COMMAND_FILE_H
+#define LOCKSTEP_LOCKSTEP_REDIS_FILES_COMMAND_FILE_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstep/redis/put.h"
+#include "cmd/lockstep/redis/target/put.h"
 
 static int compare(const void *a, const void *b)
 {

@@ -1,12 +1,12 @@
 /* Reads the keys of a running Redis or Valkey, and hears which of them change meanwhile. Works with any server that
  * knows SCAN and DUMP; changes are told by Redis 6 and later. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_SOURCE_H
-#define LOCKSTEP_LOCKSTEP_REDIS_SOURCE_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_SOURCE_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_SOURCE_H
 
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/client/request.h"
 #include "cmd/lockstep/redis/names.h"
-#include "cmd/lockstep/redis/rdb_file.h"
+#include "cmd/lockstep/redis/files/rdb_file.h"
 
 #define SOURCE_ERROR_MAX 600u
 #define SOURCE_DATABASES 256u

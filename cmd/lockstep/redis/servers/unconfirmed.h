@@ -1,7 +1,7 @@
 /* The keys that an import has written, and has not found in the source since. Keeps a hash of each name, so that
  * millions of keys take little memory: it can be asked for a name, but can't list them. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_UNCONFIRMED_H
-#define LOCKSTEP_LOCKSTEP_REDIS_UNCONFIRMED_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_UNCONFIRMED_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_UNCONFIRMED_H
 
 #include <stdbool.h>
 #include <stddef.h>

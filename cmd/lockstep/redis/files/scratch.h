@@ -1,9 +1,9 @@
 /* A store in this process, in which an append-only file is replayed. Its clock stands still, so that no key expires
  * before the command that extends its life: the file has a DEL for each key that did expire. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_SCRATCH_H
-#define LOCKSTEP_LOCKSTEP_REDIS_SCRATCH_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_FILES_SCRATCH_H
+#define LOCKSTEP_LOCKSTEP_REDIS_FILES_SCRATCH_H
 
-#include "cmd/lockstep/redis/target.h"
+#include "cmd/lockstep/redis/target/target.h"
 
 struct scratch;
 

@@ -5,7 +5,7 @@
  * Neither way is exact: tracking does not tell of SWAPDB, functions and consumer groups, and a replay may go wrong. So
  * functions and streams are copied again at the end, and the comparison mends the rest: it finds keys that differ or
  * that the cluster lacks, and keys that were copied and are gone from the server. */
-#include "cmd/lockstep/redis/live.h"
+#include "cmd/lockstep/redis/servers/live.h"
 
 #include <errno.h>
 #include <inttypes.h>

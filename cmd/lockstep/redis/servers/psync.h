@@ -1,10 +1,10 @@
 /* Acts as a replica of a Redis or Valkey (PSYNC): receives a snapshot, then the commands that change it. A thread of
  * its own writes both to temporary files at once. So the server never has to buffer them, however slow the cluster is.
  * The functions are for one other thread. Knows nothing of what the bytes mean. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_PSYNC_H
-#define LOCKSTEP_LOCKSTEP_REDIS_PSYNC_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_PSYNC_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_PSYNC_H
 
-#include "cmd/lockstep/redis/source.h"
+#include "cmd/lockstep/redis/servers/source.h"
 
 struct psync;
 

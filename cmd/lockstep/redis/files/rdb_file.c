@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/rdb_file.h"
+#include "cmd/lockstep/redis/files/rdb_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/replay.h"
+#include "cmd/lockstep/redis/files/replay.h"
 
 #include <limits.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/temporary.h"
+#include "cmd/lockstep/redis/files/temporary.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/source.h"
+#include "cmd/lockstep/redis/servers/source.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

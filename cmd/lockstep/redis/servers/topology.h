@@ -1,9 +1,9 @@
 /* Finds the servers that hold the data, from one address: the server itself, the primary that a Sentinel monitors, or
  * all primaries of a Redis Cluster. One thread. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_TOPOLOGY_H
-#define LOCKSTEP_LOCKSTEP_REDIS_TOPOLOGY_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_TOPOLOGY_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_TOPOLOGY_H
 
-#include "cmd/lockstep/redis/source.h"
+#include "cmd/lockstep/redis/servers/source.h"
 #include "store/keyslot.h"
 
 /* A Sentinel's password, if it is not that of the servers. */

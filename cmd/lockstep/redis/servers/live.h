@@ -1,14 +1,14 @@
-/* Inside cmd/lockstep/redis/: what live.c and live_replica.c share. False: the `error` of a server's source says why,
- * or else that of the target. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_LIVE_H
-#define LOCKSTEP_LOCKSTEP_REDIS_LIVE_H
+/* Inside cmd/lockstep/redis/servers/: what live.c and live_replica.c share. False: the `error` of a server's source
+ * says why, or else that of the target. */
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_LIVE_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_LIVE_H
 
-#include "cmd/lockstep/redis/command_file.h"
+#include "cmd/lockstep/redis/files/command_file.h"
 #include "cmd/lockstep/redis/import.h"
-#include "cmd/lockstep/redis/replay.h"
-#include "cmd/lockstep/redis/psync.h"
-#include "cmd/lockstep/redis/topology.h"
-#include "cmd/lockstep/redis/unconfirmed.h"
+#include "cmd/lockstep/redis/files/replay.h"
+#include "cmd/lockstep/redis/servers/psync.h"
+#include "cmd/lockstep/redis/servers/topology.h"
+#include "cmd/lockstep/redis/servers/unconfirmed.h"
 
 enum live_mode {
     LIVE_TRACKING,  /* the servers name the keys that change, if they can */

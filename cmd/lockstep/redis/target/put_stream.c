@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstep/redis/put.h"
+#include "cmd/lockstep/redis/target/put.h"
 
 #define ID_BYTES 44u
 #define NUMBER_BYTES 24u

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/redis/put.h"
+#include "cmd/lockstep/redis/target/put.h"
 
 #include <inttypes.h>
 #include <math.h>

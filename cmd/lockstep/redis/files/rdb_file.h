@@ -1,7 +1,7 @@
 /* Reads a file that redis-server or Valkey has saved (dump.rdb), key by key. The file is mapped into memory, so that it
  * may be larger than that. Knows nothing of what becomes of the keys. */
-#ifndef LOCKSTEP_LOCKSTEP_REDIS_RDB_FILE_H
-#define LOCKSTEP_LOCKSTEP_REDIS_RDB_FILE_H
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_FILES_RDB_FILE_H
+#define LOCKSTEP_LOCKSTEP_REDIS_FILES_RDB_FILE_H
 
 #include "store/rdb.h"
 
