@@ -4,7 +4,7 @@ import re
 import shutil
 
 from cluster import Client, Cluster, RespError, wait_for
-from harness import Skip, expect, expect_equal, expect_error, settled, test, undisturbed
+from harness import Skip, expect, expect_equal, expect_error, settled, test, undisturbed, undisturbed_test
 from test_import import Redis
 
 ADMINISTRATION = """client pause|client pause x|client pause -1|client pause 1 foo|client pause 0|client pause 1 write x
@@ -89,6 +89,15 @@ eval redis.call('set','a','x')redis.pcall('incr','a')redis.call('xgroup','create
                 lines = [monitor.read() for _ in range(3)]
                 expect(lines[2].endswith(' [2 lua] "SET" "a" "b"'), "MONITOR shows %r", lines)
         undisturbed(cluster, attempt)
+
+
+@undisturbed_test(3, flags=["--election-timeout-ms", "4000", "--heartbeat-ms", "200"])
+def info_of_a_follower_shows_the_writes_of_its_client(cluster):
+    with cluster.followers()[0].client() as client:
+        client.once("FLUSHALL")
+        for n in range(1, 21):
+            client.once("SET", n, n)
+            expect(b"db0:keys=%d," % n in client.call("INFO", "keyspace"), "INFO lacks key %d", n)
 
 
 @test

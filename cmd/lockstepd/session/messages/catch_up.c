@@ -33,6 +33,16 @@ static void release_cb(struct wait *wait)
     wait_free(wait);
 }
 
+static bool is_needed(const struct session *s, const struct client_request *request)
+{
+    if (s->read_mode != EXEC_LINEARIZABLE) {
+        return false;
+    }
+    return s->tracking != NULL || !list_empty(&s->subscriptions) ||
+           (arg_is(request->argv[0], "info") &&
+            exec_session_revision(&s->at->exec) > store_revision(group_store(s->at->group)));
+}
+
 bool catch_up_takes(struct session *s, struct client_request *request)
 {
     struct catch_up *c = &s->catch_up;
@@ -40,7 +50,8 @@ bool catch_up_takes(struct session *s, struct client_request *request)
     const bool is_covered = c->is_covered || s->replies.n_pending > 0;
     uint64_t received;
 
-    if ((s->tracking == NULL && list_empty(&s->subscriptions)) || s->read_mode != EXEC_LINEARIZABLE) {
+    if (!is_needed(s, request)) {
+        c->is_covered = false;
         return false;
     }
     c->is_covered = conn_query_bytes(s->conn) > 0;

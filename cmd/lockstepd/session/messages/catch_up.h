@@ -1,7 +1,7 @@
 /* In Redis, a client hears of a change before the reply to any request that it sends after the change was acknowledged.
  * A follower applies an entry a moment after that. So a request of a client that subscribes or tracks keys waits until
  * the follower has applied what may have been acknowledged: the entries that it has received under its read grant, and
- * all that the client has seen. Loop thread only. */
+ * all that the client has seen. So does INFO, which is to show the client's own writes. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 
