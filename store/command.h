@@ -41,6 +41,9 @@ struct store_reply;
 #define STORE_LEVEL_REFUSALS 7u
 /* From this level on, streams behave as in Redis 8.8. Below it, as in Redis 7.0. */
 #define STORE_LEVEL_STREAMS 8u
+/* The level that brought these options: NOVALUES, NOSCORES, BITOP DIFF, DIFF1, ANDOR and ONE, BITCOUNT without an end,
+ * AGGREGATE COUNT and BYPOLYGON. */
+#define STORE_LEVEL_OPTIONS 8u
 
 /* The first word of a comment is how COMMAND INFO names the flag; without one clients are not told. */
 enum command_flags {

@@ -20,7 +20,7 @@ static const struct probe_row rows[] = {
     {"SET b foobar; BITCOUNT b 0 0", ":4"},
     {"SET b foobar; BITCOUNT b -2 -1", ":7"},
     {"SET b foobar; BITCOUNT b 5 30 BIT", ":17"},
-    {"SET b foobar; BITCOUNT b 1", "-ERR syntax error"},
+    {"SET b foobar; BITCOUNT b 1", ":22"},
     {"BITCOUNT b", ":0"},
     {"SET b foobar; BITPOS b 1", ":1"},
     {"SET b foobar; BITPOS b 0", ":0"},

@@ -132,7 +132,8 @@ void collection_scan(struct store_call *call, const struct collection_scan *scan
         return;
     }
     /* Redis doesn't look at the options if there is no such key. */
-    if (value.count > 0 && !scan_options_parse(call, 3, false, &filter, &count)) {
+    const enum scan_subject subject = scan->type == KEYSPACE_HASH ? SCAN_HASH : SCAN_SET;
+    if (value.count > 0 && !scan_options_parse(call, 3, subject, &filter, &count)) {
         return;
     }
     const uint64_t end = value.count > 0 ? scan_bounds(call->store, &value, cursor, (uint64_t)count, &place) : 0;
@@ -144,7 +145,7 @@ void collection_scan(struct store_call *call, const struct collection_scan *scan
             break;
         }
         if (scan_wants(call->store, &filter, scan->name(place.element))) {
-            n += scan->reply(call, place.element);
+            n += scan->reply(call, place.element, filter.names_only);
         }
         if (!keyspace_goes_on(call->store, KEYSPACE_WORK_ELEMENT)) {
             break;

@@ -27,8 +27,8 @@ void collection_reply_too_large(struct store_call *call);
  * order.mark. */
 struct collection_scan {
     enum keyspace_type type;
-    struct iovec (*name)(struct iovec element);                       /* for MATCH */
-    unsigned (*reply)(struct store_call *call, struct iovec element); /* gives the number of replies */
+    struct iovec (*name)(struct iovec element);                                       /* for MATCH */
+    unsigned (*reply)(struct store_call *call, struct iovec element, bool name_only); /* gives the number of replies */
 };
 void collection_scan(struct store_call *call, const struct collection_scan *scan);
 

@@ -152,7 +152,7 @@ static struct iovec scan_name(struct iovec element)
     return field.name;
 }
 
-static unsigned scan_reply(struct store_call *call, struct iovec element)
+static unsigned scan_reply(struct store_call *call, struct iovec element, bool name_only)
 {
     struct hash_field field;
     hash_field_read(&field, element);
@@ -160,6 +160,9 @@ static unsigned scan_reply(struct store_call *call, struct iovec element)
         return 0;
     }
     reply_bulk(call, field.name);
+    if (name_only) {
+        return 1;
+    }
     reply_bulk(call, field.value);
     return 2;
 }

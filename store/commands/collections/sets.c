@@ -61,8 +61,9 @@ static struct iovec scan_name(struct iovec member)
     return member;
 }
 
-static unsigned scan_reply(struct store_call *call, struct iovec member)
+static unsigned scan_reply(struct store_call *call, struct iovec member, bool name_only)
 {
+    (void)name_only;
     reply_bulk(call, member);
     return 1;
 }

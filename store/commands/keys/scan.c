@@ -157,32 +157,50 @@ bool scan_cursor_parse(struct store_call *call, unsigned at, uint64_t *cursor)
     return ok;
 }
 
-bool scan_options_parse(struct store_call *call, unsigned from, bool keys, struct scan_filter *filter, int64_t *count)
+/* An option with a value. False: the error has been replied. */
+static bool parse_pair(struct store_call *call, const struct iovec pair[2], enum scan_subject subject,
+                       struct scan_filter *filter, int64_t *count)
 {
-    *count = SCAN_COUNT_DEFAULT;
-    *filter = (struct scan_filter){.all = true};
-    for (unsigned i = from; i < call->argc; i += 2) {
-        if (i + 1 == call->argc) {
+    const struct iovec option = pair[0], value = pair[1];
+    if (arg_is(option, "COUNT")) {
+        if (!arg_integer(value, count)) {
+            reply_not_integer(call);
+            return false;
+        }
+        if (*count < 1) {
             reply_syntax_error(call);
             return false;
         }
-        struct iovec option = call->argv[i], value = call->argv[i + 1];
-        if (arg_is(option, "COUNT")) {
-            if (!arg_integer(value, count)) {
-                reply_not_integer(call);
+    } else if (arg_is(option, "MATCH")) {
+        filter->pattern = value;
+        filter->all = pattern_is_star(value);
+    } else if (subject == SCAN_KEYS && arg_is(option, "TYPE")) {
+        filter->type = (struct iovec){value.iov_base != NULL ? value.iov_base : "", value.iov_len};
+    } else {
+        reply_syntax_error(call);
+        return false;
+    }
+    return true;
+}
+
+bool scan_options_parse(struct store_call *call, unsigned from, enum scan_subject subject, struct scan_filter *filter,
+                        int64_t *count)
+{
+    *count = SCAN_COUNT_DEFAULT;
+    *filter = (struct scan_filter){.all = true};
+    for (unsigned i = from; i < call->argc; i++) {
+        const bool no_values = arg_is(call->argv[i], "NOVALUES");
+        if (call->level >= STORE_LEVEL_OPTIONS && (no_values || arg_is(call->argv[i], "NOSCORES"))) {
+            if (subject != (no_values ? SCAN_HASH : SCAN_ZSET)) {
+                reply_error(call, "ERR %s option can only be used in %s", no_values ? "NOVALUES" : "NOSCORES",
+                            no_values ? "HSCAN" : "ZSCAN");
                 return false;
             }
-            if (*count < 1) {
-                reply_syntax_error(call);
-                return false;
-            }
-        } else if (arg_is(option, "MATCH")) {
-            filter->pattern = value;
-            filter->all = pattern_is_star(value);
-        } else if (keys && arg_is(option, "TYPE")) {
-            filter->type = (struct iovec){value.iov_base != NULL ? value.iov_base : "", value.iov_len};
-        } else {
+            filter->names_only = true;
+        } else if (i + 1 == call->argc) {
             reply_syntax_error(call);
+            return false;
+        } else if (!parse_pair(call, &call->argv[i++], subject, filter, count)) {
             return false;
         }
     }
@@ -195,7 +213,7 @@ void cmd_scan(struct store_call *call)
     char text[NUMBER_INTEGER_BYTES_MAX];
     uint64_t cursor = 0;
     int64_t count;
-    if (!scan_cursor_parse(call, 1, &cursor) || !scan_options_parse(call, 2, true, &walk.filter, &count)) {
+    if (!scan_cursor_parse(call, 1, &cursor) || !scan_options_parse(call, 2, SCAN_KEYS, &walk.filter, &count)) {
         return;
     }
     uint64_t buckets = (uint64_t)count;

@@ -1,6 +1,7 @@
 #include "store/commands/sorted/geo_cell.h"
 
 #include <math.h>
+#include <stddef.h>
 
 /* Half of the length of the equator on the map, in metres. */
 #define MAP_HALF 20037726.37
@@ -143,7 +144,30 @@ static bool neighbours_hold(struct geo_cell cell, const struct geo_box *box)
            geo_cell_box(geo_cell_move(cell, -1, 0)).low.longitude <= box->low.longitude;
 }
 
-void geo_shape_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS])
+/* The smallest cells of which three by three hold all vertices. */
+static void polygon_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS])
+{
+    struct geo_box box = {shape->vertices[0], shape->vertices[0]};
+    for (unsigned i = 1; i < shape->n_vertices; i++) {
+        const struct geo_point vertex = shape->vertices[i];
+        box.low =
+            (struct geo_point){fmin(box.low.longitude, vertex.longitude), fmin(box.low.latitude, vertex.latitude)};
+        box.high =
+            (struct geo_point){fmax(box.high.longitude, vertex.longitude), fmax(box.high.latitude, vertex.latitude)};
+    }
+    struct geo_cell low, high;
+    unsigned steps = GEO_STEPS_MAX;
+    do {
+        low = geo_cell_at(box.low, steps);
+        high = geo_cell_at(box.high, steps--);
+    } while (high.column - low.column > 2 || high.row - low.row > 2);
+    for (unsigned i = 0; i < GEO_CELLS; i++) {
+        const struct geo_cell cell = {.column = low.column + i % 3, .row = low.row + i / 3, .steps = low.steps};
+        cells[i] = cell.column <= high.column && cell.row <= high.row ? cell : (struct geo_cell){0};
+    }
+}
+
+static void cells_around_center(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS])
 {
     static const struct {
         int east, north;
@@ -166,9 +190,35 @@ void geo_shape_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CE
     }
 }
 
+void geo_shape_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS])
+{
+    (shape->vertices != NULL ? polygon_cells : cells_around_center)(shape, cells);
+}
+
+/* The even-odd rule: does the way east from the point cross an odd number of edges? */
+static bool polygon_has(const struct geo_shape *shape, struct geo_point point)
+{
+    struct geo_point from = shape->vertices[shape->n_vertices - 1];
+    unsigned crossed = 0;
+    for (unsigned i = 0; i < shape->n_vertices; i++) {
+        const struct geo_point to = shape->vertices[i];
+        if ((from.latitude > point.latitude) != (to.latitude > point.latitude)) {
+            const double part = (point.latitude - to.latitude) / (from.latitude - to.latitude);
+            crossed += point.longitude < to.longitude + part * (from.longitude - to.longitude);
+        }
+        from = to;
+    }
+    return crossed % 2 == 1;
+}
+
 bool geo_shape_has(const struct geo_shape *shape, struct geo_point point, double *distance)
 {
     const struct geo_point center = shape->center;
+    if (shape->vertices != NULL) {
+        const bool inside = polygon_has(shape, point);
+        *distance = inside ? earth_distance(shape->level, center, point) : 0;
+        return inside;
+    }
     if (!shape->is_box) {
         *distance = earth_distance(shape->level, center, point);
         return *distance <= shape->width;

@@ -35,14 +35,16 @@ struct geo_point geo_point_of(double score);
 /* The number of the smallest cell of a map that reaches to the poles, as other programs use it. */
 uint64_t geo_standard_number(struct geo_point point);
 
-/* What is searched for: a circle if `height` is 0, with the radius `width`, else a box. In metres. */
+/* What is searched for: a polygon, a box, or else a circle with the radius `width`. In metres. */
 struct geo_shape {
     struct geo_point center;
     bool is_box;
     double width, height;
+    struct geo_point *vertices; /* of a polygon, whose edges are straight in longitude and latitude; NULL: none */
+    unsigned n_vertices;
     unsigned level; /* for geo_earth.h */
 };
-/* The cells that may have members in the shape, in the order in which Redis searches them. */
+/* The cells that may have members in the shape. Those of a circle or box are in the order in which Redis searches. */
 #define GEO_CELLS 9u
 void geo_shape_cells(const struct geo_shape *shape, struct geo_cell cells[GEO_CELLS]);
 /* Is the point in the shape? Gives its distance from the center. */

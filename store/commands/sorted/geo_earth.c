@@ -92,3 +92,31 @@ double earth_distance(unsigned level, struct geo_point a, struct geo_point b)
     const double h = u * u + earth_cosine(level, latitude_a) * earth_cosine(level, latitude_b) * v * v;
     return 2.0 * EARTH_RADIUS_M * arcsine(level, sqrt(h));
 }
+
+void earth_sum_add(unsigned level, struct earth_sum *sum, struct geo_point point)
+{
+    const double longitude = earth_radians(point.longitude), latitude = earth_radians(point.latitude);
+    const double across = earth_cosine(level, latitude);
+    sum->x += across * earth_cosine(level, longitude);
+    sum->y += across * sine(level, longitude);
+    sum->z += sine(level, latitude);
+}
+
+/* As atan2. It takes the arcsine of the shorter side, since that of a value near 1 loses digits. */
+static double angle_of(unsigned level, double y, double x)
+{
+    const double length = sqrt(x * x + y * y);
+    if (length == 0) {
+        return 0;
+    }
+    const double acute =
+        fabs(y) <= fabs(x) ? arcsine(level, fabs(y) / length) : M_PI_2 - arcsine(level, fabs(x) / length);
+    return copysign(x < 0 ? M_PI - acute : acute, y);
+}
+
+struct geo_point earth_sum_point(unsigned level, const struct earth_sum *sum)
+{
+    const double across = sqrt(sum->x * sum->x + sum->y * sum->y);
+    return (struct geo_point){.longitude = earth_degrees(angle_of(level, sum->y, sum->x)),
+                              .latitude = earth_degrees(angle_of(level, sum->z, across))};
+}

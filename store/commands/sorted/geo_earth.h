@@ -17,6 +17,13 @@ double earth_degrees(double radians);
 double earth_cosine(unsigned level, double angle);
 /* In metres, by the haversine formula. */
 double earth_distance(unsigned level, struct geo_point a, struct geo_point b);
+/* A sum of directions from the middle of the earth. All zero: of none. */
+struct earth_sum {
+    double x, y, z;
+};
+void earth_sum_add(unsigned level, struct earth_sum *sum, struct geo_point point);
+/* The place to which the sum points: the centroid of the places that were added. */
+struct geo_point earth_sum_point(unsigned level, const struct earth_sum *sum);
 /* Along a meridian. */
 double earth_distance_north(double latitude_a, double latitude_b);
 

@@ -1,5 +1,6 @@
-/* Searches for the members in a circle or a box: GEOSEARCH, GEORADIUS and their relatives. */
+/* Searches for the members in a circle, a box or a polygon: GEOSEARCH, GEORADIUS and their relatives. */
 #include <math.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "store/commands/collections/collection.h"
@@ -7,6 +8,7 @@
 #include "store/commands/sorted/geo.h"
 #include "store/commands/sorted/geo_cell.h"
 #include "store/commands/number.h"
+#include "store/keyspace/shortage/exhausted.h"
 #include "store/value/zset.h"
 
 enum geo_command {
@@ -103,6 +105,39 @@ static bool parse_box(struct search *search, const struct iovec args[3])
     return true;
 }
 
+/* The number of vertices, then their places; there are `n_args` arguments in all. Distances are in metres, from the
+ * centroid of the vertices. False: the error has been replied, or the read is given up. */
+static bool parse_polygon(struct search *search, const struct iovec *args, unsigned n_args)
+{
+    struct geo_shape *shape = &search->shape;
+    struct earth_sum sum = {0};
+    int64_t n;
+    if (!arg_integer(args[0], &n) || n < INT32_MIN || n > INT32_MAX) {
+        reply_error(search->call, "ERR invalid number of vertices");
+        return false;
+    }
+    if (n < 3 || n > (n_args - 1) / 2) {
+        reply_error(search->call, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+        return false;
+    }
+    free(shape->vertices);
+    shape->n_vertices = (unsigned)n;
+    shape->vertices = malloc(shape->n_vertices * sizeof *shape->vertices);
+    if (shape->vertices == NULL) {
+        memory_exhausted(shape->n_vertices * sizeof *shape->vertices);
+    }
+    for (unsigned i = 0; i < shape->n_vertices; i++) {
+        if (!geo_point_parse(search->call, &args[1 + 2 * i], &shape->vertices[i]) ||
+            !keyspace_goes_on(search->call->store, KEYSPACE_WORK_KEY)) {
+            return false;
+        }
+        earth_sum_add(shape->level, &sum, shape->vertices[i]);
+    }
+    shape->center = earth_sum_point(shape->level, &sum);
+    search->unit = 1;
+    return true;
+}
+
 static bool parse_count(struct search *search, struct iovec arg)
 {
     if (!arg_integer(arg, &search->count)) {
@@ -133,6 +168,18 @@ static unsigned parse_search_option(struct search *search, unsigned at, bool *ok
 {
     const struct iovec *argv = &search->call->argv[at];
     const unsigned behind = search->call->argc - at - 1;
+    const bool has_other = search->has_member || search->has_point || search->has_circle || search->has_box;
+    if (search->may_store && arg_is(argv[0], "STOREDIST")) {
+        search->stores_distance = true;
+        return 1;
+    }
+    if (behind >= 2 && !has_other && search->call->level >= STORE_LEVEL_OPTIONS && arg_is(argv[0], "BYPOLYGON")) {
+        *ok = parse_polygon(search, &argv[1], behind);
+        return 2 + 2 * search->shape.n_vertices;
+    }
+    if (search->shape.vertices != NULL) {
+        return 0;
+    }
     if (behind >= 1 && !search->has_point && arg_is(argv[0], "FROMMEMBER")) {
         *ok = parse_member(search, argv[1]);
         return 2;
@@ -149,10 +196,6 @@ static unsigned parse_search_option(struct search *search, unsigned at, bool *ok
     if (behind >= 3 && !search->has_circle && arg_is(argv[0], "BYBOX")) {
         *ok = parse_box(search, &argv[1]);
         return 4;
-    }
-    if (search->may_store && arg_is(argv[0], "STOREDIST")) {
-        search->stores_distance = true;
-        return 1;
     }
     return 0;
 }
@@ -200,14 +243,15 @@ static bool check_options(const struct search *search)
 {
     struct store_call *call = search->call;
     const bool is_search = search->command == GEO_SEARCH;
+    const bool needs_center = is_search && search->shape.vertices == NULL;
     const int name_len = (int)call->argv[0].iov_len;
     const char *name = call->argv[0].iov_base;
     if (search->stores && search->shows != 0) {
         reply_error(call, "ERR %s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
                     is_search ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS");
-    } else if (is_search && !search->has_member && !search->has_point) {
+    } else if (needs_center && !search->has_member && !search->has_point) {
         reply_error(call, "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %.*s", name_len, name);
-    } else if (is_search && !search->has_circle && !search->has_box) {
+    } else if (needs_center && !search->has_circle && !search->has_box) {
         reply_error(call, "ERR exactly one of BYRADIUS and BYBOX can be specified for %.*s", name_len, name);
     } else if (search->any && search->count == 0) {
         reply_error(call, "ERR the ANY argument requires COUNT argument");
@@ -262,7 +306,8 @@ static bool search_cell(const struct search *search, struct geo_cell cell, uint6
                               })) {
             return false;
         }
-        if (!keyspace_goes_on(search->call->store, KEYSPACE_WORK_KEY)) {
+        if (!keyspace_goes_on(search->call->store,
+                              KEYSPACE_WORK_KEY + search->shape.n_vertices * sizeof(struct geo_point))) {
             return false;
         }
     }
@@ -341,16 +386,16 @@ static void run(struct search search, unsigned key)
         return;
     }
     const unsigned options = parse_begin(&search, key);
-    if (options == 0 || !parse_options(&search, options) || !check_options(&search)) {
-        return;
+    if (options > 0 && parse_options(&search, options) && check_options(&search)) {
+        /* The nearest, if not all are wanted. */
+        if (search.count > 0 && search.order == ORDER_NONE && !search.any) {
+            search.order = ORDER_ASC;
+        }
+        found_init(&found, search.call);
+        finish(&search, &found);
+        found_fini(&found);
     }
-    /* The nearest, if not all are wanted. */
-    if (search.count > 0 && search.order == ORDER_NONE && !search.any) {
-        search.order = ORDER_ASC;
-    }
-    found_init(&found, search.call);
-    finish(&search, &found);
-    found_fini(&found);
+    free(search.shape.vertices);
 }
 
 void cmd_georadius(struct store_call *call)

@@ -14,7 +14,7 @@
 #include "store/value/zset.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT /* the sum of the weights */ };
 
 struct source {
     struct value value;
@@ -110,8 +110,10 @@ static bool parse_weights(struct algebra *algebra, unsigned at)
 
 static bool parse_aggregate(struct algebra *algebra, struct iovec word)
 {
-    static const char *const words[] = {[AGGREGATE_SUM] = "SUM", [AGGREGATE_MIN] = "MIN", [AGGREGATE_MAX] = "MAX"};
-    for (unsigned i = 0; i < sizeof words / sizeof words[0]; i++) {
+    static const char *const words[] = {
+        [AGGREGATE_SUM] = "SUM", [AGGREGATE_MIN] = "MIN", [AGGREGATE_MAX] = "MAX", [AGGREGATE_COUNT] = "COUNT"};
+    const unsigned last = algebra->call->level >= STORE_LEVEL_OPTIONS ? AGGREGATE_COUNT : AGGREGATE_MAX;
+    for (unsigned i = 0; i <= last; i++) {
         if (arg_is(word, words[i])) {
             algebra->aggregate = (enum aggregate)i;
             return true;
@@ -197,9 +199,14 @@ static double no_nan(double score)
     return isnan(score) ? 0 : score;
 }
 
+static double weigh(const struct algebra *algebra, const struct source *source, double score)
+{
+    return algebra->aggregate == AGGREGATE_COUNT ? source->weight : source->weight * score;
+}
+
 static double combine(enum aggregate aggregate, double a, double b)
 {
-    if (aggregate == AGGREGATE_SUM) {
+    if (aggregate == AGGREGATE_SUM || aggregate == AGGREGATE_COUNT) {
         return no_nan(a + b);
     }
     return aggregate == AGGREGATE_MIN ? (b < a ? b : a) : (b > a ? b : a);
@@ -238,7 +245,7 @@ static bool add(struct algebra *algebra, struct iovec name, double score)
 /* A member that earlier sources had gets one score with theirs. */
 static bool step_union(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
-    const double weighted = no_nan(source->weight * member->score);
+    const double weighted = no_nan(weigh(algebra, source, member->score));
     struct place place;
     struct zset_member old;
     if (!zset_find(&algebra->result.value, member->name, &place)) {
@@ -255,13 +262,13 @@ static bool step_union(struct algebra *algebra, const struct source *source, con
 /* The member is looked for in all other sources. */
 static bool step_intersection(struct algebra *algebra, const struct source *source, const struct zset_member *member)
 {
-    double score, result = no_nan(source->weight * member->score);
+    double score, result = no_nan(weigh(algebra, source, member->score));
     for (unsigned i = 1; i < algebra->n; i++) {
         const struct source *other = &algebra->sources[i];
         if (!source_find(other, member->name, &score)) {
             return true;
         }
-        result = combine(algebra->aggregate, result, score * other->weight);
+        result = combine(algebra->aggregate, result, weigh(algebra, other, score));
         (void)keyspace_goes_on(algebra->call->store, KEYSPACE_WORK_ELEMENT);
     }
     return add(algebra, member->name, result);

@@ -41,10 +41,14 @@ static void reply_score(const struct scan *scan, double score)
 
 static void reply_wanted(struct scan *scan, const struct zset_member *member)
 {
-    if (scan_wants(scan->call->store, &scan->filter, member->name)) {
-        reply_bulk(scan->call, member->name);
+    if (!scan_wants(scan->call->store, &scan->filter, member->name)) {
+        return;
+    }
+    reply_bulk(scan->call, member->name);
+    scan->n++;
+    if (!scan->filter.names_only) {
         reply_score(scan, member->score);
-        scan->n += 2;
+        scan->n++;
     }
 }
 
@@ -149,7 +153,7 @@ void cmd_zscan(struct store_call *call)
         return;
     }
     /* Redis doesn't look at the options if there is no such key. */
-    if (scan.zset.count > 0 && !scan_options_parse(call, 3, false, &scan.filter, &count)) {
+    if (scan.zset.count > 0 && !scan_options_parse(call, 3, SCAN_ZSET, &scan.filter, &count)) {
         return;
     }
     scan.is_listpack = scan.zset.type->encoding(&scan.zset)[0] == 'l';

@@ -190,11 +190,12 @@ void cmd_bitcount(struct store_call *call)
         reply_integer(call, 0);
         return;
     }
-    if (call->argc == 3 || call->argc > 5) {
+    if ((call->argc == 3 && call->level < STORE_LEVEL_OPTIONS) || call->argc > 5) {
         reply_syntax_error(call);
         return;
     }
-    if (call->argc > 3 && (!arg_integer(call->argv[2], &start) || !arg_integer(call->argv[3], &end))) {
+    if ((call->argc > 2 && !arg_integer(call->argv[2], &start)) ||
+        (call->argc > 3 && !arg_integer(call->argv[3], &end))) {
         reply_not_integer(call);
         return;
     }
@@ -269,23 +270,34 @@ void cmd_bitpos(struct store_call *call)
 
 /* --- Whole strings ------------------------------------------------------------------------------------------------ */
 
-enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_OPERATIONS };
+/* From BIT_DIFF on, the first string X is set against the union Y of the others: X and not Y, Y and not X, X and Y. */
+enum bit_operation { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT, BIT_ONE, BIT_DIFF, BIT_DIFF1, BIT_ANDOR, BIT_OPERATIONS };
+static const char *const operation_names[] = {"AND", "OR", "XOR", "NOT", "ONE", "DIFF", "DIFF1", "ANDOR"};
 
-static enum bit_operation parse_operation(struct iovec arg)
+static enum bit_operation parse_operation(const struct store_call *call)
 {
-    static const char *const names[] = {"AND", "OR", "XOR", "NOT"};
     unsigned i = 0;
-    while (i < BIT_OPERATIONS && !arg_is(arg, names[i])) {
+    while (i < BIT_OPERATIONS && !arg_is(call->argv[1], operation_names[i])) {
         i++;
     }
-    return (enum bit_operation)i;
+    return i > BIT_NOT && call->level < STORE_LEVEL_OPTIONS ? BIT_OPERATIONS : (enum bit_operation)i;
 }
 
-static void combine(struct store_call *call, uint8_t *to, const uint8_t *from, size_t len, enum bit_operation operation)
+/* The result so far. */
+struct combination {
+    uint8_t *bytes;
+    uint8_t *seen; /* for BIT_ONE: the union of the strings so far */
+};
+
+static void combine(struct store_call *call, const struct combination *result, struct iovec value,
+                    enum bit_operation operation)
 {
-    for (size_t i = 0; i < len; i++) {
+    const uint8_t *from = value.iov_base;
+    uint8_t *to = result->bytes, *seen = result->seen;
+    for (size_t i = 0; i < value.iov_len; i++) {
         switch (operation) {
         case BIT_AND:
+        case BIT_ANDOR:
             to[i] &= from[i];
             break;
         case BIT_OR:
@@ -293,6 +305,16 @@ static void combine(struct store_call *call, uint8_t *to, const uint8_t *from, s
             break;
         case BIT_XOR:
             to[i] ^= from[i];
+            break;
+        case BIT_ONE:
+            to[i] = (uint8_t)((to[i] & ~from[i]) | (from[i] & ~seen[i]));
+            seen[i] |= from[i];
+            break;
+        case BIT_DIFF:
+            to[i] = (uint8_t)(from[i] & ~to[i]);
+            break;
+        case BIT_DIFF1:
+            to[i] &= (uint8_t)~from[i];
             break;
         default:
             to[i] = (uint8_t)~from[i];
@@ -323,31 +345,34 @@ static bool find_longest(struct store_call *call, size_t *longest)
 /* Behind the end of each string there are zeros. `len`: of the longest. */
 static void store_combined(struct store_call *call, enum bit_operation operation, size_t len)
 {
-    uint8_t *result = calloc(len, 1);
-    size_t shortest = len;
-    if (result == NULL) {
-        memory_exhausted(len);
+    const size_t bytes = operation == BIT_ONE ? 2 * len : len;
+    struct combination result = {.bytes = calloc(bytes, 1)};
+    size_t kept = len; /* zeros from here on stay zeros: so nothing takes longer than the strings are */
+    if (result.bytes == NULL) {
+        memory_exhausted(bytes);
     }
-    for (unsigned i = 3; i < call->argc; i++) {
+    result.seen = result.bytes + len;
+    /* The first string comes last, when the union of the others is known. */
+    for (unsigned i = call->argc - 1; i >= 3; i--) {
         const struct key *key = keyspace_find(call->store, call->argv[i]);
-        const struct iovec value = key != NULL ? key_value(key) : (struct iovec){0};
-        /* Zeros from the shortest string on stay zeros: so nothing takes longer than the strings are. */
-        shortest = operation == BIT_AND && value.iov_len < shortest ? value.iov_len : shortest;
-        combine(call, result, value.iov_base, operation == BIT_AND ? shortest : value.iov_len,
-                i == 3 && operation != BIT_NOT ? BIT_OR : operation);
+        struct iovec value = key != NULL ? key_value(key) : (struct iovec){0};
+        const bool unites = operation >= BIT_DIFF ? i > 3 : operation == BIT_AND && i == call->argc - 1;
+        if (operation == BIT_AND || (i == 3 && (operation == BIT_DIFF || operation == BIT_ANDOR))) {
+            kept = value.iov_len < kept ? value.iov_len : kept;
+            value.iov_len = kept;
+        }
+        combine(call, &result, value, unites ? BIT_OR : operation);
         (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
-    if (operation == BIT_AND) {
-        memset(result + shortest, 0, len - shortest);
-    }
-    keyspace_set_string(call->store, call->argv[2], (struct iovec){.iov_base = result, .iov_len = len},
+    memset(result.bytes + kept, 0, len - kept);
+    keyspace_set_string(call->store, call->argv[2], (struct iovec){.iov_base = result.bytes, .iov_len = len},
                         KEYSPACE_NO_DEADLINE, STORE_EVENT_SET);
-    free(result);
+    free(result.bytes);
 }
 
 void cmd_bitop(struct store_call *call)
 {
-    const enum bit_operation operation = parse_operation(call->argv[1]);
+    const enum bit_operation operation = parse_operation(call);
     size_t len;
     if (operation == BIT_OPERATIONS) {
         reply_syntax_error(call);
@@ -355,6 +380,10 @@ void cmd_bitop(struct store_call *call)
     }
     if (operation == BIT_NOT && call->argc != 4) {
         reply_error(call, "ERR BITOP NOT must be called with a single source key.");
+        return;
+    }
+    if (operation >= BIT_DIFF && call->argc < 5) {
+        reply_error(call, "ERR BITOP %s must be called with at least two source keys.", operation_names[operation]);
         return;
     }
     if (!repeats_ok(call, 3, call->argc - 3) || !find_longest(call, &len)) {

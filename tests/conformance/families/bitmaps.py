@@ -1,4 +1,6 @@
 """Random commands on strings as bitmaps."""
+import reference
+
 KEYS = [b"bits:1", b"bits:2", b"bits:3"]
 SCAN = None
 UNORDERED = []
@@ -31,8 +33,9 @@ def table(stream):
         return [key(), bit()] + stream.pick([[], [index()], [index(), index()], [index(), index(), unit()]])
 
     def combined():
-        return [stream.pick([b"AND", b"or", b"XOR", b"NOT", b"bogus"]), key()] + \
-            [key() for _ in range(stream.pick([1, 1, 2, 3]))]
+        newer = [b"DIFF", b"diff1", b"ANDOR", b"ONE"] * 2 if reference.since(redis=(8, 2)) else []
+        return [stream.pick([b"AND", b"or", b"XOR", b"NOT", b"bogus"] + newer), key()] + \
+            [key() for _ in range(stream.pick([1, 1, 2, 3] + [2, 4] * bool(newer)))]
 
     def kind():
         if stream.chance(0.03):
@@ -71,4 +74,6 @@ def table(stream):
 
 
 def equal(name, args, redis, lockstep):
-    return False
+    """Only Valkey counts from a start without an end."""
+    return name == b"BITCOUNT" and len(args) == 3 and not reference.since(valkey=(8, 0)) and \
+        redis == ("-", b"ERR syntax error")

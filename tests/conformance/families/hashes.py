@@ -1,5 +1,6 @@
 """Random commands on hashes, small and large."""
 import families
+import reference
 
 KEYS = [b"hash:1", b"hash:2", b"hash:3", b"hash:large"]
 SCAN = b"HSCAN"
@@ -46,6 +47,8 @@ def table(stream):
         while stream.chance(0.3):
             args += stream.pick([[b"MATCH", stream.pick([b"*", b"f*", b"f[1-3]", b"n1*", b"?", b""])], [b"TYPE", b"hash"],
                                  [b"bogus"], [b"MATCH"]])
+        if reference.since(redis=(7, 4), valkey=(8, 0)) and stream.chance(0.5):
+            args.insert(stream.pick([2, 4]), stream.cased(b"NOVALUES"))
         return args
 
     one = lambda: [key(), field()]
@@ -66,7 +69,7 @@ def equal(name, args, redis, lockstep):
     if name == b"HGETALL":
         return families.same_elements(redis, lockstep, pairs=True)
     if name == b"HSCAN":
-        return families.same_scan(redis, lockstep, pairs=True)
+        return families.same_scan(redis, lockstep, pairs=b"NOVALUES" not in map(bytes.upper, args))
     if name == b"HRANDFIELD":
         if len(args) == 2:
             return redis[0] == lockstep[0] == "$" and (redis[1] is None) == (lockstep[1] is None)

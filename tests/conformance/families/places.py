@@ -1,5 +1,7 @@
 """Random geographic commands. Members at one place would come in any order. So distances are stored elsewhere, and
 nothing is moved to the keys that are searched."""
+import reference
+
 SEARCHED = [b"geo:1", b"geo:2"]
 KEYS = [b"geo:distances", b"geo:copy"]
 SCAN = None
@@ -49,6 +51,22 @@ def table(stream):
             return options()
         return options(stream.chance(0.05)) + [stream.pick([b"STORE", b"STOREDIST"]), stream.pick(KEYS)]
 
+    def polygon():
+        """Sorted by distance, since the cells that are searched, and so the order of the members, are not Valkey's."""
+        west, south, east, north = stream.pick([(9.5, 49.5, 12.5, 51.5), (10.5, 50.2, 11.5, 50.8), (-40, -30, 50, 55)])
+        n = draw(3, 8) if stream.chance(0.95) else draw(0, 2)
+        vertices = [b"%.5f" % stream.random.uniform(*ends) for _ in range(n) for ends in ((west, east), (south, north))]
+        count = b"%d" % n if stream.chance(0.95) else stream.integer()
+        other = stream.pick([[b"FROMMEMBER", member()], [b"BYRADIUS", b"1", b"m"]]) if stream.chance(0.05) else []
+        parts = [[stream.cased(b"BYPOLYGON"), count] + vertices, other]
+        stream.random.shuffle(parts)
+        return parts[0] + parts[1] + [stream.pick([b"ASC", b"DESC"])]
+
+    def search(shows=True):
+        if reference.since(valkey=(9, 0)) and stream.chance(0.6):
+            return polygon() + [word for word in options(shows) if word != b"ANY"]
+        return shape() + options(shows)
+
     def shape():
         center = [b"FROMMEMBER", member()] if stream.chance(0.5) else [b"FROMLONLAT"] + point()
         area = [b"BYRADIUS", length()] if stream.chance(0.5) else [b"BYBOX", length(), length()]
@@ -62,8 +80,8 @@ def table(stream):
         (10, b"GEORADIUSBYMEMBER", lambda: [key(), member(), length(), unit()] + store()),
         (5, b"GEORADIUS_RO", lambda: [key()] + point() + [length(), unit()] + options()),
         (5, b"GEORADIUSBYMEMBER_RO", lambda: [key(), member(), length(), unit()] + options()),
-        (20, b"GEOSEARCH", lambda: [key()] + shape() + options()),
-        (5, b"GEOSEARCHSTORE", lambda: [stream.pick(KEYS), key()] + shape() + options(False) +
+        (20, b"GEOSEARCH", lambda: [key()] + search()),
+        (5, b"GEOSEARCHSTORE", lambda: [stream.pick(KEYS), key()] + search(False) +
          ([b"STOREDIST"] if stream.chance(0.4) else [])),
     ]
 

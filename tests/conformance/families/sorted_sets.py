@@ -1,6 +1,7 @@
 """Random commands on sorted sets, small and large. Members of the sets NAMES all have the score 0: only there, ranges by
 name have a meaning. So nothing is moved there."""
 import families
+import reference
 
 NAMES = [b"names:1", b"names:large"]
 KEYS = [b"zset:1", b"zset:2", b"zset:3", b"zset:large"]
@@ -105,6 +106,8 @@ def table(stream):
 
     def scan():
         args = [key(), b"0", b"COUNT", b"100000"]
+        if reference.since(valkey=(8, 0)) and stream.chance(0.5):
+            args.insert(stream.pick([2, 4]), stream.cased(b"NOSCORES"))
         return args + (stream.pick([[b"MATCH", b"m*"], [b"MATCH", b"n1*"], [b"bogus"]]) if stream.chance(0.3) else [])
 
     def sources():
@@ -119,7 +122,8 @@ def table(stream):
         if stream.chance(0.4):
             args += [b"WEIGHTS"] + [score() for _ in keys[1:]]
         if stream.chance(0.4):
-            args += [b"AGGREGATE", stream.pick([b"SUM", b"MIN", b"MAX", b"max", b"x"])]
+            newer = [b"COUNT", b"count"] * 2 if reference.since(redis=(8, 8)) else []
+            args += [b"AGGREGATE", stream.pick([b"SUM", b"MIN", b"MAX", b"max", b"x"] + newer)]
         return args + ([b"WITHSCORES"] if with_scores and stream.chance(0.6) else [])
 
     def difference():
@@ -153,7 +157,7 @@ def table(stream):
 
 def equal(name, args, redis, lockstep):
     if name == b"ZSCAN":
-        return families.same_scan(redis, lockstep, pairs=True)
+        return families.same_scan(redis, lockstep, pairs=b"NOSCORES" not in map(bytes.upper, args))
     if name == b"ZRANDMEMBER":
         if len(args) == 2:
             return redis[0] == lockstep[0] == "$" and (redis[1] is None) == (lockstep[1] is None)
