@@ -17,6 +17,11 @@ struct store_call;
 struct store_growth;
 struct store_reply;
 
+/* The version of Redis that clients and scripts are told. Lockstep has most commands of later versions too, but from
+ * 8.0 on clients take JSON and search for granted. */
+#define REDIS_VERSION "7.4.0"
+#define REDIS_VERSION_NUM 0x00070400
+
 /* The newest feature level whose commands and options the store knows. An entry of a higher level is one of a newer
  * version. Entries that were written before there were levels are of level 1. */
 #define STORE_LEVEL_MAX 8u

@@ -271,23 +271,53 @@ static bool command_exists(const struct command_table *table, const char *name)
     return command_find_sub(entry, (struct iovec){(void *)(uintptr_t)(bar + 1), strlen(bar + 1)}) != NULL;
 }
 
+static bool share_row(const bool *exists, size_t a, size_t b)
+{
+    return exists[a] == exists[b] && strcmp(redis_commands[a].remark, redis_commands[b].remark) == 0;
+}
+
+/* The row of the command `first`, unless an earlier command has it. */
+static void redis_row_put(const bool *exists, size_t first)
+{
+    for (size_t i = 0; i < first; i++) {
+        if (share_row(exists, i, first)) {
+            return;
+        }
+    }
+    for (size_t i = first; i < REDIS_COMMANDS; i++) {
+        if (!share_row(exists, i, first)) {
+            continue;
+        }
+        printf(i == first ? "| `" : ", `");
+        for (const char *c = redis_commands[i].name; *c != '\0'; c++) {
+            putchar(*c == '|' ? ' ' : toupper((unsigned char)*c));
+        }
+        putchar('`');
+    }
+    printf(" | %s | %s |\n", exists[first] ? "differs" : "missing", redis_commands[first].remark);
+}
+
 /* Whether a command is there is asked of the server's table, so the page can't fall behind. */
 static void redis_put(void)
 {
     struct command_table *table = command_table_new(&own_commands);
-    unsigned n = 0;
-    printf("| command | Lockstep | |\n|---|---|---|\n");
-    for (size_t i = 0; table != NULL && i < REDIS_COMMANDS; i++) {
-        const bool exists = command_exists(table, redis_commands[i].name), remark = redis_commands[i].remark[0] != '\0';
-        printf("| `");
-        for (const char *c = redis_commands[i].name; *c != '\0'; c++) {
-            putchar(*c == '|' ? ' ' : toupper((unsigned char)*c));
-        }
-        printf("` | %s | %s |\n", exists ? (remark ? "differs" : "supported") : "refused", redis_commands[i].remark);
-        n += exists;
+    bool exists[REDIS_COMMANDS];
+    unsigned same = 0, missing = 0;
+    for (size_t i = 0; i < REDIS_COMMANDS; i++) {
+        exists[i] = table != NULL && command_exists(table, redis_commands[i].name);
     }
-    printf("\n%u of %zu commands are there.\n", n, REDIS_COMMANDS);
     command_table_free(table);
+    printf("| commands | Lockstep | |\n|---|---|---|\n");
+    for (size_t i = 0; i < REDIS_COMMANDS; i++) {
+        missing += !exists[i];
+        if (exists[i] && redis_commands[i].remark[0] == '\0') {
+            same++;
+        } else {
+            redis_row_put(exists, i);
+        }
+    }
+    printf("\nOf %zu commands and subcommands, %zu differ and %u are missing. The other %u are supported.\n",
+           REDIS_COMMANDS, REDIS_COMMANDS - same - missing, missing, same);
 }
 
 static const struct {

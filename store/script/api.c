@@ -13,8 +13,6 @@
 
 /* Arguments of a call that need no memory of their own. */
 #define ARGS_INLINE 32
-#define COMPATIBLE_VERSION "7.0.15" /* of Redis */
-#define COMPATIBLE_VERSION_NUM 0x0007000f
 
 void api_push_error(lua_State *lua, const char *text)
 {
@@ -82,7 +80,17 @@ static bool is_in_group(const struct store_scripts *s, const struct store_comman
     return store_is_here(s->store, &request, &prefix, &key);
 }
 
-/* XREAD and XREADGROUP: a script can't wait. What is wrong before BLOCK is for the command to say. */
+/* From this level on, commands that would wait reply at once, as in a transaction. Below it most of them are refused.
+ */
+#define LEVEL_BLOCKING 8u
+
+/* BLPOP and its relatives, but for BLMPOP and BZMPOP. */
+static bool is_blocking_pop(const struct store_command *command)
+{
+    return (command->flags & COMMAND_BLOCKING) != 0 && command->name[0] == 'b' && command->keys[0].last != KEYS_COUNTED;
+}
+
+/* XREAD and XREADGROUP. What is wrong before BLOCK is for the command to say. */
 static bool has_block_option(const struct store_command *command, const struct iovec *argv, unsigned argc)
 {
     unsigned at = 1;
@@ -151,13 +159,16 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     if (!store_command_check(command, argv, argc, NULL)) {
         return "Unknown Redis command called from script";
     }
-    if (((row->flags | command->flags) & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0) {
+    const bool may_block = s->trial.level >= LEVEL_BLOCKING;
+    if (((row->flags | command->flags) & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0 ||
+        (!may_block && is_blocking_pop(row))) {
         return "This Redis command is not allowed from script";
     }
     if (s->read_only && (row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0) {
         return "Write commands are not allowed from read-only scripts.";
     }
-    if (has_block_option(row, argv, argc)) { /* in Redis the command itself fails, so it counts as a write */
+    if (!may_block &&
+        has_block_option(row, argv, argc)) { /* in Redis the command itself fails, so it counts as a write */
         s->has_written = s->has_written || (row->flags & COMMAND_WRITE) != 0;
         return lua_pushfstring(lua, "%s command is not allowed with BLOCK option from scripts",
                                (const char *)argv[0].iov_base);
@@ -447,13 +458,13 @@ static void set_constants(lua_State *lua)
         {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
         {"REPL_NONE", 0},  {"REPL_AOF", 1},
         {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-        {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", COMPATIBLE_VERSION_NUM},
+        {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", REDIS_VERSION_NUM},
     };
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         lua_pushinteger(lua, numbers[i].value);
         lua_setfield(lua, -2, numbers[i].name);
     }
-    lua_pushstring(lua, COMPATIBLE_VERSION);
+    lua_pushstring(lua, REDIS_VERSION);
     lua_setfield(lua, -2, "REDIS_VERSION");
 }
 

@@ -243,6 +243,17 @@ static void run_script_exists(struct store_scripts *s, const struct iovec *argv,
     }
 }
 
+static void run_script_show(struct store_scripts *s, struct iovec name, struct reply_record *reply)
+{
+    char sha[SCRIPT_SHA_BYTES];
+    struct script_text known;
+    if (read_sha(name, sha) && find_text(s, sha, &known)) {
+        reply->reply.ops->bulk(&reply->reply, known.text.iov_base, known.text.iov_len);
+    } else {
+        eval_reply_error(reply, "NOSCRIPT No matching script.");
+    }
+}
+
 static void run_script_flush(struct store_scripts *s, const struct iovec *argv, unsigned argc,
                              struct reply_record *reply)
 {
@@ -260,6 +271,8 @@ static void run_script(struct store_scripts *s, const struct iovec *argv, unsign
         run_script_load(s, argv, reply);
     } else if (arg_is(argv[1], "exists")) {
         run_script_exists(s, argv, argc, reply);
+    } else if (arg_is(argv[1], "show")) {
+        run_script_show(s, argv[2], reply);
     } else if (arg_is(argv[1], "flush")) {
         run_script_flush(s, argv, argc, reply);
     } else {

@@ -471,6 +471,8 @@ static void shield_all(lua_State *lua)
         shield(lua);
         lua_setglobal(lua, libraries[i]);
     }
+    lua_getglobal(lua, "redis");
+    lua_setglobal(lua, "server"); /* its name in Valkey */
     lua_pushliteral(lua, "");
     if (lua_getmetatable(lua, -1)) { /* of strings: ("x"):upper() */
         push_nothing(lua);
@@ -525,6 +527,8 @@ static void open_functions(lua_State *lua)
     api_open_loading(lua);
     refuse_unknown_in(lua, lua_gettop(lua));
     shield(lua);
+    lua_pushvalue(lua, -1);
+    lua_setfield(lua, -3, "server");
     lua_setfield(lua, -2, "redis");
     refuse_unknown_in(lua, lua_gettop(lua));
     set_registry(lua, &loading_key);

@@ -15,6 +15,7 @@ compares options as C strings, and takes b'NX\\0x' for NX.
 import random
 import time
 
+import reference
 from families import FAMILIES, NEWER
 
 EPOCH_COMMANDS = 20_000
@@ -58,6 +59,7 @@ NO_NUMBER = (b"SCAN", b"HRANDFIELD", b"SRANDMEMBER", b"ZRANDMEMBER")
 
 NOT_IN_SCRIPTS = {b"KEYS", b"SCAN", b"OBJECT", b"TTL", b"PTTL", b"EXPIRETIME", b"PEXPIRETIME"} | \
     {name for family in FAMILIES for name in family.UNORDERED}
+BLOCKING = {b"BLPOP", b"BRPOP", b"BLMOVE", b"BRPOPLPUSH", b"BZPOPMIN", b"BZPOPMAX", b"BLOCK"}
 SCRIPTS_OF_ONE = [b"return redis.call(unpack(ARGV))", b"return redis.pcall(unpack(ARGV))",
                   b"local reply = redis.call(unpack(ARGV)) return {type(reply), reply}",
                   b"redis.setresp(3) return redis.pcall(unpack(ARGV))",
@@ -65,6 +67,13 @@ SCRIPTS_OF_ONE = [b"return redis.call(unpack(ARGV))", b"return redis.pcall(unpac
 SCRIPTS_OF_TWO = [b"local n = tonumber(ARGV[1]) + 1 local first = redis.pcall(unpack(ARGV, 2, n)) "
                   b"return {first, redis.pcall(unpack(ARGV, n + 1))}",
                   b"local n = tonumber(ARGV[1]) + 1 redis.call(unpack(ARGV, 2, n)) return redis.call(unpack(ARGV, n + 1))"]
+
+
+def refused_in_script(command):
+    """Does the reference refuse what Lockstep executes? The reply of a script would not say which command that was."""
+    words = [word.upper() for word in command]
+    return (not BLOCKING.isdisjoint(words) and not reference.since(redis=(7, 2), valkey=(7, 2))) or \
+        (words[0] == b"BITCOUNT" and len(words) == 3 and not reference.since(valkey=(8, 0)))
 
 
 class Stream:
@@ -276,7 +285,7 @@ class Stream:
         """A command whose reply depends on neither the time nor an order of keys."""
         while True:
             command = self.command()
-            if command[0].upper() not in NOT_IN_SCRIPTS:
+            if not refused_in_script(command) and command[0].upper() not in NOT_IN_SCRIPTS:
                 return command
 
     def scripted(self):

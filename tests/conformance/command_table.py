@@ -18,11 +18,16 @@ from resp_client import Connection
 OWN_ROWS = {
     b"exec": "takes conditions, as in Valkey 9.2",
     b"shutdown": "stops one node",
-    b"save": "is refused",
-    b"bgsave": "is refused",
+    b"save": "takes a snapshot",
+    b"bgsave": "takes a snapshot",
+    b"bgrewriteaof": "takes a snapshot",
+    b"bitcount": "needs no end, as in Valkey 8",
+    b"bitop": "lists its operations, as in Redis 7.2",
+    b"sync": "only sends a file",
+    b"replconf": "only has what SYNC needs",
     b"debug": "has other subcommands",
-    b"georadius": "names the key behind STORE in COMMAND GETKEYS alone",
-    b"georadiusbymember": "names the key behind STORE in COMMAND GETKEYS alone",
+    b"georadius": "COMMAND DOCS refers to one key specification for STORE and STOREDIST",
+    b"georadiusbymember": "as georadius",
     b"sort": "specifies only the keys that it names",
     b"sort_ro": "specifies only the keys that it names",
     b"zrank": "has WITHSCORE, as in Redis 7.2",
@@ -42,6 +47,8 @@ def normal(reply, known):
                       if key[1] not in IGNORED_FIELDS and (b"|" not in (key[1] or b"") or key[1] in known)]
     if kind in "*~" and value is not None:
         items = [normal(item, known) for item in value if not is_unknown_subcommand(item, known) and not is_younger(item)]
+        if ("+", b"blocking") in items:  # scripts may call these since Redis 7.2
+            items = [item for item in items if item != ("+", b"noscript")]
         unordered = kind == "~" or any(is_subcommand(item) for item in items)
         return kind, sorted(items, key=repr) if unordered else items
     return reply

@@ -69,7 +69,7 @@ END_TEST
 START_TEST(info_has_what_clients_look_for)
 {
     static const char *const fields[] = {
-        "# Server\r\nredis_version:7.0.15\r\n",
+        "# Server\r\nredis_version:7.4.0\r\n",
         "\r\nredis_mode:standalone\r\n",
         "\r\ntcp_port:7379\r\n",
         "\r\nconnected_clients:1\r\n",

@@ -287,9 +287,9 @@ START_TEST(the_document_is_valid_whatever_keys_there_are)
                                  {(void *)(uintptr_t) "\xf0\x9f\x98", 3},
                                  {(void *)(uintptr_t) "", 0}};
 
-    slowlog_add(&fake_sessions->observer.slowlog,
+    slowlog_add(&fake_sessions->observer.logs[SLOWLOG_SLOW],
                 &(struct slowlog_entry){
-                    .us = 1234, .address = (char *)(uintptr_t) "x", .name = (char *)(uintptr_t) "", .argc = 3},
+                    .amount = 1234, .address = (char *)(uintptr_t) "x", .name = (char *)(uintptr_t) "", .argc = 3},
                 argv, 10);
     hotkeys_add(&fake_sessions->observer.pace.keys, argv[0], 5);
     json_t *root = read_document();

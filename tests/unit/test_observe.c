@@ -177,7 +177,8 @@ static void add(struct slowlog *log, unsigned argc, size_t len, uint64_t max)
     for (unsigned i = 0; i < SLOWLOG_ARGS_MAX; i++) {
         argv[i] = (struct iovec){text, len};
     }
-    slowlog_add(log, &(struct slowlog_entry){.us = argc, .address = address, .name = name, .argc = argc}, argv, max);
+    slowlog_add(log, &(struct slowlog_entry){.amount = argc, .address = address, .name = name, .argc = argc}, argv,
+                max);
 }
 
 static void assert_arg(const struct slowlog_entry *e, unsigned i, const char *text)
@@ -195,7 +196,7 @@ START_TEST(slowlog_keeps_the_newest_entries)
     }
     ck_assert_uint_eq(log.n, 3);
     ck_assert_uint_eq(log.newest->id, 4);
-    ck_assert_uint_eq(log.newest->older->older->us, 3);
+    ck_assert_uint_eq(log.newest->older->older->amount, 3);
     ck_assert_ptr_null(log.newest->older->older->older);
     ck_assert_str_eq(log.newest->address, "1.2.3.4:5");
     ck_assert_str_eq(log.newest->name, "me");

@@ -133,6 +133,8 @@ START_TEST(a_script_is_a_consumer)
     ck_assert_str_eq(eval("return redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>')"),
                      "*1 *2 $s *1 *2 $2-1 *2 $a $2");
     ck_assert_str_eq(eval("return redis.call('XACK', 's', 'g', '1-1', '2-1')"), ":2");
+    ck_assert_str_eq(eval("return redis.pcall('XREAD', 'BLOCK', 0, 'STREAMS', 's', '2-1')"), "_");
+    probe.level = 7;
     ck_assert_str_eq(eval("return redis.pcall('XREAD', 'BLOCK', 0, 'STREAMS', 's', 0)"),
                      "-ERR XREAD command is not allowed with BLOCK option from scripts");
     ck_assert_str_eq(eval("return redis.pcall('XREADGROUP', 'GROUP', 'BLOCK', 'c', 'COUNT', 1, 'STREAMS', 's', '>')"),

@@ -11,9 +11,6 @@
 
 struct call;
 
-/* The version of Redis whose commands, words and shapes these are: what clients that look for features are told. */
-#define REDIS_VERSION "7.0.15"
-
 /* The subcommands of a container are the entries behind it. */
 struct command_entry {
     const struct store_command *row;

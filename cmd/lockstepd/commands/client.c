@@ -1,15 +1,6 @@
-/* CLIENT: what a connection is called, who is connected, and ending connections. */
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
+/* CLIENT: what a connection is called, and its settings. LIST and KILL are in client_filter.c. */
 #include "cmd/lockstepd/session/describe.h"
-#include "cmd/lockstepd/session/multi.h"
-#include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/messages/tracking.h"
-#include "cmd/lockstepd/session/watch.h"
 
 void run_client_id(struct call *call)
 {
@@ -58,85 +49,13 @@ void run_client_info(struct call *call)
     resp_buffer_fini(&text);
 }
 
-enum client_type { TYPE_NORMAL, TYPE_PUBSUB, TYPE_NEVER /* clients of this type don't exist here */, TYPE_UNKNOWN };
-
-static enum client_type read_type(struct iovec name)
+/* Every node takes writes, so none has to send -REDIRECT. Unknown capabilities are those of newer clients. */
+void run_client_capa(struct call *call)
 {
-    if (arg_is(name, "normal")) {
-        return TYPE_NORMAL;
+    for (unsigned i = 2; i < call->argc; i++) {
+        call->session->takes_redirects = call->session->takes_redirects || arg_is(call->argv[i], "redirect");
     }
-    if (arg_is(name, "pubsub")) {
-        return TYPE_PUBSUB;
-    }
-    return arg_is(name, "slave") || arg_is(name, "replica") || arg_is(name, "master") ? TYPE_NEVER : TYPE_UNKNOWN;
-}
-
-static enum client_type type_of(const struct session *s)
-{
-    return list_empty(&s->subscriptions) ? TYPE_NORMAL : TYPE_PUBSUB;
-}
-
-static void unknown_type(struct call *call, struct iovec name)
-{
-    char type[128];
-    (void)arg_text(name, type, sizeof type);
-    call_error(call, "ERR Unknown client type '%s'", type);
-}
-
-/* A client whose id is repeated is described once. */
-static bool list_by_id(struct call *call, struct resp_buffer *text)
-{
-    const uint64_t list = ++call->session->owner->lists_by_id;
-
-    for (unsigned i = 3; i < call->argc; i++) {
-        int64_t id;
-        if (!arg_integer(call->argv[i], &id) || id <= 0) {
-            call_error(call, "ERR Invalid client ID");
-            return false;
-        }
-        struct session *s = sessions_find(call->session->owner, (uint64_t)id);
-        if (s != NULL && s->listed != list) {
-            s->listed = list;
-            client_describe(text, s);
-        }
-    }
-    return true;
-}
-
-static void list_all(struct call *call, struct resp_buffer *text, const enum client_type *type)
-{
-    for (struct session *s = sessions_first(call->session->owner); s != NULL; s = sessions_next(s)) {
-        if (type == NULL || type_of(s) == *type) {
-            client_describe(text, s);
-        }
-    }
-}
-
-void run_client_list(struct call *call)
-{
-    struct resp_buffer text;
-    bool ok = true;
-    resp_buffer_init(&text);
-    if (call->argc == 2) {
-        list_all(call, &text, NULL);
-    } else if (call->argc == 4 && arg_is(call->argv[2], "type")) {
-        const enum client_type type = read_type(call->argv[3]);
-        ok = type != TYPE_UNKNOWN;
-        if (ok) {
-            list_all(call, &text, &type);
-        } else {
-            unknown_type(call, call->argv[3]);
-        }
-    } else if (call->argc > 3 && arg_is(call->argv[2], "id")) {
-        ok = list_by_id(call, &text);
-    } else {
-        ok = false;
-        call_syntax_error(call);
-    }
-    if (ok) {
-        call_text(call, &text);
-    }
-    resp_buffer_fini(&text);
+    call_ok(call);
 }
 
 static void set_switch(struct call *call, bool *field)
@@ -174,113 +93,6 @@ void run_client_reply(struct call *call)
         call_syntax_error(call);
     }
     session_update_slow(s);
-}
-
-struct kill_filter {
-    uint64_t id;                                 /* 0: any */
-    const struct iovec *address, *local_address; /* NULL: any */
-    const struct acl_user *user;                 /* NULL: any */
-    bool skip_me;
-    bool has_type;
-    enum client_type type;
-};
-
-static bool text_equals(struct iovec a, const char *b)
-{
-    return a.iov_len == strlen(b) && memcmp(a.iov_base, b, a.iov_len) == 0;
-}
-
-static bool kill_matches(const struct kill_filter *filter, const struct session *s, const struct session *me)
-{
-    return (!filter->has_type || filter->type == type_of(s)) && !(filter->skip_me && s == me) &&
-           (filter->user == NULL || s->user == filter->user) && (filter->id == 0 || conn_id(s->conn) == filter->id) &&
-           (filter->address == NULL || text_equals(*filter->address, conn_peer_name(s->conn))) &&
-           (filter->local_address == NULL || text_equals(*filter->local_address, conn_local_name(s->conn)));
-}
-
-/* The number of connections that match; `*killed_me`: the caller's is one of them. */
-static unsigned kill_all(struct session *me, const struct kill_filter *filter, bool *killed_me)
-{
-    unsigned killed = 0;
-    for (struct session *s = sessions_first(me->owner); s != NULL; s = sessions_next(s)) {
-        if (!kill_matches(filter, s, me)) {
-            continue;
-        }
-        killed++;
-        *killed_me = *killed_me || s == me;
-        if (s != me) { /* this session still gets its reply */
-            conn_close(s->conn, "killed");
-        }
-    }
-    return killed;
-}
-
-/* One filter of CLIENT KILL; false if an error was replied. */
-static bool kill_option(struct call *call, struct iovec name, const struct iovec *value, struct kill_filter *filter)
-{
-    int64_t id;
-    char text[128];
-    if (arg_is(name, "id")) {
-        if (!arg_integer(*value, &id) || id <= 0) {
-            call_error(call, "ERR client-id should be greater than 0");
-            return false;
-        }
-        filter->id = (uint64_t)id;
-    } else if (arg_is(name, "addr")) {
-        filter->address = value;
-    } else if (arg_is(name, "laddr")) {
-        filter->local_address = value;
-    } else if (arg_is(name, "type")) {
-        filter->type = read_type(*value);
-        filter->has_type = true;
-        if (filter->type == TYPE_UNKNOWN) {
-            unknown_type(call, *value);
-            return false;
-        }
-    } else if (arg_is(name, "user")) {
-        filter->user = acl_users_find(&call->session->owner->rights->users, *value);
-        if (filter->user == NULL) {
-            (void)arg_text(*value, text, sizeof text);
-            call_error(call, "ERR No such user '%s'", text);
-            return false;
-        }
-    } else if (arg_is(name, "skipme") && (arg_is(*value, "yes") || arg_is(*value, "no"))) {
-        filter->skip_me = arg_is(*value, "yes");
-    } else {
-        call_syntax_error(call);
-        return false;
-    }
-    return true;
-}
-
-void run_client_kill(struct call *call)
-{
-    struct kill_filter filter = {.skip_me = true};
-    bool old_style = call->argc == 3;
-    if (old_style) {
-        filter.address = &call->argv[2];
-        filter.skip_me = false;
-    } else if (call->argc % 2 != 0) {
-        call_syntax_error(call);
-        return;
-    }
-    for (unsigned i = 2; !old_style && i < call->argc; i += 2) {
-        if (!kill_option(call, call->argv[i], &call->argv[i + 1], &filter)) {
-            return;
-        }
-    }
-    bool killed_me = false;
-    unsigned killed = kill_all(call->session, &filter, &killed_me);
-    if (!old_style) {
-        resp_write_integer(call->out, killed);
-    } else if (killed > 0) {
-        call_ok(call);
-    } else {
-        call_error(call, "ERR No such client");
-    }
-    if (killed_me) {
-        session_finish(call->session);
-    }
 }
 
 void run_client_unblock(struct call *call)

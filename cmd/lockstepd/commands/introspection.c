@@ -161,18 +161,18 @@ static void reply_find_keys(struct call *call, const struct store_key_range *ran
     }
 }
 
-static void reply_begin_search(struct call *call, const struct store_key_range *range)
+/* `keyword`: the keys stand behind it. NULL: at a fixed place. */
+static void reply_begin_search(struct call *call, const struct store_key_range *range, const char *keyword)
 {
-    const bool streams = range->last == KEYS_BEHIND_STREAMS;
     call_bulk_text(call, "begin_search");
     resp_write_map(call->out, call->proto, 2);
     call_bulk_text(call, "type");
-    call_bulk_text(call, streams ? "keyword" : "index");
+    call_bulk_text(call, keyword != NULL ? "keyword" : "index");
     call_bulk_text(call, "spec");
-    resp_write_map(call->out, call->proto, streams ? 2 : 1);
-    if (streams) {
+    resp_write_map(call->out, call->proto, keyword != NULL ? 2 : 1);
+    if (keyword != NULL) {
         call_bulk_text(call, "keyword");
-        call_bulk_text(call, "STREAMS");
+        call_bulk_text(call, keyword);
         reply_number(call, "startfrom", range->first);
     } else {
         reply_number(call, "index", range->last == KEYS_COUNTED ? range->first - 1 : range->first);
@@ -180,16 +180,17 @@ static void reply_begin_search(struct call *call, const struct store_key_range *
 }
 
 /* One of the key specifications: where the search for keys begins, and which arguments from there on are keys. */
-static void reply_key_range(struct call *call, const struct store_key_range *range)
+static void reply_key_range(struct call *call, const struct store_key_range *range, const char *keyword)
 {
     resp_write_map(call->out, call->proto, 3);
     call_bulk_text(call, "flags");
     reply_bits(call, range->use, store_key_use_names, "");
-    reply_begin_search(call, range);
+    reply_begin_search(call, range, keyword);
     reply_find_keys(call, range);
 }
 
-/* Clients ask COMMAND GETKEYS for a key behind STORE, and for those of conditions and guarded commands. */
+/* Clients ask COMMAND GETKEYS for the key behind the STORE of SORT, and for those of conditions and guarded commands.
+ */
 static unsigned count_key_ranges(const struct store_command *row)
 {
     unsigned n = 0;
@@ -221,9 +222,16 @@ static void reply_row(struct call *call, const struct store_command *row)
     resp_write_integer(call->out, fixed ? row->keys[0].step : 0);
     reply_bits(call, store_command_categories(row), store_category_names, "@");
     reply_tips(call, row->tips);
-    resp_write_set(call->out, call->proto, n_ranges);
+    const bool stores_places = row->keys[1].last == KEYS_BEHIND_STORE && (row->categories & CATEGORY_GEO) != 0;
+    resp_write_set(call->out, call->proto, n_ranges + (stores_places ? 2 : 0));
     for (unsigned i = 0; i < n_ranges; i++) {
-        reply_key_range(call, &row->keys[i]);
+        reply_key_range(call, &row->keys[i], row->keys[i].last == KEYS_BEHIND_STREAMS ? "STREAMS" : NULL);
+    }
+    if (stores_places) {
+        struct store_key_range one = row->keys[1];
+        one.last = one.first;
+        reply_key_range(call, &one, "STORE");
+        reply_key_range(call, &one, "STOREDIST");
     }
 }
 

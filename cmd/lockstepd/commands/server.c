@@ -1,4 +1,4 @@
-/* ROLE READONLY READWRITE TIME DEBUG SHUTDOWN SAVE BGSAVE. */
+/* ROLE READONLY READWRITE TIME DEBUG SHUTDOWN. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -82,7 +82,7 @@ void run_time(struct call *call)
     call_bulk_text(call, text);
 }
 
-/* --- DEBUG, SHUTDOWN, SAVE --- */
+/* --- DEBUG, SHUTDOWN --- */
 
 void run_debug(struct call *call)
 {
@@ -111,19 +111,43 @@ void run_debug(struct call *call)
     call_ok(call);
 }
 
+/* Has each group a majority of its voters without this node, as far as this node sees? */
+static bool is_dispensable(struct node *node)
+{
+    for (unsigned g = 0; g < node_groups(node); g++) {
+        struct replica_info info;
+        unsigned voters = 0, others = 0;
+        replica_info(group_replica(node_group(node, g)), &info);
+        for (unsigned i = 0; i < info.n_servers; i++) {
+            voters += info.servers[i].voter;
+            others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected;
+        }
+        if (others <= voters / 2) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* FAILOVER changes nothing: a leader that stops always hands leadership over. */
 void run_shutdown(struct call *call)
 {
     bool save = false;
     bool nosave = false;
+    bool safe = false;
+    bool force = false;
     for (unsigned i = 1; i < call->argc; i++) {
         save |= arg_is(call->argv[i], "save");
         nosave |= arg_is(call->argv[i], "nosave");
+        safe |= arg_is(call->argv[i], "safe");
+        force |= arg_is(call->argv[i], "force");
         if (arg_is(call->argv[i], "abort") && call->argc == 2) {
             call_error(call, "ERR No shutdown in progress.");
             return;
         }
         bool known = arg_is(call->argv[i], "save") || arg_is(call->argv[i], "nosave") || arg_is(call->argv[i], "now") ||
-                     arg_is(call->argv[i], "force");
+                     arg_is(call->argv[i], "force") || arg_is(call->argv[i], "safe") ||
+                     arg_is(call->argv[i], "failover");
         if (!known) {
             call_syntax_error(call);
             return;
@@ -133,23 +157,12 @@ void run_shutdown(struct call *call)
         call_syntax_error(call);
         return;
     }
+    if (safe && !force && !is_dispensable(call->session->owner->node)) {
+        call_error(call, "ERR The cluster has no majority without this node. Start the others first, or add FORCE");
+        return;
+    }
     /* No reply: the connection ends with the node. What was acknowledged is durable whatever the option says. */
     node_log(call->session->owner->node, 1, "SHUTDOWN by %s", conn_peer_name(call->session->conn));
     session_pause(call->session, SESSION_PAUSE_CLOSING);
     call->session->owner->hooks.stop(call->session->owner->hooks.stop_ctx);
-}
-
-static void refuse_save(struct call *call)
-{
-    call_error(call, "ERR There is nothing to save: every acknowledged write is in the replicated log already");
-}
-
-void run_save(struct call *call)
-{
-    refuse_save(call);
-}
-
-void run_bgsave(struct call *call)
-{
-    refuse_save(call);
 }

@@ -4,7 +4,7 @@
 
 #include "store/command.h"
 
-#define USAGE_TEXT_MAX 512u
+#define USAGE_TEXT_MAX 1024u
 
 /* The arguments behind the command's name; "" if there are none. */
 void command_usage(const struct store_command *command, char text[USAGE_TEXT_MAX]);

@@ -1,17 +1,23 @@
 /* WAIT numreplicas timeout. A majority already stores every write that was answered. So WAIT has to wait only if the
  * client asks for more replicas. The leader then watches how far the others are. Another node can't see that, and
- * replies with the number that the majority guarantees. */
+ * replies with the number that the majority guarantees.
+ *
+ * WAITAOF numlocal numreplicas timeout is the same, since nodes count as having only what is on their disks. It may
+ * also wait for the disk of this node, which need not be one of the majority. */
 #include "cmd/lockstepd/session/session.h"
 
 /* The log of one group that the session has used. */
 struct waited_log {
-    struct replica *replica;
-    uint64_t index; /* that replicas should have */
+    struct group *group;
+    uint64_t index;       /* that replicas should have */
+    uint64_t revision;    /* that the session has seen ... */
+    uint64_t local_index; /* ... and an entry at or after it; 0: this node has not applied one yet */
 };
 
 struct replicas_wait {
     struct wait wait; /* first */
     uint64_t wanted;  /* replicas */
+    bool tells_local, wants_local;
     unsigned n;
     struct waited_log logs[]; /* one for each group */
 };
@@ -22,7 +28,7 @@ static uint64_t replicas_of(const struct waited_log *log, bool *leads)
     struct replica_info info;
     uint64_t voters = 0, seen = 0;
 
-    replica_info(log->replica, &info);
+    replica_info(group_replica(log->group), &info);
     *leads = info.role == REPLICA_LEADER;
     for (unsigned i = 0; i < info.n_servers; i++) {
         const bool self = info.servers[i].id == info.id;
@@ -49,12 +55,27 @@ static uint64_t replicas_at(const struct waited_log *logs, unsigned n, uint64_t 
     return fewest;
 }
 
+static bool are_on_local_disk(struct waited_log *logs, unsigned n)
+{
+    bool all = true;
+
+    for (struct waited_log *log = logs; log < logs + n; log++) {
+        struct replica_info info;
+        replica_info(group_replica(log->group), &info);
+        if (log->local_index == 0 && store_revision(group_store(log->group)) >= log->revision) {
+            log->local_index = info.applied;
+        }
+        all = all && (log->revision == 0 || (log->local_index > 0 && info.stored >= log->local_index));
+    }
+    return all;
+}
+
 static struct waited_log log_now(const struct session_part *part)
 {
-    struct waited_log log = {.replica = group_replica(part->group)};
+    struct waited_log log = {.group = part->group, .revision = exec_session_revision(&part->exec)};
     struct replica_info info;
 
-    replica_info(log.replica, &info);
+    replica_info(group_replica(log.group), &info);
     log.index = info.commit;
     return log;
 }
@@ -84,45 +105,83 @@ static void begin_cb(struct wait *wait)
     w->n = logs_get(wait->session, w->logs);
 }
 
+static void write_reply(struct resp_buffer *out, bool tells_local, bool is_local, uint64_t replicas)
+{
+    if (tells_local) {
+        resp_write_array(out, 2);
+        resp_write_integer(out, is_local);
+    }
+    resp_write_integer(out, (int64_t)replicas);
+}
+
 static bool answer_cb(struct wait *wait, bool late)
 {
-    const struct replicas_wait *w = (struct replicas_wait *)wait;
+    struct replicas_wait *w = (struct replicas_wait *)wait;
     bool may_grow;
     const uint64_t replicas = replicas_at(w->logs, w->n, w->wanted, &may_grow);
+    const bool is_local = w->tells_local && are_on_local_disk(w->logs, w->n);
 
-    if (may_grow && !late) {
+    if ((may_grow || (w->wants_local && !is_local)) && !late) {
         return false;
     }
-    resp_write_integer(wait_call(wait).out, (int64_t)replicas);
+    write_reply(wait_call(wait).out, w->tells_local, is_local, replicas);
     return true;
 }
 
-void run_wait(struct call *call)
+/* The timeout is the last argument. */
+static void wait_for(struct call *call, int64_t replicas, bool tells_local, bool wants_local)
 {
     struct session *s = call->session;
-    int64_t replicas, timeout_ms;
+    int64_t timeout_ms;
 
-    if (!arg_integer(call->argv[1], &replicas)) {
-        call_not_integer(call);
-    } else if (!arg_integer(call->argv[2], &timeout_ms)) {
+    if (!arg_integer(call->argv[call->argc - 1], &timeout_ms)) {
         call_error(call, "ERR timeout is not an integer or out of range");
     } else if (timeout_ms < 0) {
         call_error(call, "ERR timeout is negative");
     } else if (call->in_exec) {
-        const struct waited_log log = log_now(s->at);
+        struct waited_log log = log_now(s->at);
         bool may_grow;
-        resp_write_integer(call->out, (int64_t)replicas_at(&log, 1, 0, &may_grow));
+        write_reply(call->out, tells_local, tells_local && are_on_local_disk(&log, 1),
+                    replicas_at(&log, 1, 0, &may_grow));
     } else {
         struct replicas_wait *w = wait_new_for(call, sizeof *w + node_groups(s->owner->node) * sizeof w->logs[0]);
         if (w == NULL) {
             return;
         }
         w->wanted = replicas > 0 ? (uint64_t)replicas : 0;
+        w->tells_local = tells_local;
+        w->wants_local = wants_local;
         w->wait.begin = begin_cb;
         w->wait.answer = answer_cb;
         w->wait.is_blocking = true;
         w->wait.endless = timeout_ms == 0;
         w->wait.deadline_ms = timeout_ms > 0 ? uv_now(s->owner->loop) + (uint64_t)timeout_ms : WAIT_NO_DEADLINE;
         session_wait(s, &w->wait);
+    }
+}
+
+void run_wait(struct call *call)
+{
+    int64_t replicas;
+
+    if (arg_integer(call->argv[1], &replicas)) {
+        wait_for(call, replicas, false, false);
+    } else {
+        call_not_integer(call);
+    }
+}
+
+void run_waitaof(struct call *call)
+{
+    int64_t local, replicas;
+
+    if (!arg_integer(call->argv[1], &local)) {
+        call_not_integer(call);
+    } else if (local < 0 || local > 1) {
+        call_error(call, "ERR value is out of range, value must between 0 and 1");
+    } else if (!arg_integer(call->argv[2], &replicas) || replicas < 0) {
+        call_error(call, "ERR value is out of range, must be positive");
+    } else {
+        wait_for(call, replicas, true, local == 1);
     }
 }

@@ -113,6 +113,8 @@ struct config {
     uint64_t tracking_keys_max; /* 0: no limit but that of the clients' memory */
     int64_t slowlog_us;         /* SLOWLOG keeps commands that take so long; negative: none */
     uint64_t slowlog_entries_max;
+    int64_t large_request_bytes, large_reply_bytes; /* the same for COMMANDLOG */
+    uint64_t large_requests_max, large_replies_max;
     uint64_t latency_threshold_ms; /* LATENCY keeps events that take so long; 0: none */
     uint32_t timeout_s;            /* for idle clients, 0: none */
     uint32_t tcp_keepalive_s;

@@ -206,7 +206,7 @@ static void write_slow(struct resp_buffer *out, const struct slowlog *log)
     for (unsigned i = 0; i < SLOW_SHOWN && i < log->n; i++, e = e->older) {
         next(out, i, "{");
         number(out, "time_s", e->time_s);
-        number(out, "us", e->us);
+        number(out, "us", e->amount);
         string(out, "client", e->address);
         write_command(out, e);
         text(out, "}");
@@ -299,7 +299,7 @@ static void write_all(struct resp_buffer *out, struct sessions *owner, const str
     text(out, "]");
     write_events(out, owner);
     if (rights->slow_commands) {
-        write_slow(out, &owner->observer.slowlog);
+        write_slow(out, &owner->observer.logs[SLOWLOG_SLOW]);
     }
     if (rights->hot_keys) {
         write_hot(out, &owner->observer.pace.keys);

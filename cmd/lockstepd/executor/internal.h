@@ -84,9 +84,8 @@ struct exec_metered {
     const struct store_reply *reply; /* may be NULL */
 };
 
-/* For calls that are timed, and for those that another node counts. */
-void exec_meter_start(struct executor *ex, const struct store_reply *reply);
-void exec_meter_stop(struct executor *ex, const struct exec_metered *call, bool is_timed);
+/* For calls that another node counts. */
+void exec_meter_report(const struct exec_metered *done, const struct meter_call *call);
 
 /* Around the execution of a command of a client. `reply` may be NULL. */
 static inline void exec_meter_begin(struct executor *ex, const struct exec_session *session,
@@ -97,18 +96,25 @@ static inline void exec_meter_begin(struct executor *ex, const struct exec_sessi
     if (reply != NULL) {
         reply->has_error = false;
     }
+    meter->reply_begin = render_bytes(reply);
     if (meter_begin(meter, session->reports ? meter_row_elsewhere(meter) : meter_row_of(meter, command)) ||
         (session->wants & WIRE_WANTS_TIMES) != 0) {
-        exec_meter_start(ex, reply);
+        meter_start(meter);
     }
 }
 
-static inline void exec_meter_end(struct executor *ex, const struct exec_metered *call)
+static inline void exec_meter_end(struct executor *ex, const struct exec_metered *done)
 {
-    const bool is_timed = meter_end(ex->config.meter, call->reply != NULL && call->reply->has_error);
+    struct meter *meter = ex->config.meter;
+    const struct store_request *in = done->in;
+    struct meter_call call = {.session = done->session, .command = in->command, .argv = in->argv, .argc = in->argc};
 
-    if (is_timed || call->session->reports) {
-        exec_meter_stop(ex, call, is_timed);
+    meter_weigh(meter, &call, meter_reply_bytes(meter, render_bytes(done->reply)));
+    if (meter_end(meter, done->reply != NULL && done->reply->has_error)) {
+        meter_stop(meter, &call);
+    }
+    if (done->session->reports) {
+        exec_meter_report(done, &call);
     }
 }
 

@@ -125,6 +125,7 @@ void render_init(struct render *render, struct resp_buffer *out, int proto)
     render->out = out;
     render->proto = proto;
     render->n_open = 0;
+    render->moved = 0;
     render->errors = NULL;
 }
 
@@ -134,10 +135,12 @@ void render_move(struct render *render, struct resp_buffer *out, size_t begin)
         assert(render->open[i] >= begin);
         render->open[i] -= begin;
     }
+    render->moved += begin;
     render->out = out;
 }
 
 size_t render_bytes(const struct store_reply *reply)
 {
-    return reply != NULL && reply->ops == &render_ops ? ((const struct render *)reply)->out->len : 0;
+    const struct render *render = (const struct render *)reply;
+    return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
 }

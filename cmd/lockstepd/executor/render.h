@@ -14,13 +14,14 @@ struct render {
     /* private */
     unsigned n_open;
     size_t open[STORE_OPEN_MAX]; /* where the elements of open aggregates begin in `out` */
+    size_t moved;                /* by render_move */
     size_t bulk_left;            /* bytes that the string in pieces still lacks */
 };
 void render_init(struct render *render, struct resp_buffer *out, int proto);
 /* The reply goes on in another buffer, which begins with the bytes of the old one from `begin` on. No aggregate was
  * opened before `begin`. */
 void render_move(struct render *render, struct resp_buffer *out, size_t begin);
-/* Bytes in the buffer behind a sink; 0 if the sink is of another kind, or NULL. */
+/* Bytes in the buffer behind a sink, as if it had never moved; 0 if the sink is of another kind, or NULL. */
 size_t render_bytes(const struct store_reply *reply);
 
 #endif

@@ -127,6 +127,7 @@ struct meter_pause meter_pause(struct meter *m)
 {
     const struct meter_pause pause = {.row = m->row,
                                       .spent_ns = m->since_ns != 0 ? m->spent_ns + uv_hrtime() - m->since_ns : 0,
+                                      .reply_begin = m->reply_begin,
                                       .asked = m->asked,
                                       .runs = m->since_ns != 0};
 
@@ -138,6 +139,7 @@ void meter_go_on(struct meter *m, const struct meter_pause *pause)
 {
     m->row = pause->row;
     m->spent_ns = pause->spent_ns;
+    m->reply_begin = pause->reply_begin;
     m->asked = pause->asked;
     m->since_ns = pause->runs ? uv_hrtime() : 0;
 }
@@ -208,7 +210,12 @@ bool meter_init(struct meter *m, unsigned n_others)
     while (store_command_at(n) != NULL) {
         n++;
     }
-    *m = (struct meter){.slow_ns = UINT64_MAX, .n_rows = n + n_others, .first = store_command_at(0), .random = 1};
+    *m = (struct meter){.slow_ns = UINT64_MAX,
+                        .large_request_bytes = UINT64_MAX,
+                        .large_reply_bytes = UINT64_MAX,
+                        .n_rows = n + n_others,
+                        .first = store_command_at(0),
+                        .random = 1};
     m->rows = calloc(m->n_rows + 1, sizeof *m->rows);
     if (m->rows == NULL) {
         return false;

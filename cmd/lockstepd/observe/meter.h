@@ -33,15 +33,15 @@ struct meter_row {
     bool stands_in;      /* for subcommands, or for a command that it is executed as: their calls are counted there */
 };
 
-/* A call that took long. Borrowed until return. */
+/* A call that took long, or was large. Borrowed until return. */
 struct meter_call {
     const struct exec_session *session; /* of the client */
     const struct store_command *command;
     const struct iovec *argv;
     unsigned argc;
     uint64_t ns;
-    bool is_sample; /* it stands for the calls before it that were not timed */
-    uint64_t bytes; /* of the request and its reply; only for `each` */
+    bool is_sample;                      /* it stands for the calls before it that were not timed */
+    uint64_t request_bytes, reply_bytes; /* of the arguments, and as RESP; see meter_weigh */
 };
 
 struct meter {
@@ -53,7 +53,10 @@ struct meter {
     uint64_t slow_ns; /* `slow` is called after calls that took at least so long; UINT64_MAX: after none */
     void (*slow)(void *ctx, const struct meter_call *call);
     void (*each)(void *ctx, const struct meter_call *call); /* after all calls; needs `times_all`. NULL: not wanted */
+    uint64_t large_request_bytes, large_reply_bytes; /* `large` is called from these sizes on; UINT64_MAX: never */
+    void (*large)(void *ctx, const struct meter_call *call);
     void *ctx;
+    size_t reply_begin; /* of the call that is being executed, for meter_reply_bytes */
     /* private */
     const struct store_command *first;
     struct meter_row *row; /* of the call that is being executed */
@@ -61,7 +64,6 @@ struct meter {
     uint64_t spent_ns;     /* before the last pause */
     bool asked;            /* the clock has started in the middle of the call */
     uint32_t random;
-    size_t reply_begin; /* for those who count the bytes of replies */
 };
 
 /* `n_others`: rows of commands that the store does not know. False: out of memory. */
@@ -105,6 +107,23 @@ static inline bool meter_end(struct meter *meter, bool failed)
     meter->row->failed += failed;
     return meter->since_ns != 0;
 }
+/* Of the call that is being executed, if its reply ends there. */
+static inline size_t meter_reply_bytes(const struct meter *meter, size_t reply_end)
+{
+    return reply_end > meter->reply_begin ? reply_end - meter->reply_begin : 0; /* the client may be gone */
+}
+
+/* After every call: sets its sizes, and tells `large` of it if it is. */
+static inline void meter_weigh(struct meter *meter, struct meter_call *call, size_t reply_bytes)
+{
+    call->reply_bytes = reply_bytes;
+    for (unsigned i = 0; i < call->argc; i++) {
+        call->request_bytes += call->argv[i].iov_len;
+    }
+    if (call->request_bytes >= meter->large_request_bytes || call->reply_bytes >= meter->large_reply_bytes) {
+        meter->large(meter->ctx, call);
+    }
+}
 /* `call` without its time. */
 void meter_stop(struct meter *meter, struct meter_call *call);
 
@@ -137,6 +156,7 @@ static inline void meter_asked(struct meter *meter)
 struct meter_pause {
     struct meter_row *row;
     uint64_t spent_ns;
+    size_t reply_begin;
     bool asked, runs;
 };
 struct meter_pause meter_pause(struct meter *meter);

@@ -11,7 +11,7 @@
 
 struct observer {
     struct meter meter;
-    struct slowlog slowlog;
+    struct slowlog logs[SLOWLOG_KINDS];
     struct latency latency;
     struct pace pace;
 };

@@ -1,4 +1,5 @@
-/* The newest commands that took long: SLOWLOG. Knows nothing of sessions and replies. Loop thread only. */
+/* The newest commands that took long, or were large: SLOWLOG and COMMANDLOG. Knows nothing of sessions and replies.
+ * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_SLOWLOG_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_SLOWLOG_H
 
@@ -10,9 +11,12 @@
 #define SLOWLOG_ARGS_MAX 32u
 #define SLOWLOG_ARG_BYTES_MAX 128u
 
+enum slowlog_kind { SLOWLOG_SLOW, SLOWLOG_LARGE_REQUEST, SLOWLOG_LARGE_REPLY, SLOWLOG_KINDS };
+
 struct slowlog_entry {
     struct slowlog_entry *older;
-    uint64_t id, time_s, us;
+    uint64_t id, time_s;
+    uint64_t amount;      /* microseconds, or bytes */
     char *address, *name; /* of the client, in the same block */
     unsigned argc;
     struct iovec argv[]; /* the bytes are in the same block */

@@ -10,15 +10,14 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/watch.h"
 
-/* Redis's letters, in its order. */
-static void client_flags(const struct session *s, char *flags, size_t capacity)
+void client_flags(const struct session *s, char flags[CLIENT_FLAGS_BYTES])
 {
-    (void)snprintf(flags, capacity, "%s%s%s%s%s%s%s%s%s", !list_empty(&s->monitor_link) ? "O" : "",
+    (void)snprintf(flags, CLIENT_FLAGS_BYTES, "%s%s%s%s%s%s%s%s%s", !list_empty(&s->monitor_link) ? "O" : "",
                    !list_empty(&s->subscriptions) ? "P" : "", s->in_multi ? "x" : "", session_is_blocked(s) ? "b" : "",
                    tracking_flags(s), s->closes ? "c" : "", s->readonly ? "r" : "", s->no_evict ? "e" : "",
                    s->no_touch ? "T" : "");
     if (flags[0] == '\0') {
-        (void)snprintf(flags, capacity, "N");
+        (void)snprintf(flags, CLIENT_FLAGS_BYTES, "N");
     }
 }
 
@@ -32,8 +31,8 @@ void client_describe(struct resp_buffer *out, struct session *s)
     unsigned n_watches;
     (void)watch_keys(s, &n_watches);
     const unsigned *subs = s->n_subscriptions;
-    char flags[16];
-    client_flags(s, flags, sizeof flags);
+    char flags[CLIENT_FLAGS_BYTES];
+    client_flags(s, flags);
     buffer_printf(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", conn_id(conn), conn_peer_name(conn),
                   conn_local_name(conn), conn_fd(conn));
     resp_buffer_append(out, s->name != NULL ? s->name : "", s->name != NULL ? strlen(s->name) : 0);
@@ -44,8 +43,8 @@ void client_describe(struct resp_buffer *out, struct session *s)
                   n_watches, conn_query_bytes(conn), queued, output, s->replies.waiting_bytes);
     buffer_printf(out, " tot-mem=%zu events=%s cmd=%s", conn_memory(conn), output > 0 ? "rw" : "r",
                   s->last != NULL ? s->last->name : "NULL");
-    buffer_printf(out, " user=%s redir=%" PRId64 " resp=%d pending=%u lib-name=", s->user->name, tracking_redirect(s),
-                  s->proto, s->replies.n_pending);
+    buffer_printf(out, " user=%s redir=%" PRId64 " resp=%d pending=%u capa=%s lib-name=", s->user->name,
+                  tracking_redirect(s), s->proto, s->replies.n_pending, s->takes_redirects ? "r" : "");
     resp_buffer_append(out, s->lib_name != NULL ? s->lib_name : "", s->lib_name != NULL ? strlen(s->lib_name) : 0);
     resp_buffer_append(out, " lib-ver=", 9);
     resp_buffer_append(out, s->lib_version != NULL ? s->lib_version : "",

@@ -6,6 +6,10 @@
 
 struct session;
 
+#define CLIENT_FLAGS_BYTES 16u
+
+/* Redis's letters, in its order. */
+void client_flags(const struct session *session, char flags[CLIENT_FLAGS_BYTES]);
 void client_describe(struct resp_buffer *out, struct session *session);
 
 #endif

@@ -138,12 +138,14 @@ void dispatch_run(const struct command_entry *entry, struct call *call)
     const struct meter_pause pause = meter_pause(meter); /* of EXEC, which runs others */
     struct meter_call done = {
         .session = &call->session->first.exec, .command = leaf->row, .argv = call->argv, .argc = call->argc};
+    meter->reply_begin = begin;
     if (meter_begin(meter, leaf->number)) {
         meter_start(meter);
     }
     audit_change_begin(call, leaf);
     command_run(entry, call);
     audit_change_end(call, begin);
+    meter_weigh(meter, &done, meter_reply_bytes(meter, call->out->len));
     if (meter_end(meter, call->out->len > begin && call->out->data[begin] == '-')) {
         meter_stop(meter, &done);
     }

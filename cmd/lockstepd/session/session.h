@@ -7,7 +7,8 @@
  *   rights        whether the user may execute a command
  *   busy          whether a long script keeps the command out
  *   audit         what the audit log is told of
- *   slow_calls    commands that took long
+ *   slow_calls    commands that took long, or were large
+ *   save          snapshots that clients ask for
  *   sessions      all sessions of a node
  *   crowd         the memory of all clients together
  *   groups/       nodes with several groups: the session in each of them, and the order of requests across groups
@@ -88,11 +89,12 @@ struct session {
     struct audit_read read;     /* the audit log has a line about that: further pieces need none */
     struct audit_note *audited; /* the change that the audit log will tell of when it is answered; NULL: none */
     bool no_evict, no_touch, readonly, wants_rdb;
+    bool takes_redirects;                /* CLIENT CAPA */
     bool closes;                         /* the connection, once all requests have been answered */
     bool input_ended;                    /* the client can send nothing more */
     char *name, *lib_name, *lib_version; /* NULL: none */
     /* For CLIENT LIST */
-    uint64_t listed;                  /* the latest CLIENT LIST ID that has named this client: sessions.lists_by_id */
+    uint64_t listed;                  /* by the latest filter ID that has named this client: sessions.lists_by_id */
     uint64_t last_ms;                 /* when the last request came; scale of uv_now */
     const struct command_entry *last; /* its command, or subcommand */
 };

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "cmd/lockstepd/calls/table.h"
 #include "cmd/lockstepd/node/census.h"
@@ -255,6 +256,7 @@ void sessions_attach(struct sessions *sessions, struct node *node, uv_loop_t *lo
     sessions->loop = loop;
     sessions->ops_sampled_ms = uv_now(loop);
     slow_calls_configure(sessions);
+    sessions->saves.start_s = (uint64_t)time(NULL);
     timeouts_init(&sessions->timeouts, loop);
     steps_init(&sessions->steps, loop);
     watchers_init(&sessions->watchers, loop, &sessions->steps);
@@ -285,7 +287,9 @@ void sessions_free(struct sessions *sessions)
     resp_buffer_fini(&sessions->scratch);
     meter_fini(&sessions->observer.meter);
     pace_fini(&sessions->observer.pace);
-    slowlog_trim(&sessions->observer.slowlog, 0);
+    for (unsigned i = 0; i < SLOWLOG_KINDS; i++) {
+        slowlog_trim(&sessions->observer.logs[i], 0);
+    }
     rights_free(sessions->rights);
     command_table_free(sessions->commands);
     blocks_free(sessions->blocks);

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/observe/observer.h"
 #include "cmd/lockstepd/session/audit.h"
+#include "cmd/lockstepd/session/save.h"
 #include "cmd/lockstepd/util/buckets.h"
 #include "cmd/lockstepd/session/waiting/client_pause.h"
 #include "cmd/lockstepd/session/replies.h"
@@ -60,11 +61,12 @@ struct sessions {
     struct resp_buffer nowhere;  /* takes the rest of a reply whose client has gone */
     uv_timer_t cron;
     uint64_t commands_processed;
-    uint64_t lists_by_id; /* CLIENT LIST ID, so far */
+    uint64_t lists_by_id; /* grows with each CLIENT LIST and KILL */
     struct observer observer;
     struct store_script_node script_node;
     struct error_counts errors;
     struct audit audit;
+    struct saves saves;
     uint64_t ops_per_second, ops_sampled, ops_sampled_ms;
     uint64_t memory_peak;
     uint64_t clients_evicted;

@@ -27,23 +27,33 @@ static void describe_client(const struct sessions *owner, const struct exec_sess
     }
 }
 
-static void log_call(struct sessions *owner, const struct meter_call *call, uint64_t time_s)
+static uint64_t entries_max(const struct config *c, enum slowlog_kind kind)
+{
+    return kind == SLOWLOG_SLOW            ? c->slowlog_entries_max
+           : kind == SLOWLOG_LARGE_REQUEST ? c->large_requests_max
+                                           : c->large_replies_max;
+}
+
+static void log_call(struct sessions *owner, const struct meter_call *call, enum slowlog_kind kind, uint64_t amount)
 {
     struct iovec argv[SLOWLOG_ARGS_MAX];
     char address[sizeof((struct member *)NULL)->host + 8];
     const char *name;
 
+    if ((call->command->flags & (COMMAND_SKIP_SLOWLOG | COMMAND_INTERNAL)) != 0) {
+        return;
+    }
     for (unsigned i = 0; i < call->argc && i < SLOWLOG_ARGS_MAX; i++) {
         argv[i] = arg_is_secret(call->argv, call->argc, i) ? (struct iovec){"(redacted)", 10} : call->argv[i];
     }
     describe_client(owner, call->session, address, sizeof address, &name);
-    slowlog_add(&owner->observer.slowlog,
-                &(struct slowlog_entry){.time_s = time_s,
-                                        .us = call->ns / 1000,
+    slowlog_add(&owner->observer.logs[kind],
+                &(struct slowlog_entry){.time_s = (uint64_t)time(NULL),
+                                        .amount = amount,
                                         .address = address,
                                         .name = (char *)(uintptr_t)name,
                                         .argc = call->argc},
-                argv, owner->config->slowlog_entries_max);
+                argv, entries_max(owner->config, kind));
 }
 
 void slow_calls_cb(void *ctx, const struct meter_call *call)
@@ -55,9 +65,21 @@ void slow_calls_cb(void *ctx, const struct meter_call *call)
 
     latency_add(&owner->observer.latency, (flags & COMMAND_FAST) != 0 ? LATENCY_FAST_COMMAND : LATENCY_COMMAND, time_s,
                 call->ns / 1000);
-    if (limit_us >= 0 && call->ns / 1000 >= (uint64_t)limit_us &&
-        (flags & (COMMAND_SKIP_SLOWLOG | COMMAND_INTERNAL)) == 0) {
-        log_call(owner, call, time_s);
+    if (limit_us >= 0 && call->ns / 1000 >= (uint64_t)limit_us) {
+        log_call(owner, call, SLOWLOG_SLOW, call->ns / 1000);
+    }
+}
+
+static void large_cb(void *ctx, const struct meter_call *call)
+{
+    struct sessions *owner = ctx;
+    const struct meter *meter = &owner->observer.meter;
+
+    if (call->request_bytes >= meter->large_request_bytes) {
+        log_call(owner, call, SLOWLOG_LARGE_REQUEST, call->request_bytes);
+    }
+    if (call->reply_bytes >= meter->large_reply_bytes) {
+        log_call(owner, call, SLOWLOG_LARGE_REPLY, call->reply_bytes);
     }
 }
 
@@ -71,5 +93,10 @@ void slow_calls_configure(struct sessions *owner)
     meter->slow_ns = log_ns < event_ns ? log_ns : event_ns;
     meter_time_all(meter, meter->slow_ns < NOTICED_NS || meter->each != NULL);
     owner->observer.latency.threshold_ms = c->latency_threshold_ms;
-    slowlog_trim(&owner->observer.slowlog, c->slowlog_entries_max);
+    meter->large = large_cb;
+    meter->large_request_bytes = c->large_request_bytes >= 0 ? (uint64_t)c->large_request_bytes : UINT64_MAX;
+    meter->large_reply_bytes = c->large_reply_bytes >= 0 ? (uint64_t)c->large_reply_bytes : UINT64_MAX;
+    for (enum slowlog_kind kind = 0; kind < SLOWLOG_KINDS; kind++) {
+        slowlog_trim(&owner->observer.logs[kind], entries_max(c, kind));
+    }
 }

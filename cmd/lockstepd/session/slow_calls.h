@@ -1,4 +1,5 @@
-/* Commands that took long go into the slow log and into the history of LATENCY. Loop thread only. */
+/* Commands that took long go into the slow log and into the history of LATENCY, and large ones into the other
+ * logs of COMMANDLOG. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SLOW_CALLS_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SLOW_CALLS_H
 
@@ -8,7 +9,7 @@ struct sessions;
 
 /* meter.slow, with the sessions as its context. */
 void slow_calls_cb(void *sessions, const struct meter_call *call);
-/* After a change of the options slowlog-log-slower-than, slowlog-max-len and latency-monitor-threshold. */
+/* After a change of the options slowlog-*, commandlog-* and latency-monitor-threshold. */
 void slow_calls_configure(struct sessions *sessions);
 
 #endif

@@ -17,13 +17,18 @@ static const struct {
 };
 #define FIXED (sizeof fixed / sizeof fixed[0])
 
-/* Names from before Redis 7.0. */
+/* Names from before Redis 7.0, and those of Valkey. */
 static const struct {
     const char *old, *name;
 } renamed[] = {
-    {"hash-max-ziplist-entries", "hash-max-listpack-entries"}, {"hash-max-ziplist-value", "hash-max-listpack-value"},
-    {"zset-max-ziplist-entries", "zset-max-listpack-entries"}, {"lua-time-limit", "busy-reply-threshold"},
-    {"zset-max-ziplist-value", "zset-max-listpack-value"},     {"list-max-ziplist-size", "list-max-listpack-size"},
+    {"hash-max-ziplist-entries", "hash-max-listpack-entries"},
+    {"hash-max-ziplist-value", "hash-max-listpack-value"},
+    {"zset-max-ziplist-entries", "zset-max-listpack-entries"},
+    {"lua-time-limit", "busy-reply-threshold"},
+    {"zset-max-ziplist-value", "zset-max-listpack-value"},
+    {"list-max-ziplist-size", "list-max-listpack-size"},
+    {"commandlog-execution-slower-than", "slowlog-log-slower-than"},
+    {"commandlog-slow-execution-max-len", "slowlog-max-len"},
 };
 
 struct iovec config_new_name(struct iovec name)

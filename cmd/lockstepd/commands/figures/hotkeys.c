@@ -106,19 +106,19 @@ static void each_cb(void *ctx, const struct meter_call *call)
 {
     struct sessions *owner = ctx;
     struct collection *c = owner->collection;
-    struct shares shares = {.collection = c, .ns = call->ns, .bytes = call->bytes};
+    struct shares shares = {.collection = c, .ns = call->ns, .bytes = call->request_bytes + call->reply_bytes};
 
     look(owner);
     if (!c->active) {
         return;
     }
     c->ns += call->ns;
-    c->bytes += call->bytes;
+    c->bytes += shares.bytes;
     c->random = c->random * 1664525u + 1013904223u;
     if (c->sample > 1 && (c->random >> 1) % (uint64_t)c->sample != 0) {
         return;
     }
-    c->sampled_bytes += call->bytes;
+    c->sampled_bytes += shares.bytes;
     (void)store_command_keys(call->command, call->argv, call->argc, count_key, &shares);
     if (shares.keys > 0) {
         (void)store_command_keys(call->command, call->argv, call->argc, add_key, &shares);

@@ -1,5 +1,7 @@
 /* LOCKSTEP SNAPSHOT: TAKE makes a snapshot on demand, and is answered when it is on stable storage of this node. LIST
  * names the finished ones. READ is in snapshot_read.c. */
+#include "cmd/lockstepd/commands/lockstep/snapshot.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -14,7 +16,7 @@ struct take_wait {
     struct replica_snapshot_request request;
 };
 
-static void reply_failed(struct call *call, enum replica_status status)
+void snapshot_reply_failed(struct call *call, enum replica_status status)
 {
     switch (status) {
     case REPLICA_NO_SPACE:
@@ -41,7 +43,7 @@ static void taken_cb(struct replica_snapshot_request *request, enum replica_stat
         resp_write_integer(call.out, (int64_t)info->term);
         resp_write_integer(call.out, (int64_t)info->file_bytes);
     } else {
-        reply_failed(&call, status);
+        snapshot_reply_failed(&call, status);
     }
     wait_end(wait);
 }

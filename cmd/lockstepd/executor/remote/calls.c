@@ -134,11 +134,31 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
     return wire_is_complete(reader);
 }
 
+/* The words are read only if the request or its reply may be large. */
+static void weigh_single(struct executor *ex, const struct exec_request *request, size_t reply_bytes)
+{
+    struct meter *meter = ex->config.meter;
+    struct store_request_reader *reader = &ex->proxies.reader;
+
+    if ((request->record->len + NAME_BYTES_MAX >= meter->large_request_bytes ||
+         reply_bytes >= meter->large_reply_bytes) &&
+        store_request_read(reader, request->record->bytes)) {
+        const struct store_request *in = &reader->request;
+        struct meter_call call = {
+            .session = request->session, .command = in->command, .argv = in->argv, .argc = in->argc};
+        meter_weigh(meter, &call, reply_bytes);
+    }
+}
+
 void calls_answered(struct executor *ex, const struct exec_request *request, const struct wire_reply *reply)
 {
     struct meter *meter = ex->config.meter;
 
-    if (!is_of_client(ex, request) || request->command == NULL || request->is_counted) {
+    if (!is_of_client(ex, request) || request->command == NULL) {
+        return;
+    }
+    weigh_single(ex, request, reply->len);
+    if (request->is_counted) {
         return;
     }
     const bool failed = reply->len > 0 && reply->bytes[0] == (reply->recorded ? REPLY_ERROR : '-');

@@ -10,34 +10,12 @@
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
 
-void exec_meter_start(struct executor *ex, const struct store_reply *reply)
+void exec_meter_report(const struct exec_metered *done, const struct meter_call *call)
 {
-    ex->config.meter->reply_begin = render_bytes(reply);
-    meter_start(ex->config.meter);
-}
+    const bool failed = done->reply != NULL && done->reply->has_error;
 
-void exec_meter_stop(struct executor *ex, const struct exec_metered *done, bool is_timed)
-{
-    struct meter *meter = ex->config.meter;
-    const struct store_request *in = done->in;
-    struct meter_call call = {.session = done->session, .command = in->command, .argv = in->argv, .argc = in->argc};
-
-    if (meter->each != NULL) {
-        /* The buffer is emptied if the command has paused in the middle of its reply: then the size is unknown. */
-        const size_t reply_end = render_bytes(done->reply);
-        call.bytes = reply_end > meter->reply_begin ? reply_end - meter->reply_begin : 0;
-        for (unsigned i = 0; i < in->argc; i++) {
-            call.bytes += in->argv[i].iov_len;
-        }
-    }
-    if (is_timed) {
-        meter_stop(meter, &call);
-    }
-    if (done->session->reports) {
-        const bool failed = done->reply != NULL && done->reply->has_error;
-        calls_report(done->request, (struct wire_call){.ns = call.ns, .is_sample = call.is_sample, .failed = failed},
-                     in->argv, in->argc);
-    }
+    calls_report(done->request, (struct wire_call){.ns = call->ns, .is_sample = call->is_sample, .failed = failed},
+                 call->argv, call->argc);
 }
 
 void exec_switch_stack(struct executor *ex, struct coroutine *coroutine)
