@@ -1,4 +1,5 @@
 /* Node sessions: what becomes of requests whose replies are lost with a leader or a link. */
+#include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/recovery.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_log.h"
@@ -31,6 +32,38 @@ START_TEST(an_executed_write_is_answered_from_the_log)
     commit_fence(3);
     turn();
     ck_assert_uint_eq(n_frames, 2);
+}
+END_TEST
+
+START_TEST(of_a_mixed_entry_only_the_own_write_is_counted)
+{
+    const struct iovec words[] = {{"INCR", 4}, {"n", 1}};
+    struct meter meter;
+    struct wire_request item;
+    struct store_stamps stamps = {.data = NULL};
+    struct store_batch batch;
+    struct log_entry entry;
+
+    ck_assert(meter_init(&meter, 0));
+    ex->config.meter = &meter;
+    struct test_request *incr = submit("INCR n");
+    turn();
+    struct wire_reader reader = frame_reader(0);
+    ck_assert(wire_next_request(&reader, &item));
+    store_batch_init(&batch, 65536);
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_int_eq(store_batch_add(&batch, words, 2), STORE_OK);
+    }
+    ck_assert_int_eq(store_batch_seal(&batch, 1000000, STORE_LEVEL_MAX, &entry.data, &entry.len), STORE_OK);
+    store_stamps_add(&stamps,
+                     &(struct store_stamp){.session = reader.route.node_session, .number = item.number, .count = 1});
+    entry.len = store_entry_stamp(&entry.data, entry.len, &stamps);
+    entry_apply(entry);
+    assert_reply(incr, ":1\r\n");
+    ck_assert_uint_eq(meter.rows[meter_row_of(&meter, store_command_find("incr", 4))].calls, 1);
+    ex->config.meter = NULL;
+    store_stamps_fini(&stamps);
+    meter_fini(&meter);
 }
 END_TEST
 
@@ -536,6 +569,7 @@ int main(void)
 
     tcase_add_checked_fixture(tcase, begin, teardown);
     tcase_add_test(tcase, an_executed_write_is_answered_from_the_log);
+    tcase_add_test(tcase, of_a_mixed_entry_only_the_own_write_is_counted);
     tcase_add_test(tcase, a_write_that_five_leaders_have_lost_is_given_up);
     tcase_add_test(tcase, a_lost_write_is_sent_again_after_the_fence_under_a_new_number);
     tcase_add_test(tcase, the_reply_to_a_fence_proves_nothing);

@@ -57,6 +57,7 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
     struct exec_request *request = a->request = request_of(a, i);
 
     if (request == NULL) {
+        a->is_metered = false;
         return NULL;
     }
     assert(request->state == EXEC_WRITE);
