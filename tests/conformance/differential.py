@@ -12,6 +12,7 @@ replies, and the shortest list of commands found that still shows it from an emp
 """
 import argparse
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -45,6 +46,11 @@ def same_scan(redis, lockstep):
         redis[1][0] == lockstep[1][0] and same_set(redis[1][1], lockstep[1][1])
 
 
+def same_but_for(pattern, redis, lockstep):
+    """Also deep inside the reply of a script."""
+    return re.sub(pattern, "", repr(redis)) == re.sub(pattern, "", repr(lockstep))
+
+
 # Every other difference that may be, with the reason: (name, reason, test of (args, redis's reply, Lockstep's reply)).
 ALLOWED = [
     ("encoding-history",
@@ -64,6 +70,10 @@ ALLOWED = [
      "an error line that quotes a client's word is cut at 1,023 bytes; Redis sends back as much as it was sent",
      lambda args, redis, lockstep: redis[0] == lockstep[0] == "-" and len(lockstep[1]) >= 1020 and
      redis[1].startswith(lockstep[1])),
+    ("unbalanced-streams",
+     "XREAD and XREADGROUP complain of a missing id in the words of Redis 8.8",
+     lambda args, redis, lockstep: not reference.since(redis=(8, 8)) and
+     same_but_for(r"(?<=Unbalanced ).*?(?= must be specified)", redis, lockstep)),
     ("idle-time",
      "OBJECT IDLETIME: Lockstep keeps no time of last access per key and says 0",
      lambda args, redis, lockstep: args[0].upper() == b"OBJECT" and args[1].upper() == b"IDLETIME" and

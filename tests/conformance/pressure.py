@@ -39,6 +39,13 @@ class PressedStream(Stream):
         super().__init__(seed, scripted_share=0.5)
         self.adding = adding
 
+    def command(self):
+        """Without SORT that stores what GET finds: it reserves 16 MiB, which is more than LIMIT leaves."""
+        while True:
+            command = super().command()
+            if not {b"SORT", b"GET", b"STORE"} <= {word.upper() for word in command}:
+                return command
+
     def add(self, args, connection=0):
         name = args[0].upper()
         if self.is_full and name in WITH_STORE and not any(word.upper().startswith(b"STORE") for word in args[2:-1]):
