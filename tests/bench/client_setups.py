@@ -8,12 +8,12 @@ import socket
 from cluster import HOST, ROOT, Client, Cluster, Process, free_ports, release_ports, wait_for
 from failover import hand_over
 
-LEADER, OWN_NODE = "leader", "own node"
+LEADER, OWN_NODE, FROZEN = "leader", "own node", "frozen"
 
 
 class Setup:
     """`addresses` are the ports that clients get. Each of the `faults` prepares the clients with its argument, settle(), and
-    returns the one of servers() that is to be killed. restart() brings that server back."""
+    returns the one of servers() that is to fail. restart() brings that server back."""
 
     def __init__(self, args):
         self.dir = os.path.abspath(os.path.join(args.dir, "clients"))
@@ -35,7 +35,7 @@ class Lockstep(Setup):
         super().__init__(args)
         self.cluster = Cluster(3, directory=self.dir, flags=args.flag)
         self.addresses = [node.port for node in self.cluster.nodes]
-        self.faults = {LEADER: self.leader, OWN_NODE: self.own_node}
+        self.faults = {LEADER: self.leader, OWN_NODE: self.own_node, FROZEN: self.leader}
 
     def node_flags(self, node):
         return []
@@ -83,6 +83,7 @@ class Balancer(Lockstep):
     def __init__(self, args):
         super().__init__(args)
         self.addresses = self.ports[3:4]
+        self.faults[FROZEN] = self.own_node
         self.socket = os.path.join(self.dir, "admin")
 
     def node_flags(self, node):

@@ -1,7 +1,8 @@
 """Scenario "clients": libraries with the settings of docs/guides/clients.md lose their node. Prints that guide's table.
 
 Each kill comes at the worst moment. The other servers are stopped while every client sends an INCR, so they will execute it,
-and its reply will be lost. Clients with default settings are the control: they must count it twice."""
+and its reply will be lost. Clients with default settings are the control: they must count it twice.
+At the end a node is frozen, once: as on a host without power, its connections stay open and silent."""
 
 import collections
 import concurrent.futures
@@ -12,7 +13,7 @@ import time
 
 import client_queues
 import systems
-from client_setups import Balancer, Lockstep, RedisSentinel, Sentinel
+from client_setups import FROZEN, Balancer, Lockstep, RedisSentinel, Sentinel
 from cluster import wait_for
 from failover import CLIENTS as WITH_DEFAULTS
 from failover import Counter, Tally, install
@@ -26,11 +27,12 @@ PARTS = {  # the setup, and its clients with their modes
     "balancer": (Balancer, [(client, "balancer") for client in CLIENTS] + [(client, "default") for client in WITH_DEFAULTS]),
     "redis": (RedisSentinel, SENTINEL),
 }
+TITLES = {"sentinel": "Sentinel", "cluster": "cluster mode", "balancer": "HAProxy", "redis": "Redis Sentinel"}
 ROWS = {"idmp": "%s with `IDMP`", "default": "%s, default settings"}
 PACE_S = 0.1   # between a reply and the next INCR
 HOLD_S = 0.1   # for which the other servers stand still
-WATCH_S = 3.0  # after a kill, at least: HAProxy notices it later than its clients
-DEAD_S = 15.0  # after a kill, at most, until the server is started again
+WATCH_S = 3.0  # after a fault, at least: HAProxy notices it later than its clients
+DEAD_S = 15.0  # after a fault, at most, until the server is started again
 GOAL_S = 2.0
 
 
@@ -75,18 +77,20 @@ class Load:
             raise RuntimeError("no service for " + ", ".join(self.unserved())) from error
 
 
-def kill(setup, victim, counters, tallies):
-    others = [server for server in setup.servers() if server is not victim]
-    for server in others:
+def strike(setup, fault, victim, counters, tallies):
+    stopped = [victim] if fault == FROZEN else [server for server in setup.servers() if server is not victim]
+    for server in stopped:
         server.pause()
     with Load(counters, tallies) as load:
-        time.sleep(HOLD_S)
-        victim.kill()
-        killed = time.monotonic()
-        for server in others:
-            server.resume()
+        deadline = time.monotonic() + DEAD_S
+        if fault != FROZEN:
+            time.sleep(HOLD_S)
+            victim.kill()
+            for server in stopped:
+                server.resume()
         time.sleep(WATCH_S)
-        wait_for(lambda: not load.unserved() or time.monotonic() > killed + DEAD_S)
+        wait_for(lambda: not load.unserved() or time.monotonic() > deadline)
+        victim.kill()
         setup.restart()
         load.wait_served()
 
@@ -109,11 +113,11 @@ def measure(args, say, part):
                 results[fault][counter].lost += tally.lost
                 results[fault][counter].doubled += tally.doubled
 
-        for number in range(args.rounds):
-            for fault, choose in setup.faults.items():
-                kill(setup, choose(settle), counters, results[fault])
-                say("%s, %s killed, %d of %d: %s" % (part, fault, number + 1, args.rounds, " ".join(
-                    "%s %.1f" % (counter.client, results[fault][counter].pauses[-1]) for counter in counters)))
+        kills = [fault for fault in setup.faults if fault != FROZEN]
+        for fault in kills * args.rounds + [FROZEN] * (FROZEN in setup.faults):
+            strike(setup, fault, setup.faults[fault](settle), counters, results[fault])
+            say("%s, %s: %s" % (part, fault, " ".join("%s %.1f" % (counter.client, results[fault][counter].pauses[-1])
+                                                      for counter in counters)))
     return results
 
 
@@ -123,7 +127,7 @@ def show(columns):
     for column, tallies in columns.items():
         for counter, tally in tallies.items():
             rows[ROWS.get(counter.mode, "%s") % counter.client][column] = tally
-    print("\n| client | %s | lost | doubled |" % " | ".join("%s: %s" % column for column in columns))
+    print("\n| client | %s | lost | doubled |" % " | ".join("%s: %s" % (TITLES[part], fault) for part, fault in columns))
     print("|---" * (len(columns) + 3) + "|")
     for name in sorted(rows, key=lambda name: (" " in name, "default" in name, CLIENTS.index(name.split()[0].strip(",")))):
         row = rows[name]
@@ -151,8 +155,8 @@ def misses(columns):
                 continue
             if counter.mode == "default":
                 control.append(tally.doubled)
-            elif tally.lost or tally.doubled or max(tally.pauses) > GOAL_S:
-                yield "%s, %s killed: %d lost, %d doubled, %.1f s without service; errors: %s" % (
+            elif tally.lost or tally.doubled or (max(tally.pauses) > GOAL_S and fault != FROZEN):
+                yield "%s, %s: %d lost, %d doubled, %.1f s without service; errors: %s" % (
                     counter.name, fault, tally.lost, tally.doubled, max(tally.pauses), dict(tally.errors))
     if control and not any(control):
         yield "no client with default settings has doubled an increment: the kills have missed their moment"

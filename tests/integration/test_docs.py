@@ -15,6 +15,10 @@ from pages import KEYBOARD, blocks_of, matches, run_page
 
 KILL = "kill -9 $(cat /var/log/lockstepd.pid)"
 RUN = uuid.uuid4().hex  # the processes of all tests of a run inherit it
+CLIENTS = os.path.join(ROOT, "tests", "conformance", "clients")
+# What the guide shows of a client's program: a title, and the lines below it up to a gap, `return` or the block's end.
+EXCERPT = re.compile(r"^( *)(?:#|//) (?:All modes|Sentinel|Cluster mode|Load balancer|Retry)\n"
+                     r"(?:\1(?!return\b).+\n)+", re.M)
 
 
 def read(name):
@@ -179,6 +183,26 @@ def guide_users():
 def guide_troubleshoot():
     """Troubleshoot: two of three nodes are lost for good."""
     return run_guide("troubleshoot", killed=[2, 3])
+
+
+def excerpts(path):
+    found = EXCERPT.finditer(read(os.path.join(CLIENTS, path)).expandtabs(4))
+    return "".join(re.sub("(?m)^" + match[1], "", match[0]) for match in found)
+
+
+@test
+def guide_clients():
+    """Connect a client: it shows exactly the settings that `./dev bench --scenario clients` runs, of all clients."""
+    shown = {}
+    for block in blocks_of(read("docs/guides/clients.md")):
+        expect((block.left_out or "").startswith("lines of "), "line %d: the block does not name its program", block.line)
+        path = block.left_out.split()[-1]
+        shown[path] = shown.get(path, "") + block.text.replace("\n\n", "\n")
+    for path, text in shown.items():
+        expect(text, "the guide shows nothing of %s", path)
+        expect_equal(text, excerpts(path), "the lines of " + path)
+    folders = {entry.name for entry in os.scandir(CLIENTS) if entry.is_dir()}
+    expect_equal({path.split("/")[0] for path in shown}, folders, "the clients of the guide")
 
 
 @test

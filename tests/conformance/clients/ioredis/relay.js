@@ -9,7 +9,8 @@ const { host, port } = nodes[0];
 let client;
 if (mode === "sentinel") {
     // Sentinel
-    client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: 0, retryStrategy: () => 100 });
+    client = new Redis({ sentinels, name: "mymaster", maxRetriesPerRequest: 0, retryStrategy: () => 100,
+        socketTimeout: 2000, sentinelCommandTimeout: 2000 });
 } else if (mode === "cluster") {
     // Cluster mode
     client = new Redis.Cluster(nodes, { retryDelayOnFailover: 0, slotsRefreshInterval: 500 });

@@ -9,7 +9,9 @@ const { host, port } = nodes[0];
 let client;
 if (mode === "sentinel") {
     // Sentinel
-    client = createSentinel({ name: "mymaster", sentinelRootNodes: sentinels, maxCommandRediscovers: 0 });
+    const watched = { pingInterval: 1000, socket: { socketTimeout: 2000 } };
+    client = createSentinel({ name: "mymaster", sentinelRootNodes: sentinels, maxCommandRediscovers: 0,
+        nodeClientOptions: watched, sentinelClientOptions: watched });
 } else if (mode === "cluster") {
     // Cluster mode
     client = createCluster({

@@ -11,9 +11,9 @@ from redis.retry import Retry
 mode, key = sys.argv[1:3]
 nodes = sentinels = [(host, int(port)) for host, port in (address.split(":") for address in sys.argv[3:])]
 host, port = nodes[0]
-if mode == "sentinel":
+if mode in ("sentinel", "idmp"):
     # Sentinel
-    once = {"retry": Retry(NoBackoff(), 0), "socket_timeout": 5}
+    once = {"retry": Retry(NoBackoff(), 0), "socket_timeout": 2}
     client = redis.Sentinel(sentinels, sentinel_kwargs=once).master_for("mymaster", **once)
 elif mode == "cluster":
     # Cluster mode
@@ -21,10 +21,6 @@ elif mode == "cluster":
 elif mode == "balancer":
     # Load balancer
     client = redis.Redis(host, port, retry=Retry(NoBackoff(), 0))
-elif mode == "idmp":
-    # Retries
-    sentinel = redis.Sentinel(sentinels, sentinel_kwargs={"retry": Retry(NoBackoff(), 0), "socket_timeout": 5})
-    client = sentinel.master_for("mymaster", retry=Retry(ConstantBackoff(0.1), 50), socket_timeout=5)
 else:
     client = redis.Redis(host, port)
 
@@ -32,8 +28,9 @@ else:
 def increment(target):
     if mode != "idmp":
         return target.incr(key)
-    # Idempotent increment
-    count = client.execute_command("IDMP", "shop", uuid.uuid4().hex, "INCR", key)
+    # Retry
+    command = ("IDMP", "shop", uuid.uuid4().hex, "INCR", key)
+    count = Retry(ConstantBackoff(0.1), 50).call_with_retry(lambda: client.execute_command(*command), lambda error: None)
     return count
 
 

@@ -8,7 +8,7 @@ url = nodes.first
 case mode
 when "sentinel"
   # Sentinel
-  client = Redis.new(url: "redis://mymaster", sentinels: sentinels, role: :master, reconnect_attempts: 0)
+  client = Redis.new(url: "redis://mymaster", sentinels: sentinels, role: :master, reconnect_attempts: 0, timeout: 2)
 when "cluster"
   # Cluster mode
   client = Redis.new(cluster: nodes, reconnect_attempts: 0)

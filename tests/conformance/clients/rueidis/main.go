@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"time"
 
 	"github.com/redis/rueidis"
 )
@@ -17,7 +18,8 @@ func connect(mode string, addresses []string) (client rueidis.Client, err error)
 	case "sentinel":
 		// Sentinel
 		client, err = rueidis.NewClient(rueidis.ClientOption{
-			InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}})
+			InitAddress: sentinels, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"},
+			ConnWriteTimeout: 2 * time.Second})
 	case "cluster":
 		// Cluster mode
 		client, err = rueidis.NewClient(rueidis.ClientOption{InitAddress: nodes})

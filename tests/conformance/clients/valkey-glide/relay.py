@@ -17,14 +17,14 @@ Logger.set_logger_config(None, "glide.log")  # by default it logs to the output
 mode, key = sys.argv[1:3]
 nodes = [(host, int(port)) for host, port in (address.split(":") for address in sys.argv[3:])]
 host, port = nodes[0]
-if mode == "cluster":
-    # Cluster mode
-    client = GlideClusterClient.create(GlideClusterClientConfiguration(
-        [NodeAddress(*node) for node in nodes], request_timeout=2000))
-else:
+if mode == "balancer":
     # Load balancer
     client = GlideClient.create(GlideClientConfiguration(
         [NodeAddress(host, port)], request_timeout=2000, reconnect_strategy=BackoffStrategy(3, 50, 2)))
+else:
+    # Cluster mode
+    client = GlideClusterClient.create(GlideClusterClientConfiguration(
+        [NodeAddress(*node) for node in nodes], request_timeout=2000))
 
 for _ in sys.stdin:
     try:
