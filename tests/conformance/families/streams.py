@@ -56,6 +56,8 @@ def table(stream):
 
     def trim():
         parts = [threshold(), references()]
+        if b"ACKED" in parts[1] and parts[0][0] == b"MAXLEN" and parts[0][-1].isdigit():
+            parts[0][-1] = b"0"  # otherwise Redis may stop early, at the end of one of its nodes
         stream.random.shuffle(parts)
         return parts[0] + parts[1]
 
