@@ -74,10 +74,14 @@ static bool neighbor_in_index(const struct tree *index, const uint8_t *key, bool
     return exists;
 }
 
+static bool is_beyond(const uint8_t *key, const uint8_t *from, bool is_after)
+{
+    return is_after ? memcmp(key, from, KEY_BYTES) > 0 : memcmp(key, from, KEY_BYTES) < 0;
+}
+
 /* The nearest key of the same group after or before this one. False: there is none. */
 static bool neighbor(const struct value *stream, const uint8_t *key, bool is_after, uint8_t *found)
 {
-    const int sign = is_after ? 1 : -1;
     uint8_t other[VALUE_INDEX_BYTES_MAX];
     struct place place;
     bool exists = false;
@@ -88,7 +92,7 @@ static bool neighbor(const struct value *stream, const uint8_t *key, bool is_aft
     bool more = stream_first(stream, STREAM_PENDING, stream_number_read(key, STREAM_NUMBER_BYTES), &place);
     for (; more; more = stream_next(&place)) {
         (void)stream_queue_element(other, place.element, 0);
-        if (sign * memcmp(other, key, KEY_BYTES) > 0 && (!exists || sign * memcmp(other, found, KEY_BYTES) < 0)) {
+        if (is_beyond(other, key, is_after) && (!exists || is_beyond(found, other, is_after))) {
             memcpy(found, other, KEY_BYTES);
             exists = true;
         }
