@@ -131,6 +131,8 @@ void conn_process(struct conn *conn);
 void conn_flush(struct conn *conn);
 void conn_output_fini(struct conn *conn);
 void conn_write_cb(uv_write_t *req, int status);
+/* Write what the socket takes now: `*written` bytes. False: the connection was closed. */
+bool conn_try_write(struct conn *conn, const uv_buf_t *pieces, unsigned n, size_t *written);
 /* Have uv_write send `writing` from `offset` on. */
 void conn_writing_start(struct conn *conn, size_t offset);
 /* Send the next part of an output that has splices. */

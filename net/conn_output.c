@@ -49,6 +49,18 @@ size_t conn_output_bytes(const struct conn *conn)
            conn->tcp.write_queue_size;
 }
 
+bool conn_try_write(struct conn *conn, const uv_buf_t *pieces, unsigned n, size_t *written)
+{
+    const int status = uv_try_write((uv_stream_t *)&conn->tcp, pieces, n);
+    if (status < 0 && status != UV_EAGAIN) {
+        conn_close(conn, uv_strerror(status));
+        return false;
+    }
+    *written = status > 0 ? (size_t)status : 0;
+    conn->server->stats.bytes_out += *written;
+    return true;
+}
+
 void conn_writing_start(struct conn *conn, size_t offset)
 {
     assert(!conn->write_busy);
@@ -90,25 +102,20 @@ static void output_write(struct conn *conn)
     }
     const size_t len = output->len < CONN_WRITE_BYTES_MAX ? output->len : CONN_WRITE_BYTES_MAX;
     uv_buf_t buf = uv_buf_init(output->data, (unsigned)len);
-    int written = uv_try_write((uv_stream_t *)&conn->tcp, &buf, 1);
-    if (written == UV_EAGAIN)
-        written = 0;
-    if (written < 0) {
-        conn_close(conn, uv_strerror(written));
+    size_t written;
+    if (!conn_try_write(conn, &buf, 1, &written))
         return;
-    }
-    conn->server->stats.bytes_out += (uint64_t)written;
-    if ((size_t)written == output->len) {
+    if (written == output->len) {
         buffer_give_back(conn->server, output);
         return;
     }
-    if (output->len - (size_t)written > conn->server->config.output_bytes_max) {
+    if (output->len - written > conn->server->config.output_bytes_max) {
         output_limit_check(conn);
         return;
     }
     conn->writing = *output;
     resp_buffer_init(output);
-    conn_writing_start(conn, (size_t)written);
+    conn_writing_start(conn, written);
 }
 
 /* Have the output looked at when the turn ends. False: it will be, anyway. */

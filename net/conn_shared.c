@@ -175,15 +175,10 @@ void conn_shared_send(struct conn *conn)
         return;
     }
     const unsigned n = gather(conn, pieces, &len);
-    int written = uv_try_write((uv_stream_t *)&conn->tcp, pieces, n);
-    if (written == UV_EAGAIN)
-        written = 0;
-    if (written < 0) {
-        conn_close(conn, uv_strerror(written));
+    size_t written;
+    if (!conn_try_write(conn, pieces, n, &written))
         return;
-    }
-    conn->server->stats.bytes_out += (uint64_t)written;
-    consume(conn, (size_t)written);
-    if ((size_t)written < len && conn->splices.bytes > 0 && copy_next(conn, PROBE_BYTES))
+    consume(conn, written);
+    if (written < len && conn->splices.bytes > 0 && copy_next(conn, PROBE_BYTES))
         conn_writing_start(conn, 0);
 }
