@@ -83,11 +83,11 @@ XSETID stream 99999999999999-0|PUBLISH channel x|SPUBLISH channel x
 # Why the cost of the rows that begin so may grow faster. docs/BENCHMARKS.md has the same.
 REASONS = {
     ("RENAME str",): "a string lies behind its name in one block, so RENAME copies it, and hashes it for the digest",
-    ("COPY str", "BITOP"): "linear in both servers; the old and the new string are hashed for the digest, too",
+    ("COPY str", "BITOP"): "linear in both servers; the result gets new pages from the kernel, and is hashed for the digest",
     ("BITPOS str 1 (script)", "BITCOUNT str (script)"): "a script first copies the range that the command may read",
     ("HGETALL hash (script)", "HKEYS hash (script)", "HVALS hash (script)", "SMEMBERS set (script)",
      "SUNION set few (script)", "ZUNION 2 zset zfew (script)"):
-        "linear in both servers; a million Lua strings miss the processor's cache",
+        "linear in both servers; Lockstep is the faster one with few elements",
 }
 # Executes the commands in ARGV, each after the number of its words.
 SCRIPT = """local at = 1

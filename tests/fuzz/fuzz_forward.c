@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/observe/meter.h"
 #include "store/prefixes.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_replica.h"
@@ -25,6 +26,7 @@
 #define CHANNEL 2u     /* pinned: frames are understood by other versions */
 
 enum { TYPE_REQUEST = 1, TYPE_REPLY, TYPE_RESET, TYPE_STOP, TYPE_GO, TYPE_JUDGED, TYPE_BUSY, TYPE_NUMBERED };
+enum { TYPE_CALLS = 10, TYPE_SCRIPT };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -46,6 +48,7 @@ static struct {
     struct mem_env *mem;
     struct store *store;
     struct executor *executor;
+    struct meter meter;
     struct exec_session sessions[SESSIONS];
     unsigned ends[SESSIONS];  /* requests of it that ended */
     unsigned begun[SESSIONS]; /* and that were submitted */
@@ -100,6 +103,8 @@ static void sent_items_check(const uint8_t *at, size_t left, unsigned type, uint
             check(store_record_check(at + ITEM_BYTES, len) == STORE_OK);
             uint64_t *first = &run.first_numbers[load64(at) >> 63];
             *first = *first != 0 ? *first : load64(at);
+        } else if (type == TYPE_CALLS) {
+            check(len == 0 || load32(at + ITEM_BYTES) <= len - 4);
         } else if ((load32(at + 20) & 2) != 0) {
             check(reply_check(at + ITEM_BYTES, len));
         } else {
@@ -119,7 +124,7 @@ static bool sent_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
         return false;
     const uint8_t *head = pieces[0].iov_base;
     check(head[0] == CHANNEL && head[1] == 1);
-    check(head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED);
+    check((head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED) || head[2] == TYPE_CALLS || head[2] == TYPE_SCRIPT);
     const size_t route = head[2] == TYPE_NUMBERED ? 24 : head[2] == TYPE_JUDGED ? 8 : 0; /* bytes before the items */
     check(pieces[0].iov_len == HEAD_BYTES + route);
     sent_items_check(n == 2 ? pieces[1].iov_base : head, n == 2 ? pieces[1].iov_len : 0,
@@ -161,6 +166,12 @@ static enum executor_place find_key_cb(void *ctx, struct iovec key)
 static void relieved_cb(void *ctx)
 {
     (void)ctx;
+}
+
+static void slow_cb(void *ctx, const struct meter_call *call)
+{
+    (void)ctx;
+    check(call->argc > 0);
 }
 
 static uint64_t link_bytes_cb(void *ctx, uint64_t peer)
@@ -213,10 +224,10 @@ static void submit(unsigned session, uint8_t what)
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
 
-/* The numbers of a REPLY, as far as lengths allow. */
+/* The numbers of a REPLY or of CALLS, as far as lengths allow. */
 static void numbers_mend(uint8_t *bytes, size_t size)
 {
-    if (size < HEAD_BYTES || bytes[2] != TYPE_REPLY)
+    if (size < HEAD_BYTES || (bytes[2] != TYPE_REPLY && bytes[2] != TYPE_CALLS))
         return;
     for (size_t at = HEAD_BYTES; size - at >= ITEM_BYTES;) {
         const uint64_t number = load64(bytes + at) / 2 + run.first_numbers[bytes[at] % 2 == 0];
@@ -385,6 +396,8 @@ static void start(void)
     memset(&fake, 0, sizeof fake);
     run.mem = mem_env_new(1);
     run.store = store_new(&store_config);
+    check(meter_init(&run.meter, 0));
+    run.meter.slow = slow_cb;
     run.link_up[0] = true;
     run.link_up[1] = true;
     fake.leader = 1;
@@ -402,6 +415,7 @@ static void start(void)
                                            .replies_bytes_max = 4096,
                                            .link_bytes = link_bytes_cb,
                                            .relieved = relieved_cb,
+                                           .meter = &run.meter,
                                            .find_key = find_key_cb};
     const struct iovec set[] = {{"SET", 3}, {"key", 3}, {"value", 5}};
     apply(set, 3, false); /* a group without keys waits for its prefixes */
@@ -423,6 +437,7 @@ static void finish(void)
         check(run.requests[i].ended);
         resp_buffer_fini(&run.requests[i].out);
     }
+    meter_fini(&run.meter);
     store_free(run.store);
     mem_env_free(run.mem);
 }

@@ -74,7 +74,7 @@ static void count(struct executor *ex, const struct exec_request *request, const
                   const struct wire_call *call)
 {
     struct meter_call made = {.session = request->session,
-                              .command = meter_counted_as(in->command, in->argv, in->argc),
+                              .command = in->command,
                               .argv = in->argv,
                               .argc = in->argc,
                               .ns = call->ns,
@@ -88,7 +88,9 @@ static void count_single(struct executor *ex, const struct exec_request *request
     struct store_request_reader *reader = &ex->proxies.reader;
 
     if (store_request_read(reader, request->record->bytes)) {
-        count(ex, request, &reader->request, call);
+        struct store_request in = reader->request;
+        in.command = meter_counted_as(in.command, in.argv, in.argc);
+        count(ex, request, &in, call);
     }
 }
 
@@ -108,6 +110,7 @@ static void take_words(struct executor *ex, const struct exec_request *request, 
                       SCRIPT_CALL_COUNTS | (call->failed ? SCRIPT_CALL_FAILED : 0u) |
                           (call->is_cut ? 0u : SCRIPT_CALL_SHOWS));
     } else if (!call->is_scripted && command != NULL) {
+        command = meter_find(command, argv, call->argc); /* not what a guard has behind it: words may be missing */
         count(ex, request, &(struct store_request){.command = command, .argv = argv, .argc = call->argc}, call);
     }
     if (argv != few) {
