@@ -51,6 +51,22 @@ def same_but_for(pattern, redis, lockstep):
     return re.sub(pattern, "", repr(redis)) == re.sub(pattern, "", repr(lockstep))
 
 
+def with_numbers(reply, form):
+    """Texts that are numbers are written in one form."""
+    kind, value = reply
+    if kind in "*~" and value is not None:
+        return kind, [with_numbers(item, form) for item in value]
+    try:
+        return (kind, form % float(value)) if kind in "$," and value is not None else reply
+    except ValueError:
+        return reply
+
+
+def same_numbers(args, redis, lockstep):
+    form = "%.17f" if args[0].upper().startswith(b"GEO") else "%.17g"
+    return with_numbers(redis, form) == with_numbers(lockstep, form)
+
+
 # Every other difference that may be, with the reason: (name, reason, test of (args, redis's reply, Lockstep's reply)).
 ALLOWED = [
     ("encoding-history",
@@ -74,6 +90,15 @@ ALLOWED = [
      "XREAD and XREADGROUP complain of a missing id in the words of Redis 8.8",
      lambda args, redis, lockstep: not reference.since(redis=(8, 8)) and
      same_but_for(r"(?<=Unbalanced ).*?(?= must be specified)", redis, lockstep)),
+    ("digits",
+     "scores and coordinates keep the digits of Redis 7.0; later versions write the same doubles shorter",
+     lambda args, redis, lockstep: reference.since(redis=(7, 2), valkey=(7, 2)) and
+     same_numbers(args, redis, lockstep)),
+    ("range-of-nothing",
+     "BITCOUNT and BITPOS don't check the range if the key is absent or of another type, as in Redis 7.0",
+     lambda args, redis, lockstep: reference.since(redis=(7, 2), valkey=(7, 2)) and redis[0] == "-" and
+     args[0].upper() in (b"BITCOUNT", b"BITPOS") and
+     (lockstep in ((":", 0), (":", -1)) or "WRONGTYPE" in str(lockstep))),
     ("idle-time",
      "OBJECT IDLETIME: Lockstep keeps no time of last access per key and says 0",
      lambda args, redis, lockstep: args[0].upper() == b"OBJECT" and args[1].upper() == b"IDLETIME" and
