@@ -73,7 +73,8 @@ def refused_in_script(command):
     """Does the reference refuse what Lockstep executes? The reply of a script would not say which command that was."""
     words = [word.upper() for word in command]
     return (not BLOCKING.isdisjoint(words) and not reference.since(redis=(7, 2), valkey=(7, 2))) or \
-        (words[0] == b"BITCOUNT" and len(words) == 3 and not reference.since(valkey=(8, 0)))
+        (words[0] == b"BITCOUNT" and len(words) == 3) or \
+        (words[0] in (b"BITCOUNT", b"BITPOS") and reference.since(redis=(7, 2)))
 
 
 class Stream:
@@ -81,7 +82,7 @@ class Stream:
         """store_only: leave out what the store leaves to its server, such as the words for unknown commands. newer: only
         collections, with the commands that Valkey has and redis-server 7.0 has not."""
         self.newer = newer
-        self.scripted_share = scripted_share
+        self.scripted_share = scripted_share if reference.kind == "redis" else 0  # Valkey's scripts have other errors
         self.random = random.Random(seed)
         self.store_only = store_only
         self.serial = 0

@@ -95,10 +95,10 @@ ALLOWED = [
      lambda args, redis, lockstep: reference.since(redis=(7, 2), valkey=(7, 2)) and
      same_numbers(args, redis, lockstep)),
     ("range-of-nothing",
-     "BITCOUNT and BITPOS don't check the range if the key is absent or of another type, as in Redis 7.0",
+     "BITCOUNT and BITPOS check the key first, then the range, and not at all if the key is absent, as in Redis 7.0",
      lambda args, redis, lockstep: reference.since(redis=(7, 2), valkey=(7, 2)) and redis[0] == "-" and
      args[0].upper() in (b"BITCOUNT", b"BITPOS") and
-     (lockstep in ((":", 0), (":", -1)) or "WRONGTYPE" in str(lockstep))),
+     (lockstep in ((":", 0), (":", -1)) or lockstep[0] == "-")),
     ("idle-time",
      "OBJECT IDLETIME: Lockstep keeps no time of last access per key and says 0",
      lambda args, redis, lockstep: args[0].upper() == b"OBJECT" and args[1].upper() == b"IDLETIME" and

@@ -5,6 +5,8 @@ from families import hashes
 KEYS = hashes.KEYS
 SCAN = None
 UNORDERED = []
+NAMES = b"""HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HTTL HPTTL HEXPIRETIME HPEXPIRETIME HPERSIST HGETDEL HGETEX
+HSETEX""".split()
 
 
 def table(stream):
@@ -42,7 +44,7 @@ def table(stream):
 def equal(name, args, redis, lockstep):
     if name in (b"HGETEX", b"HSETEX") and args[1].upper() == b"FIELDS":
         return True  # Valkey takes a key of this name for the word
-    if redis[0] == lockstep[0] == "-" and b"FIELDS" not in [arg.upper() for arg in args[2:]]:
+    if name in NAMES and redis[0] == lockstep[0] == "-" and b"FIELDS" not in [arg.upper() for arg in args[2:]]:
         return True  # Valkey does not look at the word
     tolerance = {b"HTTL": 60, b"HEXPIRETIME": 60, b"HPTTL": 60_000, b"HPEXPIRETIME": 60_000}.get(name)
     return tolerance is not None and families.same_length(redis, lockstep) and \

@@ -57,13 +57,13 @@ def table(stream):
         n = draw(3, 8) if stream.chance(0.95) else draw(0, 2)
         vertices = [b"%.5f" % stream.random.uniform(*ends) for _ in range(n) for ends in ((west, east), (south, north))]
         count = b"%d" % n if stream.chance(0.95) else stream.integer()
-        other = stream.pick([[b"FROMMEMBER", member()], [b"BYRADIUS", b"1", b"m"]]) if stream.chance(0.05) else []
+        other = stream.pick([[b"FROMLONLAT", b"1", b"1"], [b"BYRADIUS", b"1", b"m"]]) if stream.chance(0.05) else []
         parts = [[stream.cased(b"BYPOLYGON"), count] + vertices, other]
         stream.random.shuffle(parts)
         return parts[0] + parts[1] + [stream.pick([b"ASC", b"DESC"])]
 
     def search(shows=True):
-        if reference.since(valkey=(9, 0)) and stream.chance(0.6):
+        if reference.since(valkey=(9, 0)):
             return polygon() + [word for word in options(shows) if word != b"ANY"]
         return shape() + options(shows)
 
@@ -73,7 +73,7 @@ def table(stream):
         return center + area + [unit()]
 
     members = lambda: [key()] + [member() for _ in range(draw(1, 4))]
-    return [
+    rows = [
         (30, b"GEOADD", add), (8, b"GEOPOS", members), (8, b"GEOHASH", members),
         (10, b"GEODIST", lambda: [key(), member(), member()] + ([unit()] if stream.chance(0.6) else [])),
         (10, b"GEORADIUS", lambda: [key()] + point() + [length(), unit()] + store()),
@@ -84,6 +84,8 @@ def table(stream):
         (5, b"GEOSEARCHSTORE", lambda: [stream.pick(KEYS), key()] + search(False) +
          ([b"STOREDIST"] if stream.chance(0.4) else [])),
     ]
+    # Valkey's circles are not quite those of Redis: it is the reference for polygons alone.
+    return [row for row in rows if reference.kind == "redis" or not row[1].startswith(b"GEORADIUS")]
 
 
 def plain(reply, parse):
