@@ -13,16 +13,9 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "store/keyspace/poison.h"
 #include "store/keyspace/shortage/exhausted.h"
-
-#if defined(__SANITIZE_ADDRESS__)
-#include <sanitizer/asan_interface.h>
-#define POISON(address, len) ASAN_POISON_MEMORY_REGION(address, len)
-#define UNPOISON(address, len) ASAN_UNPOISON_MEMORY_REGION(address, len)
-#else
-#define POISON(address, len) ((void)(address), (void)(len))
-#define UNPOISON(address, len) ((void)(address), (void)(len))
-#endif
+#include "store/keyspace/spans.h"
 
 #define PAGE_BYTES ((size_t)64 * 1024)
 #define REGION_PAGES 64u
@@ -31,8 +24,8 @@
 #define FINE_MIN 16u
 #define N_FINE ((FINE_MAX - FINE_MIN) / 2 + 1)
 #define N_CLASSES (N_FINE + 6 * 32)
-/* Above this a large block is mapped by itself, so that it can be given back in pieces. */
-#define MAPPED_MIN ((size_t)256 * 1024)
+/* Discarded regions that memory_keep_region keeps. */
+#define KEPT_REGIONS 4u
 /* Free pages that keep their memory, so that a class at a page boundary doesn't fault it in and out. */
 #define WARM_PAGES_MAX 16u
 
@@ -45,11 +38,7 @@
 #define MOVES_MAX 8u
 
 static_assert((MEMORY_SMALL_MAX >> 6) == FINE_MAX, "six doublings of classes");
-
-/* Circular, with a sentinel: lists of any length are joined in one step. */
-struct link {
-    struct link *next, *prev;
-};
+static_assert(REGION_BYTES == SPAN_BYTES && MEMORY_SMALL_MAX == SPAN_BLOCK_ABOVE, "spans go on where pages end");
 
 struct page {
     struct page *next, *prev; /* in the list of its class, while it has a free block */
@@ -77,6 +66,7 @@ struct region {
 static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
 static_assert(sizeof(struct region) < PAGE_BYTES, "page 0 begins with the region's description");
 
+/* A block above SPAN_BLOCK_MAX is mapped by itself, so that it can be given back in pieces. */
 struct large {
     struct link link; /* first: a link is its block */
     size_t bytes;     /* with this header */
@@ -90,9 +80,10 @@ struct memory {
     uint32_t victim_next; /* the first block not looked at */
     uint32_t moves_owed;
     uint64_t victim_free[PAGE_BYTES / FINE_MIN / 64];
-    struct link open;       /* regions with a free page */
-    struct link full;       /* regions without */
-    struct link dead;       /* discarded regions: for reuse, or to be given back */
+    struct link open; /* regions with a free page */
+    struct link full; /* regions without */
+    struct link dead; /* discarded regions: for reuse, or to be given back */
+    struct spans spans;
     struct link large;      /* live large blocks */
     struct link dead_large; /* to be given back */
     uint8_t *shrinking;     /* what is being given back piece by piece, its end first */
@@ -102,44 +93,6 @@ struct memory {
     bool keeps_region; /* memory_keep_region */
     size_t large_bytes;
 };
-
-static void list_init(struct link *list)
-{
-    list->next = list;
-    list->prev = list;
-}
-
-static bool list_empty(const struct link *list)
-{
-    return list->next == list;
-}
-
-static void list_add(struct link *list, struct link *link)
-{
-    link->prev = list;
-    link->next = list->next;
-    list->next->prev = link;
-    list->next = link;
-}
-
-static void list_remove(struct link *link)
-{
-    link->prev->next = link->next;
-    link->next->prev = link->prev;
-}
-
-/* Moves all of `from` to `to`. */
-static void list_join(struct link *to, struct link *from)
-{
-    if (list_empty(from)) {
-        return;
-    }
-    from->prev->next = to->next;
-    to->next->prev = from->prev;
-    to->next = from->next;
-    from->next->prev = to;
-    list_init(from);
-}
 
 struct memory *memory_new(void)
 {
@@ -152,6 +105,7 @@ struct memory *memory_new(void)
     list_init(&memory->dead);
     list_init(&memory->large);
     list_init(&memory->dead_large);
+    spans_init(&memory->spans);
     return memory;
 }
 
@@ -207,12 +161,12 @@ size_t memory_usable(size_t size)
     if (size <= MEMORY_SMALL_MAX) {
         return class_bytes(class_of(size));
     }
-    size_t bytes = size + sizeof(struct large);
-    size_t unit = 64;
-    if (bytes >= MAPPED_MIN) {
-        /* Room to grow in place costs address space only. */
-        unit = (size_t)1 << (60u - (unsigned)__builtin_clzll((unsigned long long)bytes));
+    if (size <= SPAN_BLOCK_MAX) {
+        return spans_usable(size);
     }
+    /* Room to grow in place costs address space only. */
+    const size_t bytes = size + sizeof(struct large);
+    const size_t unit = (size_t)1 << (60u - (unsigned)__builtin_clzll((unsigned long long)bytes));
     return (bytes + unit - 1) / unit * unit - sizeof(struct large);
 }
 
@@ -231,16 +185,21 @@ static struct region *region_map(void)
     return (struct region *)(void *)aligned;
 }
 
+/* A discarded one, whose memory is probably resident, or else a new one. */
+static struct region *region_take(struct memory *memory)
+{
+    if (list_empty(&memory->dead)) {
+        return region_map();
+    }
+    struct region *region = (struct region *)memory->dead.next;
+    list_remove(&region->link);
+    UNPOISON(region, REGION_BYTES);
+    return region;
+}
+
 static void region_open(struct memory *memory)
 {
-    struct region *region;
-    if (!list_empty(&memory->dead)) {
-        region = (struct region *)memory->dead.next;
-        list_remove(&region->link);
-        UNPOISON(region, REGION_BYTES);
-    } else {
-        region = region_map();
-    }
+    struct region *region = region_take(memory);
     memset(region, 0, sizeof *region);
     region->free_pages = UINT64_MAX;
     list_add(&memory->open, &region->link);
@@ -508,23 +467,24 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx)
     memory->moves_owed = memory->victim == NULL ? 0 : memory->moves_owed < 1024 ? memory->moves_owed : 1024;
 }
 
-/* --- Large blocks ------------------------------------------------------------------------------------------------- */
+/* --- Larger blocks ------------------------------------------------------------------------------------------------ */
+
+static void *medium_alloc(struct memory *memory, size_t size)
+{
+    if (!spans_have_room(&memory->spans, size)) {
+        const bool is_resident = !list_empty(&memory->dead);
+        spans_add(&memory->spans, region_take(memory), size, is_resident);
+    }
+    return spans_alloc(&memory->spans, size);
+}
 
 static void *large_alloc(struct memory *memory, size_t size)
 {
     size_t bytes = memory_usable(size) + sizeof(struct large);
-    struct large *large;
-    if (bytes >= MAPPED_MIN) {
-        /* Free at least as much waiting memory as is allocated now. So the memory of the process never grows far above
-         * the memory in use. */
-        memory_step(memory, 2 * bytes);
-        large = map(bytes);
-    } else {
-        large = malloc(bytes);
-        if (large == NULL) {
-            memory_exhausted(bytes);
-        }
-    }
+    /* Free at least as much waiting memory as is allocated now. So the memory of the process never grows far above the
+     * memory in use. */
+    memory_step(memory, 2 * bytes);
+    struct large *large = map(bytes);
     large->bytes = bytes;
     list_add(&memory->large, &large->link);
     memory->large_bytes += bytes;
@@ -536,11 +496,7 @@ static void large_release(struct memory *memory, void *block)
     struct large *large = (struct large *)block - 1;
     list_remove(&large->link);
     memory->large_bytes -= large->bytes;
-    if (large->bytes >= MAPPED_MIN) {
-        list_add(&memory->dead_large, &large->link);
-    } else {
-        free(large);
-    }
+    list_add(&memory->dead_large, &large->link);
 }
 
 /* --- All ---------------------------------------------------------------------------------------------------------- */
@@ -548,24 +504,21 @@ static void large_release(struct memory *memory, void *block)
 void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size)
 {
     assert(size > 0);
-    return size <= MEMORY_SMALL_MAX ? small_alloc(memory, class_of_kind(kind, size)) : large_alloc(memory, size);
+    if (size <= MEMORY_SMALL_MAX) {
+        return small_alloc(memory, class_of_kind(kind, size));
+    }
+    return size <= SPAN_BLOCK_MAX ? medium_alloc(memory, size) : large_alloc(memory, size);
 }
 
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size)
 {
     if (size <= MEMORY_SMALL_MAX) {
         small_release(memory, block, class_of_kind(kind, size));
+    } else if (size <= SPAN_BLOCK_MAX) {
+        spans_release(&memory->spans, block, &memory->dead);
     } else {
         large_release(memory, block);
     }
-}
-
-void memory_release_later(struct memory *memory, void *block)
-{
-    struct large *large = (struct large *)block - 1;
-    list_remove(&large->link);
-    memory->large_bytes -= large->bytes;
-    list_add(&memory->dead_large, &large->link);
 }
 
 /* To be called when the live blocks went elsewhere. */
@@ -585,6 +538,7 @@ void memory_discard(struct memory *memory)
     list_join(&memory->dead, &memory->open);
     list_join(&memory->dead, &memory->full);
     list_join(&memory->dead_large, &memory->large);
+    spans_discard(&memory->spans, &memory->dead);
     forget_live(memory);
 }
 
@@ -603,6 +557,7 @@ struct memory *memory_detach(struct memory *memory)
     list_join(&detached->open, &memory->open);
     list_join(&detached->full, &memory->full);
     list_join(&detached->large, &memory->large);
+    spans_move(&detached->spans, &memory->spans);
     forget_live(memory);
     return detached;
 }
@@ -612,54 +567,53 @@ void memory_absorb(struct memory *memory, struct memory *other)
     memory_discard(other);
     list_join(&memory->dead, &other->dead);
     list_join(&memory->dead_large, &other->dead_large);
-    if (other->shrinking_bytes >= MAPPED_MIN) {
+    if (other->shrinking_bytes > 0) {
         /* Its beginning is still there: from here on it is a large block like others. */
         struct large *large = (struct large *)(void *)other->shrinking;
         large->bytes = other->shrinking_bytes;
         list_add(&memory->dead_large, &large->link);
-    } else if (other->shrinking_bytes > 0) {
-        unmap(other->shrinking, other->shrinking_bytes);
     }
     free(other);
 }
 
-/* Takes the next thing to give back; malloc'd blocks go at once. Returns the bytes given back. */
-static size_t shrinking_next(struct memory *memory)
+static bool has_spare_region(const struct memory *memory)
+{
+    const struct link *link = memory->dead.next;
+    for (unsigned i = 0; memory->keeps_region && i < KEPT_REGIONS && link != &memory->dead; i++) {
+        link = link->next;
+    }
+    return link != &memory->dead;
+}
+
+/* Takes the next thing to unmap. False: there is none. */
+static bool shrinking_next(struct memory *memory)
 {
     if (!list_empty(&memory->dead_large)) {
         struct large *large = (struct large *)memory->dead_large.next;
         list_remove(&large->link);
-        if (large->bytes < MAPPED_MIN) {
-            size_t bytes = large->bytes;
-            free(large);
-            return bytes;
-        }
         memory->shrinking = (uint8_t *)large;
         memory->shrinking_bytes = large->bytes;
-    } else if (!list_empty(&memory->dead) && !(memory->keeps_region && memory->dead.next == memory->dead.prev)) {
+    } else if (has_spare_region(memory)) {
         struct region *region = (struct region *)memory->dead.next;
         UNPOISON(region, REGION_BYTES);
         list_remove(&region->link);
         memory->shrinking = (uint8_t *)region;
         memory->shrinking_bytes = REGION_BYTES;
     }
-    return 0;
+    return memory->shrinking_bytes > 0;
 }
 
 bool memory_step(struct memory *memory, size_t bytes)
 {
     while (bytes > 0) {
-        size_t given;
-        if (memory->shrinking_bytes == 0) {
-            given = shrinking_next(memory);
-            if (given == 0 && memory->shrinking_bytes == 0) {
-                return false;
-            }
-        } else {
+        size_t given = 0;
+        if (memory->shrinking_bytes > 0 || shrinking_next(memory)) {
             given = (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
             given = given < memory->shrinking_bytes ? given : memory->shrinking_bytes;
             memory->shrinking_bytes -= given;
             unmap(memory->shrinking + memory->shrinking_bytes, given);
+        } else if (memory->keeps_region || (given = spans_purge(&memory->spans)) == 0) {
+            return false;
         }
         bytes -= given < bytes ? given : bytes;
     }
@@ -685,5 +639,6 @@ void memory_free(struct memory *memory)
 
 size_t memory_bytes(const struct memory *memory)
 {
-    return (memory->n_regions * REGION_PAGES - memory->n_free_pages) * PAGE_BYTES + memory->large_bytes;
+    return (memory->n_regions * REGION_PAGES - memory->n_free_pages) * PAGE_BYTES + memory->spans.used_bytes +
+           memory->large_bytes;
 }

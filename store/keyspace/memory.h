@@ -1,6 +1,6 @@
-/* Inside store/: the memory of one keyspace. Small blocks come from size classes and have no header. Large ones come
- * from malloc or mmap. Owns its regions. Knows nothing of keys. The caller remembers each block's size. Aborts when the
- * system has no more memory. */
+/* Inside store/: the memory of one keyspace. Small blocks come from size classes and have no header. Medium ones come
+ * from spans (spans.h), and large ones from mmap. Owns its regions. Knows nothing of keys. The caller remembers each
+ * block's size. Aborts when the system has no more memory. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_MEMORY_H
 #define LOCKSTEP_STORE_KEYSPACE_MEMORY_H
 
@@ -26,7 +26,8 @@ void memory_free(struct memory *memory);
 
 /* `size` from 1. The block is not zeroed, and aligned to 2 only, or to 64 if the size is a multiple of 64. */
 void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
-/* `kind` and `size` as given to memory_alloc, or any size of equal memory_usable. */
+/* `kind` and `size` as given to memory_alloc, or any size of equal memory_usable. Any size costs the same here: the
+ * rest is memory_step's. */
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size);
 /* Bytes that a block of `size` really holds. Depends on `size` alone. */
 size_t memory_usable(size_t size);
@@ -39,8 +40,6 @@ void memory_discard(struct memory *memory);
 struct memory *memory_detach(struct memory *memory);
 /* Takes `other`, whose live blocks are given up: they are given back through `memory`. */
 void memory_absorb(struct memory *memory, struct memory *other);
-/* As memory_release, for a block above MEMORY_SMALL_MAX: any size costs the same here, the rest is memory_step's. */
-void memory_release_later(struct memory *memory, void *block);
 
 /* Give back at most about `bytes` of what was discarded or released; false when nothing is left to give back. */
 bool memory_step(struct memory *memory, size_t bytes);

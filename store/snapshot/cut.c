@@ -28,7 +28,9 @@ static void large_free(struct cut *cut, struct cut_large *large)
     if (large->tree != NULL && !cut->detached) {
         large_drop(&cut->store->nodes, large->tree);
     } else if (large->tree == NULL && large->owned) {
-        memory_release_later(cut->memory, large->key);
+        struct key_view view;
+        key_view(large->key, &view);
+        memory_release(cut->memory, MEMORY_KEY, large->key, view.bytes);
     }
     free(large);
 }

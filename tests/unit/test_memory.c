@@ -1,6 +1,8 @@
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "store/keyspace/memory.h"
 #include "tests/unit/suite.h"
@@ -176,6 +178,86 @@ START_TEST(large_blocks_are_given_back_in_pieces)
 }
 END_TEST
 
+/* Of the pages that these blocks have touched. */
+static size_t resident_bytes(uint8_t *const *at, size_t n, size_t size)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const uint8_t *last = NULL;
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        for (uint8_t *p = at[i] - (uintptr_t)at[i] % page; p < at[i] + size; p += page) {
+            unsigned char is_resident = 0;
+            bytes += p != last && mincore(p, page, &is_resident) == 0 && (is_resident & 1) != 0 ? page : 0;
+            last = p;
+        }
+    }
+    return bytes;
+}
+
+START_TEST(free_blocks_between_used_ones_go_back_to_the_system)
+{
+    static const size_t sizes[] = {4097, 5000, 70000, 262144};
+    const size_t size = sizes[_i], n = (size_t)40 * 1024 * 1024 / size, kept = (size_t)4 * 1024 * 1024;
+    struct blocks *blocks = blocks_new();
+    uint8_t **at = calloc(n, sizeof *at);
+
+    ck_assert_uint_le(n, BLOCKS);
+    for (size_t i = 0; i < n; i++) {
+        take(blocks, i, size);
+        at[i] = blocks->blocks[i].at;
+    }
+    ck_assert_uint_ge(resident_bytes(at, n, size), n * size);
+    for (size_t i = 0; i < n; i++) {
+        if (i % 10 != 0) {
+            give(blocks, i);
+        }
+    }
+    while (memory_step(blocks->memory, 1 << 20)) {
+    }
+    ck_assert_uint_le(resident_bytes(at, n, size), (n / 10 + 1) * (size + 2 * (size_t)sysconf(_SC_PAGESIZE)) + kept);
+    for (size_t i = 0; i < n; i += 10) {
+        give(blocks, i); /* checks that it has kept its bytes */
+    }
+    while (memory_step(blocks->memory, 1 << 20)) {
+    }
+    ck_assert_uint_le(resident_bytes(at, n, size), kept);
+    ck_assert_uint_eq(memory_bytes(blocks->memory), 0);
+    free(at);
+    blocks_free(blocks);
+}
+END_TEST
+
+START_TEST(medium_blocks_keep_their_bytes_through_random_use_and_a_detach)
+{
+    enum { PLACES = 2000 };
+    struct blocks *blocks = blocks_new();
+
+    for (unsigned step = 0; step < 20000; step++) {
+        const size_t i = below(PLACES);
+        if (blocks->blocks[i].at != NULL) {
+            give(blocks, i);
+        } else {
+            take(blocks, i, MEMORY_SMALL_MAX + 1 + below((size_t)MEMORY_SMALL_MAX << below(4) * 2));
+        }
+        (void)memory_step(blocks->memory, 1);
+        if (step % 5000 == 0) {
+            struct memory *left = blocks->memory;
+            blocks->memory = memory_detach(left);
+            ck_assert_uint_eq(memory_bytes(left), 0);
+            memory_absorb(blocks->memory, left);
+        }
+    }
+    for (size_t i = 0; i < PLACES; i++) {
+        if (blocks->blocks[i].at != NULL) {
+            give(blocks, i);
+        }
+    }
+    ck_assert_uint_eq(memory_bytes(blocks->memory), 0);
+    blocks_free(blocks);
+}
+END_TEST
+
 START_TEST(discarded_memory_is_reused_or_given_back)
 {
     struct blocks *blocks = blocks_new();
@@ -208,6 +290,8 @@ int main(void)
     tcase_add_test(tests, memory_stays_dense_when_most_blocks_of_a_size_go);
     tcase_add_test(tests, pages_of_one_size_serve_another_when_empty);
     tcase_add_test(tests, large_blocks_are_given_back_in_pieces);
+    tcase_add_loop_test(tests, free_blocks_between_used_ones_go_back_to_the_system, 0, 4);
+    tcase_add_test(tests, medium_blocks_keep_their_bytes_through_random_use_and_a_detach);
     tcase_add_test(tests, discarded_memory_is_reused_or_given_back);
     suite_add_tcase(suite, tests);
     return suite_run(suite);

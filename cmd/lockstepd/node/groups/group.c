@@ -39,6 +39,7 @@ struct group {
     struct replica *replica;
     struct known_nodes *known;
     struct failures failures;
+    bool is_untidy;      /* the store has more memory to give back */
     uint64_t opened_ms;  /* uv_now scale */
     uint64_t settings;   /* digest of the cluster's settings that the node was last told of */
     bool retired, lost;  /* lost: retired for good */
@@ -652,6 +653,12 @@ void group_turn_end(struct group *group)
     end_work(&piece);
 }
 
+/* After a mass delete, the rest follows in each loop iteration. */
+static void tidy_store(struct group *group)
+{
+    group->is_untidy = executor_uses_store(group->executor) ? group->is_untidy : store_tidy(group->store);
+}
+
 void group_work(struct group *group)
 {
     const struct work_piece piece = begin_work(group);
@@ -660,7 +667,10 @@ void group_work(struct group *group)
     executor_set_turn_us(group->executor, is_limited(group) ? SHARE_US_MIN : 0);
     executor_work(group->executor);
     failures_blame(NULL);
-    if (replica_apply_is_due(group->replica)) {
+    if (group->is_untidy) {
+        tidy_store(group);
+    }
+    if (replica_apply_is_due(group->replica) || (group->is_untidy && !executor_uses_store(group->executor))) {
         executor_turn_again(group->executor);
     }
     end_work(&piece);
@@ -672,9 +682,7 @@ void group_tidy(struct group *group)
         failures_forget(&group->failures);
     }
     note_copies(group);
-    if (!executor_uses_store(group->executor)) {
-        (void)store_tidy(group->store);
-    }
+    tidy_store(group);
 }
 
 void group_configure(struct group *group, const struct group_settings *settings)
