@@ -60,8 +60,8 @@ static void send_one(struct cacher *cacher)
     } else if (draw < 17) {
         app_send(c, WRITE, key, "DEL %s", name);
     } else if (draw < 18) {
-        app_send(c, WRITE_AND_READ, key, "EVAL redis.call('SET',KEYS[1],ARGV[1])`return`ARGV[1] 1 %s %" PRIu64, name,
-                 value);
+        app_send(c, WRITE_AND_READ, key,
+                 "EVAL redis.call('SET',KEYS[1],ARGV[1])`return`redis.call('GET',KEYS[1]) 1 %s %" PRIu64, name, value);
     } else {
         app_send(c, APP_IGNORED, 0, "MULTI");
         app_send(c, APP_IGNORED, 0, "SET %s %" PRIu64, name, value);
