@@ -81,6 +81,8 @@ struct replica_fsm_snapshots {
      * call cut_step until this is small. */
     size_t (*cut_pending)(const void *cut);
     void (*cut_end)(void *cut);
+    /* The size of the live content, in bytes. Optional. */
+    uint64_t (*content_bytes)(void *ctx);
 
     /* Begin to load a stream of at most `stream_bytes`, next to the live content. Gives a handle, which load_install
      * or load_abort takes; NULL: out of memory. */

@@ -3,6 +3,8 @@
  * - The amount of log that was applied since the last snapshot has reached a threshold. This bounds what a restart has
  *   to replay. The threshold is at least the size of the last snapshot's file, so that large contents are not written
  *   again and again for little change.
+ * - The content has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
+ * little to the log. A restart would build all of it, only to delete it again.
  * - The last snapshot is old enough.
  * - Disk space runs low. Only after a snapshot can a part of the log be dropped.
  *
@@ -29,6 +31,10 @@
 #define FULL_PAUSE_US 10000000u
 #define FULL_PAUSE_TIMES 10u
 
+/* The content has shrunk if it was this many times as large, and so much larger. */
+#define SHRUNK_TIMES 4u
+#define SHRUNK_BYTES (UINT64_C(16) * 1024 * 1024)
+
 static uint64_t larger(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
@@ -53,8 +59,11 @@ static uint64_t log_bytes_bearable(const struct replica *r)
 static uint64_t log_bytes_due(const struct replica *r)
 {
     const uint64_t configured = r->config.snapshots.log_bytes;
+    const uint64_t due =
+        smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
+    const bool has_shrunk = r->schedule.content_peak > r->schedule.content * SHRUNK_TIMES + SHRUNK_BYTES;
 
-    return smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
+    return has_shrunk && configured != 0 ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
 }
 
 /* A full disk takes only commands that free memory. They make the next snapshot smaller, but hardly add to the log. */
@@ -184,6 +193,15 @@ static void note_due(struct replica_schedule *s, bool due, uint64_t now_us)
     s->due = due;
 }
 
+void replica_schedule_measure(struct replica *r, bool is_cut)
+{
+    const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
+    struct replica_schedule *s = &r->schedule;
+
+    s->content = fsm != NULL && fsm->content_bytes != NULL ? fsm->content_bytes(fsm->ctx) : 0;
+    s->content_peak = is_cut ? s->content : larger(s->content_peak, s->content);
+}
+
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
 {
     struct replica_schedule *s = &r->schedule;
@@ -208,6 +226,7 @@ bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
     s->due = false;
     s->permit = s->permit == SNAPSHOT_PERMIT_OWN ? SNAPSHOT_PERMIT_FREE : s->permit;
     s->begun = true;
+    replica_schedule_measure(r, true);
     s->own_served = ++s->served;
     return true;
 }

@@ -351,6 +351,7 @@ void replica_take_turn_end(struct replica *r, uint64_t now_us)
 void replica_take_loaded(struct replica *r)
 {
     r->take.last_us = replica_now_us(r);
+    replica_schedule_measure(r, true);
 }
 
 bool replica_take_init(struct replica *r)

@@ -38,6 +38,22 @@ def fill(node, first, count, tag="v"):
             client.write_all(commands)
 
 
+@test
+def a_mass_expiry_makes_a_snapshot_due():
+    """The log is far below snapshot-log-size, but a restart must not build the keys again that are gone."""
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            client.write_all([("SET", "k%d" % i, "x" * 20000) for i in range(2000)])
+            client.call("SET", "stays", "v")
+            expect_equal(snapshots(node), [], "snapshots of growing data")
+            client.pipeline([("PEXPIRE", "k%d" % i, 1) for i in range(2000)])
+        wait_for(lambda: snapshots(node), what="a snapshot")
+        node.restart()
+        cluster.wait_serving()
+        expect_equal(node.call("GET", "stays"), b"v", "the key that is left")
+
+
 def take(node):
     index, term, size = node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
     expect(size > 0 and term > 0, "a snapshot of %d bytes in term %d", size, term)

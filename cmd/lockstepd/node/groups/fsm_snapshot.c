@@ -157,6 +157,11 @@ static void load_abort(void *handle)
     free(load);
 }
 
+static uint64_t content_bytes(void *ctx)
+{
+    return store_memory(((const struct fsm_snapshot *)ctx)->store);
+}
+
 struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
 {
     return (struct replica_fsm_snapshots){.ctx = fsm,
@@ -164,6 +169,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .cut_step = cut_step,
                                           .cut_pending = cut_pending,
                                           .cut_end = cut_end,
+                                          .content_bytes = content_bytes,
                                           .load_begin = load_begin,
                                           .load_feed = load_feed,
                                           .load_settle = load_settle,
