@@ -1,5 +1,7 @@
 #include "consensus/lease/exposure.h"
 
+#include <inttypes.h>
+
 #include "consensus/replica/internal.h"
 
 void replica_exposure_pulled(struct replica *r, struct replica_peer *peer, const struct message *m)
@@ -68,7 +70,14 @@ void replica_exposure_settle(struct replica *r)
     uint64_t index = e->told < commit ? e->told : commit;
 
     if (r->core.role == CORE_LEADER) {
-        index = PLANT(PLANT_EXPOSE_EARLY) ? commit : lease_exposed(&r->leases.lease, commit, replica_now_us(r));
+        const uint64_t now_us = replica_now_us(r), late = lease_watch_delays(&r->leases.lease, commit, now_us);
+        index = PLANT(PLANT_EXPOSE_EARLY) ? commit : lease_exposed(&r->leases.lease, commit, now_us);
+        if (late != 0) {
+            replica_print(r, 1,
+                          "node %" PRIu64 " keeps delaying writes, so it gets no read grants for a while, and forwards "
+                          "its reads. Check its CPU limit and its network",
+                          late);
+        }
     }
     if (index > e->index) {
         e->index = index;

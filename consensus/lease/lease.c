@@ -13,6 +13,13 @@
 /* What rounding to milliseconds may cost at either end of a grant. */
 #define GRANT_SLACK_US 2000u
 
+/* A grantee is late if writers wait for it this much longer than its round trip explains. The third time, it is banned
+ * from grants for BAN_US; each further time for twice as long. BAN_US without a delay clears its record. */
+#define LATE_US 50000u
+#define DELAYS_TOLERATED 2u
+#define BAN_US UINT64_C(10000000)
+#define BAN_DOUBLINGS_MAX 4u
+
 const char *lease_off_name(enum lease_off off)
 {
     static const char *const names[] = {
@@ -23,6 +30,7 @@ const char *lease_off_name(enum lease_off off)
         [LEASE_OFF_QUORUM] = "quorum",
         [LEASE_OFF_TERM] = "new-term",
         [LEASE_OFF_ROLE] = "role",
+        [LEASE_OFF_IDLE] = "idle",
         [LEASE_OFF_QUARANTINE] = "quarantine",
         [LEASE_OFF_DISPUTE] = "dispute",
     };
@@ -152,6 +160,7 @@ void lease_lead_begins(struct lease *l)
     l->grants_stopped = false;
     for (unsigned i = 0; i < l->n_peers; i++) {
         forget_term(&l->peers[i]);
+        l->peers[i].awaited = 0;
         drift_restart(&l->peers[i].drift);
     }
 }
@@ -231,6 +240,7 @@ void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stam
         p->echo_us = 0;
         p->echo_instant = 0;
         p->watched_stamp = 0;
+        p->rtt_min_us = 0;
         p->expected = UINT64_MAX;
         drift_restart(&p->drift); /* it may have been restarted, on another machine */
     }
@@ -245,6 +255,9 @@ void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stam
         p->echo_instant = instant;
         p->echo_us = now;
         watch_drift(l, p, stamp, instant, now);
+        if (now > stamp && (p->rtt_min_us == 0 || now - stamp < p->rtt_min_us)) {
+            p->rtt_min_us = now - stamp;
+        }
     }
     if (p->watched_stamp != 0 && stamp >= p->watched_stamp) {
         p->expected = p->watched_commit;
@@ -320,6 +333,13 @@ static bool keeps_up(const struct lease_peer *p, uint64_t commit)
     return p->received >= (p->reach == LEASE_FAR ? p->expected : commit);
 }
 
+/* All but what depends on how far the peer is at this moment. */
+static bool may_have_grants(const struct lease *l, const struct lease_peer *p, uint64_t now)
+{
+    return l->config.grants && !l->grants_stopped && p->reach != LEASE_BARRED && !p->is_idle &&
+           now >= p->banned_until && is_compared(l, p) && lease_check(l, now) == LEASE_NONE;
+}
+
 uint64_t lease_grant(struct lease *l, uint64_t id, uint64_t commit, uint64_t now, uint64_t *instant)
 {
     struct lease_peer *p = peer_of(l, id);
@@ -330,8 +350,7 @@ uint64_t lease_grant(struct lease *l, uint64_t id, uint64_t commit, uint64_t now
         return 0;
     }
     *instant = p->echo_instant;
-    if (!l->config.grants || p->reach == LEASE_BARRED || !is_compared(l, p) || l->grants_stopped ||
-        now < p->withheld_until || lease_check(l, now) != LEASE_NONE || !keeps_up(p, commit) ||
+    if (!may_have_grants(l, p, now) || now < p->withheld_until || !keeps_up(p, commit) ||
         p->echo_us + length > lease_end(l, now) || p->echo_us + length <= now) {
         return 0;
     }
@@ -355,14 +374,53 @@ void lease_withhold(struct lease *l, uint64_t id, uint64_t until)
     }
 }
 
+void lease_set_idle(struct lease *l, uint64_t id, bool is_idle)
+{
+    struct lease_peer *p = peer_of(l, id);
+
+    if (p != NULL) {
+        p->is_idle = is_idle;
+    }
+}
+
+/* True: the peer is banned for it. */
+static bool note_delay(struct lease_peer *p, uint64_t now)
+{
+    p->n_delays = now < p->banned_until + BAN_US ? p->n_delays + 1 : 1;
+    if (p->n_delays <= DELAYS_TOLERATED) {
+        p->banned_until = now;
+        return false;
+    }
+    const unsigned doublings = p->n_delays - DELAYS_TOLERATED - 1;
+    p->banned_until = now + (BAN_US << (doublings < BAN_DOUBLINGS_MAX ? doublings : BAN_DOUBLINGS_MAX));
+    return true;
+}
+
+uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
+{
+    uint64_t banned = 0;
+
+    for (unsigned i = 0; i < l->n_peers; i++) {
+        struct lease_peer *p = &l->peers[i];
+        if (p->awaited != 0 && (p->received >= p->awaited || now >= p->grant_until)) {
+            const uint64_t end = now < p->grant_until ? now : p->grant_until;
+            p->awaited = 0;
+            banned = end > p->awaited_us + LATE_US + p->rtt_min_us && note_delay(p, now) ? p->id : banned;
+        }
+        if (p->awaited == 0 && now < p->grant_until && p->received < commit) {
+            p->awaited = commit;
+            p->awaited_us = now;
+        }
+    }
+    return banned;
+}
+
 bool lease_wants_echo(const struct lease *l, uint64_t id, uint64_t now)
 {
     for (unsigned i = 0; i < l->n_peers; i++) {
         const struct lease_peer *p = &l->peers[i];
         if (p->id == id) {
-            return p->grant_until > now ||
-                   (p->member && l->config.grants && !l->grants_stopped && p->reach != LEASE_BARRED &&
-                    is_compared(l, p) && lease_check(l, now) == LEASE_NONE);
+            return p->grant_until > now || (p->member && may_have_grants(l, p, now));
         }
     }
     return false;

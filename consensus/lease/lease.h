@@ -32,6 +32,7 @@ enum lease_off {
     LEASE_OFF_QUORUM,   /* too few fresh echoes of voters whose clocks were compared in this term */
     LEASE_OFF_TERM,     /* no entry of this term is applied yet */
     LEASE_OFF_ROLE,     /* this node neither leads nor holds a grant */
+    LEASE_OFF_IDLE,     /* nobody reads at this follower, so it asks for no grant */
     /* The next two have nothing to do with leases: integrity/quarantine.h. */
     LEASE_OFF_QUARANTINE, /* the content differs from a majority's */
     LEASE_OFF_DISPUTE     /* contents differ, and no majority says whose is right */
@@ -64,7 +65,13 @@ struct lease_peer {
     uint64_t grant_until;    /* it may answer reads until this instant of ours; outlives the term */
     uint64_t grant_us;       /* length of the grant that ends then */
     uint64_t withheld_until; /* it gets no grant before this instant */
-    struct drift drift;      /* of its clock against ours */
+    bool is_idle;            /* it wants none */
+    uint64_t rtt_min_us;     /* on this connection; 0: none yet */
+    /* It holds up writers: since when they wait for it to receive which index; 0: they don't. */
+    uint64_t awaited_us, awaited;
+    unsigned n_delays;     /* long ones, each soon after the one before, or after the ban for it ... */
+    uint64_t banned_until; /* ... for which it gets no grant before this instant */
+    struct drift drift;    /* of its clock against ours */
 };
 
 struct lease {
@@ -124,6 +131,11 @@ enum lease_off lease_check(const struct lease *lease, uint64_t now);
 uint64_t lease_grant(struct lease *lease, uint64_t id, uint64_t commit, uint64_t now, uint64_t *instant);
 /* Give `id` no grant before `until`: it is to be removed, and writers must not wait for it then. */
 void lease_withhold(struct lease *lease, uint64_t id, uint64_t until);
+/* Does `id` do without grants? */
+void lease_set_idle(struct lease *lease, uint64_t id, bool is_idle);
+/* Call it when the commit index or an echo has changed something. A grantee that keeps delaying committed writes gets
+ * no grants for a while. Returns one that has just lost them, or 0. */
+uint64_t lease_watch_delays(struct lease *lease, uint64_t commit, uint64_t now);
 /* Should frames with entries ask `id` for an echo? While grants are out, a write may be shown once every grantee has
  * said that it received the write. And a peer that answers only now and then never seems to be up to date under load,
  * so it would get no grant. */

@@ -6,6 +6,8 @@
 
 /* The leader's lease ends this much before what the arithmetic allows: the core counts milliseconds. */
 #define SLACK_US 3000u
+/* Writers wait for every grantee. So a follower wants no grants if it has had writes, but no read, for this long. */
+#define IDLE_US 5000000u
 
 /* Where a server is, as seen from this one. */
 static enum lease_reach reach_of(const struct placement *placement, const char *own_region, const char *address)
@@ -93,6 +95,7 @@ void replica_leases_echoed(struct replica *r, const struct replica_peer *peer, c
     const uint64_t last = wal_last(r->log.wal);
 
     doubt(r, peer->id);
+    lease_set_idle(&r->leases.lease, peer->id, echo->is_idle);
     lease_echo(&r->leases.lease, peer->id, peer->connection, echo->accepted ? echo->stamp : 0, echo->instant,
                echo->received < last ? echo->received : last, now_us);
 }
@@ -115,6 +118,22 @@ static void watch_leader(struct replica *r, const struct message_append *append)
     if (append->stamp != 0) {
         drift_note(&r->leases.leader_drift, &config, &exchange);
     }
+}
+
+static bool is_idle(const struct replica_leases *l, uint64_t now_us)
+{
+    return now_us >= l->read_us + IDLE_US && now_us < l->received_us + IDLE_US;
+}
+
+void replica_leases_report(struct replica *r, struct message_echo *echo)
+{
+    struct replica_leases *l = &r->leases;
+
+    if (echo->received != l->received) {
+        l->received = echo->received;
+        l->received_us = echo->instant;
+    }
+    echo->is_idle = is_idle(l, echo->instant);
 }
 
 void replica_leases_told(struct replica *r, const struct message_append *append)
@@ -157,7 +176,8 @@ bool replica_read_local(struct replica *r, uint64_t *received)
     /* First what is here, then whether the grant still holds. The other way round a pause between the two would let a
      * write go by that nobody had to wait for this node to receive. */
     *received = wal_last(r->log.wal);
-    return grant_is_valid(&r->leases.grant, r->core.term, replica_core_received(r), replica_now_us(r));
+    r->leases.read_us = replica_now_us(r);
+    return grant_is_valid(&r->leases.grant, r->core.term, replica_core_received(r), r->leases.read_us);
 }
 
 void replica_leases_settle(struct replica *r)
@@ -194,6 +214,7 @@ static void timer_cb(struct env_timer *timer)
 uint64_t replica_leases_started(struct replica *r)
 {
     r->leases.start_us = replica_now_us(r);
+    r->leases.read_us = r->leases.start_us;
     if (PLANT(PLANT_GUARD_FROM_FILE)) {
         return r->leases.start_us + (uint64_t)r->config.election_timeout_ms * 1000;
     }
@@ -235,7 +256,10 @@ static enum lease_off off_reason(struct replica *r, uint64_t now)
     if (grant_is_valid(&r->leases.grant, r->core.term, replica_core_received(r), now)) {
         return LEASE_NONE;
     }
-    return drift_is_seen(&r->leases.leader_drift) ? LEASE_OFF_DRIFT : LEASE_OFF_ROLE;
+    if (drift_is_seen(&r->leases.leader_drift)) {
+        return LEASE_OFF_DRIFT;
+    }
+    return is_idle(&r->leases, now) ? LEASE_OFF_IDLE : LEASE_OFF_ROLE;
 }
 
 void replica_leases_watch(struct replica *r)

@@ -18,7 +18,9 @@ struct replica_leases {
     uint64_t start_us;         /* of this run: instants before it are another run's */
     struct env_timer timer;    /* the end of a grant that exposure or a transfer waits for */
     uint64_t timer_at;         /* what it is set for, UINT64_MAX: not set */
-    int told;                  /* enum lease_off that was logged last */
+    /* Follower: when a read last asked for the grant, and when an echo last reported more than the one before. */
+    uint64_t read_us, received_us, received;
+    int told; /* enum lease_off that was logged last */
 };
 
 bool replica_leases_init(struct replica *r); /* false: out of memory */
@@ -44,6 +46,8 @@ void replica_leases_lead_ends(struct replica *r);
 
 /* Follower */
 
+/* Put on an echo whether this node wants grants. */
+void replica_leases_report(struct replica *r, struct message_echo *echo);
 /* The leader's AppendEntries was accepted. */
 void replica_leases_told(struct replica *r, const struct message_append *append);
 /* There is another leader, or none: what the last one granted is void. */

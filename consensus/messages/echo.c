@@ -124,6 +124,7 @@ void replica_echo_send(struct replica *r, const struct replica_peer *peer, uint6
                                    .disk_full = replica_space_was_full(r),
                                    .has_delays = with_delays,
                                    .delays = *replica_delays_own(r)};
+    replica_leases_report(r, &m.echo);
     replica_schedule_report(r, &m.echo);
     (void)replica_send(r, peer->id, &m);
 }

@@ -104,6 +104,7 @@ struct message_echo {
     /* A snapshot is due, and waits for a permit; one is being written, or was since the last echo. */
     bool snapshot_waits, snapshot_writes;
     bool disk_full;  /* less disk space than the reserve is free, or was lately */
+    bool is_idle;    /* entries arrive there, but nobody reads: it wants no grant */
     bool has_delays; /* only if the leader wants it */
     struct message_delays delays;
 };

@@ -179,6 +179,7 @@ static bool decode_lease(struct cursor *c, uint8_t flags, struct message *m)
                                         .snapshot_waits = (flags & FLAG_WAITS) != 0,
                                         .snapshot_writes = (flags & FLAG_WRITES) != 0,
                                         .disk_full = (flags & FLAG_FULL) != 0,
+                                        .is_idle = (flags & FLAG_IDLE) != 0,
                                         .has_delays = has_delays,
                                         .delays = {delays.write_us, delays.core_us}};
         return w.stamp != 0;

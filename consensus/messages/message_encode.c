@@ -20,7 +20,7 @@ static uint8_t encode_flags(const struct message *m)
     case MESSAGE_ECHO:
         return (uint8_t)((m->echo.accepted ? FLAG_ACCEPTED : 0) | (m->echo.snapshot_waits ? FLAG_WAITS : 0) |
                          (m->echo.snapshot_writes ? FLAG_WRITES : 0) | (m->echo.disk_full ? FLAG_FULL : 0) |
-                         (m->echo.has_delays ? FLAG_DELAYS : 0));
+                         (m->echo.has_delays ? FLAG_DELAYS : 0) | (m->echo.is_idle ? FLAG_IDLE : 0));
     case MESSAGE_VERDICT:
         return m->verdict.disputed ? FLAG_DISPUTED : 0;
     default:

@@ -131,6 +131,7 @@ static_assert(sizeof(struct wire_entry) == MESSAGE_ENTRY_HEAD, "wire format");
 
 enum {
     FLAG_GRANTED = 1,
+    FLAG_IDLE = 1, /* of an ECHO */
     FLAG_PRE_VOTE = 2,
     FLAG_DISRUPT = 4,
     FLAG_ACCEPTED = 8,

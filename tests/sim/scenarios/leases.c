@@ -17,6 +17,27 @@ static void reads_return(struct sim_cluster *cluster)
     step_expect_local_reads(cluster);
 }
 
+/* One command outside the workload, at this node. Gives how long it took. */
+static uint64_t probe(struct sim_cluster *cluster, enum sim_op_kind kind, unsigned node)
+{
+    const uint64_t began_us = cluster->world->now_us;
+    const struct sim_op *op =
+        sim_workload_probe(&cluster->workload, kind, "probe", kind == SIM_SET ? "value" : NULL, 0, node);
+
+    while (op->state == SIM_OP_PENDING && sim_world_step(cluster->world, began_us + 2 * SECOND)) {
+    }
+    step_require(cluster, op->state == SIM_OP_OK, "the command succeeds");
+    return cluster->world->now_us - began_us;
+}
+
+/* Followers get grants only while somebody reads there. */
+static void read_everywhere(struct sim_cluster *cluster)
+{
+    for (unsigned node = 0; node < cluster->n_nodes; node++) {
+        (void)probe(cluster, SIM_GET, node);
+    }
+}
+
 /* Write one key after another, with `grants` only while both followers hold a grant. Gives how many of these writes
  * the leader acknowledged after a single frame to each follower. Another round trip would take more frames. */
 static unsigned writes_in_one_trip(struct sim_cluster *cluster, bool grants)
@@ -25,6 +46,10 @@ static unsigned writes_in_one_trip(struct sim_cluster *cluster, bool grants)
     unsigned single = 0;
 
     for (unsigned i = 0; i < WRITES && !cluster->world->violated; i++) {
+        if (i % 10 == 0) {
+            read_everywhere(cluster);
+            sim_cluster_run(cluster, 60 * MS);
+        }
         const uint64_t until_us = cluster->world->now_us + SECOND;
         unsigned holders = 0;
 
@@ -36,10 +61,7 @@ static unsigned writes_in_one_trip(struct sim_cluster *cluster, bool grants)
         }
         step_require(cluster, !grants || holders == 2, "both followers hold grants");
         const uint64_t before = step_info(cluster, leader).frames_sent;
-        const struct sim_op *op = sim_workload_probe(&cluster->workload, SIM_SET, "probe", "value", 0, leader);
-        while (op->state == SIM_OP_PENDING && sim_world_step(cluster->world, until_us + SECOND)) {
-        }
-        step_require(cluster, op->state == SIM_OP_OK, "the write succeeds");
+        (void)probe(cluster, SIM_SET, leader);
         single += step_info(cluster, leader).frames_sent - before <= 2 ? 1 : 0;
         sim_cluster_run(cluster, sim_random_range(&cluster->random, 5 * MS, 60 * MS));
     }
@@ -239,6 +261,44 @@ static void transfers(struct sim_cluster *cluster)
     step_require(cluster, cluster->check.elections >= elections + 6, "leadership moves when it is transferred");
 }
 
+/* The follower stands still for 100 ms, twice a second, as a throttled container does. Gives how many of ten such
+ * pauses have held up a write. */
+static unsigned delays_by_pauses(struct sim_cluster *cluster, unsigned follower, bool reads_there)
+{
+    unsigned delays = 0;
+
+    for (unsigned round = 0; round < 10 && !cluster->world->violated; round++) {
+        if (reads_there) {
+            (void)probe(cluster, SIM_GET, follower);
+        }
+        sim_cluster_run(cluster, 400 * MS);
+        sim_node_pause(&cluster->nodes[follower], 100 * MS);
+        delays += probe(cluster, SIM_SET, step_leader(cluster)) > 70 * MS;
+        sim_cluster_run(cluster, 100 * MS);
+    }
+    return delays;
+}
+
+static void late_follower(struct sim_cluster *cluster)
+{
+    sim_workload_stop(&cluster->workload);
+    sim_cluster_run(cluster, 2 * SECOND); /* its last operations end */
+    for (unsigned second = 0; second < 7; second++) {
+        (void)probe(cluster, SIM_SET, step_leader(cluster));
+        sim_cluster_run(cluster, SECOND);
+    }
+    const unsigned follower = step_follower(cluster);
+    step_require(cluster, delays_by_pauses(cluster, follower, false) == 0,
+                 "no write waits for a node where nobody reads");
+    const unsigned delays = delays_by_pauses(cluster, follower, true);
+    step_require(cluster, delays > 0, "reads bring the grants back");
+    step_require(cluster, delays <= 3, "a node that keeps being late loses its grants");
+    sim_cluster_run(cluster, 10 * SECOND);
+    read_everywhere(cluster);
+    step_expect_local_reads(cluster);
+    sim_workload_start(&cluster->workload);
+}
+
 const struct sim_scenario sim_scenarios_leases[] = {
     {"vote-guard", "a restarted voter is asked for its vote while a lease rests on its echo", 3, 0, vote_guard},
     {"transfer-under-grant", "leadership is transferred while an isolated node may read locally", 3, 0,
@@ -246,6 +306,7 @@ const struct sim_scenario sim_scenarios_leases[] = {
     {"transfers", "leadership is transferred under load", 5, 0, transfers},
     {"reads-return", "leases and grants are renewed while reads are confirmed by a quorum", 3, 0, reads_return},
     {"no-extra-trip", "a write takes no more frames with grants than without", 3, 0, no_extra_trip},
+    {"late-follower", "a follower pauses again and again: writes stop waiting for it", 3, 0, late_follower},
     {"transfer-cut", "a leader transfers leadership, and hears nothing from its successor", 3, 0, transfer_cut},
     {"transfer-dead", "a successor dies before it takes over: soon a leader has a lease again", 3, 0, transfer_dead},
     {"transfer-behind", "leadership is transferred to a node whose disk is still writing entries", 3, 0,
