@@ -2,8 +2,8 @@
 
 #include <assert.h>
 #include <stdint.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #include "store/keyspace/poison.h"
 
@@ -170,7 +170,7 @@ void spans_move(struct spans *to, struct spans *from)
 /* Gives back the pages that lie within the free blocks from `first` up to before `end`. */
 static void purge_run(struct span *span, uint32_t first, uint32_t end)
 {
-    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t page = getauxval(AT_PAGESZ);
     const size_t from = (HEAD_BYTES + (size_t)first * span->block_bytes + page - 1) / page * page;
     const size_t to = end == span->n_blocks ? SPAN_BYTES : (HEAD_BYTES + (size_t)end * span->block_bytes) / page * page;
 
