@@ -13,8 +13,9 @@
 /* What rounding to milliseconds may cost at either end of a grant. */
 #define GRANT_SLACK_US 2000u
 
-/* A grantee is late if writers wait for it this much longer than its round trip explains. The third time, it is banned
- * from grants for BAN_US; each further time for twice as long. BAN_US without a delay clears its record. */
+/* A grantee has delayed writers if they have waited for it this long, and its echo shows that it was slow to answer:
+ * a pause of the leader makes them wait, too. The third time, it is banned from grants for BAN_US; each further time
+ * for twice as long. BAN_US without a delay clears its record. */
 #define LATE_US 50000u
 #define DELAYS_TOLERATED 2u
 #define BAN_US UINT64_C(10000000)
@@ -240,7 +241,6 @@ void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stam
         p->echo_us = 0;
         p->echo_instant = 0;
         p->watched_stamp = 0;
-        p->rtt_min_us = 0;
         p->expected = UINT64_MAX;
         drift_restart(&p->drift); /* it may have been restarted, on another machine */
     }
@@ -251,13 +251,13 @@ void lease_echo(struct lease *l, uint64_t id, uint64_t connection, uint64_t stam
         return;
     }
     if (stamp > p->stamp) {
+        if (p->echo_us != 0 && instant > p->echo_instant + (stamp - p->stamp) + LATE_US / 2) {
+            p->late_us = now;
+        }
         p->stamp = stamp;
         p->echo_instant = instant;
         p->echo_us = now;
         watch_drift(l, p, stamp, instant, now);
-        if (now > stamp && (p->rtt_min_us == 0 || now - stamp < p->rtt_min_us)) {
-            p->rtt_min_us = now - stamp;
-        }
     }
     if (p->watched_stamp != 0 && stamp >= p->watched_stamp) {
         p->expected = p->watched_commit;
@@ -405,7 +405,13 @@ uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
         if (p->awaited != 0 && (p->received >= p->awaited || now >= p->grant_until)) {
             const uint64_t end = now < p->grant_until ? now : p->grant_until;
             p->awaited = 0;
-            banned = end > p->awaited_us + LATE_US + p->rtt_min_us && note_delay(p, now) ? p->id : banned;
+            p->held_us = end > p->awaited_us + LATE_US ? p->awaited_us : p->held_us;
+        }
+        if (p->held_us != 0 && p->late_us >= p->held_us) {
+            p->held_us = 0;
+            banned = note_delay(p, now) ? p->id : banned;
+        } else if (p->held_us != 0 && p->echo_us > p->held_us + LATE_US && p->received >= commit) {
+            p->held_us = 0; /* it has answered in time */
         }
         if (p->awaited == 0 && now < p->grant_until && p->received < commit) {
             p->awaited = commit;

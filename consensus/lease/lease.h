@@ -66,9 +66,10 @@ struct lease_peer {
     uint64_t grant_us;       /* length of the grant that ends then */
     uint64_t withheld_until; /* it gets no grant before this instant */
     bool is_idle;            /* it wants none */
-    uint64_t rtt_min_us;     /* on this connection; 0: none yet */
     /* It holds up writers: since when they wait for it to receive which index; 0: they don't. */
     uint64_t awaited_us, awaited;
+    uint64_t held_us;      /* the last long wait began then; 0: it has been judged */
+    uint64_t late_us;      /* when the last echo arrived that the peer, by its own clock, had sent late */
     unsigned n_delays;     /* long ones, each soon after the one before, or after the ban for it ... */
     uint64_t banned_until; /* ... for which it gets no grant before this instant */
     struct drift drift;    /* of its clock against ours */

@@ -466,12 +466,46 @@ START_TEST(a_grant_is_withheld_for_as_long_as_asked)
 }
 END_TEST
 
+/* Node 3 holds a grant, and a write waits 100 ms for its echo. Either it has sent that late, or the leader has read it
+ * late. Returns who is banned. */
+static uint64_t delay_a_write(uint64_t now, uint64_t index, bool is_peers_fault)
+{
+    uint64_t instant;
+
+    for (uint64_t id = 2; id <= 3; id++) {
+        lease_echo(&lease, id, 1, now, now + 7000200, index - 1, now + 500);
+    }
+    ck_assert_uint_eq(lease_grant(&lease, 3, index - 1, now + 500, &instant), G_US);
+    lease_echo(&lease, 2, 1, now + 1000, now + 7001200, index, now + 1500);
+    ck_assert_uint_eq(lease_watch_delays(&lease, index, now + 1500), 0);
+    lease_echo(&lease, 3, 1, now + 1000, now + (is_peers_fault ? 7101200 : 7001200), index, now + 101500);
+    return lease_watch_delays(&lease, index, now + 101500);
+}
+
+START_TEST(only_a_peer_that_is_late_itself_is_banned)
+{
+    uint64_t now = 1000000, index = 20, instant;
+
+    setup_with(10000, 2);
+    for (unsigned i = 0; i < 8; i++, now += 500000) {
+        ck_assert_uint_eq(delay_a_write(now, ++index, i >= 5), i == 7 ? 3 : 0);
+    }
+    for (uint64_t later = now; later <= now + 10000000; later += 10000000) {
+        for (uint64_t id = 2; id <= 3; id++) {
+            lease_echo(&lease, id, 1, later, later + 7000200, index, later + 500);
+        }
+        ck_assert_uint_eq(lease_grant(&lease, 3, index, later + 500, &instant), later == now ? 0 : G_US);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("lease");
     TCase *tcase = tcase_create("arithmetic");
 
     tcase_add_test(tcase, no_echo_no_lease);
+    tcase_add_test(tcase, only_a_peer_that_is_late_itself_is_banned);
     tcase_add_test(tcase, lease_ends_with_the_quorum_stamp);
     tcase_add_test(tcase, five_voters_need_the_third_newest_stamp);
     tcase_add_test(tcase, the_quorum_is_that_of_the_newest_configuration);
