@@ -634,6 +634,11 @@ static bool fake_loading, fake_replaying;
 static struct replica_snapshot_request *fake_snapshot_request;
 static enum replica_status fake_snapshot_status;
 static unsigned fake_loading_group = UINT_MAX; /* this one is loading, too */
+bool replica_reads_refused(struct replica *replica)
+{
+    (void)replica;
+    return false;
+}
 bool replica_is_loading(const struct replica *replica)
 {
     return fake_loading || (const struct group *)replica - fake_groups == fake_loading_group;

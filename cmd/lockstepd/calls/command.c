@@ -121,7 +121,8 @@ bool arg_is_secret(const struct iovec *argv, unsigned argc, unsigned i)
         return (i > 2 && arg_is(argv[i - 1], "auth")) || (i > 3 && arg_is(argv[i - 2], "auth"));
     }
     if (arg_is(argv[0], "config")) {
-        return i > 2 && i % 2 == 1 && arg_is(argv[i - 1], "requirepass");
+        return i > 2 && i % 2 == 1 &&
+               (arg_is(argv[i - 1], "requirepass") || arg_is(argv[i - 1], "sentinel-requirepass"));
     }
     return i > 2 && arg_is(argv[0], "acl") && argc > 1 && arg_is(argv[1], "setuser");
 }

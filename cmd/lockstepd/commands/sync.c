@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,21 +17,29 @@
 #include "store/export.h"
 
 #define CATCH_UP_MS_MAX 5000u
+#define STALL_MS_MAX 60000u /* meanwhile writes copy more and more of the child's pages */
 #define PIECE_BYTES 65536u
 #define BACKLOG_BYTES_MAX ((size_t)1024 * 1024)
 
 struct sync {
     struct wait wait;  /* first */
     uint64_t since_us; /* when the earlier requests had ended, on the scale of env */
+    uint64_t room_ms;  /* when the client last had room for more; scale of uv_now */
     int pipe;          /* from the child; -1: there is none yet */
     uv_poll_t poll;    /* of the pipe: only wakes the loop */
 };
 
 /* --- The child ---------------------------------------------------------------------------------------------------- */
 
-static void put_nowhere(void *ctx, const void *data, size_t len)
+/* While it only counts, the child must notice by itself that the client has gone. */
+static void put_nowhere(void *file, const void *data, size_t len)
 {
-    (void)ctx, (void)data, (void)len;
+    struct pollfd pipe = {.fd = fileno(file)};
+
+    (void)data, (void)len;
+    if (poll(&pipe, 1, 0) > 0) {
+        _exit(1);
+    }
 }
 
 static void put_file(void *file, const void *data, size_t len)
@@ -108,6 +117,7 @@ static int start_child(struct sync *sync)
     }
     sync->pipe = ends[0];
     sync->poll.data = sync;
+    sync->room_ms = uv_now(owner->loop);
     return 0;
 }
 
@@ -116,8 +126,9 @@ static bool try_start(struct sync *sync)
 {
     const struct sessions *owner = sync->wait.session->owner;
     struct env *env = group_env(owner->first_group);
-    const bool is_ready =
-        replica_fresh_us(group_replica(owner->first_group)) >= sync->since_us && !executor_uses_store(owner->executor);
+    struct replica *replica = group_replica(owner->first_group);
+    const bool is_ready = replica_fresh_us(replica) >= sync->since_us && !replica_reads_refused(replica) &&
+                          !executor_uses_store(owner->executor);
     const int error = is_ready ? start_child(sync) : 0;
 
     if (error == 0 && (is_ready || env->ops->now_us(env) < sync->since_us + (uint64_t)CATCH_UP_MS_MAX * 1000)) {
@@ -126,6 +137,8 @@ static bool try_start(struct sync *sync)
     struct call call = wait_call(&sync->wait);
     if (error != 0) {
         call_error(&call, "ERR Can't start the process that writes the file: %s. Use lockstep export", strerror(error));
+    } else if (replica_reads_refused(replica)) {
+        call_error(&call, "ERR The data of this node differs from that of others: ask another node");
     } else {
         call_error(&call, ERROR_TRYAGAIN);
     }
@@ -160,8 +173,12 @@ static bool answer_cb(struct wait *wait, bool late)
     }
     if (conn_output_bytes(conn) >= BACKLOG_BYTES_MAX) {
         (void)uv_poll_stop(&sync->poll);
+        if (uv_now(sync->poll.loop) > sync->room_ms + STALL_MS_MAX) {
+            conn_close(conn, "the client does not read the RDB file");
+        }
         return false;
     }
+    sync->room_ms = uv_now(sync->poll.loop);
     (void)uv_poll_start(&sync->poll, UV_READABLE, readable_cb);
     const ssize_t len = read(sync->pipe, piece, sizeof piece);
     if (len > 0) {
