@@ -244,7 +244,7 @@ END_TEST
 
 START_TEST(weaker_reads_are_not_redirected)
 {
-    fake_config.redirect = true;
+    fake_config.redirect = fake_is_led = true;
     fake_leader = 2;
     (void)client_send(&a, "GET k");
     ck_assert_int_eq(strncmp(client_output(&a), "-MOVED", 6), 0);
