@@ -148,7 +148,7 @@ static const char *check(lua_State *lua, const struct store_command *command, co
     if (command == NULL && s->host.node != NULL) {
         return check_of_node(s->host.node, argv, argc);
     }
-    if (command == NULL || (command->flags & COMMAND_INTERNAL) != 0) {
+    if (command == NULL || command->level > s->trial.level || (command->flags & COMMAND_INTERNAL) != 0) {
         return "Unknown Redis command called from script";
     }
     const struct store_command *sub = store_subcommand_find(command, argv, argc);
@@ -448,24 +448,28 @@ static void set_functions(lua_State *lua, const luaL_Reg *functions, size_t n)
     }
 }
 
+static void set_version(lua_State *lua, const char *text, int number)
+{
+    lua_pushstring(lua, text);
+    lua_setfield(lua, -2, "REDIS_VERSION");
+    lua_pushinteger(lua, number);
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+}
+
 static void set_constants(lua_State *lua)
 {
     static const struct {
         const char *name;
         int value;
     } numbers[] = {
-        {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
-        {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},
-        {"REPL_NONE", 0},  {"REPL_AOF", 1},
-        {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
-        {"REPL_ALL", 3},   {"REDIS_VERSION_NUM", REDIS_VERSION_NUM},
+        {"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2},   {"LOG_WARNING", 3}, {"REPL_NONE", 0},
+        {"REPL_AOF", 1},  {"REPL_SLAVE", 2},  {"REPL_REPLICA", 2}, {"REPL_ALL", 3},
     };
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         lua_pushinteger(lua, numbers[i].value);
         lua_setfield(lua, -2, numbers[i].name);
     }
-    lua_pushstring(lua, REDIS_VERSION);
-    lua_setfield(lua, -2, "REDIS_VERSION");
+    set_version(lua, REDIS_VERSION, REDIS_VERSION_NUM);
 }
 
 void api_open(lua_State *lua)
@@ -487,10 +491,13 @@ void api_open(lua_State *lua)
     set_constants(lua);
 }
 
-void api_open_loading(lua_State *lua)
+void api_open_loading(lua_State *lua, enum sandbox_view view)
 {
     static const luaL_Reg functions[] = {{"register_function", functions_register}, {"log", api_log}};
     lua_newtable(lua);
     set_functions(lua, functions, sizeof functions / sizeof functions[0]);
     set_constants(lua);
+    if (view == SANDBOX_LOADING_LEVEL7) {
+        set_version(lua, "7.0.15", 0x0007000f);
+    }
 }

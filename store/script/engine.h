@@ -186,15 +186,22 @@ void sandbox_set(lua_State *lua, const char *name);
 void sandbox_wrap(lua_State *lua, const char *name, lua_CFunction with);
 /* ... which this calls, with the same arguments. */
 int sandbox_call_original(lua_State *lua);
-/* Push the environment of functions. While a library is loaded, it has nothing but what registers functions. */
-void sandbox_push_functions(lua_State *lua, bool loading);
+/* Which globals the code of a library sees. */
+enum sandbox_view {
+    SANDBOX_RUNNING,
+    SANDBOX_LOADING,        /* nothing but what registers functions */
+    SANDBOX_LOADING_LEVEL7, /* the same on nodes that know no feature level above 7 */
+    SANDBOX_VIEWS
+};
+/* Push the environment of functions, which shows these globals from now on. */
+void sandbox_push_functions(lua_State *lua, enum sandbox_view view);
 
 /* --- api ---------------------------------------------------------------------------------------------------------- */
 
 /* Leaves the table `redis` on the stack. */
 void api_open(lua_State *lua);
 /* The same for libraries that are being loaded. */
-void api_open_loading(lua_State *lua);
+void api_open_loading(lua_State *lua, enum sandbox_view view);
 /* Push a table with the field `err`. "-CODE text" gets its code from there, all others ERR. */
 void api_push_error(lua_State *lua, const char *text);
 

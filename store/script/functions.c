@@ -142,6 +142,7 @@ static bool library_exists(const struct store_scripts *s, struct iovec name)
 
 struct loading {
     struct iovec name, code;
+    enum sandbox_view view;
     struct reply_record *reply;
     bool ok;
 };
@@ -166,7 +167,7 @@ static int load_main(lua_State *lua)
 {
     struct loading *loading = lua_touserdata(lua, 1);
     struct store_reply *reply = &loading->reply->reply;
-    if (!libraries_push_new(lua, loading->code, reply)) {
+    if (!libraries_push_new(lua, loading->code, loading->view, reply)) {
         return 0;
     }
     const int n = (int)lua_objlen(lua, -1);
@@ -190,6 +191,14 @@ static int load_main(lua_State *lua)
     }
     loading->ok = true;
     return 0;
+}
+
+static bool can_load(struct store_scripts *s, struct loading *loading, enum sandbox_view view)
+{
+    loading->view = view;
+    loading->ok = false;
+    interpreter_call(s, load_main, loading, loading->reply);
+    return loading->ok && s->ended == NULL;
 }
 
 bool functions_add(struct store_scripts *s, struct iovec code, const struct library_options *options,
@@ -218,8 +227,9 @@ bool functions_add(struct store_scripts *s, struct iovec code, const struct libr
     if (!libraries_load(s, reply)) {
         return false;
     }
-    interpreter_call(s, load_main, &loading, reply);
-    if (!loading.ok || s->ended != NULL) {
+    /* An older node may lead next, and runs no function at all if it can't load one library. */
+    if ((s->trial.level <= 7 && !can_load(s, &loading, SANDBOX_LOADING_LEVEL7)) ||
+        !can_load(s, &loading, SANDBOX_LOADING)) {
         return false;
     }
     const struct iovec argv[] = {text_of(SCRIPT_TEXT_COMMAND), text_of("library"), loading.name, code};

@@ -10,7 +10,7 @@
 
 bool libraries_name_is_valid(struct iovec name);
 /* Load a library without adding it, and push it: an array of functions. False: the error is given. */
-bool libraries_push_new(lua_State *lua, struct iovec code, struct store_reply *reply);
+bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view view, struct store_reply *reply);
 /* Push the table of a function: name, callback, flags, description, library. False: there is none, and nil is pushed.
  * libraries_load was before. */
 bool libraries_push_function(lua_State *lua, struct iovec name);

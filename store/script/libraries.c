@@ -201,7 +201,7 @@ static bool give_load_error(lua_State *lua, const char *what, struct store_reply
     return false;
 }
 
-bool libraries_push_new(lua_State *lua, struct iovec code, struct store_reply *reply)
+bool libraries_push_new(lua_State *lua, struct iovec code, enum sandbox_view view, struct store_reply *reply)
 {
     const char *text = memchr(code.iov_base, '\n', code.iov_len);
     const size_t len = text != NULL ? code.iov_len - (size_t)(text - (const char *)code.iov_base) : 0;
@@ -210,12 +210,12 @@ bool libraries_push_new(lua_State *lua, struct iovec code, struct store_reply *r
     }
     lua_newtable(lua);
     set_registry(lua, &loading_key);
-    sandbox_push_functions(lua, true);
+    sandbox_push_functions(lua, view);
     lua_setfenv(lua, -2);
     lua_pushcfunction(lua, interpreter_explain_error);
     lua_insert(lua, -2);
     const int status = lua_pcall(lua, 0, 0, -2);
-    sandbox_push_functions(lua, false);
+    sandbox_push_functions(lua, SANDBOX_RUNNING);
     lua_pop(lua, 1);
     push_registry(lua, &loading_key);
     lua_pushnil(lua); /* a function that has kept register_function can't use it any more */
@@ -267,7 +267,7 @@ static int load_main(lua_State *lua)
     for (unsigned i = 0; script_texts_at(libraries_texts(s), i, &text); i++) {
         if (text.origin == SCRIPT_LIBRARY) {
             lua_settop(lua, 1);
-            if (!libraries_push_new(lua, text.text, &reply->reply)) {
+            if (!libraries_push_new(lua, text.text, SANDBOX_LOADING, &reply->reply)) {
                 return 0;
             }
             s->n_functions += lua_objlen(lua, -1);

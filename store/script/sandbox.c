@@ -9,7 +9,7 @@
 #include "store/script/libraries.h"
 
 /* Keys of the registry. */
-static char nothing_key, globals_key, functions_key, running_key, loading_key;
+static char nothing_key, globals_key, functions_key, view_keys[SANDBOX_VIEWS];
 
 static const char *const readonly_error = "Attempt to modify a readonly table";
 
@@ -510,36 +510,41 @@ static void open_functions(lua_State *lua)
     }
     refuse_unknown_in(lua, lua_gettop(lua));
     lua_pushvalue(lua, -1);
-    set_registry(lua, &running_key);
+    set_registry(lua, &view_keys[SANDBOX_RUNNING]);
     shield(lua);
     lua_pushvalue(lua, -1);
     set_registry(lua, &functions_key);
 
-    lua_pushlightuserdata(lua, &running_key);
+    lua_pushlightuserdata(lua, &view_keys[SANDBOX_RUNNING]);
     lua_rawget(lua, LUA_REGISTRYINDEX);
     lua_insert(lua, -2);
     lua_pushliteral(lua, "_G");
     lua_insert(lua, -2);
     lua_rawset(lua, -3);
     lua_pop(lua, 1);
-
-    lua_newtable(lua);
-    api_open_loading(lua);
-    refuse_unknown_in(lua, lua_gettop(lua));
-    shield(lua);
-    lua_pushvalue(lua, -1);
-    lua_setfield(lua, -3, "server");
-    lua_setfield(lua, -2, "redis");
-    refuse_unknown_in(lua, lua_gettop(lua));
-    set_registry(lua, &loading_key);
 }
 
-void sandbox_push_functions(lua_State *lua, bool loading)
+static void open_loading(lua_State *lua, enum sandbox_view view)
+{
+    lua_newtable(lua);
+    api_open_loading(lua, view);
+    refuse_unknown_in(lua, lua_gettop(lua));
+    shield(lua);
+    if (view != SANDBOX_LOADING_LEVEL7) {
+        lua_pushvalue(lua, -1);
+        lua_setfield(lua, -3, "server");
+    }
+    lua_setfield(lua, -2, "redis");
+    refuse_unknown_in(lua, lua_gettop(lua));
+    set_registry(lua, &view_keys[view]);
+}
+
+void sandbox_push_functions(lua_State *lua, enum sandbox_view view)
 {
     lua_pushlightuserdata(lua, &functions_key);
     lua_rawget(lua, LUA_REGISTRYINDEX);
     (void)lua_getmetatable(lua, -1);
-    lua_pushlightuserdata(lua, loading ? &loading_key : &running_key);
+    lua_pushlightuserdata(lua, &view_keys[view]);
     lua_rawget(lua, LUA_REGISTRYINDEX);
     lua_setfield(lua, -2, "__index");
     lua_pop(lua, 1);
@@ -569,6 +574,8 @@ void sandbox_open(lua_State *lua)
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     set_registry(lua, &globals_key);
     open_functions(lua);
+    open_loading(lua, SANDBOX_LOADING);
+    open_loading(lua, SANDBOX_LOADING_LEVEL7);
     refuse_unknown_in(lua, LUA_GLOBALSINDEX);
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     shield(lua);
