@@ -287,7 +287,7 @@ void store_add_work(struct store *store, uint64_t bytes);
     X(STORE_EVENT_XCLAIM, "xclaim")                                                                                    \
     X(STORE_EVENT_XNACK, "xnack")                                                                                      \
     X(STORE_EVENT_XIDMP, "xidmp") /* settings, records or counters of idempotent producers */                          \
-    X(STORE_EVENT_XSEEN, "xseen") /* a consumer has asked for entries, and got none */                                 \
+    X(STORE_EVENT_XSEEN, "xseen") /* a new consumer has asked for entries, and got none */                             \
     X(STORE_EVENT_LEDGER, "ledger")                                                                                    \
     X(STORE_EVENT_ZADD, "zadd")                                                                                        \
     X(STORE_EVENT_ZINCR, "zincr")                                                                                      \

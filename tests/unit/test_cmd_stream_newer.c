@@ -104,6 +104,25 @@ __attribute__((format(printf, 2, 3))) static const char *ask(struct probe *probe
     return probe_ask(probe, line);
 }
 
+/* Consumers that poll must not abort transactions that watch the stream. */
+START_TEST(a_poll_that_finds_nothing_changes_nothing)
+{
+    static const char *const polls[] = {"XREADGROUP GROUP g alice STREAMS s >",
+                                        "XREADGROUP GROUP g alice CLAIM 9999 STREAMS s >", "XCLAIM s g alice 9999 1",
+                                        "XAUTOCLAIM s g alice 9999 0"};
+    struct probe probe;
+    probe_init(&probe);
+    (void)probe_script(&probe, READ "XLEN s");
+    const uint64_t revision = store_revision(probe.store);
+    for (size_t i = 0; i < sizeof polls / sizeof polls[0]; i++) {
+        probe_advance(&probe, 100);
+        ck_assert_int_eq(probe_ask(&probe, polls[i])[0], '*');
+        ck_assert_uint_eq(store_revision(probe.store), revision);
+    }
+    probe_fini(&probe);
+}
+END_TEST
+
 START_TEST(idle_and_inactive_are_two_times)
 {
     struct probe probe;
@@ -112,7 +131,7 @@ START_TEST(idle_and_inactive_are_two_times)
     (void)probe_script(&probe, READ "XLEN s");
     probe.level = STORE_LEVEL_STREAMS;
     probe_advance(&probe, 100);
-    (void)probe_ask(&probe, "XREADGROUP GROUP g alice STREAMS s >");
+    (void)probe_ask(&probe, "XREADGROUP GROUP g alice STREAMS s 0");
     probe_advance(&probe, 10);
     (void)probe_ask(&probe, "SET other 1");
     ck_assert_str_eq(probe_ask(&probe, "XINFO CONSUMERS s g"),
@@ -241,6 +260,7 @@ int main(void)
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof rows[0]));
     tcase_add_loop_test(tcase, below_the_level_writes_are_as_in_redis_7_0, 0,
                         (int)(sizeof older_rows / sizeof older_rows[0]));
+    tcase_add_test(tcase, a_poll_that_finds_nothing_changes_nothing);
     tcase_add_test(tcase, idle_and_inactive_are_two_times);
     tcase_add_loop_test(tcase, claim_takes_released_entries_first_and_then_the_oldest, 0, 2);
     tcase_add_test(tcase, a_record_expires);

@@ -74,7 +74,10 @@ uint64_t visit_count(const struct visit *visit, uint64_t deliveries)
 void visit_end(struct visit *visit, enum store_event event)
 {
     const bool has_changed = visit->stream.changed;
-    if (visit->level >= STORE_LEVEL_STREAMS) {
+    struct stream_consumer known;
+    if (visit->level >= STORE_LEVEL_STREAMS &&
+        (visit->consumer.number != 0 ||
+         !stream_consumer_find(&visit->stream.value, visit->group.number, visit->consumer.name, &known))) {
         visit_see(visit);
         stream_consumer_set_active(&visit->stream, &visit->consumer,
                                    visit->is_active ? visit->consumer.seen_ms : visit->active_ms);

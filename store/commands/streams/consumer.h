@@ -34,8 +34,9 @@ void visit_deliver(struct visit *visit, struct stream_pending *pending);
 uint64_t visit_count(const struct visit *visit, uint64_t deliveries);
 /* Before any delivery: where in the queue those of this visit will begin. */
 struct stream_pending visit_queue_end(struct visit *visit);
-/* From STORE_LEVEL_STREAMS on the consumer is seen even if it has got nothing. Observers are told `event`, unless that
- * is the only change. */
+/* From STORE_LEVEL_STREAMS on the consumer is created even if it has got nothing. Observers are told `event`, unless
+ * that is the only change. An existing consumer that has got nothing is not seen: each poll would give the key a new
+ * revision, and abort the transactions that watch it. */
 void visit_end(struct visit *visit, enum store_event event);
 
 #endif
