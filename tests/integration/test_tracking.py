@@ -434,6 +434,21 @@ def clients_with_noloop_are_told_as_by_redis():
             cluster.wait_converged()
 
 
+@cluster_test(3, flags=["--election-timeout-ms", "3000", "--heartbeat-ms", "50"])
+def a_blocked_client_hears_of_earlier_changes_before_its_reply(cluster):
+    keys = [b"k%d" % i for i in range(500)]
+    for node in (cluster.followers()[0], cluster.leader()):
+        copies = Copies(node)
+        with copies.client, cluster.leader().client() as writer:
+            for key in keys:
+                copies.get(key)
+            copies.client.send("BLPOP", "signal", 0)
+            wait_for(lambda node=node: node.info("clients")["blocked_clients"] == "1", what="the client to block")
+            writer.pipeline([("SET", key, "new") for key in keys] + [("RPUSH", "signal", "go")])
+            expect_equal(wait_for(copies.take, interval=0), [[b"signal", b"go"]], "the reply")
+            expect_equal(len(copies.kept), 0, "stale copies at %r when the reply came" % node)
+
+
 @test
 def messages_can_go_to_another_connection():
     """For clients that speak RESP2. If that connection has gone, one that speaks RESP3 is told so."""

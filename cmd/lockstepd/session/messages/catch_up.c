@@ -17,13 +17,29 @@ static void check_cb(struct watcher *watcher)
     }
 }
 
-static void try_cb(struct wait *wait)
+/* False: it is parked again. */
+static bool is_over(struct wait *wait)
 {
     if (wait->late || is_reached(&wait->session->catch_up)) {
+        return true;
+    }
+    wait_park(wait, false);
+    wait->looks = true; /* the client is not blocked */
+    return false;
+}
+
+static void route_cb(struct wait *wait)
+{
+    if (is_over(wait)) {
         dispatch_again(wait);
-    } else {
-        wait_park(wait, false);
-        wait->looks = true; /* the client is not blocked */
+    }
+}
+
+static void reply_cb(struct wait *wait)
+{
+    if (is_over(wait)) {
+        resp_buffer_append(wait_call(wait).out, wait->argv[0].iov_base, wait->argv[0].iov_len);
+        wait_end(wait);
     }
 }
 
@@ -33,14 +49,45 @@ static void release_cb(struct wait *wait)
     wait_free(wait);
 }
 
+static void aim(struct session *s)
+{
+    struct catch_up *c = &s->catch_up;
+    uint64_t received;
+
+    c->group = s->at->group;
+    c->index = replica_read_local(group_replica(c->group), &received) ? received : 0;
+    c->revision = exec_session_revision(&s->at->exec);
+}
+
+/* The session's new wait ends when the aim is reached. */
+static void watch(struct session *s)
+{
+    struct catch_up *c = &s->catch_up;
+    struct replica *replica = group_replica(c->group);
+
+    s->wait->release = release_cb;
+    s->wait->looks = true;
+    s->wait->deadline_ms = uv_now(s->owner->loop) + replica_election_timeout_ms(replica) / 2; /* as for a read */
+    c->watcher.check = check_cb;
+    list_init(&c->watcher.link);
+    watchers_add(&s->owner->watchers, &c->watcher);
+    if (!replica_is_leader(replica)) {
+        replica_pull(replica, c->index);
+    }
+}
+
+static bool listens(const struct session *s)
+{
+    return s->tracking != NULL || !list_empty(&s->subscriptions);
+}
+
 static bool is_needed(const struct session *s, const struct client_request *request)
 {
     if (s->read_mode != EXEC_LINEARIZABLE) {
         return false;
     }
-    return s->tracking != NULL || !list_empty(&s->subscriptions) ||
-           (arg_is(request->argv[0], "info") &&
-            exec_session_revision(&s->at->exec) > store_revision(group_store(s->at->group)));
+    return listens(s) || (arg_is(request->argv[0], "info") &&
+                          exec_session_revision(&s->at->exec) > store_revision(group_store(s->at->group)));
 }
 
 bool catch_up_takes(struct session *s, struct client_request *request)
@@ -48,7 +95,6 @@ bool catch_up_takes(struct session *s, struct client_request *request)
     struct catch_up *c = &s->catch_up;
     struct replica *replica = group_replica(s->at->group);
     const bool is_covered = c->is_covered || s->replies.n_pending > 0;
-    uint64_t received;
 
     if (!is_needed(s, request)) {
         c->is_covered = false;
@@ -58,19 +104,37 @@ bool catch_up_takes(struct session *s, struct client_request *request)
     if (is_covered || replica_is_leader(replica) || (c->group == s->at->group && !is_reached(c))) {
         return false; /* a node that lags does not make each request wait */
     }
-    c->group = s->at->group;
-    c->index = replica_read_local(replica, &received) ? received : 0;
-    c->revision = exec_session_revision(&s->at->exec);
-    if (is_reached(c) || !dispatch_later(s, request, try_cb)) {
+    aim(s);
+    if (is_reached(c) || !dispatch_later(s, request, route_cb)) {
         return false;
     }
-    s->wait->release = release_cb;
-    s->wait->looks = true;
-    s->wait->deadline_ms = uv_now(s->owner->loop) + replica_election_timeout_ms(replica) / 2; /* as for a read */
     c->is_covered = true;
-    c->watcher.check = check_cb;
-    list_init(&c->watcher.link);
-    watchers_add(&s->owner->watchers, &c->watcher);
-    replica_pull(replica, c->index);
+    watch(s);
     return true;
+}
+
+void catch_up_pass_on(struct wait *wait, struct wait_reply *reply)
+{
+    struct session *s = wait->session;
+    struct wait_reply copy = *reply;
+    struct resp_buffer bytes;
+    struct render render;
+    struct wait *held = NULL;
+
+    if (listens(s) && s->read_mode == EXEC_LINEARIZABLE && !wait->mute && !s->closes) {
+        resp_buffer_init(&bytes);
+        render_init(&render, &bytes, s->proto);
+        reply_play(&copy.whole, &render.reply);
+        held = bytes.failed ? NULL : wait_new(s, sizeof *held, &(struct iovec){bytes.data, bytes.len}, 1);
+        resp_buffer_fini(&bytes);
+    }
+    if (held == NULL) {
+        wait_pass_on(wait, reply);
+        return;
+    }
+    wait_end(wait);
+    held->run = reply_cb;
+    aim(s);
+    session_wait(s, held);
+    watch(s);
 }

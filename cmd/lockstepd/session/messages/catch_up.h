@@ -10,6 +10,8 @@
 struct client_request;
 struct group;
 struct session;
+struct wait;
+struct wait_reply;
 
 /* Of one session. */
 struct catch_up {
@@ -21,5 +23,8 @@ struct catch_up {
 
 /* True: the request comes again later. */
 bool catch_up_takes(struct session *session, struct client_request *request);
+/* As wait_pass_on, for a command that has blocked: the client is first told of the changes up to the one that woke it.
+ */
+void catch_up_pass_on(struct wait *wait, struct wait_reply *reply);
 
 #endif

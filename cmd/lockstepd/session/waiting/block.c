@@ -301,7 +301,7 @@ static void read_reply(struct wait *wait, struct wait_reply *reply)
         }
     } else { /* With several keys it may have been woken by one from which it took nothing. */
         b->waiter.took = kind != REPLY_ERROR && (b->waiter.n_keys == 1 || b->waiter.kind == WAITS_FOR_STREAM);
-        wait_pass_on(wait, reply);
+        catch_up_pass_on(wait, reply);
     }
 }
 
