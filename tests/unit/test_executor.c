@@ -138,6 +138,24 @@ START_TEST(new_commands_wait_for_the_feature_level)
 }
 END_TEST
 
+START_TEST(a_database_does_not_hide_a_new_command)
+{
+    const struct iovec newer[] = {{"XCFGSET", 7}, {"s", 1}}, older[] = {{"DEL", 3}, {"k", 1}};
+    const struct store_queued commands[] = {{newer, 2, 1}, {older, 2, 1}};
+    struct test_request *t = request_new();
+    fake.feature_level = 7;
+    executor_submit_transaction(ex, &session, &t->request, NULL, 0, commands, 2);
+    turn();
+    assert_reply(t, "-ERR some nodes of the cluster may not support this command yet");
+    t = request_new();
+    const struct store_request alone = {
+        .command = store_command_find("XCFGSET", 7), .argv = newer, .argc = 2, .database = 1};
+    executor_submit_as(&session, &t->request, (struct exec_user){0}, EXEC_STALE, &alone);
+    turn();
+    assert_reply(t, "-ERR some nodes of the cluster may not support this command yet");
+}
+END_TEST
+
 /* The client that changes a user may have the reply from its own node before the leader has applied the entry. */
 START_TEST(requests_wait_while_a_change_of_users_is_in_flight)
 {
@@ -526,6 +544,7 @@ int main(void)
     tcase_add_test(tcase, a_leader_takes_no_request_while_it_has_the_users_of_its_file);
     tcase_add_test(tcase, requests_wait_while_a_change_of_users_is_in_flight);
     tcase_add_test(tcase, new_commands_are_refused_without_a_copy);
+    tcase_add_test(tcase, a_database_does_not_hide_a_new_command);
     tcase_add_test(tcase, a_removed_node_passes_on_then_refuses_at_once);
     tcase_add_test(tcase, a_refused_batch_ends_after_what_is_in_flight);
     tcase_add_test(tcase, with_a_full_disk_commands_that_free_memory_go_on);

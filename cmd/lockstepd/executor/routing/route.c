@@ -101,26 +101,28 @@ static void put_off(struct executor *ex, struct exec_request *request, const str
     }
 }
 
+static uint32_t level_with(uint32_t level, const struct store_command *command, unsigned database)
+{
+    level = command != NULL && command->level > level ? command->level : level;
+    return database != 0 && STORE_LEVEL_DATABASES > level ? STORE_LEVEL_DATABASES : level;
+}
+
 /* The feature level that brought the newest of these commands, or databases beside 0. */
 static uint32_t level_of(const struct store_request *in)
 {
-    uint32_t level = in->database != 0 ? STORE_LEVEL_DATABASES : in->command != NULL ? in->command->level : 0;
+    uint32_t level = level_with(0, in->command, in->database);
     const struct iovec *argv = in->argv;
     unsigned argc = in->argc;
-    const struct store_command *behind = in->command != NULL ? store_command_guarded(in->command, &argv, &argc) : NULL;
 
-    level = behind != NULL && behind->level > level ? behind->level : level;
-
+    if (in->command != NULL) {
+        level = level_with(level, store_command_guarded(in->command, &argv, &argc), 0);
+    }
     for (unsigned i = 0; i < in->n_watches; i++) {
-        level = in->watches[i].database != 0 ? STORE_LEVEL_DATABASES : level;
+        level = level_with(level, NULL, in->watches[i].database);
     }
     for (unsigned i = 0; i < in->n_commands; i++) {
-        level = in->commands[i].database != 0 ? STORE_LEVEL_DATABASES : level;
         const struct iovec name = in->commands[i].argv[0];
-        const struct store_command *command = store_command_find(name.iov_base, name.iov_len);
-        if (command != NULL && command->level > level) {
-            level = command->level;
-        }
+        level = level_with(level, store_command_find(name.iov_base, name.iov_len), in->commands[i].database);
     }
     return level;
 }
