@@ -18,6 +18,7 @@ static struct {
     uint32_t feature_level;        /* 0: the newest */
     uint32_t feature_level_newest; /* 0: as feature_level */
     bool knows_no_level;           /* its log is empty */
+    unsigned n_servers;            /* their ids begin with 1 */
     bool loading;
     uint64_t pulled;  /* the entry that was asked for last */
     bool local;       /* reads are local */
@@ -104,6 +105,14 @@ uint32_t replica_feature_level_newest(const struct replica *replica)
 bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
 {
     return fake.knows_no_level || level <= replica_feature_level_newest(replica);
+}
+void replica_info(struct replica *replica, struct replica_info *info)
+{
+    (void)replica;
+    *info = (struct replica_info){.id = 1, .n_servers = fake.n_servers};
+    for (unsigned i = 0; i < fake.n_servers; i++) {
+        info->servers[i].id = i + 1;
+    }
 }
 bool replica_is_loading(const struct replica *replica)
 {

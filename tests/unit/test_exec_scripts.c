@@ -216,6 +216,29 @@ START_TEST(the_admission_of_many_effects_pauses)
 }
 END_TEST
 
+/* None of them has forwarded anything. Below level 8 some may not know the frame. */
+START_TEST(all_members_learn_of_a_long_script)
+{
+    fake.n_servers = 3;
+    fake.feature_level = (uint32_t)_i;
+    (void)submit(ENDLESS);
+    turn();
+    turn();
+    ck_assert_uint_eq(n_frames, _i < 8 ? 0 : 2);
+    for (unsigned i = 0; i < n_frames; i++) {
+        ck_assert_uint_eq(frames[i].peer, i + 2);
+        struct wire_reader reader;
+        ck_assert(wire_reader_init(&reader, frames[i].bytes, frames[i].len));
+        ck_assert_int_eq(reader.type, WIRE_SCRIPT);
+    }
+    fake.n_servers = 0;
+    while (fake.n == 0) {
+        turn();
+    }
+    fake_commit(ex);
+}
+END_TEST
+
 START_TEST(below_level_8_large_effects_are_refused)
 {
     fake.feature_level = 7;
@@ -243,6 +266,7 @@ int main(void)
     tcase_add_test(tcase, an_entry_that_was_not_taken_is_proposed_again);
     tcase_add_test(tcase, large_effects_span_entries_and_apply_at_once);
     tcase_add_test(tcase, the_admission_of_many_effects_pauses);
+    tcase_add_loop_test(tcase, all_members_learn_of_a_long_script, 7, 9);
     tcase_add_test(tcase, below_level_8_large_effects_are_refused);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

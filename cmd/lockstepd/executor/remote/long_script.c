@@ -11,6 +11,18 @@ static uint64_t timeout_us(const struct executor *ex)
     return (uint64_t)ex->config.election_timeout_ms * 1000;
 }
 
+static void tell_members(struct executor *ex, uint64_t subject)
+{
+    struct replica_info info;
+
+    replica_info(ex->replica, &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        if (info.servers[i].id != ex->config.id) {
+            (void)wire_send(ex->config.env, info.servers[i].id, WIRE_SCRIPT, subject, 0, NULL);
+        }
+    }
+}
+
 void long_script_tell(struct executor *ex)
 {
     struct long_script *l = &ex->long_script;
@@ -26,10 +38,7 @@ void long_script_tell(struct executor *ex)
     }
     l->told_since_us = since_us;
     l->told_us = now_us;
-    const uint64_t subject = kind == EXEC_NO_SCRIPT ? 0 : (now_us - since_us) / 1000 << KIND_BITS | kind;
-    for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
-        (void)wire_send(ex->config.env, ex->proxies.replies[i].peer, WIRE_SCRIPT, subject, 0, NULL);
-    }
+    tell_members(ex, kind == EXEC_NO_SCRIPT ? 0 : (now_us - since_us) / 1000 << KIND_BITS | kind);
 }
 
 bool long_script_receive(struct executor *ex, uint64_t from, const struct wire_reader *reader)

@@ -1,5 +1,5 @@
 /* Inside the executor: for how long the leader's script has run, for executor_long_script. A leader whose script has
- * paused tells the nodes that forward requests to it, again at intervals, and when the script has ended. They forget it
+ * paused tells the other members of the group, again at intervals, and when the script has ended. They forget it
  * if they are not told for an election timeout. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_LONG_SCRIPT_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_REMOTE_LONG_SCRIPT_H
