@@ -18,7 +18,6 @@ bool visit_begin(struct store_call *call, struct iovec stream, struct iovec grou
     visit->consumer = (struct stream_consumer){.name = consumer};
     visit->delivered_ms = store_time_ms(call->store);
     visit->level = call->level;
-    visit->active_ms = STREAM_NEVER;
     visit->turn = 0;
     visit->last = (struct stream_id){0, 0};
     visit->is_active = visit->has_turn = false;
@@ -28,12 +27,8 @@ bool visit_begin(struct store_call *call, struct iovec stream, struct iovec grou
 void visit_see(struct visit *visit)
 {
     struct value_change *stream = &visit->stream;
-    struct stream_consumer before;
     if (visit->consumer.number != 0) {
         return;
-    }
-    if (stream_consumer_find(&stream->value, visit->group.number, visit->consumer.name, &before)) {
-        visit->active_ms = stream_consumer_active_ms(&stream->value, &before);
     }
     if (stream_consumer_see(stream, visit->group.number, visit->consumer.name, store_time_ms(stream->store),
                             &visit->consumer)) {
@@ -71,6 +66,12 @@ uint64_t visit_count(const struct visit *visit, uint64_t deliveries)
     return deliveries + (deliveries != INT64_MAX || visit->level < STORE_LEVEL_STREAMS);
 }
 
+static uint64_t active_before_ms(const struct visit *visit)
+{
+    const struct stream_consumer before = {.number = visit->consumer.number, .seen_ms = visit->consumer.seen_before_ms};
+    return stream_consumer_active_ms(&visit->stream.value, &before);
+}
+
 void visit_end(struct visit *visit, enum store_event event)
 {
     const bool has_changed = visit->stream.changed;
@@ -80,7 +81,7 @@ void visit_end(struct visit *visit, enum store_event event)
          !stream_consumer_find(&visit->stream.value, visit->group.number, visit->consumer.name, &known))) {
         visit_see(visit);
         stream_consumer_set_active(&visit->stream, &visit->consumer,
-                                   visit->is_active ? visit->consumer.seen_ms : visit->active_ms);
+                                   visit->is_active ? visit->consumer.seen_ms : active_before_ms(visit));
     }
     value_change_end(&visit->stream, has_changed ? event : STORE_EVENT_XSEEN);
 }

@@ -16,7 +16,6 @@ struct visit {
     bool is_active;                  /* the consumer has got an entry that was not its own history */
     /* private */
     unsigned level;
-    uint64_t active_ms;    /* before this call */
     uint64_t turn;         /* of the latest delivery ... */
     struct stream_id last; /* ... and its id */
     bool has_turn;

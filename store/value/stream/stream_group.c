@@ -132,6 +132,7 @@ bool stream_consumer_see(struct value_change *stream, uint64_t group, struct iov
         (void)stream_number_write(stream_number_write(to, consumer->number, STREAM_NUMBER_BYTES), time_ms, 8);
         stream_put(stream, head, sizeof head, name);
     }
+    consumer->seen_before_ms = is_new ? STREAM_NEVER : consumer->seen_ms;
     consumer->seen_ms = time_ms;
     consumer->name = name;
     return is_new;

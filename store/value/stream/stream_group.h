@@ -34,7 +34,8 @@ void stream_group_remove(struct value_change *stream, struct iovec name);
 struct stream_consumer {
     struct iovec name;
     uint64_t group, number;
-    uint64_t seen_ms; /* when it last asked for entries */
+    uint64_t seen_ms;        /* when it last asked for entries */
+    uint64_t seen_before_ms; /* only from stream_consumer_see: before that call. STREAM_NEVER: it is new */
 };
 /* Instead of a time: the consumer has never got an entry. */
 #define STREAM_NEVER UINT64_MAX
