@@ -82,7 +82,7 @@ static uint64_t digest_of(const struct mutation *m, const struct key *key)
 void mutation_join(struct mutation *m, const struct key *key)
 {
     struct store *store = m->store;
-    m->has_new_consumer = false;
+    m->has_new_consumer = m->has_trimmed = false;
     m->old = key;
     m->old_due_ms = KEYSPACE_NO_DEADLINE;
     if (key == NULL) {
@@ -172,6 +172,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
                                                .expires = deadline_ms != KEYSPACE_NO_DEADLINE,
                                                .created = m->old == NULL,
                                                .has_new_consumer = m->has_new_consumer,
+                                               .has_trimmed = m->has_trimmed,
                                                .revision = store->revision,
                                                .deadline_ms = deadline_ms,
                                                .store = store,

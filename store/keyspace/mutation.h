@@ -13,7 +13,7 @@
 
 struct mutation {
     /* public */
-    bool has_new_consumer; /* for struct store_change; false at the beginning */
+    bool has_new_consumer, has_trimmed; /* for struct store_change; false at the beginning */
     /* private */
     struct store *store;
     uint64_t revision;

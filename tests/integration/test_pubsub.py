@@ -303,6 +303,20 @@ def new_keys_are_told_as_by_redis():
 
 
 @test
+def an_addition_that_trims_tells_both():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        node.call("CONFIG", "SET", "notify-keyspace-events", "Kt")
+        subscriber = subscribe(node, "PSUBSCRIBE", "*")
+        for options in (("MAXLEN", 1), ("MAXLEN", 1), ("ACKED", "MAXLEN", 1), ()):
+            node.call("XADD", "s", *options, "*", "a", "b")
+        node.call("XGROUP", "CREATE", "s", "g", 0)
+        node.call("XGROUP", "DESTROY", "s", "g")
+        expect_equal([subscriber.read()[3] for _ in range(7)],
+                     [b"xadd", b"xadd", b"xtrim", b"xadd", b"xtrim", b"xadd", b"xgroup-create"], "the events")
+
+
+@test
 def reading_for_a_group_is_no_event():
     """XREADGROUP, XCLAIM and XACK change the group of a stream. Redis tells only of new consumers."""
     with Cluster(1) as cluster:

@@ -199,7 +199,9 @@ static void trim_and_end(struct store_call *call, struct value_change *stream, c
         value_change_end(stream, STORE_EVENT_XADD);
         (void)collection_change(call, call->argv[1], KEYSPACE_STREAM, stream);
     }
-    (void)trim_stream(stream, trim);
+    if (trim_stream(stream, trim) > 0 && !is_apart) {
+        stream->mutation.has_trimmed = true;
+    }
     value_change_end(stream, is_apart ? STORE_EVENT_XTRIM : STORE_EVENT_XADD);
 }
 

@@ -88,6 +88,9 @@ void notify_change(struct subscriptions *subscriptions, uint32_t events, const s
     if (change->event == STORE_EVENT_SET && change->expires) {
         notify(subscriptions, events, change, "expire");
     }
+    if (change->has_trimmed) {
+        notify(subscriptions, events, change, store_event_name(STORE_EVENT_XTRIM));
+    }
     /* The last element went, and the key with it. */
     if (change->removed && class_of(event) != 'g' && class_of(event) != 'x' && class_of(event) != 'e') {
         notify(subscriptions, events, change, "del");
