@@ -66,8 +66,7 @@ END_TEST
 
 static const char *const newer_libraries[] = {
     "#!lua name=l\nserver.register_function('f', function() return 1 end)",
-    "#!lua name=l\nif redis.REDIS_VERSION_NUM >= 0x70400 then redis.register_function('f', function() return 1 end) "
-    "end",
+    "#!lua name=l\nif redis.REDIS_VERSION_NUM > 0x70100 then redis.register_function('f', function() return 1 end) end",
     "#!lua name=l\nif redis.REDIS_VERSION > '7.1' then redis.register_function('f', function() return 1 end) end",
 };
 
