@@ -413,7 +413,7 @@ uint64_t lease_watch_delays(struct lease *l, uint64_t commit, uint64_t now)
         } else if (p->held_us != 0 && p->echo_us > p->held_us + LATE_US && p->received >= commit) {
             p->held_us = 0; /* it has answered in time */
         }
-        if (p->awaited == 0 && now < p->grant_until && p->received < commit) {
+        if (p->awaited == 0 && p->reach == LEASE_NEAR && now < p->grant_until && p->received < commit) {
             p->awaited = commit;
             p->awaited_us = now;
         }

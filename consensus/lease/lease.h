@@ -135,7 +135,8 @@ void lease_withhold(struct lease *lease, uint64_t id, uint64_t until);
 /* Does `id` do without grants? */
 void lease_set_idle(struct lease *lease, uint64_t id, bool is_idle);
 /* Call it when the commit index or an echo has changed something. A grantee that keeps delaying committed writes gets
- * no grants for a while. Returns one that has just lost them, or 0. */
+ * no grants for a while. That spares far ones, for which the operator has chosen to wait. Returns one that has just
+ * lost them, or 0. */
 uint64_t lease_watch_delays(struct lease *lease, uint64_t commit, uint64_t now);
 /* Should frames with entries ask `id` for an echo? While grants are out, a write may be shown once every grantee has
  * said that it received the write. And a peer that answers only now and then never seems to be up to date under load,
