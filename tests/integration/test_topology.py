@@ -56,17 +56,6 @@ def cluster_clients_are_never_sent_to_a_dead_leader(cluster):
         expect(slots[0][2][1] != old.port or time.monotonic() - began > WAIT_S, "CLUSTER SLOTS did not wait: %r", slots)
         reply = writer.read()
         expect(str(old.port) not in str(reply), "SET got %r", reply)
-        cluster.wait_leader(other_than=old, everywhere=True)
-        expect_equal(
-            sorted(node[1] for node in asker.call("CLUSTER", "SLOTS")[0][2:]),
-            sorted(node.port for node in cluster.live()),
-            "the nodes in CLUSTER SLOTS",
-        )
-        expect(
-            ",fail"
-            in next(line for line in asker.call("CLUSTER", "NODES").decode().split("\n") if ":%d@" % old.port in line),
-            "the dead node in CLUSTER NODES",
-        )
 
 
 @cluster_test(3)

@@ -45,10 +45,10 @@ static bool view_get(struct call *call, struct view *view)
     return true;
 }
 
-/* Clients stop asking a node that has failed. The primary never has: its slots would have no owner. */
-static bool member_healthy(const struct member *member)
+/* Does this node know how far that one is? Only the leader does, of all. */
+static bool member_healthy(const struct view *view, const struct member *member)
 {
-    return member->primary || member->connected;
+    return member->self || member->leader || view->info.role != REPLICA_LEADER || member->connected;
 }
 
 void run_cluster_info(struct call *call)
@@ -93,16 +93,12 @@ void run_cluster_slots(struct call *call)
         return;
     }
     resp_write_array(call->out, 1);
-    unsigned n_healthy = 0;
-    for (unsigned i = 0; i < view.n; i++) {
-        n_healthy += member_healthy(&view.members[i]);
-    }
-    resp_write_array(call->out, 2 + n_healthy);
+    resp_write_array(call->out, 2 + view.n);
     resp_write_integer(call->out, 0);
     resp_write_integer(call->out, KEY_SLOTS - 1);
     slots_node(call, &view, view.primary);
     for (unsigned i = 0; i < view.n; i++) {
-        if (&view.members[i] != view.primary && member_healthy(&view.members[i])) {
+        if (&view.members[i] != view.primary) {
             slots_node(call, &view, &view.members[i]);
         }
     }
@@ -124,7 +120,7 @@ static void shards_node(struct call *call, const struct view *view, const struct
     call_bulk_text(call, "replication-offset");
     resp_write_integer(call->out, (int64_t)member->match);
     call_bulk_text(call, "health");
-    call_bulk_text(call, member_healthy(member) ? "online" : "fail");
+    call_bulk_text(call, member_healthy(view, member) ? "online" : "fail");
 }
 
 void run_cluster_shards(struct call *call)
@@ -159,7 +155,7 @@ void run_cluster_nodes(struct call *call)
     for (unsigned i = 0; i < view.n; i++) {
         const struct member *m = &view.members[i];
         const char *primary = m != view.primary && view.primary != NULL ? view.names[view.primary - view.members] : "-";
-        bool healthy = member_healthy(m);
+        bool healthy = member_healthy(&view, m);
         buffer_printf(&text, "%s %s:%u@%u %s%s%s %s 0 0 %" PRIu64 " %s%s\n", view.names[i], m->host, m->port,
                       m->peer_port, m->self ? "myself," : "", m == view.primary ? "master" : "slave",
                       healthy ? "" : ",fail", primary, view.info.term, healthy ? "connected" : "disconnected",
