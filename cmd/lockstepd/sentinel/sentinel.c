@@ -69,6 +69,7 @@ static void changed_cb(void *ctx)
     const enum primary_state before = s->view.state;
 
     sentinel_refresh(s);
+    s->has_served = s->has_served || s->view.state == PRIMARY_UP;
     if (before == PRIMARY_ELECTING && s->view.state != PRIMARY_ELECTING) {
         for (struct list *l = s->clients.next; l != &s->clients; l = l->next) {
             struct sentinel_client *c = LIST_OWNER(l, struct sentinel_client, link);
@@ -85,9 +86,9 @@ static void tick_cb(struct timeout *timeout)
 
     changed_cb(s);
     if (s->view.state == PRIMARY_LOST && s->has_served) {
+        s->has_served = false;
         send_clients_away(s->sessions);
     }
-    s->has_served = s->view.state == PRIMARY_UP || (s->has_served && s->view.state == PRIMARY_ELECTING);
     timeout_set(&s->sessions->timeouts, &s->tick, uv_now(s->sessions->loop) + TICK_MS);
 }
 
