@@ -139,13 +139,16 @@ bool replica_election_was_asked_for(const struct replica *r, uint64_t term)
 
 /* A candidate that got too few votes asks again. The core would wait between T and 2T. With a home region the
  * candidates ask again one after the other, the first after little more than T/2. The votes need one round trip, and T
- * is at least four. */
+ * is at least four. Two candidates split the votes if they ask within half a round trip of each other, either way. So
+ * their waits differ by T/4, and they can't do so twice in a row. */
 static void ask_again_soon(struct replica *r)
 {
     struct raft *raft = core_raft(r);
 
     if (r->core.role == CORE_CANDIDATE && replica_settings_newest(r)->placement.home[0] != '\0') {
-        raft->candidate_state.randomized_election_timeout = patience_ms(r, 0) - raft->election_timeout / 2;
+        const unsigned timeout_ms = raft->election_timeout, first_ms = timeout_ms / STEPS;
+        const unsigned later_ms = patience_ms(r, 0) - timeout_ms - first_ms; /* T/STEPS for each that goes before */
+        raft->candidate_state.randomized_election_timeout = timeout_ms / 2 + first_ms + later_ms * STEPS / 4;
     }
 }
 
