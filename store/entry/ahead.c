@@ -1,5 +1,7 @@
 #include "store/entry/ahead.h"
 
+#include <assert.h>
+
 #include "store/commands/number.h"
 #include "store/commands/table.h"
 #include "store/entry/format.h"
@@ -10,32 +12,20 @@
 #include "store/value/set.h"
 #include "store/value/zset.h"
 
-/* How many records ahead its key is fetched. */
-#define AHEAD_KEY 4u
 /* Elements with longer names are not fetched: to read the name once more would cost more than is won. */
 #define AHEAD_NAME_BYTES_MAX 256u
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
-/* Of another database than 0, which may have no table. */
-__attribute__((noinline)) static void fetch_other(const struct store *store, unsigned database, uint64_t hash,
-                                                  void (*fetch)(const struct table *table, uint64_t hash))
-{
-    const struct table *table = database_table(store, database);
-    if (table->n_segments > 0) {
-        fetch(table, hash);
-    }
-}
+static_assert(AHEAD_RECORDS <= TABLE_PREFETCH_MAX, "they are fetched in one call");
 
-static inline void prefetch(const struct store *store, unsigned database, uint64_t hash,
-                            void (*fetch)(const struct table *table, uint64_t hash))
-{
-    if (database == 0) {
-        fetch(&store->table, hash);
-    } else {
-        fetch_other(store, database, hash, fetch);
-    }
-}
+/* Records that have a key, all in one database. */
+struct keyed {
+    const uint8_t *records[AHEAD_RECORDS];
+    uint64_t hashes[AHEAD_RECORDS];
+    unsigned n;
+    unsigned database;
+};
 
 /* False: it has none in a place that is quickly found. */
 static bool first_key(const uint8_t *record, const struct record_header *header, struct iovec *key)
@@ -54,57 +44,6 @@ static bool first_key(const uint8_t *record, const struct record_header *header,
         at = entry_take_argument(at, key);
     }
     return true;
-}
-
-/* Has the record before this one the same key? Often many commands in a row change the same collection. */
-static bool is_last_key(const struct ahead *ahead, struct iovec key)
-{
-    const unsigned i = ahead->next % AHEAD_RECORDS, last = (ahead->next - 1) % AHEAD_RECORDS;
-    return ahead->databases[last] == ahead->databases[i] && ahead->key.iov_len == key.iov_len &&
-           (key.iov_len == 0 || memcmp(ahead->key.iov_base, key.iov_base, key.iov_len) == 0);
-}
-
-/* The slots of the next record's key. */
-static void fetch_slots(struct ahead *ahead, const struct store *store)
-{
-    const unsigned i = ahead->next % AHEAD_RECORDS;
-    ahead->databases[i] = 0;
-    if (ahead->at == ahead->end) {
-        return;
-    }
-    const struct record_header header = record_header_load(ahead->at);
-    struct iovec key;
-    if (first_key(ahead->at, &header, &key)) {
-        ahead->records[i] = ahead->at;
-        ahead->databases[i] = (uint16_t)(header.database + 1);
-        if (is_last_key(ahead, key)) {
-            ahead->hashes[i] = ahead->hashes[(ahead->next - 1) % AHEAD_RECORDS];
-        } else {
-            ahead->hashes[i] = table_hash(&store->table, key.iov_base, key.iov_len);
-            prefetch(store, header.database, ahead->hashes[i], table_prefetch_slots);
-        }
-        ahead->key = key;
-    }
-    ahead->at += header.bytes;
-}
-
-/* The block of a key whose slots were fetched some records ago. */
-static void fetch_block(const struct ahead *ahead, const struct store *store)
-{
-    const unsigned i = (ahead->next - AHEAD_KEY) % AHEAD_RECORDS, last = (ahead->next - AHEAD_KEY - 1) % AHEAD_RECORDS;
-    const bool is_fetched = ahead->databases[last] == ahead->databases[i] && ahead->hashes[last] == ahead->hashes[i];
-    if (ahead->databases[i] > 0 && !is_fetched) {
-        prefetch(store, ahead->databases[i] - 1u, ahead->hashes[i], table_prefetch_key);
-    }
-}
-
-void ahead_step_keys(struct ahead *ahead, const struct store *store)
-{
-    fetch_slots(ahead, store);
-    if (ahead->next >= AHEAD_KEY) {
-        fetch_block(ahead, store);
-    }
-    ahead->next++;
 }
 
 /* --- Elements of large collections -------------------------------------------------------------------------------- */
@@ -193,15 +132,13 @@ static void add_searches(struct searches *searches, const struct store *store, c
     }
 }
 
-static void fetch_elements(const struct ahead *ahead, const struct store *store)
+static void fetch_elements(const struct keyed *keyed, const struct store *store)
 {
     struct searches first, second;
     first.n = first.n_members = first.n_transfers = second.n = 0;
     first.key = NULL;
-    for (unsigned i = 0; i < AHEAD_RECORDS; i++) {
-        if (ahead->databases[i] == 1) {
-            add_searches(&first, store, ahead->records[i], ahead->hashes[i]);
-        }
+    for (unsigned i = 0; i < keyed->n; i++) {
+        add_searches(&first, store, keyed->records[i], keyed->hashes[i]);
     }
     for (unsigned i = 0; i < first.n_transfers; i++) {
         first.n += ledger_ahead_end(&first.transfers[i], &store->nodes, &first.at[first.n]);
@@ -219,20 +156,41 @@ static void fetch_elements(const struct ahead *ahead, const struct store *store)
 
 /* --- All ---------------------------------------------------------------------------------------------------------- */
 
-void ahead_begin(struct ahead *ahead, const struct store *store, const void *data, size_t len)
+static void fetch(const struct keyed *keyed, const struct store *store, bool elements)
 {
-    *ahead = (struct ahead){.at = data, .end = (const uint8_t *)data + len};
-    for (unsigned i = 0; i < AHEAD_RECORDS - 1; i++) {
-        ahead_step_keys(ahead, store);
+    const struct table *table = database_table(store, keyed->database);
+    uint64_t hashes[AHEAD_RECORDS];
+    unsigned n = 0;
+    if (keyed->n == 0 || table->n_segments == 0) { /* a database that was never used has no table */
+        return;
+    }
+    for (unsigned i = 0; i < keyed->n; i++) { /* often many commands in a row change the same collection */
+        hashes[n] = keyed->hashes[i];
+        n += i == 0 || keyed->hashes[i] != keyed->hashes[i - 1];
+    }
+    table_prefetch(table, hashes, n);
+    if (elements && keyed->database == 0) {
+        fetch_elements(keyed, store);
     }
 }
 
-void ahead_step(struct ahead *ahead, struct store *store)
+void ahead_fetch(struct ahead *ahead, const struct store *store, bool elements)
 {
-    ahead_step_keys(ahead, store);
-    /* The records that are known now are this one and those behind it. */
-    if (ahead->next % AHEAD_RECORDS == 0 && store->changes_large) {
-        store->changes_large = false;
-        fetch_elements(ahead, store);
+    struct keyed keyed;
+    keyed.n = keyed.database = 0;
+    for (unsigned i = 0; i < AHEAD_RECORDS && ahead->at != ahead->end; i++) {
+        const struct record_header header = record_header_load(ahead->at);
+        struct iovec key;
+        if (header.database != keyed.database) {
+            fetch(&keyed, store, elements);
+            keyed.n = 0;
+            keyed.database = header.database;
+        }
+        if (first_key(ahead->at, &header, &key)) {
+            keyed.records[keyed.n] = ahead->at;
+            keyed.hashes[keyed.n++] = table_hash(&store->table, key.iov_base, key.iov_len);
+        }
+        ahead->at += header.bytes;
     }
+    fetch(&keyed, store, elements);
 }

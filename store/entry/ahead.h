@@ -4,31 +4,36 @@
 #ifndef LOCKSTEP_STORE_ENTRY_AHEAD_H
 #define LOCKSTEP_STORE_ENTRY_AHEAD_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/uio.h>
 
 struct store;
 
-/* How many records ahead of the one being executed its slots are fetched. */
-#define AHEAD_RECORDS 8u
+/* Records whose keys are fetched together, before the first of them is executed. */
+#define AHEAD_RECORDS 16u
 
 struct ahead {
-    const uint8_t *at; /* the next record to look at */
+    const uint8_t *at; /* the first record that was not looked at */
     const uint8_t *end;
-    uint32_t next;
-    struct iovec key; /* of the last record that has one */
-    /* By the record's index modulo AHEAD_RECORDS: */
-    const uint8_t *records[AHEAD_RECORDS];
-    uint64_t hashes[AHEAD_RECORDS];
-    uint16_t databases[AHEAD_RECORDS]; /* of the first key, plus one; 0: there is none */
+    unsigned left; /* records before it that are still to be executed */
 };
 
 /* `data` is what follows an entry's header. */
-void ahead_begin(struct ahead *ahead, const struct store *store, const void *data, size_t len);
-/* Before each record. */
-void ahead_step(struct ahead *ahead, struct store *store);
-/* The same for records that are not applied yet, and may be scripts: fetches no elements. */
-void ahead_step_keys(struct ahead *ahead, const struct store *store);
+static inline void ahead_begin(struct ahead *ahead, const void *data, size_t len)
+{
+    *ahead = (struct ahead){.at = data, .end = (const uint8_t *)data + len};
+}
+
+/* Fetch the keys of the next records; with `elements`, also what they look for in large collections. */
+void ahead_fetch(struct ahead *ahead, const struct store *store, bool elements);
+
+/* Before each record. True: call ahead_fetch. */
+static inline bool ahead_is_due(struct ahead *ahead)
+{
+    ahead->left = (ahead->left + AHEAD_RECORDS - 1) % AHEAD_RECORDS;
+    return ahead->left == AHEAD_RECORDS - 1;
+}
 
 #endif

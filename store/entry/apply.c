@@ -223,12 +223,11 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
 
     const uint8_t *at = (const uint8_t *)data + ENTRY_HEADER_BYTES;
     struct ahead ahead;
-    if (entry.count > 1) {
-        ahead_begin(&ahead, store, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
-    }
+    ahead_begin(&ahead, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
     for (uint32_t i = 0; i < entry.count; i++) {
-        if (entry.count > 1) {
-            ahead_step(&ahead, store);
+        if (ahead_is_due(&ahead) && entry.count > 1) {
+            ahead_fetch(&ahead, store, store->changes_large);
+            store->changes_large = false;
         }
         apply_with_hooks(store, at, entry.level, i, hooks);
         at += record_header_load(at).bytes;

@@ -293,8 +293,8 @@ enum store_trial_result store_trial_run(struct store_scripts *s, const struct st
                                         struct store_batch *to, struct reply_record *replies)
 {
     const size_t begin = replies->len;
-    if (s->trial.data != NULL) {
-        ahead_step_keys(&s->ahead, s->store);
+    if (s->trial.data != NULL && ahead_is_due(&s->ahead)) {
+        ahead_fetch(&s->ahead, s->store, false);
     }
     if (s->ended != NULL) {
         interpreter_close(s); /* if a command was ended outside of a script, the state is still there */
@@ -339,8 +339,7 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
     uint32_t count = 1;
     if (trial->data != NULL) {
         count = entry_header_load(trial->data).count;
-        ahead_begin(&s->ahead, s->store, (const uint8_t *)trial->data + ENTRY_HEADER_BYTES,
-                    trial->len - ENTRY_HEADER_BYTES);
+        ahead_begin(&s->ahead, (const uint8_t *)trial->data + ENTRY_HEADER_BYTES, trial->len - ENTRY_HEADER_BYTES);
     }
     overlay_begin(&s->overlay, trial->time_ms, trial->level, count);
 }

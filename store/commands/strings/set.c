@@ -126,7 +126,7 @@ void cmd_set(struct store_call *call)
         if (found_other) {
             return;
         }
-    } else {
+    } else if (options.nx || options.xx || options.keep_ttl) {
         old = keyspace_find(call->store, name);
     }
     bool holds;

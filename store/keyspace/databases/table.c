@@ -27,6 +27,8 @@
 #define DEPTH_MAX (48u - 16u - 1u)
 /* Keys fetched ahead of table_walk. */
 #define WALK_AHEAD 12u
+/* Slots that a lookup compares at a time. */
+#define SKIP_SLOTS 8u
 /* More memory than any machine has. */
 #define SEGMENT_CAPACITY_MAX (1u << 30)
 
@@ -64,13 +66,16 @@ static inline uint32_t segment_of(const struct table *table, uint64_t hash)
     return i < table->n_segments ? i : i & (half - 1);
 }
 
+/* Each byte with its bits in reverse order. */
+#define REVERSED_2(n) (n), (n) + 128, (n) + 64, (n) + 192
+#define REVERSED_4(n) REVERSED_2(n), REVERSED_2((n) + 32), REVERSED_2((n) + 16), REVERSED_2((n) + 48)
+#define REVERSED_6(n) REVERSED_4(n), REVERSED_4((n) + 8), REVERSED_4((n) + 4), REVERSED_4((n) + 12)
+static const uint8_t reversed[256] = {REVERSED_6(0), REVERSED_6(2), REVERSED_6(1), REVERSED_6(3)};
+
 static inline unsigned tag_of(uint64_t hash, unsigned depth)
 {
-    uint32_t v = (uint32_t)(hash >> depth) & 0xffffu;
-    v = (v >> 1 & 0x5555u) | (v & 0x5555u) << 1;
-    v = (v >> 2 & 0x3333u) | (v & 0x3333u) << 2;
-    v = (v >> 4 & 0x0f0fu) | (v & 0x0f0fu) << 4;
-    return (v >> 8 | v << 8) & 0xffffu;
+    const uint64_t bits = hash >> depth;
+    return (unsigned)reversed[bits & 0xff] << 8 | reversed[bits >> 8 & 0xff];
 }
 
 static inline uint64_t slot_make(const struct key *key, unsigned tag)
@@ -481,12 +486,30 @@ void table_fini(struct table *table)
 #define ALIKE_MAX 8u
 
 /* Among those of its tag from `place` on. */
-static struct key *find_alike(const struct table *table, const struct segment *segment, unsigned place,
-                              const struct named *key)
+__attribute__((noinline)) static struct key *find_alike(const struct table *table, const struct segment *segment,
+                                                        unsigned place, const struct named *key)
 {
     const unsigned n = segment_alike(segment, place), before = segment_before(table, segment, place, n, key);
     struct key *found = slot_key(segment->slots[place_behind(segment, place, before < n ? before : 0)]);
     return key_name_is(found, key->name.iov_base, key->name.iov_len) ? found : NULL;
+}
+
+/* Where the search for a tag begins: behind the slots of smaller tags that have pushed it from its home. A full segment
+ * has several of them. They are counted without a branch, which the processor would mispredict once in each lookup. */
+static inline unsigned segment_skip(const struct segment *segment, unsigned tag, unsigned home)
+{
+    const uint64_t least = (uint64_t)tag << 48;
+    unsigned place = home, smaller = SKIP_SLOTS;
+    while (smaller == SKIP_SLOTS && place + SKIP_SLOTS < segment->capacity) {
+        const uint64_t *slots = &segment->slots[place];
+        smaller = 0;
+#pragma GCC unroll 8
+        for (unsigned i = 0; i < SKIP_SLOTS; i++) {
+            smaller += slots[i] - 1 < least; /* an empty slot is 0, and does not count */
+        }
+        place += smaller;
+    }
+    return place;
 }
 
 struct key *table_find(const struct table *table, uint64_t hash, const void *name, size_t len)
@@ -496,8 +519,9 @@ struct key *table_find(const struct table *table, uint64_t hash, const void *nam
     const struct segment *segment = segment_at(table, i);
     unsigned tag = tag_of(hash, segment_depth(table, i));
     unsigned capacity = segment->capacity;
-    unsigned place = home_of(tag, capacity);
-    for (unsigned distance = 0;; distance++) {
+    const unsigned home = home_of(tag, capacity);
+    unsigned place = segment_skip(segment, tag, home);
+    for (unsigned distance = place - home;; distance++) {
         uint64_t slot = segment->slots[place];
         if (slot == 0) {
             return NULL;
@@ -528,25 +552,52 @@ void table_prefetch_slots(const struct table *table, uint64_t hash)
     __builtin_prefetch(home + 8); /* a full segment's keys lie some slots behind their home */
 }
 
-void table_prefetch_key(const struct table *table, uint64_t hash)
+/* Where a hash leads. */
+struct spot {
+    const struct segment *segment;
+    unsigned tag, home;
+};
+
+/* The block of the first slot with the tag. NULL: there is none before the end of the segment. */
+static inline const char *likely_key(const struct spot *spot)
 {
-    uint32_t i = segment_of(table, hash);
-    const struct segment *segment = segment_at(table, i);
-    unsigned tag = tag_of(hash, segment_depth(table, i));
-    unsigned place = home_of(tag, segment->capacity);
-    for (uint64_t slot; (slot = segment->slots[place]) != 0;) {
-        if (slot_tag(slot) == tag) {
-            const char *key = (const char *)slot_key(slot);
-            __builtin_prefetch(key);
-            __builtin_prefetch(key + 64);
-            __builtin_prefetch(key + 128);
-            __builtin_prefetch(key + 192);
-            return;
-        }
-        if (slot_distance(slot, place, segment->capacity) == 0 && slot_tag(slot) > tag) {
-            return;
-        }
-        place = place + 1 == segment->capacity ? 0 : place + 1;
+    const struct segment *segment = spot->segment;
+    unsigned place = segment_skip(segment, spot->tag, spot->home);
+    while (slot_tag(segment->slots[place]) < spot->tag && segment->slots[place] != 0 && place + 1 < segment->capacity) {
+        place++;
+    }
+    return slot_tag(segment->slots[place]) == spot->tag ? (const char *)slot_key(segment->slots[place]) : NULL;
+}
+
+/* A prefetch holds up the instructions behind it until its address is translated, which mostly misses the TLB. So the
+ * prefetches of all keys stand side by side: then their translations overlap. */
+void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n)
+{
+    struct spot spots[TABLE_PREFETCH_MAX];
+    const char *keys[TABLE_PREFETCH_MAX];
+    unsigned n_keys = 0;
+    assert(n <= TABLE_PREFETCH_MAX);
+    for (unsigned k = 0; k < n; k++) {
+        const uint32_t i = segment_of(table, hashes[k]);
+        spots[k].segment = segment_at(table, i);
+        spots[k].tag = tag_of(hashes[k], segment_depth(table, i));
+        spots[k].home = home_of(spots[k].tag, spots[k].segment->capacity);
+    }
+    for (unsigned k = 0; k < n; k++) {
+        const uint64_t *home = &spots[k].segment->slots[spots[k].home];
+        __builtin_prefetch(home);
+        __builtin_prefetch(home + SKIP_SLOTS);
+    }
+    for (unsigned k = 0; k < n; k++) {
+        keys[n_keys] = likely_key(&spots[k]);
+        n_keys += keys[n_keys] != NULL;
+    }
+    for (unsigned k = 0; k < n_keys; k++) {
+        __builtin_prefetch(keys[k]);
+    }
+    for (unsigned k = 0; k < n_keys; k++) {
+        __builtin_prefetch(keys[k] + 64);
+        __builtin_prefetch(keys[k] + 128);
     }
 }
 

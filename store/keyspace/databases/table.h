@@ -42,9 +42,11 @@ void table_fini(struct table *table);
 
 uint64_t table_hash(const struct table *table, const void *name, size_t len);
 struct key *table_find(const struct table *table, uint64_t hash, const void *name, size_t len);
-/* Fetch ahead what table_find will touch: first the slots; later, when they have come, the key. */
+/* Fetch into the cache what table_find will read for up to TABLE_PREFETCH_MAX hashes: their slots and their keys. */
+#define TABLE_PREFETCH_MAX 32u
+void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n);
+/* Only the slots of one hash, for table_insert. */
 void table_prefetch_slots(const struct table *table, uint64_t hash);
-void table_prefetch_key(const struct table *table, uint64_t hash);
 /* Add a key that is not there. */
 void table_insert(struct table *table, uint64_t hash, struct key *key);
 /* `old` is there: its slot now means `key`, of the same name. */
