@@ -36,6 +36,8 @@ enum plant {
     PLANT_SEND_DEMOTION,         /* a voter gets its demotion before the demotion is committed */
     PLANT_PRE_VOTE_TERM,         /* a refused pre-vote does not tell the candidate the voter's term */
     PLANT_INSTALL_UNSYNCED,      /* a snapshot from another node is installed before it is on stable storage */
+    PLANT_DROPPED_READS,         /* a node answers reads after it has dropped its content for a snapshot */
+    PLANT_DROPPED_APPLIES,       /* ... or applies entries */
     PLANT_PRUNE_OPEN,            /* a snapshot counts as unused while a read of it is still in flight */
     PLANT_SKIP_CHECKSUM,         /* checksums of the log and of snapshots are not checked */
     PLANT_NO_QUARANTINE,         /* a replica in quarantine goes on as before */

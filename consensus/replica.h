@@ -84,9 +84,13 @@ struct replica_fsm_snapshots {
     /* The size of the live content, in bytes. Optional. */
     uint64_t (*content_bytes)(void *ctx);
 
-    /* Begin to load a stream of at most `stream_bytes`, next to the live content. Gives a handle, which load_install
-     * or load_abort takes; NULL: out of memory. */
+    /* Begin to load a stream of at most `stream_bytes`, and leave the live content alone. Gives a handle,
+     * which load_install or load_abort takes; NULL: out of memory. */
     void *(*load_begin)(void *ctx, uint64_t stream_bytes);
+    /* Before the first load_feed, while there is no cut: drop the live content, so that the load can have its memory.
+     * Until some load is installed, the replica asks for nothing but `time_ms`, which stays. Costs microseconds. Loop
+     * thread only. */
+    void (*load_displace)(void *load);
     /* The next four functions touch nothing but the load. Any thread may call them, one at a time. */
     /* The next bytes of the stream, in pieces of any size. The first call may take a while: 10 ns for each key. False:
      * load_error says why. */
@@ -119,7 +123,8 @@ struct replica_fsm {
     bool (*apply)(void *ctx, uint64_t index, uint64_t term, const void *data, size_t len, struct proposal *proposal);
     /* May another entry be applied in this loop turn? If not, the replica goes on in replica_turn_end. Optional. */
     bool (*may_apply)(void *ctx);
-    /* Is the content being read, so that load_install has to wait? Asked again after each event. Optional. */
+    /* Is the content being read, so that load_displace and load_install have to wait? Asked again after each event.
+     * Optional. */
     bool (*is_read)(void *ctx);
     /* Cluster time of the last applied entry, milliseconds since 1970. */
     uint64_t (*time_ms)(void *ctx);
@@ -285,8 +290,11 @@ bool replica_read_local(struct replica *replica, uint64_t *received);
  */
 void replica_pull(struct replica *replica, uint64_t index);
 /* No read of any kind may be answered by this node: it is in quarantine, since its content differs from a majority's;
- * or contents differ, and no majority says which is right. */
+ * or contents differ, and no majority says which is right; or it has no content. */
 bool replica_reads_refused(struct replica *replica);
+/* This node has dropped its content to make room for a snapshot from another node, and has not installed one yet. It
+ * logs entries and votes, but applies nothing. */
+bool replica_lacks_content(const struct replica *replica);
 bool replica_is_quarantined(const struct replica *replica);
 /* Turn leases, and the reads of followers from memory, on or off: replica_config.leases_off and grants_off. */
 void replica_leases_configure(struct replica *replica, bool leases, bool grants);

@@ -92,8 +92,13 @@ const char *store_loader_error(const struct store_loader *loader);
 uint64_t store_loader_keys(const struct store_loader *loader, uint64_t *keys_total);
 void store_loader_free(struct store_loader *loader);
 
+/* Make room for a load: `store` loses all keys, and `loading`, which nothing was fed to yet, gets their memory. The
+ * loader reuses that, or gives it back to the system, faster than it takes new memory. Revision, time, settings,
+ * prefixes and scripts stay, and observers are not told. Until store_replace, nothing may be applied to `store`, and
+ * its digest means nothing. No snapshot may be running. It costs microseconds. */
+void store_displace(struct store *store, struct store *loading);
 /* Replace the content, revision and time of `store` by those of `loaded`, which is taken: this installs a snapshot.
- * Both must have the same hash seed. Until this call both contents are in memory. It costs microseconds. The old memory
+ * Both must have the same hash seed. It costs microseconds. The old memory
  * goes back to the system as after FLUSHALL, and a running snapshot keeps using it. Statistics stay. */
 void store_replace(struct store *store, struct store *loaded);
 

@@ -183,7 +183,7 @@ static void read_more(struct replica *r)
 
 bool replica_apply_is_due(const struct replica *r)
 {
-    return r->apply.index < r->exposure.index && !r->apply.busy && !r->apply.reading && !r->rebuild.stopped;
+    return r->apply.index < r->exposure.index && !r->apply.busy && !r->apply.reading && !replica_awaits_snapshot(r);
 }
 
 /* An entry may leave memory once it is applied and durable. While nothing is applied durable is enough: what is applied
@@ -192,7 +192,7 @@ static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);
     const bool waits = (r->apply.busy && r->apply.data != NULL) || replica_apply_is_due(r);
-    const bool late = r->rebuild.stopped || (waits && !replica_leads(r));
+    const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
 
     log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);
 }

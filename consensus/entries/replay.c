@@ -92,7 +92,7 @@ void replica_replay_turn_end(struct replica *r)
     if (p->last == 0) {
         return;
     }
-    if (r->apply.index >= p->last || r->rebuild.stopped) {
+    if (r->apply.index >= p->last || replica_awaits_snapshot(r)) {
         replica_replay_over(r);
     } else if (p->running && r->apply.index >= target(r)) {
         stop(r); /* the entries behind that may not be committed */

@@ -33,8 +33,8 @@ bool replica_reads_refused(struct replica *r)
 {
     const uint64_t disputed_until_us = r->quarantine.disputed_until_us;
 
-    return replica_is_fenced(r) || r->verdicts.dispute_index != 0 ||
-           (disputed_until_us != 0 && replica_now_us(r) < disputed_until_us);
+    return replica_is_fenced(r) || (r->install.dropped && !PLANT(PLANT_DROPPED_READS)) ||
+           r->verdicts.dispute_index != 0 || (disputed_until_us != 0 && replica_now_us(r) < disputed_until_us);
 }
 
 void replica_quarantine_receive(struct replica *r, const struct message_verdict *verdict)

@@ -4,8 +4,9 @@
  *    content.
  * 2. It stops applying, and asks the leader for a snapshot that covers its last applied entry.
  * 3. The leader offers one. It may have to take it first.
- * 4. The node fetches, verifies and loads the snapshot beside the wrong content (snapshot/fetch.c, snapshot/install.c).
- * 5. In one step it swaps the content, leaves quarantine, and applies the log after the snapshot.
+ * 4. The node fetches and verifies the snapshot, drops the wrong content, and loads the file (snapshot/fetch.c,
+ *    snapshot/install.c).
+ * 5. In one step it takes the loaded content, leaves quarantine, and applies the log after the snapshot.
  *
  * Log, term and vote stay as they are, so this node keeps all it has promised and acknowledged. Only the way from log
  * to content went wrong. (If the log ends before the snapshot does, it begins anew behind the snapshot, as in every
@@ -18,7 +19,9 @@
  *
  * A majority decides whose content is wrong. If no majority agrees, no node goes into quarantine, and the leader gives
  * its content to nobody. If a replica differs again soon after a rebuild, it has a fault that rebuilding does not cure.
- * Then it stays in quarantine. */
+ * Then it stays in quarantine.
+ *
+ * A node that has dropped its content for a snapshot, and then can't load that, gets another one in the same way. */
 #include "consensus/integrity/rebuild.h"
 
 #include <assert.h>
@@ -80,12 +83,12 @@ static uint64_t least_index(const struct replica *r)
 
 bool replica_rebuild_wants(const struct replica *r, uint64_t index)
 {
-    return r->rebuild.stopped && index >= least_index(r);
+    return replica_awaits_snapshot(r) && index >= least_index(r);
 }
 
 bool replica_rebuild_is_due(const struct replica *r, uint64_t index)
 {
-    return r->rebuild.stopped && index >= r->apply.index;
+    return replica_awaits_snapshot(r) && index >= r->apply.index;
 }
 
 static void ask(struct replica *r)
@@ -108,16 +111,19 @@ static void ask(struct replica *r)
 void replica_rebuild_settle(struct replica *r)
 {
     struct replica_rebuild *b = &r->rebuild;
-    const uint64_t now = replica_now_us(r);
 
-    if (b->state != REBUILD_WAITING || r->core.leader == 0 || replica_is_removed(r) || r->apply.busy) {
+    if (r->core.leader == 0 || replica_is_removed(r) || r->apply.busy) {
         return;
     }
-    if (!b->stopped) {
+    if (b->state == REBUILD_WAITING && !b->stopped) {
         b->stopped = true; /* wrong content needs no more entries; a snapshot of a later entry replaces it */
         replica_apply_stop(r);
     }
-    if (!replica_fetch_is_idle(r) || (b->asked_us != 0 && now < b->asked_us + replica_timeout_us(r))) {
+    if (!replica_awaits_snapshot(r) || !replica_fetch_is_idle(r)) {
+        return;
+    }
+    const uint64_t now = replica_now_us(r);
+    if (b->asked_us != 0 && now < b->asked_us + replica_timeout_us(r)) {
         return;
     }
     b->asked_us = now;
@@ -145,7 +151,6 @@ bool replica_rebuild_switch(struct replica *r, const struct replica_load_result 
 {
     const struct snapshot_meta *meta = result->meta;
 
-    assert(r->rebuild.stopped);
     assert(meta->index >= r->apply.index);
     assert(replica_rebuild_may_switch(r, meta->index, meta->term));
     replica_take_abandon(r);

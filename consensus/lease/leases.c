@@ -247,6 +247,9 @@ void replica_leases_fini(struct replica *r)
 
 static enum lease_off off_reason(struct replica *r, uint64_t now)
 {
+    if (replica_lacks_content(r) && !replica_is_fenced(r)) {
+        return LEASE_OFF_ROLE;
+    }
     if (replica_reads_refused(r)) {
         return replica_is_fenced(r) ? LEASE_OFF_QUARANTINE : LEASE_OFF_DISPUTE;
     }

@@ -17,7 +17,7 @@ enum replica_status replica_read_start(struct replica *r, struct replica_read *r
     struct replica_read_index *q = &r->read_index;
     const uint64_t barrier = r->leadership.term_start;
 
-    if (r->dead || !replica_leads(r) || replica_is_fenced(r)) {
+    if (r->dead || !replica_leads(r) || replica_is_fenced(r) || replica_lacks_content(r)) {
         return REPLICA_NOT_LEADER;
     }
     if (replica_reads_refused(r)) {

@@ -96,8 +96,8 @@ void replica_send_core(struct replica *r, const struct raft_message *m)
         out = append_result(&m->append_entries_result);
         break;
     case RAFT_REQUEST_VOTE:
-        if (replica_is_fenced(r)) {
-            return; /* a node in quarantine does not stand for election */
+        if (!replica_may_stand(r)) {
+            return;
         }
         out = vote(r, &m->request_vote);
         break;

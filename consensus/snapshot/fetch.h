@@ -14,7 +14,7 @@ enum fetch_phase {
     FETCH_OPENING,   /* the partial file is looked at */
     FETCH_PULLING,   /* pieces come */
     FETCH_CHECKING,  /* the whole file is synced and read back */
-    FETCH_INSTALLING /* loaded beside the live content, then exchanged */
+    FETCH_INSTALLING /* loaded in place of the live content */
 };
 
 /* A file could not be loaded, since this node has too little memory. Files of its size are refused for a while, before

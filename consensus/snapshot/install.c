@@ -1,10 +1,16 @@
 /* Installing a snapshot from another node:
  *
  * 1. The file is complete, verified and durable.
- * 2. It is loaded beside the live content, on another thread. Meanwhile this node continues to serve.
- * 3. Once a leader is known, four things happen before the core sees another event. The core is told of the snapshot.
- *    The log is reset. The content is swapped. The core is told that the snapshot is durable, and reports this to the
- *    leader.
+ * 2. Once a leader is known, who can answer reads, the live content is dropped: a node has memory for one copy only.
+ *    From then on this node applies nothing, answers no reads and takes no snapshots. It logs entries and votes.
+ * 3. The file is loaded, on another thread.
+ * 4. Once a leader is known, four things happen before the core sees another event. The core is told of the snapshot.
+ *    The log is reset. The loaded content becomes the live one. The core is told that the snapshot is durable, and
+ *    reports this to the leader.
+ *
+ * After step 2 there is no way back. If the log reaches the snapshot's index meanwhile, the log stays, and the content
+ * is replaced as in a rebuild. If the load fails, this node stays without content, and asks the leader for another
+ * snapshot, also as in a rebuild (integrity/rebuild.c).
  *
  * Only the snapshot file has to be durable at that time. Until the record that resets the log is durable, a start finds
  * the old log. That log ends before the snapshot's index, or has an entry of another term there. So the start resets
@@ -85,8 +91,8 @@ static void switch_over(struct replica *r)
     if (!forget_log(r, meta->index, meta->term)) {
         return;
     }
+    in->ready = in->dropped = false;
     r->config.fsm->snapshots->load_install(in->result.load, meta->index);
-    in->ready = false;
     if (!replica_votes_joined(r) || !replica_core_installed(r) || !take_over(r, meta, in->result.end->file_bytes)) {
         return;
     }
@@ -99,7 +105,7 @@ static void switch_over(struct replica *r)
     end(r, (enum message_refusal)0, false);
 }
 
-/* The same while the log stays as it is: this node's content was wrong (integrity/rebuild.c). */
+/* The same while the log stays as it is: this node's content was wrong, or the log has caught up. */
 static void rebuild(struct replica *r)
 {
     struct replica_install *in = &r->install;
@@ -110,7 +116,8 @@ static void rebuild(struct replica *r)
         switch_over(r);
         return;
     }
-    in->ready = false;
+    in->ready = in->dropped = false;
+    in->installs += !replica_is_quarantined(r);
     if (replica_rebuild_switch(r, &in->result)) {
         in->last_us = replica_now_us(r) - begun_us;
         end(r, (enum message_refusal)0, false);
@@ -124,6 +131,19 @@ static bool is_read(const struct replica *r)
     return fsm->is_read != NULL && fsm->is_read(fsm->ctx);
 }
 
+static void drop_content(struct replica *r)
+{
+    struct replica_install *in = &r->install;
+
+    replica_take_abandon(r);
+    replica_apply_stop(r);
+    grant_drop(&r->leases.grant);
+    in->dropped = true;
+    replica_load_displace(in->load);
+    replica_print(r, 2, "loading the snapshot of index %llu in place of this node's data: reads go to the leader",
+                  (unsigned long long)in->index);
+}
+
 void replica_install_settle(struct replica *r)
 {
     struct replica_install *in = &r->install;
@@ -131,14 +151,36 @@ void replica_install_settle(struct replica *r)
     if (in->index == 0 || r->apply.busy || is_read(r)) {
         return;
     }
-    if (replica_log_holds(r, in->index, in->term)) {
-        if (!replica_rebuild_is_due(r, in->index)) {
-            end(r, (enum message_refusal)0, false); /* the log got there first */
-        } else if (in->ready && replica_rebuild_may_switch(r, in->index, in->term)) {
-            rebuild(r);
-        }
-    } else if (in->ready && r->core.leader != 0) {
+    const bool is_logged = replica_log_holds(r, in->index, in->term);
+    if (is_logged && !replica_rebuild_is_due(r, in->index)) {
+        end(r, (enum message_refusal)0, false); /* the log got there first */
+    } else if (replica_load_needs_room(in->load) && r->core.leader != 0) {
+        drop_content(r);
+    } else if (in->ready && is_logged && replica_rebuild_may_switch(r, in->index, in->term)) {
+        rebuild(r);
+    } else if (in->ready && !is_logged && r->core.leader != 0) {
         switch_over(r);
+    }
+}
+
+bool replica_lacks_content(const struct replica *r)
+{
+    return r->install.dropped;
+}
+
+/* Loaded content may only wait for the news that its index is committed. If this node has the longest log, nobody else
+ * can bring that news. */
+bool replica_install_hinders_leading(const struct replica *r)
+{
+    return r->install.dropped && !r->install.ready;
+}
+
+static void needs_room_cb(void *ctx)
+{
+    struct replica *r = ctx;
+
+    if (!r->dead) {
+        replica_settle(r);
     }
 }
 
@@ -182,6 +224,7 @@ void replica_install_begin(struct replica *r, uint64_t index, uint64_t term)
                                                .index = index,
                                                .term = term,
                                                .off_loop = true,
+                                               .needs_room = needs_room_cb,
                                                .done = loaded_cb,
                                                .ctx = r};
 

@@ -1,9 +1,10 @@
 /* Loading a snapshot file:
  *
  * 1. The reader opens the file.
- * 2. FEED: its payload goes to the state machine, piece by piece, until the reader has checked the whole file.
- * 3. SETTLE: the state machine does the work that it left for the end.
- * 4. FINISH: the state machine compares the content with the stream's digest, and this file compares it with the header
+ * 2. BEGIN, ROOM: the owner is asked to drop the live content, if there is one.
+ * 3. FEED: its payload goes to the state machine, piece by piece, until the reader has checked the whole file.
+ * 4. SETTLE: the state machine does the work that it left for the end.
+ * 5. FINISH: the state machine compares the content with the stream's digest, and this file compares it with the header
  *    and trailer of the file. Then `done` is called.
  *
  * If `off_loop` is false, slices of the work run on the loop. After each slice a timer that is due at once lets other
@@ -23,7 +24,7 @@
 #define WORK_BYTES (256u << 10)
 #define SETTLE_BUDGET 20000u
 
-enum step { STEP_FEED, STEP_SETTLE, STEP_FINISH };
+enum step { STEP_BEGIN, STEP_ROOM, STEP_FEED, STEP_SETTLE, STEP_FINISH };
 
 struct replica_load {
     struct replica_load_config config;
@@ -87,7 +88,11 @@ static void work(struct replica_load *load)
 {
     const struct replica_fsm_snapshots *fsm = load->config.fsm;
 
+    assert(load->step >= STEP_FEED);
     switch (load->step) {
+    case STEP_BEGIN:
+    case STEP_ROOM:
+        break;
     case STEP_FEED:
         load->ok = fsm->load_feed(load->load, load->data, load->len);
         break;
@@ -203,7 +208,7 @@ static void go_on_here(struct replica_load *load)
 
 static void go_on(struct replica_load *load)
 {
-    if (load->load == NULL || load->finished) {
+    if (load->load == NULL || load->finished || load->step < STEP_FEED) {
         return;
     }
     if (load->config.off_loop) {
@@ -215,7 +220,14 @@ static void go_on(struct replica_load *load)
 
 static void timer_cb(struct env_timer *timer)
 {
-    go_on(timer->data);
+    struct replica_load *load = timer->data;
+
+    if (load->step == STEP_BEGIN) {
+        load->step = STEP_ROOM;
+        load->config.needs_room(load->config.ctx);
+    } else {
+        go_on(load);
+    }
 }
 
 static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct snapshot_end *end_)
@@ -230,6 +242,10 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
                        "this node has too little memory for the data, which takes more than %llu MB",
                        (unsigned long long)(end_->payload_bytes >> 20));
         end(load, SNAPSHOT_NO_MEMORY, load->error);
+    } else if (load->config.needs_room != NULL) { /* this is inside a call of the reader */
+        load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
+    } else {
+        load->step = STEP_FEED;
     }
 }
 
@@ -289,6 +305,19 @@ enum snapshot_status replica_load_open(const struct replica_load_config *config,
     }
     *out = load;
     return SNAPSHOT_OK;
+}
+
+bool replica_load_needs_room(const struct replica_load *load)
+{
+    return load->step == STEP_ROOM && !load->finished;
+}
+
+void replica_load_displace(struct replica_load *load)
+{
+    assert(replica_load_needs_room(load));
+    load->config.fsm->load_displace(load->load);
+    load->step = STEP_FEED;
+    load->config.env->ops->timer_set(load->config.env, &load->timer, 0);
 }
 
 void replica_load_close(struct replica_load *load)

@@ -81,7 +81,7 @@ static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
     const struct replica_snapshot_info *newest = &r->snapshots.newest;
 
     if (r->snapshots.dir == NULL || replica_snapshot_is_taken(r) || r->apply.index <= newest->index ||
-        r->snapshots.configuration.index == 0 || replica_is_fenced(r)) {
+        r->snapshots.configuration.index == 0 || replica_is_fenced(r) || replica_lacks_content(r)) {
         return (struct snapshot_need){0};
     }
     if (now_us < replica_take_retry_us(r)) {

@@ -334,7 +334,8 @@ void replica_take_turn_end(struct replica *r, uint64_t now_us)
     if (r->snapshots.dir == NULL) {
         return;
     }
-    if (t->state == TAKE_IDLE && t->waiting != NULL && r->apply.index <= r->snapshots.newest.index) {
+    if (t->state == TAKE_IDLE && t->waiting != NULL && r->apply.index <= r->snapshots.newest.index &&
+        replica_fetch_is_idle(r)) {
         answer_unchanged(r);
     }
     if (!r->apply.busy && replica_schedule_may_begin(r, now_us)) {

@@ -37,6 +37,16 @@ void keyspace_replace(struct store *store, struct store *loaded)
     keyspace_init(loaded, &(struct store_config){store->table.seed, store->nodes.secret_seed});
 }
 
+void keyspace_drop(struct store *store, struct memory *heir)
+{
+    const uint64_t seed = store->table.seed;
+    assert(store->cut == NULL);
+    content_give_up(store);
+    memory_absorb(heir, store->memory);
+    store->memory = store->nodes.memory = memory_new();
+    databases_init(store, seed);
+}
+
 void keyspace_clear(struct store *store)
 {
     const unsigned selected = store->selected;

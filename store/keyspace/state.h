@@ -115,6 +115,8 @@ void keyspace_init(struct store *store, const struct store_config *config);
 void keyspace_fini(struct store *store);
 /* Take the content of `loaded`, which is left empty; revision, time and sums are the caller's. */
 void keyspace_replace(struct store *store, struct store *loaded);
+/* Drop all keys without a mutation. `heir` gets their memory, and all that waits to be given back. */
+void keyspace_drop(struct store *store, struct memory *heir);
 /* Between commands: a bounded piece of the work that keeps memory dense. Pointers to keys end here. */
 void keyspace_tidy(struct store *store);
 

@@ -39,6 +39,9 @@ struct ahead {
     unsigned database;
 };
 
+/* Of the memory of displaced content, for each byte of the stream: more than any content takes. */
+#define GIVE_BACK_PER_BYTE 16u
+
 struct store_loader {
     struct store *store;
     uint64_t stream_bytes;
@@ -746,6 +749,7 @@ static size_t unit_feed(struct store_loader *loader, const uint8_t *data, size_t
 enum store_status store_loader_feed(struct store_loader *loader, const void *data, size_t len)
 {
     const uint8_t *at = data;
+    (void)memory_step(loader->store->memory, GIVE_BACK_PER_BYTE * len);
     while (len > 0 && loader->state != LOADER_FAILED) {
         if (loader->state == LOADER_ENDED) {
             refuse(loader, "there is more after the trailer");
@@ -828,6 +832,12 @@ uint64_t store_loader_keys(const struct store_loader *loader, uint64_t *keys_tot
 {
     *keys_total = loader->header.n_keys;
     return loader->n_keys;
+}
+
+void store_displace(struct store *store, struct store *loading)
+{
+    assert(!store->applying);
+    keyspace_drop(store, loading->memory);
 }
 
 void store_replace(struct store *store, struct store *loaded)

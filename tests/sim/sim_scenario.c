@@ -8,7 +8,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_snapshots[], sim_scenarios_permits[], sim_scenarios_strangers[], sim_scenarios_apply[],
     sim_scenarios_regions[], sim_scenarios_moves[], sim_scenarios_groups[], sim_scenarios_types[],
     sim_scenarios_ledger[], sim_scenarios_tokens[], sim_scenarios_timeouts[], sim_scenarios_waiting[],
-    sim_scenarios_once[], sim_scenarios_node_sessions[], sim_scenarios_parts[];
+    sim_scenarios_once[], sim_scenarios_node_sessions[], sim_scenarios_parts[], sim_scenarios_dropped[];
 
 extern const struct sim_scenario_options sim_scenario_options_timeouts[];
 
@@ -19,7 +19,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_permits,       sim_scenarios_strangers, sim_scenarios_apply,        sim_scenarios_regions,
     sim_scenarios_moves,         sim_scenarios_groups,    sim_scenarios_types,        sim_scenarios_ledger,
     sim_scenarios_tokens,        sim_scenarios_timeouts,  sim_scenarios_waiting,      sim_scenarios_once,
-    sim_scenarios_node_sessions, sim_scenarios_parts,
+    sim_scenarios_node_sessions, sim_scenarios_parts,     sim_scenarios_dropped,
 };
 
 const struct sim_scenario *sim_scenario_at(unsigned i)

@@ -44,6 +44,12 @@ bool replica_is_removed(const struct replica *replica)
     (void)replica;
     return fake.removed;
 }
+bool replica_lacks_content(const struct replica *replica)
+{
+    (void)replica;
+    return false;
+}
+
 bool replica_reads_refused(struct replica *replica)
 {
     (void)replica;

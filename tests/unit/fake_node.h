@@ -634,6 +634,12 @@ static bool fake_loading, fake_replaying;
 static struct replica_snapshot_request *fake_snapshot_request;
 static enum replica_status fake_snapshot_status;
 static unsigned fake_loading_group = UINT_MAX; /* this one is loading, too */
+bool replica_lacks_content(const struct replica *replica)
+{
+    (void)replica;
+    return false;
+}
+
 bool replica_reads_refused(struct replica *replica)
 {
     (void)replica;

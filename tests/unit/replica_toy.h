@@ -158,6 +158,11 @@ static inline void *toy_load_begin(void *ctx, uint64_t stream_bytes)
     return load;
 }
 
+static inline void toy_load_displace(void *handle)
+{
+    ((struct toy_load *)handle)->toy->sum = 0;
+}
+
 static inline bool toy_load_feed(void *handle, const void *data, size_t len)
 {
     struct toy_load *load = handle;
@@ -304,6 +309,7 @@ static inline void setup(void)
                                                .cut_pending = toy_cut_pending,
                                                .cut_end = toy_cut_end,
                                                .load_begin = toy_load_begin,
+                                               .load_displace = toy_load_displace,
                                                .load_feed = toy_load_feed,
                                                .load_settle = toy_load_settle,
                                                .load_finish = toy_load_finish,

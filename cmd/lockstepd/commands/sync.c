@@ -137,7 +137,7 @@ static bool try_start(struct sync *sync)
     struct call call = wait_call(&sync->wait);
     if (error != 0) {
         call_error(&call, "ERR Can't start the process that writes the file: %s. Use lockstep export", strerror(error));
-    } else if (replica_reads_refused(replica)) {
+    } else if (replica_reads_refused(replica) && !replica_lacks_content(replica)) {
         call_error(&call, "ERR The data of this node differs from that of others: ask another node");
     } else {
         call_error(&call, ERROR_TRYAGAIN);

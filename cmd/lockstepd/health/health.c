@@ -71,7 +71,8 @@ static const char *trouble_of_lag(struct group *group)
 static const char *trouble_of_copy(struct group *group)
 {
     if (replica_reads_refused(group_replica(group))) {
-        return "this node's data may have diverged";
+        return replica_lacks_content(group_replica(group)) ? "this node loads its data"
+                                                           : "this node's data may have diverged";
     }
     return is_older(group, COPY_AGE_MS_MAX) ? "this node's copy is old" : NULL;
 }

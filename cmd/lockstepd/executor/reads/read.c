@@ -228,7 +228,7 @@ void read_execute(struct executor *ex, struct exec_session *s, const struct stor
 void read_answer(struct executor *ex, struct exec_request *request)
 {
     if (replica_reads_refused(ex->replica)) {
-        queue_report(request, EXEC_DISPUTED);
+        queue_report(request, replica_lacks_content(ex->replica) ? EXEC_NOT_LEADER : EXEC_DISPUTED);
     } else if (request->session->detached) {
         queue_answered(request, EXEC_EXECUTED);
     } else if (ex->work.kind == WORK_ENTRY) { /* a rider: the entry is being applied right now */

@@ -36,8 +36,9 @@ uint64_t route_leader(const struct executor *ex)
 /* A leader whose content is in doubt does not get ready. It refuses requests with an error that says so. */
 bool route_awaits_log(const struct executor *ex)
 {
-    return ex->writes.user_changes > 0 || ((!replica_is_leader(ex->replica) || ex->users_are_old) &&
-                                           !replica_reads_refused(ex->replica) && !PLANT(PLANT_SKIP_BARRIER));
+    return ex->writes.user_changes > 0 ||
+           ((!replica_is_leader(ex->replica) || ex->users_are_old) &&
+            (!replica_reads_refused(ex->replica) || replica_lacks_content(ex->replica)) && !PLANT(PLANT_SKIP_BARRIER));
 }
 
 bool executor_has_leader(const struct executor *ex)

@@ -96,6 +96,13 @@ static void *load_begin(void *ctx, uint64_t stream_bytes)
     return load;
 }
 
+static void load_displace(void *handle)
+{
+    const struct fsm_load *load = handle;
+
+    store_displace(load->fsm->store, load->store);
+}
+
 static bool load_feed(void *handle, const void *data, size_t len)
 {
     const struct fsm_load *load = handle;
@@ -171,6 +178,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .cut_end = cut_end,
                                           .content_bytes = content_bytes,
                                           .load_begin = load_begin,
+                                          .load_displace = load_displace,
                                           .load_feed = load_feed,
                                           .load_settle = load_settle,
                                           .load_finish = load_finish,
