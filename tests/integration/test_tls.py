@@ -1,6 +1,7 @@
 """TLS: clients, nodes and tools with certificates, good ones and bad ones."""
 
 import http.client
+import json
 import os
 import re
 import signal
@@ -174,6 +175,18 @@ def tls_client_at_a_plain_port():
         wait_for(lambda: "it connected to a port without TLS" in node.log_text(), what="the log to name the mistake")
         run = lockstep(cluster, "cli", "PING", environment=dict(os.environ, LOCKSTEP_TLS="yes"))
         expect("does not speak TLS" in run.stderr, run.stderr)
+
+
+@test
+def tls_bench_measures_only_after_its_handshakes():
+    with TlsCluster(1) as cluster:
+        words = ("bench", "--mix", "ping", "-c", "3", "--requests", "30", "--progress", "--json")
+        run = lockstep(cluster, *words)
+        expect(run.stderr.startswith("connected\n"), run.stderr)
+        expect_equal(json.loads(run.stdout)["requests"], 30, "requests")
+        other = Authority(os.path.join(cluster.dir, "other"))
+        run = lockstep(cluster, *words, environment=other.environment())
+        expect(run.returncode == 1 and run.stderr.startswith("lockstep: TLS failed"), run.stderr)
 
 
 @test

@@ -347,6 +347,9 @@ static int bench_run(struct bench *bench)
             goto err_after_open;
         }
     }
+    if (bench->options.progress) {
+        fputs("connected\n", stderr);
+    }
     bench_schedule(bench);
     interrupts_set(bench);
     uint32_t started = 0;

@@ -722,6 +722,22 @@ static bool load_resolve(struct bench_load *load)
     return true;
 }
 
+/* Completes the TLS handshake before the clock starts, so that it doesn't count as latency. */
+static bool conn_await_handshake(struct bench_load *load, struct load_conn *conn)
+{
+    while (conn->state == CONN_OPEN && !conn->is_secured) {
+        struct pollfd poll_fd = {.fd = conn->fd, .events = POLLIN};
+        const ssize_t n = poll(&poll_fd, 1, CONNECT_MS) == 1 ? recv(conn->fd, load->buffer, READ_BYTES, 0) : 0;
+        if (n <= 0 || !conn_decrypt(load, conn, load->buffer, (size_t)n)) {
+            break;
+        }
+    }
+    if (conn->state != CONN_OPEN || !conn->is_secured) {
+        worker_fail(load->worker, "TLS failed: the server did not complete the handshake. Is this its tls-port?");
+    }
+    return load->worker->failure[0] == '\0';
+}
+
 static bool conn_open(struct bench_load *load, struct load_conn *conn)
 {
     int error = 0;
@@ -737,7 +753,7 @@ static bool conn_open(struct bench_load *load, struct load_conn *conn)
         return false;
     }
     conn_opened(load, conn);
-    return true;
+    return load->keys == NULL || conn_await_handshake(load, conn);
 }
 
 static bool load_open_conns(struct bench_load *load)
