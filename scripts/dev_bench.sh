@@ -2,14 +2,15 @@
 #
 # usage: ./dev bench [--report] [--valkey PATH] [--redis PATH] [OPTION]...
 #
-# Prints throughput, CPU time, latency, memory and failover times. Takes about seven minutes; --quick
-# takes one. --report also writes them into docs/BENCHMARKS.md and README.md. It needs Valkey 9.1 and
-# Redis 8.8, and says how to get them. ./dev bench --options lists all options and scenarios.
+# Prints throughput, CPU time, latency, memory and failover times, and whether the goals are met. Takes
+# about seven minutes; --quick takes one. --report also writes them into docs/BENCHMARKS.md and
+# README.md. It needs Valkey 9.1 and Redis 8.8, and says how to get them. --parts runs only some parts.
+# ./dev bench --options lists all options, parts and scenarios.
 
 dev_bench() {
     cd "$ROOT"
     if [ "${1:-}" = --options ]; then exec python3 tests/bench/run.py --help; fi
     run_command deps build raft bench
-    run_command build release lockstepd lockstep
+    run_command build release lockstepd lockstep floor
     exec python3 tests/bench/run.py "$@"
 }

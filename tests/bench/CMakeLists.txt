@@ -14,6 +14,9 @@ target_link_libraries(snapfile_bench PRIVATE lockstep_flags lockstep_consensus)
 add_executable(ledger_bench EXCLUDE_FROM_ALL ledger_bench.c)
 target_link_libraries(ledger_bench PRIVATE lockstep_flags lockstep_store)
 
+add_executable(floor floor.c)
+target_link_libraries(floor PRIVATE lockstep_flags PkgConfig::OPENSSL)
+
 find_package(Python3 COMPONENTS Interpreter)
 if(Python3_FOUND)
     add_test(NAME benchmark_pages_are_current COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/report.py --check)

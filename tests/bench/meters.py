@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from typing import Any
 
 from cluster import ROOT, Process
@@ -17,18 +18,28 @@ def say(text: str) -> None:
     print(text, file=sys.stderr, flush=True)
 
 
-def json_of(argv: list[Any], env: dict[str, str] | None = None) -> Any:
-    """Runs a load generator. Its exit code 3 means error replies, which the result counts."""
+def json_of(argv: list[Any], env: dict[str, str] | None = None, started: Callable[[], Any] | None = None) -> Any:
+    """Runs a load generator. Its exit code 3 means error replies, which the result counts. `started` is called at its first
+    line on stderr."""
     words = [str(word) for word in argv]
-    run = subprocess.run(words, capture_output=True, text=True, env=env, check=False)
-    if run.returncode not in (0, 3):
-        raise RuntimeError(f"{' '.join(words)} failed: {run.stderr.strip()}")
-    return json.loads(run.stdout)
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0, env=env) as process:
+        try:
+            first = process.stderr.readline() if started else b""
+            if started:
+                started()
+            output, messages = process.communicate()
+        finally:
+            process.kill()
+    if process.returncode not in (0, 3):
+        raise RuntimeError(f"{' '.join(words)} failed: {(first + messages).decode().strip()}")
+    return json.loads(output)
 
 
-def load(args: Any, address: str, *options: Any, env: dict[str, str] | None = None) -> Any:
-    """One run of `lockstep bench`."""
-    return json_of([args.lockstep, "bench", "--addr", address, "--json", *options], env)
+def load(args: Any, address: str, *options: Any, env: dict[str, str] | None = None,
+         connected: Callable[[], Any] | None = None) -> Any:
+    """One run of `lockstep bench`. `connected` is called after its handshakes, as the load begins."""
+    return json_of([args.lockstep, "bench", "--addr", address, "--json", *options, *["--progress"] * bool(connected)], env,
+                   connected)
 
 
 def build_etcdbench() -> str | None:
@@ -52,6 +63,12 @@ def cpu_us(process: Process) -> float:
     if error:
         raise RuntimeError(f"{process.argv[0]} ended:\n{process.log_text()[-2000:]}")
     return time.clock_gettime_ns(clock.value) / 1000
+
+
+def main_thread_us(process: Process) -> float:
+    """CPU time of the thread whose id is the pid. In Lockstep and in Valkey, that thread executes the commands."""
+    with open(f"/proc/{process.pid}/task/{process.pid}/schedstat") as file:
+        return int(file.read().split()[0]) / 1000
 
 
 def file_system(path: str) -> str:

@@ -22,14 +22,28 @@ PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
 GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
 PEERS = ("valkey", "redis")
 BUSY_MAX = 0.15
+NOT_MEASURED = "Not measured yet.\n"
+
+# The goals. All are upper bounds.
+CPU_GOALS = {"GET, pipelined": ("valkey", 0.6), GET: ("floor", 1.1), "SET, pipelined": ("valkey", 0.55),
+             SET: ("valkey", 1.0), "SET, one connection": ("valkey", 1.5)}  # load -> the other system, the ratio to it
+IO_THREADS = 4
+EXECUTING_US_GOALS = {GET: 1.5, SET: 3.0}
+ALL_THREADS_GOAL = 1.3  # times one thread
+P99_GOAL = 2.0  # times Valkey's
 
 Data = dict[str, Any]
 Runs = dict[str, list[dict[str, float]]]  # of one load: system -> the figures of each round
 
 
+def of_parts(data: Data, topic: str) -> list[Data]:
+    """The machine, versions or settings: each part has its own, because it may have run separately."""
+    return [conditions[topic] for conditions in data["conditions"].values()]
+
+
 def name_of(data: Data, system: str) -> str:
-    version = data["versions"].get(system, "").rpartition(".")[0]
-    return f"{system if system == 'etcd' else system.capitalize()} {version}".strip()
+    version = next((versions[system] for versions in of_parts(data, "versions") if system in versions), "")
+    return f"{system if system == 'etcd' else system.capitalize()} {version.rpartition('.')[0]}".strip()
 
 
 def number(value: float) -> str:
@@ -47,13 +61,25 @@ def ratios(runs: Runs, ours: str, theirs: str, field: str) -> list[float]:
     return [own[field] / other[field] for own, other in zip(runs.get(ours, []), runs.get(theirs, []))]
 
 
+def spread(values: list[float]) -> str:
+    return f" ({min(values):.2f}–{max(values):.2f})" if len(values) > 1 else ""
+
+
 def cell(values: list[float], more_is_better: bool) -> str:
     """The median and the range of ratios; bold if Lockstep loses."""
     if not values:
         return ""
     middle = round(median(values), 2)
     shown = f"**{middle:.2f}**" if (middle < 1 if more_is_better else middle > 1) else f"{middle:.2f}"
-    return shown + (f" ({min(values):.2f}–{max(values):.2f})" if len(values) > 1 else "")
+    return shown + spread(values)
+
+
+def judged(values: list[float], goal: float) -> str:
+    """The median and the range, and whether the median is within the goal; bold if not."""
+    if not values:
+        return ""
+    middle = round(median(values), 2)
+    return (f"{middle:.2f} met" if middle <= goal else f"**{middle:.2f} missed**") + spread(values)
 
 
 def table(head: list[str], rows: list[list[str]]) -> str:
@@ -78,19 +104,28 @@ def loads(data: Data) -> list[tuple[str, Runs]]:
 
 
 def busy_warning(data: Data) -> str:
-    busy = data["machine"]["busy"]
+    busy = max(machine["busy"] for machine in of_parts(data, "machine"))
     warning = f"\n**Other programs used {busy * 100:.0f} % of the CPUs, so these figures are unreliable.**\n"
     return warning if busy > BUSY_MAX else ""
 
 
 def conditions(data: Data) -> str:
-    machine, settings = data["machine"], data["settings"]
-    versions = ", ".join(f"{name_of(data, name).split()[0]} {version}" for name, version in data["versions"].items())
-    repeated = sum(run["attempts"] - 1 for _, runs in loads(data) for rounds in runs.values() for run in rounds)
-    return (f"- Machine: {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}, {machine['file_system']}. "
-            f"A synced write of 4 KiB takes {machine['sync_us']} µs.\n- Versions: {versions}.\n"
-            f"- Rounds: {settings['rounds']}, with {settings['seconds']:g} s for each GET and SET load and half that for "
-            f"the others, on {settings['keys']:,} keys.\n"
+    """A line names its parts if it does not hold for all."""
+    lines: dict[str, list[str]] = {}
+    for part, each in data["conditions"].items():
+        machine, settings = each["machine"], each["settings"]
+        versions = ", ".join(f"{name_of(data, name).split()[0]} {version}" for name, version in each["versions"].items())
+        for line in (f"Machine: {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}, "
+                     f"{machine['file_system']}", f"Versions: {versions}",
+                     f"Rounds: {settings['rounds']}, with {settings['seconds']:g} s for each GET and SET load and half that "
+                     f"for the others, on {settings['keys']:,} keys"):
+            lines.setdefault(line, []).append(part)
+    sync_us = median(machine["sync_us"] for machine in of_parts(data, "machine"))
+    repeated = sum(run["attempts"] - 1 for part in ("loads", "threads", "tail") for runs in data.get(part, {}).values()
+                   for rounds in runs.values() for run in rounds)
+    return ("".join(f"- {line}" + f" ({', '.join(parts)})" * (len(parts) < len(data["conditions"])) + ".\n"
+                    for line, parts in lines.items())
+            + f"- A synced write of 4 KiB takes {sync_us:.0f} µs.\n"
             + f"- Runs repeated after an election or an error: {repeated}.\n" * bool(repeated) + busy_warning(data))
 
 
@@ -116,15 +151,45 @@ def cpu(data: Data) -> str:
                    figure(runs, "lockstep-follower", "cpu_all")] for title, runs in loads(data)])
 
 
+def goals(data: Data) -> str:
+    rows = []
+    for title, (other, goal) in CPU_GOALS.items():
+        runs = data.get("loads", {}).get(title, {})
+        cells = [judged(ratios(runs, ours, theirs, "cpu"), goal) for ours, theirs in
+                 (("lockstep", other), ("lockstep-follower", other), ("lockstep-tls", other + "-tls"))]
+        if any(cells):
+            rows.append([f"{title} ÷ {'the floor' if other == 'floor' else name_of(data, other)}", f"{goal:.2f}", *cells,
+                         figure(runs, "lockstep-tls", "cpu")])
+    return table(["CPU time", "goal", "at the leader", "through a follower", "with TLS", "with TLS, µs"], rows)
+
+
+def threads(data: Data) -> str:
+    def row(title: str, runs: Runs, tls: str) -> list[str]:
+        executing = [run["cpu_main"] for run in runs.get(f"lockstep{tls}-threads", [])]
+        ours, theirs = (ratios(runs, f"{system}{tls}-threads", system + tls, "cpu") for system in ("lockstep", "valkey"))
+        return [title + " with TLS" * bool(tls), judged(executing, EXECUTING_US_GOALS[title]),
+                judged(ours, ALL_THREADS_GOAL), figure(runs, f"valkey{tls}-threads", "cpu_main"),
+                number(median(theirs)) if theirs else ""]
+
+    valkey = name_of(data, "valkey")
+    return table([f"`io-threads {IO_THREADS}`", "executing thread, µs", "all threads ÷ one", valkey + ": executing, µs",
+                  valkey + ": all ÷ one"],
+                 [row(title, runs, tls) for title, runs in data.get("threads", {}).items() for tls in ("", "-tls")])
+
+
 def latency(data: Data) -> str:
     def both(runs: Runs, system: str) -> str:
         return " / ".join(figure(runs, system, field, 0.001) for field in ("p50", "p99")) if system in runs else ""
 
+    def row(title: str, runs: Runs, ratio: str) -> list[str]:
+        return [title, ratio, *(both(runs, system) for system in ("lockstep", "lockstep-follower", *PEERS))]
+
     return table(["load", "p99 ÷ " + name_of(data, "valkey"), "Lockstep", "through a follower",
                   *(name_of(data, peer) for peer in PEERS)],
-                 [[title, cell(ratios(runs, "lockstep", "valkey", "p99"), False),
-                   *(both(runs, system) for system in ("lockstep", "lockstep-follower", *PEERS))]
-                  for title, runs in loads(data) if "lockstep-follower" in runs])
+                 [row(title, runs, cell(ratios(runs, "lockstep", "valkey", "p99"), False))
+                  for title, runs in loads(data) if "lockstep-follower" in runs]
+                 + [row(title + ", logs in memory", runs, judged(ratios(runs, "lockstep", "valkey", "p99"), P99_GOAL))
+                    for title, runs in data.get("tail", {}).items()])
 
 
 def memory_ratio(sizes: dict[str, float], peer: str) -> list[float]:
@@ -133,16 +198,12 @@ def memory_ratio(sizes: dict[str, float], peer: str) -> list[float]:
 
 
 def memory(data: Data) -> str:
-    return table([f"{data['settings']['elements']:,} elements in", *beside_peers(data), "bytes per element"],
+    if "memory" not in data:
+        return ""
+    elements = data["conditions"]["memory"]["settings"]["elements"]
+    return table([f"{elements:,} elements in", *beside_peers(data), "bytes per element"],
                  [[title, *(cell(memory_ratio(sizes, peer), False) for peer in PEERS), number(sizes["lockstep"])]
-                  for title, sizes in data.get("memory", {}).items()])
-
-
-def tls(data: Data) -> str:
-    runs = data.get("tls", {})
-    return table(["server", "with ÷ without TLS", "without, µs", "with, µs"],
-                 [[name_of(data, system), f"{median(run['tls'] / run['plain'] for run in rounds):.2f}",
-                   figure(runs, system, "plain"), figure(runs, system, "tls")] for system, rounds in runs.items()])
+                  for title, sizes in data["memory"].items()])
 
 
 def failover(data: Data) -> str:
@@ -163,26 +224,29 @@ def headline(data: Data) -> str:
     pause = median(run["pause_ms"] for run in data["failover"][KILL])
     return (table(["", *beside_peers(data), "Lockstep"], rows)
             + f"\nSET runs at {volatile:.2f} times the rate of a Valkey without persistence. When the leader is killed, "
-            f"writes pause for {pause:.0f} ms (median).\nThe nodes and the load generator shared {data['machine']['cores']} "
-            "CPU cores.\n" + busy_warning(data))
+            f"writes pause for {pause:.0f} ms (median).\nThe nodes and the load generator shared "
+            f"{data['conditions']['loads']['machine']['cores']} CPU cores.\n" + busy_warning(data))
 
 
 def baseline(data: Data) -> str:
-    """Beside another build of Lockstep. It is only printed."""
+    """Beside another build of Lockstep. The goal is to be no worse. It is only printed."""
     meters = (("at the leader: leader", "", "cpu"), ("at the leader: all nodes", "", "cpu_all"),
               ("through a follower: follower", "-follower", "cpu"),
               ("through a follower: all nodes", "-follower", "cpu_all"))
     return table(["load", "CPU time ÷ baseline", "this build, µs", "baseline, µs",
                   "throughput ÷ baseline"],
-                 [[f"{title} {where}", cell(ratios(runs, "lockstep" + via, "baseline" + via, field), False),
+                 [[f"{title} {where}", judged(ratios(runs, "lockstep" + via, "baseline" + via, field), 1),
                    figure(runs, "lockstep" + via, field), figure(runs, "baseline" + via, field),
                    cell(ratios(runs, "lockstep" + via, "baseline" + via, "rate"), True) if field == "cpu" else ""]
                   for title, runs in loads(data) if "baseline" in runs for where, via, field in meters])
 
 
 SECTIONS = {conditions: "Conditions", throughput: "Throughput", durability: "Throughput beside other kinds of durability",
-            cpu: "CPU time per command", latency: "Latency in ms, median / p99", memory: "Memory", tls: "CPU time per GET",
-            failover: "Failover", baseline: "Beside the baseline"}
+            cpu: "CPU time per command", goals: "Goals for the CPU time",
+            threads: f"I/O threads. Goals: {EXECUTING_US_GOALS[GET]:g} µs per GET, {EXECUTING_US_GOALS[SET]:g} µs per SET, "
+                     f"{ALL_THREADS_GOAL:g} times one thread",
+            latency: f"Latency in ms, median / p99. Goal with the logs in memory: {P99_GOAL:g} times Valkey's p99",
+            memory: "Memory", failover: "Failover", baseline: "Beside the baseline"}
 
 
 def text(data: Data) -> str:
@@ -208,7 +272,7 @@ def plots(data: Data) -> dict[str, str]:
 def files(data: Data) -> dict[Path, str]:
     """What the pages and plots must hold."""
     parts = {part.__name__: part for part in (*SECTIONS, headline)}
-    pages = {ROOT / page: PART.sub(lambda match: match[1] + parts[match[2]](data) + match[3],
+    pages = {ROOT / page: PART.sub(lambda match: match[1] + (parts[match[2]](data) or NOT_MEASURED) + match[3],
                                    (ROOT / page).read_text(encoding="utf-8")) for page in PAGES}
     return pages | {RESULTS.parent / name: svg for name, svg in plots(data).items()}
 
@@ -220,16 +284,16 @@ def save(data: Data, path: str | Path) -> None:
 
 
 def publish(data: Data) -> None:
-    """Makes these the committed results, without the baseline."""
-    def without_baseline(by_system: Data) -> Data:
-        return {system: value for system, value in by_system.items() if not system.startswith("baseline")}
-
-    data = data | {"versions": without_baseline(data["versions"]),
-                   "loads": {title: without_baseline(runs) for title, runs in loads(data)}}
+    """Replaces the committed results of the parts that `data` has. The baseline is left out."""
+    before = json.loads(RESULTS.read_text(encoding="utf-8"))
+    data = before | data | {"conditions": before["conditions"] | data["conditions"]}
+    data["loads"] = {title: {system: rounds for system, rounds in runs.items() if not system.startswith("baseline")}
+                     for title, runs in loads(data)}
     save(data, RESULTS)
     for path, content in files(data).items():
-        path.write_text(content, encoding="utf-8")
-        print("written:", path.relative_to(ROOT), file=sys.stderr)
+        if path.read_text(encoding="utf-8") != content:
+            path.write_text(content, encoding="utf-8")
+            print("written:", path.relative_to(ROOT), file=sys.stderr)
 
 
 def main() -> int:

@@ -47,21 +47,23 @@ def arguments():
                         "clients: ten libraries, Sidekiq and Celery find a living node; "
                         "failover: errors and pauses of four client libraries when the leader is killed or changed")
     parser.add_argument("--report", action="store_true",
-                        help="write the comparison into docs/BENCHMARKS.md, docs/benchmarks/ and README.md")
+                        help="write the comparison into docs/BENCHMARKS.md, docs/benchmarks/ and README.md; "
+                        "with --parts, only their tables")
     parser.add_argument("--valkey", metavar="PATH", help="valkey-server (default: LOCKSTEP_BENCH_VALKEY, or from PATH)")
     parser.add_argument("--redis", metavar="PATH", help="redis-server (default: LOCKSTEP_BENCH_REDIS, or from PATH)")
     parser.add_argument("--baseline", metavar="PATH",
-                        help="another lockstepd to compare GET and SET with; that table is only printed")
+                        help="another lockstepd to compare the loads with; that table is only printed")
     parser.add_argument("--rounds", type=int, help="interleaved rounds (default 5)")
-    parser.add_argument("--time", type=float, help="seconds measured per run (default 1 in compare, otherwise 5)")
+    parser.add_argument("--time", type=float, help="seconds measured per run (default 0.6 in compare, otherwise 5)")
     parser.add_argument("--warmup", type=float, default=1.0, help="seconds of load before a run of ledger (default 1)")
     parser.add_argument("--quick", action="store_true", help="one round of short runs: a first look in about a minute")
     parser.add_argument("--only", default="", help="loads whose names contain this, such as GET, SET or pipelined")
     parser.add_argument("--systems", default="", help="for the loads, comma list of: lockstep baseline valkey redis "
-                        "valkey-volatile valkey-replicated etcd (default all)")
+                        "valkey-volatile valkey-replicated etcd floor lockstep-tls valkey-tls floor-tls (default all)")
     parser.add_argument("--flag", action="append", default=[],
                         help="flag for lockstepd, as --flag=--loglevel --flag=debug; repeatable")
     parser.add_argument("--dir", default=os.path.join(ROOT, "build", "bench"), help="data directories (default build/bench)")
+    parser.add_argument("--memory-dir", default="/dev/shm", help="a tmpfs, for the part tail (default /dev/shm)")
     parser.add_argument("--ports", help="range to take ports from (default 21300-21999)")
     parser.add_argument("--lockstep", default=os.path.join(ROOT, "build", "lockstep"), help="the load generator")
     parser.add_argument("--lockstepd", help="the server (default build/lockstepd)")
@@ -69,7 +71,7 @@ def arguments():
     parser.add_argument("--stall-time", type=float, default=60.0, help="seconds the follower is stopped (default 60)")
     parser.add_argument("--gigabyte-keys", type=int, default=10000000, help="keys of that scenario (default 10000000)")
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")
-    parser.add_argument("--parts", default="", help="comma list; of compare: loads memory tls failover; "
+    parser.add_argument("--parts", default="", help="comma list; of compare: loads threads tail memory failover; "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
@@ -83,17 +85,16 @@ def arguments():
     parser.add_argument("--faults", type=int, help="of each kind in compare (default 10), regions, failover (default 20)")
     args = parser.parse_args()
     comparing = args.scenario == "compare"
-    defaults = {"rounds": 5, "time": 1.0 if comparing else 5.0, "elements": 1000000, "faults": 10 if comparing else 20}
+    defaults = {"rounds": 5, "time": 0.6 if comparing else 5.0, "elements": 1000000, "faults": 10 if comparing else 20}
     if args.quick:
-        defaults = {"rounds": 1, "time": 0.4 if comparing else 2.0, "elements": 100000, "faults": 2}
+        defaults = {"rounds": 1, "time": 0.3 if comparing else 2.0, "elements": 100000, "faults": 2}
     for name, default in defaults.items():
         if getattr(args, name) is None:
             setattr(args, name, default)
         elif getattr(args, name) <= 0:
             parser.error("--%s must be positive" % name)
-    if args.report and (not comparing or args.parts or args.only or args.systems or args.flag):
-        parser.error("--report is the whole comparison with default options: leave out --scenario, --parts, --only, "
-                     "--systems and --flag")
+    if args.report and (not comparing or args.only or args.systems or args.flag):
+        parser.error("--report is the comparison with default options: leave out --scenario, --only, --systems and --flag")
     args.dir = os.path.abspath(args.dir)
     return args
 

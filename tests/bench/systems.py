@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import urllib.request
 
@@ -44,12 +45,29 @@ def find_peer(name, path, required):
            variable, name, package, variable, name, name))
 
 
+class Certificates:
+    """Of a CA, of a server on this machine, and of a client."""
+
+    def __init__(self, lockstep, directory):
+        shutil.rmtree(directory, ignore_errors=True)
+        for words in (["init", directory], ["add", directory, "1", HOST], ["client", directory, "bench"]):
+            subprocess.run([lockstep, "cert"] + words, check=True, stdout=subprocess.DEVNULL)
+        authority, server, client = (os.path.join(directory, name) for name in ("ca", "node-1", "bench"))
+        self.files = [server + ".crt", server + ".key"]
+        self.flags = ["--tls-cert-file", server + ".crt", "--tls-key-file", server + ".key",
+                      "--tls-ca-cert-file", authority + ".crt"]
+        self.environment = {"LOCKSTEP_TLS": "yes", "LOCKSTEP_CACERT": authority + ".crt", "LOCKSTEP_CERT": client + ".crt",
+                            "LOCKSTEP_KEY": client + ".key"}
+
+
 class System:
-    """A system under test. `wait`: how many replicas must confirm each write with WAIT (0: the reply itself says so)."""
+    """A system under test. `wait`: how many replicas must confirm each write with WAIT (0: the reply itself says so).
+    With `certificates`, the load uses TLS, and so do Lockstep's nodes among themselves."""
 
     wait = 0
 
-    def __init__(self, directory):
+    def __init__(self, directory, certificates=None):
+        self.certificates = certificates
         self.dir = directory
         shutil.rmtree(self.dir, ignore_errors=True)
         os.makedirs(self.dir)
@@ -78,7 +96,11 @@ class System:
 
     def server(self, follower=False):
         """The port and the process to which clients connect."""
-        return self.ports[0], self.processes[0]
+        return self.ports[-1 if self.certificates else 0], self.processes[0]
+
+    def client_environment(self):
+        """For `lockstep bench`."""
+        return os.environ | (self.certificates.environment if self.certificates else {})
 
     def settle(self):
         """Waits until earlier writes cause no more work. Returns a value that changes when the leader does."""
@@ -90,11 +112,15 @@ class System:
 
 
 class Lockstep(System):
-    def __init__(self, directory, binary=None, flags=(), nodes=3):
-        super().__init__(directory)
+    def __init__(self, directory, binary=None, flags=(), nodes=3, certificates=None):
+        super().__init__(directory, certificates)
         self.cluster = Cluster(nodes, directory=self.dir, flags=flags, binary=binary)
 
     def start(self):
+        if self.certificates:
+            self.ports = free_ports(len(self.cluster.nodes))
+            for node, port in zip(self.cluster.nodes, self.ports):
+                node.start(["--tls-port", port] + self.certificates.flags)
         self.cluster.start()
         self.processes = [node.process for node in self.cluster.nodes]
 
@@ -104,7 +130,7 @@ class Lockstep(System):
 
     def server(self, follower=False):
         node = self.cluster.followers()[0] if follower else self.cluster.leader()
-        return node.port, node.process
+        return self.ports[node.id - 1] if self.certificates else node.port, node.process
 
     def settle(self):
         self.cluster.wait_converged()
@@ -115,31 +141,31 @@ class Redis(System):
     """Redis or Valkey. If it is durable, it syncs its append-only file before each reply. In its favour, that file is never
     rewritten."""
 
-    def __init__(self, directory, binary, durable=False, replicas=0):
-        super().__init__(directory)
-        self.binary, self.durable, self.wait = binary, durable, replicas
+    def __init__(self, directory, binary, durable=False, replicas=0, flags=(), certificates=None):
+        super().__init__(directory, certificates)
+        self.binary, self.durable, self.wait, self.flags = binary, durable, replicas, list(flags)
 
     def start(self):
-        self.ports = free_ports(1 + self.wait)
-        for i, port in enumerate(self.ports):
-            self._start_one(port, self.ports[0] if i > 0 else None)
-        wait_for(lambda: all(Client(port).call("PING") for port in self.ports), 20, "%s to answer" % self.binary,
+        self.ports = free_ports(1 + self.wait + bool(self.certificates))
+        self.plain_ports = self.ports[:1 + self.wait]
+        self._start_one(self.ports[0], ["--tls-port", self.ports[-1]] + self.certificates.flags if self.certificates else [])
+        for port in self.plain_ports[1:]:
+            self._start_one(port, ["--replicaof", HOST, self.ports[0]])
+        wait_for(lambda: all(Client(port).call("PING") for port in self.plain_ports), 20, "%s to answer" % self.binary,
                  check=self.check)
         if self.wait:
             wait_for(self._replicated, 60, "the replicas to be in step", interval=0.1, check=self.check)
 
-    def _start_one(self, port, primary):
+    def _start_one(self, port, flags):
         directory = os.path.join(self.dir, str(port))
         os.makedirs(directory)
         argv = [self.binary, "--port", port, "--bind", HOST, "--dir", directory, "--save", "",
                 "--appendonly", "yes" if self.durable else "no", "--appendfsync", "always",
                 "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"]
-        if primary is not None:
-            argv += ["--replicaof", HOST, primary]
-        self.processes.append(Process(argv, os.path.join(directory, "log")))
+        self.processes.append(Process(argv + self.flags + flags, os.path.join(directory, "log")))
 
     def _replicated(self):
-        for i, port in enumerate(self.ports):
+        for i, port in enumerate(self.plain_ports):
             with Client(port) as client:
                 info = client.call("INFO", "everything").decode()
                 if "aof_rewrite_in_progress:1" in info or "aof_rewrite_scheduled:1" in info:
@@ -149,6 +175,23 @@ class Redis(System):
         with Client(self.ports[0]) as client:
             client.call("SET", "warm-up", "x")
             return client.call("WAIT", self.wait, 1000) == self.wait
+
+
+class Floor(System):
+    """The server that does nothing: floor.c."""
+
+    def __init__(self, directory, binary, certificates=None):
+        super().__init__(directory, certificates)
+        self.binary = binary
+
+    def start(self):
+        if not os.access(self.binary, os.X_OK):
+            raise RuntimeError("%s is missing: ./dev build" % self.binary)
+        self.ports = free_ports(1)
+        argv = [self.binary, self.ports[0]] + (self.certificates.files if self.certificates else [])
+        self.processes.append(Process(argv, os.path.join(self.dir, "log")))
+        wait_for(lambda: socket.create_connection((HOST, self.ports[0])).close() is None, 20, "floor to listen",
+                 check=self.check)
 
 
 class Etcd(System):
