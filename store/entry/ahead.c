@@ -181,12 +181,12 @@ void ahead_fetch(struct ahead *ahead, const struct store *store, bool elements)
     for (unsigned i = 0; i < AHEAD_RECORDS && ahead->at != ahead->end; i++) {
         const struct record_header header = record_header_load(ahead->at);
         struct iovec key;
-        if (header.database != keyed.database) {
-            fetch(&keyed, store, elements);
-            keyed.n = 0;
-            keyed.database = header.database;
-        }
-        if (first_key(ahead->at, &header, &key)) {
+        if (first_key(ahead->at, &header, &key)) { /* only the header of a command has a database */
+            if (header.database != keyed.database) {
+                fetch(&keyed, store, elements);
+                keyed.n = 0;
+                keyed.database = header.database;
+            }
             keyed.records[keyed.n] = ahead->at;
             keyed.hashes[keyed.n++] = table_hash(&store->table, key.iov_base, key.iov_len);
         }
