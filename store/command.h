@@ -156,6 +156,7 @@ struct store_command {
     uint16_t number;  /* stands for the command in entries of the log; 0: it is never in one */
     uint16_t level;   /* feature level that brought it; 0: it was always there */
     int16_t arity;    /* as Redis: negative means "at least"; counts the name and, of a subcommand, both names */
+    uint8_t name_len; /* of the store's own rows */
     uint32_t flags;
     uint32_t categories; /* beside those that follow from the flags: see store_command_categories */
     struct store_key_range keys[COMMAND_KEY_RANGES];

@@ -101,10 +101,12 @@ void store_request_reader_fini(struct store_request_reader *reader);
 
 /* Builds one log entry out of many requests. Grows up to bytes_max. */
 struct store_batch {
+    /* public, read only */
+    size_t len; /* as store_batch_bytes, but 0 without commands */
+    unsigned count;
     /* private */
     uint8_t *data;
-    size_t len, capacity, bytes_max;
-    unsigned count;
+    size_t capacity, bytes_max;
 };
 void store_batch_init(struct store_batch *batch, size_t bytes_max);
 void store_batch_fini(struct store_batch *batch);

@@ -13,7 +13,8 @@
 #undef COMMAND
 
 static const struct store_command rows[] = {
-#define COMMAND(command_name, function, ...) {.name = (command_name), .exec = (function), __VA_ARGS__},
+#define COMMAND(command_name, function, ...)                                                                           \
+    {.name = (command_name), .name_len = sizeof(command_name) - 1, .exec = (function), __VA_ARGS__},
 #include "store/commands/commands.def"
 #undef COMMAND
     {.name = NULL} /* so that the row behind any other may be looked at */
@@ -28,15 +29,10 @@ const struct store_command *store_command_at(unsigned i)
 /* --- The index: made from the rows once, and constant from then on ------------------------------------------------ */
 
 #define BUCKETS 2048u
-#define NUMBERS 1024u
 static_assert(ROWS < BUCKETS / 4, "a lookup ends at an empty bucket, and finds one soon");
 
-struct bucket {
-    const struct store_command *command;
-    size_t len;
-};
-static struct bucket buckets[BUCKETS];
-static const struct store_command *by_number[NUMBERS];
+static const struct store_command *buckets[BUCKETS];
+const struct store_command *commands_by_number[COMMAND_NUMBERS];
 
 /* Letters become lower-case. No two characters that names contain become one. */
 static unsigned char fold(char c)
@@ -57,19 +53,19 @@ __attribute__((constructor)) static void build(void)
 {
     for (size_t i = 0; i < ROWS; i++) {
         const struct store_command *command = &rows[i];
-        size_t len = strlen(command->name);
+        const size_t len = command->name_len;
         if (memchr(command->name, '|', len) != NULL) {
             continue; /* a subcommand: an entry has its container's number */
         }
         assert(command->number > 0);
-        assert(command->number < NUMBERS);
-        assert(by_number[command->number] == NULL);
-        by_number[command->number] = command;
+        assert(command->number < COMMAND_NUMBERS);
+        assert(commands_by_number[command->number] == NULL);
+        commands_by_number[command->number] = command;
         unsigned at = bucket_of(command->name, len);
-        while (buckets[at].command != NULL) {
+        while (buckets[at] != NULL) {
             at = (at + 1) % BUCKETS;
         }
-        buckets[at] = (struct bucket){.command = command, .len = len};
+        buckets[at] = command;
     }
 }
 
@@ -89,15 +85,10 @@ const struct store_command *store_command_find(const char *name, size_t len)
     if (len > 32) {
         return NULL;
     }
-    for (unsigned at = bucket_of(name, len); buckets[at].command != NULL; at = (at + 1) % BUCKETS) {
-        if (buckets[at].len == len && same_name(buckets[at].command->name, name, len)) {
-            return buckets[at].command;
+    for (unsigned at = bucket_of(name, len); buckets[at] != NULL; at = (at + 1) % BUCKETS) {
+        if (buckets[at]->name_len == len && same_name(buckets[at]->name, name, len)) {
+            return buckets[at];
         }
     }
     return NULL;
-}
-
-const struct store_command *command_by_number(unsigned number)
-{
-    return number < NUMBERS ? by_number[number] : NULL;
 }

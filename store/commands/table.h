@@ -5,7 +5,13 @@
 
 #include "store/command.h"
 
+#define COMMAND_NUMBERS 1024u
+extern const struct store_command *commands_by_number[COMMAND_NUMBERS];
+
 /* NULL: no such number. */
-const struct store_command *command_by_number(unsigned number);
+static inline const struct store_command *command_by_number(unsigned number)
+{
+    return number < COMMAND_NUMBERS ? commands_by_number[number] : NULL;
+}
 
 #endif

@@ -42,12 +42,13 @@ static void execute(struct store_call *call, const struct store_apply_hooks *hoo
         call_execute(call);
         return;
     }
-    const struct store_call sent = *call; /* IDMP and CHECK move on to the command behind them */
-    const bool is_guard = (call->command->flags & COMMAND_GUARD) != 0;
-    hooks->executes(hooks->ctx,
-                    is_guard ? store_command_measured(call->command, call->argv, call->argc) : call->command);
+    const struct store_command *command = call->command; /* IDMP and CHECK move the call on to what is behind them */
+    const struct iovec *argv = call->argv;
+    const unsigned argc = call->argc;
+    const bool is_guard = (command->flags & COMMAND_GUARD) != 0;
+    hooks->executes(hooks->ctx, is_guard ? store_command_measured(command, argv, argc) : command);
     call_execute(call);
-    hooks->executed(hooks->ctx, sent.command, sent.argv, sent.argc);
+    hooks->executed(hooks->ctx, command, argv, argc);
 }
 
 static void apply_command(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
@@ -63,7 +64,7 @@ static void apply_command(struct store *store, const uint8_t *at, unsigned level
     unsigned argc = header.n + 1;
     argv_reserve(store, argc);
     struct iovec *argv = store->argv;
-    argv[0] = (struct iovec){.iov_base = (void *)command->name, .iov_len = strlen(command->name)};
+    argv[0] = (struct iovec){.iov_base = (void *)command->name, .iov_len = command->name_len};
     at += RECORD_HEADER_BYTES;
     for (unsigned i = 1; i < argc; i++) {
         at = entry_take_argument(at, &argv[i]);

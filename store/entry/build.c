@@ -37,28 +37,30 @@ size_t store_batch_bytes(const struct store_batch *batch)
     return batch->len > 0 ? batch->len : ENTRY_HEADER_BYTES;
 }
 
-/* Room for `bytes` more (and the entry's header before them); `*at` is where they go. */
-static enum store_status batch_reserve(struct store_batch *batch, size_t bytes, uint8_t **at)
+static bool batch_grow(struct store_batch *batch, size_t needed)
 {
-    if (bytes > batch->bytes_max - ENTRY_HEADER_BYTES) {
-        return STORE_TOO_BIG;
+    size_t capacity = batch->capacity < 512 ? 512 : batch->capacity;
+    while (capacity < needed) {
+        capacity *= 2;
     }
-    size_t len = store_batch_bytes(batch);
-    if (bytes > batch->bytes_max - len) {
-        return STORE_FULL;
-    }
-    if (len + bytes > batch->capacity) {
-        size_t capacity = batch->capacity < 512 ? 512 : batch->capacity;
-        while (capacity < len + bytes) {
-            capacity *= 2;
-        }
-        capacity = capacity < batch->bytes_max ? capacity : batch->bytes_max;
-        uint8_t *data = realloc(batch->data, capacity);
-        if (data == NULL) {
-            return STORE_NO_MEMORY;
-        }
+    capacity = capacity < batch->bytes_max ? capacity : batch->bytes_max;
+    uint8_t *data = realloc(batch->data, capacity);
+    if (data != NULL) {
         batch->data = data;
         batch->capacity = capacity;
+    }
+    return data != NULL;
+}
+
+/* Room for `bytes` more (and the entry's header before them); `*at` is where they go. */
+static inline enum store_status batch_reserve(struct store_batch *batch, size_t bytes, uint8_t **at)
+{
+    const size_t len = store_batch_bytes(batch);
+    if (bytes > batch->bytes_max - len) {
+        return bytes > batch->bytes_max - ENTRY_HEADER_BYTES ? STORE_TOO_BIG : STORE_FULL;
+    }
+    if (len + bytes > batch->capacity && !batch_grow(batch, len + bytes)) {
+        return STORE_NO_MEMORY;
     }
     *at = batch->data + len;
     return STORE_OK;
@@ -83,49 +85,43 @@ static uint8_t *put_bytes(uint8_t *at, struct iovec bytes)
     return at + bytes.iov_len;
 }
 
-static size_t command_bytes(const struct iovec *argv, unsigned argc)
-{
-    size_t bytes = RECORD_HEADER_BYTES;
-    for (unsigned i = 1; i < argc; i++) {
-        bytes += ARGUMENT_HEADER_BYTES + argv[i].iov_len;
-    }
-    return bytes;
-}
-
 static const struct store_command *find(const struct iovec *argv, unsigned argc)
 {
     return argc > 0 ? store_command_find(argv[0].iov_base, argv[0].iov_len) : NULL;
 }
 
-/* What store_entry_check demands of one command, asked before it is written. */
-static bool command_allowed(const struct store_command *command, const struct iovec *argv, unsigned argc)
+/* Bytes of a command's record; 0: store_entry_check would refuse it. */
+static inline size_t command_bytes(const struct store_command *command, struct store_queued queued)
 {
-    if (command == NULL || argc > ENTRY_ARGUMENTS_MAX || !store_command_arity_ok(command, argc)) {
-        return false;
+    size_t bytes = RECORD_HEADER_BYTES;
+    if (command == NULL || queued.argc > ENTRY_ARGUMENTS_MAX || queued.database >= STORE_DATABASES ||
+        !store_command_arity_ok(command, queued.argc)) {
+        return 0;
     }
-    for (unsigned i = 1; i < argc; i++) {
-        if (argv[i].iov_len > STORE_VALUE_BYTES_MAX) {
-            return false;
+    for (unsigned i = 1; i < queued.argc; i++) {
+        if (queued.argv[i].iov_len > STORE_VALUE_BYTES_MAX) {
+            return 0;
         }
+        bytes += ARGUMENT_HEADER_BYTES + queued.argv[i].iov_len;
     }
-    return true;
+    return bytes;
 }
 
-static uint8_t *put_command(uint8_t *at, const struct store_command *command, const struct store_queued *queued)
+static inline uint8_t *put_command(uint8_t *at, const struct store_command *command, struct store_queued queued)
 {
-    at = put_header(at, &(struct record_header){.bytes = (uint32_t)command_bytes(queued->argv, queued->argc),
-                                                .kind = RECORD_COMMAND,
-                                                .database = (uint8_t)queued->database,
-                                                .number = command->number,
-                                                .n = queued->argc - 1});
-    for (unsigned i = 1; i < queued->argc; i++) {
-        at = put_bytes(at, queued->argv[i]);
+    uint8_t *end = put_header(at, &(struct record_header){.kind = RECORD_COMMAND,
+                                                          .database = (uint8_t)queued.database,
+                                                          .number = command->number,
+                                                          .n = queued.argc - 1});
+    for (unsigned i = 1; i < queued.argc; i++) {
+        end = put_bytes(end, queued.argv[i]);
     }
-    return at;
+    entry_store32(at, (uint32_t)(end - at));
+    return end;
 }
 
 /* Bytes of a transaction's record; 0: it would be refused. */
-static size_t transaction_bytes(const struct store_request *request)
+__attribute__((noinline)) static size_t transaction_bytes(const struct store_request *request)
 {
     size_t bytes = TRANSACTION_HEADER_BYTES;
     if (request->n_watches > ENTRY_WATCHES_MAX) {
@@ -141,16 +137,16 @@ static size_t transaction_bytes(const struct store_request *request)
     }
     for (unsigned i = 0; i < request->n_commands; i++) {
         const struct store_queued *queued = &request->commands[i];
-        if (!command_allowed(find(queued->argv, queued->argc), queued->argv, queued->argc) ||
-            queued->database >= STORE_DATABASES) {
+        const size_t more = command_bytes(find(queued->argv, queued->argc), *queued);
+        if (more == 0) {
             return 0;
         }
-        bytes += command_bytes(queued->argv, queued->argc);
+        bytes += more;
     }
     return bytes;
 }
 
-static void put_transaction(uint8_t *at, const struct store_request *request, size_t bytes)
+__attribute__((noinline)) static void put_transaction(uint8_t *at, const struct store_request *request, size_t bytes)
 {
     at = put_header(
         at, &(struct record_header){.bytes = (uint32_t)bytes, .kind = RECORD_TRANSACTION, .n = request->n_commands});
@@ -162,19 +158,15 @@ static void put_transaction(uint8_t *at, const struct store_request *request, si
     }
     for (unsigned i = 0; i < request->n_commands; i++) {
         const struct store_queued *queued = &request->commands[i];
-        at = put_command(at, find(queued->argv, queued->argc), queued);
+        at = put_command(at, find(queued->argv, queued->argc), *queued);
     }
 }
 
 /* Bytes of its record; 0: it would be refused. */
 size_t store_request_bytes(const struct store_request *request)
 {
-    if (request->command == NULL) {
-        return transaction_bytes(request);
-    }
-    return command_allowed(request->command, request->argv, request->argc) && request->database < STORE_DATABASES
-               ? command_bytes(request->argv, request->argc)
-               : 0;
+    const struct store_queued single = {request->argv, request->argc, request->database};
+    return request->command == NULL ? transaction_bytes(request) : command_bytes(request->command, single);
 }
 
 void store_request_write(uint8_t *at, const struct store_request *request, size_t bytes)
@@ -182,8 +174,7 @@ void store_request_write(uint8_t *at, const struct store_request *request, size_
     if (request->command == NULL) {
         put_transaction(at, request, bytes);
     } else {
-        const struct store_queued queued = {request->argv, request->argc, request->database};
-        (void)put_command(at, request->command, &queued);
+        (void)put_command(at, request->command, (struct store_queued){request->argv, request->argc, request->database});
     }
 }
 

@@ -42,7 +42,7 @@ static bool take_record(struct reader *reader, struct record_header *header, str
     return true;
 }
 
-static enum store_status check_command(const struct record_header *header, struct reader body, unsigned level)
+static inline enum store_status check_command(const struct record_header *header, struct reader body, unsigned level)
 {
     const struct store_command *command = command_by_number(header->number);
     if (command == NULL || header->database >= STORE_DATABASES) {
@@ -60,7 +60,8 @@ static enum store_status check_command(const struct record_header *header, struc
     return body.left == 0 ? STORE_OK : STORE_MALFORMED;
 }
 
-static enum store_status check_transaction(const struct record_header *header, struct reader body, unsigned level)
+__attribute__((noinline)) static enum store_status check_transaction(const struct record_header *header,
+                                                                     struct reader body, unsigned level)
 {
     if (header->number != 0 || body.left < 4) {
         return STORE_MALFORMED;
@@ -91,7 +92,7 @@ static enum store_status check_transaction(const struct record_header *header, s
     return ok && body.left == 0 ? STORE_OK : STORE_MALFORMED;
 }
 
-static enum store_status check_record(struct reader *reader, unsigned level)
+static inline enum store_status check_record(struct reader *reader, unsigned level)
 {
     struct record_header header;
     struct reader body;

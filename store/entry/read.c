@@ -5,6 +5,8 @@
 #include "store/commands/table.h"
 #include "store/entry/format.h"
 
+static bool read_request(struct store_request_reader *r, const void *record, struct store_request *request);
+
 void store_entry_reader_init(struct store_entry_reader *reader, const void *data, size_t len)
 {
     assert(len >= ENTRY_HEADER_BYTES);
@@ -24,8 +26,7 @@ bool store_entry_next(struct store_entry_reader *reader)
     }
     reader->bytes = reader->next;
     reader->len = record_header_load(reader->next).bytes;
-    reader->no_memory = !store_request_read(&reader->record, reader->bytes);
-    reader->request = reader->record.request;
+    reader->no_memory = !read_request(&reader->record, reader->bytes, &reader->request);
     reader->next += reader->len;
     reader->left--;
     return !reader->no_memory;
@@ -76,15 +77,9 @@ static bool grow(void **array, size_t *capacity, size_t needed, size_t size)
     return true;
 }
 
-static const uint8_t *take_bytes(const uint8_t *at, struct iovec *bytes)
-{
-    bytes->iov_len = entry_load32(at);
-    bytes->iov_base = (void *)(uintptr_t)(at + ARGUMENT_HEADER_BYTES);
-    return at + ARGUMENT_HEADER_BYTES + bytes->iov_len;
-}
-
 /* One command's arguments, its name first, to iov[used..]. NULL: out of memory. */
-static const uint8_t *take_command(struct store_request_reader *r, const uint8_t *at, size_t used, unsigned *argc)
+static inline const uint8_t *take_command(struct store_request_reader *r, const uint8_t *at, size_t used,
+                                          unsigned *argc)
 {
     const struct record_header header = record_header_load(at);
     const struct store_command *command = command_by_number(header.number);
@@ -95,15 +90,16 @@ static const uint8_t *take_command(struct store_request_reader *r, const uint8_t
     if (!grow((void **)&r->iov, &r->iov_capacity, used + *argc, sizeof *r->iov)) {
         return NULL;
     }
-    r->iov[used] = (struct iovec){(void *)(uintptr_t)command->name, strlen(command->name)};
+    r->iov[used] = (struct iovec){(void *)(uintptr_t)command->name, command->name_len};
     at += RECORD_HEADER_BYTES;
     for (unsigned i = 1; i < *argc; i++) {
-        at = take_bytes(at, &r->iov[used + i]);
+        at = entry_take_argument(at, &r->iov[used + i]);
     }
     return at;
 }
 
-static bool take_transaction(struct store_request_reader *r, const uint8_t *at)
+__attribute__((noinline)) static bool take_transaction(struct store_request_reader *r, const uint8_t *at,
+                                                       struct store_request *request)
 {
     const unsigned n_watches = entry_load32(at + RECORD_HEADER_BYTES), n_commands = record_header_load(at).n;
     size_t used = 0;
@@ -117,7 +113,7 @@ static bool take_transaction(struct store_request_reader *r, const uint8_t *at)
         const uint64_t revision = entry_load64(at);
         r->watches[i].revision = revision & (((uint64_t)1 << WATCH_DATABASE_SHIFT) - 1);
         r->watches[i].database = (unsigned)(revision >> WATCH_DATABASE_SHIFT);
-        at = take_bytes(at + 8, &r->watches[i].key);
+        at = entry_take_argument(at + 8, &r->watches[i].key);
     }
     for (unsigned i = 0; i < n_commands; i++) {
         r->commands[i].database = record_header_load(at).database;
@@ -132,23 +128,28 @@ static bool take_transaction(struct store_request_reader *r, const uint8_t *at)
         r->commands[i].argv = r->iov + used;
         used += r->commands[i].argc;
     }
-    r->request = (struct store_request){
+    *request = (struct store_request){
         .watches = r->watches, .n_watches = n_watches, .commands = r->commands, .n_commands = n_commands};
     return true;
 }
 
-bool store_request_read(struct store_request_reader *r, const void *record)
+static bool read_request(struct store_request_reader *r, const void *record, struct store_request *request)
 {
     const struct record_header header = record_header_load(record);
     unsigned argc;
 
     if (header.kind == RECORD_TRANSACTION) {
-        return take_transaction(r, record);
+        return take_transaction(r, record, request);
     }
     if (take_command(r, record, 0, &argc) == NULL) {
         return false;
     }
-    r->request = (struct store_request){
+    *request = (struct store_request){
         .command = command_by_number(header.number), .argv = r->iov, .argc = argc, .database = header.database};
     return true;
+}
+
+bool store_request_read(struct store_request_reader *r, const void *record)
+{
+    return read_request(r, record, &r->request);
 }

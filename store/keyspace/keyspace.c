@@ -236,8 +236,9 @@ static bool block_fits(const struct store *store, const struct key *key, size_t 
     struct key_view view;
     key_view(key, &view);
     size_t header = key_header_bytes(view.name_len, value_len, has_deadline);
-    return header == (size_t)(view.name - (uint8_t *)key) &&
-           memory_usable(header + view.name_len + value_len) == memory_usable(view.bytes) && !block_is_kept(store, key);
+    return header == (size_t)(view.name - (uint8_t *)key) && !block_is_kept(store, key) &&
+           (value_len == view.value_len ||
+            memory_usable(header + view.name_len + value_len) == memory_usable(view.bytes));
 }
 
 /* Make room for a value of `value_len`, and a deadline or not, in the key's block or in another one that takes its

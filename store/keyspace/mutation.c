@@ -11,7 +11,7 @@ uint64_t mutation_logical_bytes(const struct key *key)
 {
     struct key_view view;
     key_view(key, &view);
-    return view.name_len + key_value_bytes(key) + KEYSPACE_KEY_BYTES +
+    return view.name_len + (key_large(key) != NULL ? key_value_bytes(key) : view.value_len) + KEYSPACE_KEY_BYTES +
            (key_has_deadline(key) ? KEYSPACE_DEADLINE_BYTES : 0);
 }
 
@@ -24,9 +24,10 @@ uint64_t mutation_due_ms(const struct key *key)
 
 void mutation_count(struct store *store, const struct key *key, uint64_t by)
 {
-    store->n_collections += key_type(key) != KEYSPACE_STRING ? by : 0;
+    const unsigned type = key_type_exact(key);
+    store->n_collections += type != KEYSPACE_STRING && type != KEY_LOCK ? by : 0;
     store->n_in_pieces += key_in_pieces(key) ? by : 0;
-    if (key_type(key) == KEYSPACE_LEDGER && value_is_protected(key)) {
+    if (type == KEYSPACE_LEDGER && value_is_protected(key)) {
         store->n_protected += by;
         store->protected[store->selected] += by;
     }

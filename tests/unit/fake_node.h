@@ -137,19 +137,6 @@ void executor_submit_transaction(struct executor *executor, struct exec_session 
         fake_add_text(text, "]");
     }
 }
-void exec_session_set_mode(struct exec_session *session, enum exec_read_mode mode, uint64_t stale_max_us)
-{
-    session->mode = mode;
-    session->stale_max_us = stale_max_us;
-}
-void exec_session_select(struct exec_session *session, unsigned database)
-{
-    session->database = database;
-}
-void exec_session_set_user(struct exec_session *s, struct exec_user user)
-{
-    s->user = user;
-}
 void executor_on_settings(struct executor *executor, void (*changed)(void *ctx), void *ctx)
 {
     (void)executor, (void)changed, (void)ctx;
@@ -157,10 +144,6 @@ void executor_on_settings(struct executor *executor, void (*changed)(void *ctx),
 void executor_set_users_old(struct executor *executor, bool are_old)
 {
     (void)executor, (void)are_old;
-}
-uint64_t exec_session_revision(const struct exec_session *session)
-{
-    return session->revision;
 }
 /* No lease: every read is submitted. */
 bool executor_read_local(struct executor *executor, struct exec_session *session, const struct store_command *command,

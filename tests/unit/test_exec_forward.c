@@ -93,7 +93,7 @@ static void forward_script(uint8_t frame[512])
 {
     fake.feature_level = STORE_LEVEL_STAMPS - 1;
     set_leader(2, 6);
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5, .is_restricted = true});
+    session.user = (struct exec_user){.id = 7, .mark = 5, .is_restricted = true};
     (void)submit("EVAL return(redis.call('INCR',KEYS[1])) 1 n");
     turn();
     ck_assert_uint_eq(n_frames, 1);

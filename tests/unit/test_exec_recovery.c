@@ -405,7 +405,7 @@ END_TEST
 
 START_TEST(a_parked_write_is_not_logged_after_its_fence)
 {
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5});
+    session.user = (struct exec_user){.id = 7, .mark = 5};
     (void)submit("INCR n");
     turn();
     replace_leader(2);
@@ -442,7 +442,7 @@ END_TEST
 
 START_TEST(a_leader_with_newer_rules_declines_reads_and_writes)
 {
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5});
+    session.user = (struct exec_user){.id = 7, .mark = 5};
     (void)submit(_i == 0 ? "GET n" : "INCR n");
     turn();
     user_rules = EXECUTOR_RULES_NEWER;
@@ -463,7 +463,7 @@ static const char *check_again_cb(struct exec_session *s, const struct store_req
 START_TEST(declined_requests_wait_for_the_new_rules_and_are_checked_again)
 {
     session.owner = &(const struct exec_owner){.check_again = check_again_cb};
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5});
+    session.user = (struct exec_user){.id = 7, .mark = 5};
     struct test_request *incr = submit("INCR n");
     (void)submit("GET n");
     turn();
@@ -472,7 +472,7 @@ START_TEST(declined_requests_wait_for_the_new_rules_and_are_checked_again)
     turn();
     turn();
     ck_assert_uint_eq(n_frames, 1);
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 6});
+    session.user = (struct exec_user){.id = 7, .mark = 6};
     turn();
     assert_reply(incr, "-NOPERM");
     assert_sent(1, 2, "GET n");
@@ -483,10 +483,10 @@ END_TEST
 /* The leader may decline the first write and execute the second. */
 START_TEST(a_request_of_new_rules_does_not_overtake_one_of_old_rules)
 {
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5});
+    session.user = (struct exec_user){.id = 7, .mark = 5};
     (void)submit("SET a 1");
     turn();
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 6});
+    session.user = (struct exec_user){.id = 7, .mark = 6};
     (void)submit("SET a 2");
     turn();
     ck_assert_uint_eq(n_frames, 1);
@@ -496,7 +496,7 @@ END_TEST
 START_TEST(a_user_of_this_node_alone_is_not_named)
 {
     struct wire_request item;
-    exec_session_set_user(&session, (struct exec_user){.id = 7});
+    session.user = (struct exec_user){.id = 7};
     (void)submit("EVAL return(5) 0");
     turn();
     struct wire_reader reader = frame_reader(0);
@@ -509,12 +509,12 @@ END_TEST
 START_TEST(a_new_leader_checks_requests_when_it_has_applied_its_log)
 {
     session.owner = &(const struct exec_owner){.check_again = check_again_cb};
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .mark = 5});
+    session.user = (struct exec_user){.id = 7, .mark = 5};
     fake.unready = true;
     set_leader(1, 7);
     struct test_request *incr = submit("INCR n");
     turn();
-    exec_session_set_user(&session, (struct exec_user){.id = 1, .mark = 1});
+    session.user = (struct exec_user){.id = 1, .mark = 1};
     fake.unready = false;
     turn();
     assert_reply(incr, "-NOPERM");

@@ -56,9 +56,9 @@ END_TEST
 
 START_TEST(a_script_has_the_rights_of_its_user)
 {
-    exec_session_set_user(&session, (struct exec_user){.id = 7, .is_restricted = true});
+    session.user = (struct exec_user){.id = 7, .is_restricted = true};
     struct test_request *refused = submit(INCR);
-    exec_session_set_user(&session, (struct exec_user){.id = 7});
+    session.user = (struct exec_user){.id = 7};
     struct test_request *allowed = submit(INCR);
     turn();
     fake_commit(ex);

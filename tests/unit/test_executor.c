@@ -433,7 +433,8 @@ START_TEST(content_in_doubt_is_not_read)
     turn();
     assert_reply(first, "-TRYAGAIN this node's data may have diverged");
     assert_reply(second, "-TRYAGAIN this node's data may have diverged");
-    exec_session_set_mode(&session, EXEC_STALE, 0);
+    session.mode = EXEC_STALE;
+    session.stale_max_us = 0;
     set_leader(2, 7);
     (void)submit("GET b"); /* not from the copy here */
     turn();
@@ -445,7 +446,8 @@ START_TEST(a_session_reads_here_what_it_has_seen)
 {
     struct executor_stats stats;
     set_leader(2, 6);
-    exec_session_set_mode(&session, EXEC_SESSION, 0);
+    session.mode = EXEC_SESSION;
+    session.stale_max_us = 0;
     ck_assert(read_local("GET a"));
     exec_session_saw(&session, 1000); /* a token from elsewhere */
     ck_assert(!read_local("GET a"));
@@ -465,7 +467,7 @@ START_TEST(a_session_sees_what_was_answered_elsewhere)
     (void)submit("SET a 1");
     turn();
     answer(0, 0, "+OK\r\n", 0);
-    ck_assert_uint_eq(exec_session_revision(&session), 77);
+    ck_assert_uint_eq(session.revision, 77);
 }
 END_TEST
 
@@ -485,7 +487,7 @@ START_TEST(a_confirmed_read_raises_the_revision)
     turn();
     fake_confirm(REPLICA_OK);
     assert_reply(t, "$1\r\n1");
-    ck_assert_uint_eq(exec_session_revision(&other), store_revision(store));
+    ck_assert_uint_eq(other.revision, store_revision(store));
     ck_assert_uint_gt(store_revision(store), 0);
 }
 END_TEST
@@ -496,7 +498,8 @@ START_TEST(a_stale_read_is_refused_beyond_its_bound_by_any_node)
 
     for (uint64_t leader = 0; leader < 3; leader++) {
         set_leader(leader, 6 + leader);
-        exec_session_set_mode(&session, EXEC_STALE, 50000);
+        session.mode = EXEC_STALE;
+        session.stale_max_us = 50000;
         fake.fresh_us = mem_env_env(mem)->ops->now_us(mem_env_env(mem)) - 50000;
         ck_assert(read_local("GET a"));
         fake.fresh_us--;
@@ -504,7 +507,8 @@ START_TEST(a_stale_read_is_refused_beyond_its_bound_by_any_node)
         struct test_request *t = submit("GET a");
         turn();
         assert_reply(t, "-TRYAGAIN this node's copy is older");
-        exec_session_set_mode(&session, EXEC_STALE, 0);
+        session.mode = EXEC_STALE;
+        session.stale_max_us = 0;
         fake.fresh_us = 0;
         ck_assert(read_local("GET a"));
     }
@@ -519,7 +523,8 @@ START_TEST(a_mode_is_that_of_its_request)
 {
     fake_lose_leadership(ex, 0, 6);
     struct test_request *t = submit("GET a"); /* linearizable: waits for a leader */
-    exec_session_set_mode(&session, EXEC_STALE, 0);
+    session.mode = EXEC_STALE;
+    session.stale_max_us = 0;
     turn();
     ck_assert_uint_eq(t->ended, 0);
     set_leader(2, 7);

@@ -709,9 +709,9 @@ END_TEST
 START_TEST(a_token_is_taken_by_group)
 {
     client_assert(&a, "READMODE SESSION " AP ":9," EU ":7", "+OK\r\n");
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 0)), 7);
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 1)), 0);
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 2)), 9);
+    ck_assert_uint_eq(exec_in(&a, 0)->revision, 7);
+    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
+    ck_assert_uint_eq(exec_in(&a, 2)->revision, 9);
     for (unsigned i = 0; i < 3; i++) {
         ck_assert_int_eq(exec_in(&a, i)->mode, EXEC_SESSION);
     }
@@ -725,7 +725,7 @@ START_TEST(reads_of_a_group_that_may_have_been_replaced_are_linearizable)
     client_assert(&a, "READMODE SESSION " EU ":7," US ":9", "+OK\r\n");
     ck_assert_int_eq(exec_in(&a, 0)->mode, EXEC_SESSION);
     ck_assert_int_eq(exec_in(&a, 1)->mode, EXEC_LINEARIZABLE);
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 1)), 0);
+    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
     ck_assert_int_eq(exec_in(&a, 2)->mode, EXEC_LINEARIZABLE);
 }
 END_TEST
@@ -747,8 +747,8 @@ END_TEST
 START_TEST(a_number_is_a_revision_of_the_first_group)
 {
     client_assert(&a, "READMODE SESSION 5", "+OK\r\n");
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 0)), 5);
-    ck_assert_uint_eq(exec_session_revision(exec_in(&a, 1)), 0);
+    ck_assert_uint_eq(exec_in(&a, 0)->revision, 5);
+    ck_assert_uint_eq(exec_in(&a, 1)->revision, 0);
 }
 END_TEST
 

@@ -14,11 +14,11 @@ static void write_revision(struct call *call)
     unsigned len = 0;
 
     if (node_groups(s->owner->node) == 1) {
-        resp_write_integer(call->out, (int64_t)exec_session_revision(&s->first.exec));
+        resp_write_integer(call->out, (int64_t)s->first.exec.revision);
         return;
     }
     for (const struct session_part *part = &s->first; part != NULL; part = part->next) {
-        struct read_token_part seen = {.revision = exec_session_revision(&part->exec)};
+        struct read_token_part seen = {.revision = part->exec.revision};
         memcpy(seen.uuid, group_uuid(part->group), sizeof seen.uuid);
         len += read_token_write(&seen, len == 0, text + len);
     }

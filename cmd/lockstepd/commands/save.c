@@ -41,7 +41,7 @@ static bool has_caught_up(const struct session *s)
 {
     const struct session_part *part = &s->first;
 
-    while (part != NULL && store_revision(group_store(part->group)) >= exec_session_revision(&part->exec)) {
+    while (part != NULL && store_revision(group_store(part->group)) >= part->exec.revision) {
         part = part->next;
     }
     return part == NULL;

@@ -72,7 +72,7 @@ static bool are_on_local_disk(struct waited_log *logs, unsigned n)
 
 static struct waited_log log_now(const struct session_part *part)
 {
-    struct waited_log log = {.group = part->group, .revision = exec_session_revision(&part->exec)};
+    struct waited_log log = {.group = part->group, .revision = part->exec.revision};
     struct replica_info info;
 
     replica_info(group_replica(log.group), &info);
@@ -87,7 +87,7 @@ static unsigned logs_get(const struct session *s, struct waited_log *logs)
     unsigned n = 0;
 
     do {
-        if (exec_session_revision(&part->exec) > 0) {
+        if (part->exec.revision > 0) {
             logs[n++] = log_now(part);
         }
         part = part->next;

@@ -46,7 +46,7 @@ struct executor_config {
     enum executor_place (*find_key)(void *ctx, struct iovec key);
     const struct store_script_node *script_node; /* borrowed; NULL: scripts reach only the store */
     struct meter *meter;                         /* borrowed; NULL: nobody counts and times commands */
-    /* May the user of a request (exec_session_set_user) call this command from a script? NULL, or the text of the
+    /* May the user of a request (exec_session.user) call this command from a script? NULL, or the text of the
      * error. The member is NULL where users have no rules. */
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* Compare this node's rules of a user with those that the mark is of (struct exec_user). Another node has sent the

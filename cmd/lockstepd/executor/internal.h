@@ -36,6 +36,8 @@
 #include "cmd/lockstepd/util/spares.h"
 #include "consensus/env.h"
 
+#define EXEC_SMALL_RECORD_BYTES 188u /* come from executor.small_records */
+
 struct executor {
     struct executor_config config;
     struct replica *replica; /* NULL until executor_attach */
@@ -76,17 +78,6 @@ struct executor {
 
 /* --- Figures ------------------------------------------------------------------------------------------------------ */
 
-/* A command that has been executed. */
-struct exec_metered {
-    const struct exec_session *session;
-    const struct exec_request *request; /* of which it is a part; may be NULL unless the session reports */
-    const struct store_request *in;
-    const struct store_reply *reply; /* may be NULL */
-};
-
-/* For calls that another node counts. */
-void exec_meter_report(const struct exec_metered *done, const struct meter_call *call);
-
 /* Around the execution of a command of a client. `reply` may be NULL. */
 static inline void exec_meter_begin(struct executor *ex, const struct exec_session *session,
                                     const struct store_command *command, struct store_reply *reply)
@@ -103,18 +94,22 @@ static inline void exec_meter_begin(struct executor *ex, const struct exec_sessi
     }
 }
 
-static inline void exec_meter_end(struct executor *ex, const struct exec_metered *done)
+/* For exec_meter_end, of a call that was timed or large, or that another node counts. */
+void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed);
+
+/* `request`, of which the call is a part, may be NULL unless the session reports. */
+static inline void exec_meter_end(struct executor *ex, const struct exec_request *request, struct meter_call call,
+                                  const struct store_reply *reply)
 {
     struct meter *meter = ex->config.meter;
-    const struct store_request *in = done->in;
-    struct meter_call call = {.session = done->session, .command = in->command, .argv = in->argv, .argc = in->argc};
+    const bool failed = reply != NULL && reply->has_error;
 
-    meter_weigh(meter, &call, meter_reply_bytes(meter, render_bytes(done->reply)));
-    if (meter_end(meter, done->reply != NULL && done->reply->has_error)) {
-        meter_stop(meter, &call);
-    }
-    if (done->session->reports) {
-        exec_meter_report(done, &call);
+    if (meter_is_large(meter, &call, meter_reply_bytes(meter, render_bytes(reply))) || meter_is_timing(meter) ||
+        (call.session->reports && request->command == NULL)) {
+        struct meter_call copy = call; /* so that `call` stays in registers */
+        exec_meter_note(meter, request, &copy, failed);
+    } else {
+        (void)meter_end(meter, failed);
     }
 }
 
@@ -147,6 +142,12 @@ static inline void exec_update_reads_wait(struct executor *ex)
     ex->reads_wait = ex->replica == NULL || ex->stopping || ex->work.kind == WORK_ENTRY;
 }
 
+/* Does the feature level allow the numbers of a node session? */
+static inline bool recovery_is_on(const struct executor *ex)
+{
+    return replica_feature_level(ex->replica) >= STORE_LEVEL_STAMPS;
+}
+
 static inline uint64_t exec_now_us(const struct executor *ex)
 {
     return ex->config.env->ops->now_us(ex->config.env);
@@ -156,18 +157,25 @@ static inline uint64_t exec_now_us(const struct executor *ex)
 void exec_content_changed(struct executor *ex);
 /* Let the loop turn at this time, or earlier. Holds for one wake-up: ask again in each loop iteration. */
 void exec_wake_at(struct executor *ex, uint64_t at_us);
-/* Route or refuse a request that queue_add has got. */
-void exec_admit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Does the session's client have so many unread replies that its reads should wait? */
 bool exec_session_is_full(const struct exec_session *session);
 /* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
 bool exec_new_record(struct exec_request *request, size_t len);
 /* Keep a copy of what was handed in, unless there is one. False: out of memory. */
 bool exec_keep_record(struct exec_request *request, const struct store_request *input);
-/* Free the copy, if there is one. */
-void exec_drop_record(struct exec_request *request);
 /* The rules of the user may have changed while the request waited. False: they forbid it now, and it is refused. */
 bool exec_is_permitted(struct exec_request *request, const struct store_request *input);
+
+/* Free the copy, if there is one. */
+static inline void exec_drop_record(struct exec_request *request)
+{
+    if (request->record != NULL && request->record->len <= EXEC_SMALL_RECORD_BYTES) {
+        spares_put(&request->session->executor->small_records, request->record);
+    } else if (request->record != NULL) {
+        free(request->record);
+    }
+    request->record = NULL;
+}
 
 /* Is it too late to execute the request? Its client may have sent it before, and the record of IDMP may be gone. */
 static inline bool exec_is_expired(const struct executor *ex, const struct exec_request *request)

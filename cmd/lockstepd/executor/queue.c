@@ -125,7 +125,7 @@ static size_t kept_bytes(const struct exec_kept *kept)
     return kept->record.len + kept->rendered.len;
 }
 
-static void drop_kept(struct exec_request *request)
+static inline void drop_kept(struct exec_request *request)
 {
     if (request->kept != NULL) {
         request->session->kept_bytes -= request->state == EXEC_DONE ? kept_bytes(request->kept) : 0;
@@ -343,8 +343,8 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     struct executor *ex = s->executor;
     const uint64_t deadline_us = deadline_of(ex, request, outcome);
 
-    if (outcome == EXEC_NOT_LEADER && exec_is_write(request->command) && request->lost_term != (uint8_t)s->route_term) {
-        request->lost_term = (uint8_t)s->route_term;
+    if (outcome == EXEC_NOT_LEADER && exec_is_write(request->command) && request->lost_term != (uint8_t)s->route.term) {
+        request->lost_term = (uint8_t)s->route.term;
         request->losses++;
     }
     const struct exec_facts facts = {.is_forwarded = s->is_proxy,

@@ -103,7 +103,7 @@ static void render_real(struct store_reply *r, double value)
     resp_write_real(render_of(r)->out, render_of(r)->proto, value);
 }
 
-static const struct store_reply_ops render_ops = {
+const struct store_reply_ops render_ops = {
     .status = render_status,
     .error = render_error,
     .integer = render_integer,
@@ -119,16 +119,6 @@ static const struct store_reply_ops render_ops = {
     .real = render_real,
 };
 
-void render_init(struct render *render, struct resp_buffer *out, int proto)
-{
-    render->reply.ops = &render_ops;
-    render->out = out;
-    render->proto = proto;
-    render->n_open = 0;
-    render->moved = 0;
-    render->errors = NULL;
-}
-
 void render_move(struct render *render, struct resp_buffer *out, size_t begin)
 {
     for (unsigned i = 0; i < render->n_open; i++) {
@@ -137,10 +127,4 @@ void render_move(struct render *render, struct resp_buffer *out, size_t begin)
     }
     render->moved += begin;
     render->out = out;
-}
-
-size_t render_bytes(const struct store_reply *reply)
-{
-    const struct render *render = (const struct render *)reply;
-    return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
 }

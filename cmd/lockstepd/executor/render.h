@@ -17,11 +17,26 @@ struct render {
     size_t moved;                /* by render_move */
     size_t bulk_left;            /* bytes that the string in pieces still lacks */
 };
-void render_init(struct render *render, struct resp_buffer *out, int proto);
+extern const struct store_reply_ops render_ops;
+
+static inline void render_init(struct render *render, struct resp_buffer *out, int proto)
+{
+    render->reply.ops = &render_ops;
+    render->out = out;
+    render->proto = proto;
+    render->n_open = 0;
+    render->moved = 0;
+    render->errors = NULL;
+}
+
 /* The reply goes on in another buffer, which begins with the bytes of the old one from `begin` on. No aggregate was
  * opened before `begin`. */
 void render_move(struct render *render, struct resp_buffer *out, size_t begin);
 /* Bytes in the buffer behind a sink, as if it had never moved; 0 if the sink is of another kind, or NULL. */
-size_t render_bytes(const struct store_reply *reply);
+static inline size_t render_bytes(const struct store_reply *reply)
+{
+    const struct render *render = (const struct render *)reply;
+    return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
+}
 
 #endif

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "cmd/lockstepd/executor/internal.h"
-#include "store/once.h"
 
 /* --- Sessions ----------------------------------------------------------------------------------------------------- */
 
@@ -26,27 +25,6 @@ void exec_session_detach(struct executor *ex, struct exec_session *s)
     }
 }
 
-void exec_session_set_mode(struct exec_session *s, enum exec_read_mode mode, uint64_t stale_max_us)
-{
-    s->mode = mode;
-    s->stale_max_us = stale_max_us;
-}
-
-void exec_session_select(struct exec_session *s, unsigned database)
-{
-    s->database = database;
-}
-
-void exec_session_set_user(struct exec_session *s, struct exec_user user)
-{
-    s->user = user;
-}
-
-uint64_t exec_session_revision(const struct exec_session *s)
-{
-    return s->revision;
-}
-
 bool exec_session_is_full(const struct exec_session *s)
 {
     return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
@@ -54,14 +32,13 @@ bool exec_session_is_full(const struct exec_session *s)
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
-#define SMALL_RECORD_BYTES 188u
-
 bool exec_new_record(struct exec_request *request, size_t len)
 {
     struct spares *small = &request->session->executor->small_records;
 
-    request->record = len <= SMALL_RECORD_BYTES ? spares_get(small, sizeof *request->record + SMALL_RECORD_BYTES)
-                                                : store_record_copy(NULL, len);
+    request->record = len <= EXEC_SMALL_RECORD_BYTES
+                          ? spares_get(small, sizeof *request->record + EXEC_SMALL_RECORD_BYTES)
+                          : store_record_copy(NULL, len);
     if (request->record != NULL) {
         request->record->len = (uint32_t)len;
     }
@@ -78,31 +55,7 @@ bool exec_keep_record(struct exec_request *request, const struct store_request *
     return request->record != NULL;
 }
 
-void exec_drop_record(struct exec_request *request)
-{
-    if (request->record != NULL && request->record->len <= SMALL_RECORD_BYTES) {
-        spares_put(&request->session->executor->small_records, request->record);
-    } else if (request->record != NULL) {
-        free(request->record);
-    }
-    request->record = NULL;
-}
-
 /* --- Submitting --------------------------------------------------------------------------------------------------- */
-
-void exec_admit(struct executor *ex, struct exec_request *request, const struct store_request *in)
-{
-    const uint64_t keep_ms = store_request_keep_ms(in);
-
-    if (ex->draining) {
-        queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
-        return;
-    }
-    if (keep_ms > 0) {
-        request->expires_us = exec_now_us(ex) + keep_ms * 1000 / 2;
-    }
-    route_request(ex, request, in);
-}
 
 bool exec_is_permitted(struct exec_request *request, const struct store_request *in)
 {
@@ -126,7 +79,7 @@ void executor_submit(struct executor *ex, struct exec_session *s, struct exec_re
     assert(command != NULL);
     assert(argc > 0);
     queue_add(s, request, command);
-    exec_admit(ex, request, &in);
+    route_request(ex, request, &in);
 }
 
 void executor_submit_as(struct exec_session *s, struct exec_request *request, struct exec_user user,
@@ -135,7 +88,7 @@ void executor_submit_as(struct exec_session *s, struct exec_request *request, st
     queue_add(s, request, in->command);
     request->user = user;
     request->mode = (uint8_t)mode;
-    exec_admit(s->executor, request, in);
+    route_request(s->executor, request, in);
 }
 
 void executor_submit_transaction(struct executor *ex, struct exec_session *s, struct exec_request *request,
@@ -146,5 +99,5 @@ void executor_submit_transaction(struct executor *ex, struct exec_session *s, st
         .watches = watches, .n_watches = n_watches, .commands = commands, .n_commands = n_commands};
 
     queue_add(s, request, NULL);
-    exec_admit(ex, request, &in);
+    route_request(ex, request, &in);
 }

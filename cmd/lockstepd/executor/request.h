@@ -57,6 +57,14 @@ struct exec_owner {
                                struct exec_user *user);
 };
 
+/* Where requests are executed, and what they were judged by. All but `node` are 0 for this node's own copy. */
+struct exec_route {
+    uint64_t node, term;
+    uint64_t prefixes; /* their digest */
+    uint64_t floor;    /* recovery.floor */
+    uint16_t mark;     /* of the user */
+};
+
 /* One per session of this node; embedded by its owner, and set up by exec_session_init. */
 struct exec_session {
     /* public: set after exec_session_init */
@@ -66,17 +74,18 @@ struct exec_session {
     /* A request has ended, and its owner is about to hear of it. `revision`: of the newest change that the request has
      * made; 0: it has changed nothing, or nobody knows. NULL: nobody wants to know. */
     void (*answered)(struct exec_session *session, uint64_t revision);
-    /* public, read only */
-    uint64_t submitted; /* requests so far ... */
-    uint64_t ended;     /* ... and how many of them have ended. They end in order, so `ended + 1` is the next */
-    struct exec_user user;
-    /* private */
-    struct executor *executor;
-    uint64_t id;       /* names the session in frames between nodes */
-    uint64_t revision; /* the newest revision that this session has seen */
+    /* public: for requests that are submitted from now on. All zero at first */
     enum exec_read_mode mode;
     uint64_t stale_max_us; /* for EXEC_STALE; 0: no bound */
     unsigned database;     /* of single commands */
+    struct exec_user user;
+    /* public, read only */
+    uint64_t submitted; /* requests so far ... */
+    uint64_t ended;     /* ... and how many of them have ended. They end in order, so `ended + 1` is the next */
+    uint64_t revision;  /* the newest revision that this session has seen */
+    /* private */
+    struct executor *executor;
+    uint64_t id;           /* names the session in frames between nodes */
     bool detached;         /* the owner is gone, and wants no replies */
     bool is_proxy;         /* the owner is a session of another node ... */
     uint64_t peer;         /* ... with this id ... */
@@ -85,15 +94,11 @@ struct exec_session {
     bool reports;  /* the owner's node counts the commands ... */
     uint8_t wants; /* ... and has asked for this last: bits of enum wire_wants */
     /* queue.c */
-    struct list queue;     /* requests that have not ended, oldest first */
-    struct list link;      /* in queues.due or queues.waiting */
-    uint64_t away, parked; /* requests in these states */
-    size_t kept_bytes;     /* of replies that wait for earlier requests */
-    /* routing/route.c */
-    uint64_t route, route_term; /* the node that has the requests which are away, and its term */
-    uint64_t route_prefixes;    /* the digest of the prefixes by which they were judged */
-    uint64_t route_floor;       /* recovery.floor when they were sent */
-    uint16_t route_mark;        /* of the user by whose rules they were checked */
+    struct list queue;       /* requests that have not ended, oldest first */
+    struct list link;        /* in queues.due or queues.waiting */
+    uint64_t away, parked;   /* requests in these states */
+    size_t kept_bytes;       /* of replies that wait for earlier requests */
+    struct exec_route route; /* of the requests that are away */
     /* reads/read.c */
     struct list reads;      /* requests that wait there, oldest first */
     struct list reads_link; /* in reads.sessions */
@@ -172,14 +177,6 @@ static inline void exec_request_init(struct exec_request *request, const struct 
 void exec_session_init(struct executor *executor, struct exec_session *session);
 /* The owner of the session goes. `begin` and `raw` are not called any more; `end` still is, once per request. */
 void exec_session_detach(struct executor *executor, struct exec_session *session);
-/* The read mode of requests that are submitted from now on. `stale_max_us` 0: no bound. Default: linearizable. */
-void exec_session_set_mode(struct exec_session *session, enum exec_read_mode mode, uint64_t stale_max_us);
-/* The database of single commands that are submitted from now on. Default: 0. */
-void exec_session_select(struct exec_session *session, unsigned database);
-/* The user of requests that are submitted from now on. Default: all zero. */
-void exec_session_set_user(struct exec_session *session, struct exec_user user);
-/* The newest revision that the session has seen. */
-uint64_t exec_session_revision(const struct exec_session *session);
 /* The session has seen this revision, perhaps through another session. */
 static inline void exec_session_saw(struct exec_session *session, uint64_t revision)
 {

@@ -100,12 +100,17 @@ static inline bool meter_begin(struct meter *meter, unsigned row)
 }
 void meter_start(struct meter *meter);
 
+static inline bool meter_is_timing(const struct meter *meter)
+{
+    return meter->since_ns != 0;
+}
+
 /* True: the call was timed, and meter_stop must follow. */
 static inline bool meter_end(struct meter *meter, bool failed)
 {
     meter->row->calls++;
     meter->row->failed += failed;
-    return meter->since_ns != 0;
+    return meter_is_timing(meter);
 }
 /* Of the call that is being executed, if its reply ends there. */
 static inline size_t meter_reply_bytes(const struct meter *meter, size_t reply_end)
@@ -113,14 +118,21 @@ static inline size_t meter_reply_bytes(const struct meter *meter, size_t reply_e
     return reply_end > meter->reply_begin ? reply_end - meter->reply_begin : 0; /* the client may be gone */
 }
 
-/* After every call: sets its sizes, and tells `large` of it if it is. */
-static inline void meter_weigh(struct meter *meter, struct meter_call *call, size_t reply_bytes)
+/* Sets the sizes of the call. */
+static inline bool meter_is_large(const struct meter *meter, struct meter_call *call, size_t reply_bytes)
 {
     call->reply_bytes = reply_bytes;
+    call->request_bytes = 0;
     for (unsigned i = 0; i < call->argc; i++) {
         call->request_bytes += call->argv[i].iov_len;
     }
-    if (call->request_bytes >= meter->large_request_bytes || call->reply_bytes >= meter->large_reply_bytes) {
+    return call->request_bytes >= meter->large_request_bytes || call->reply_bytes >= meter->large_reply_bytes;
+}
+
+/* After a call: sets its sizes, and tells `large` of it if it is. */
+static inline void meter_weigh(struct meter *meter, struct meter_call *call, size_t reply_bytes)
+{
+    if (meter_is_large(meter, call, reply_bytes)) {
         meter->large(meter->ctx, call);
     }
 }

@@ -75,7 +75,7 @@ static bool has_after(const struct pending *p)
     return p->after.capacity > 0 || p->after.failed;
 }
 
-static void pending_free(struct spares *spare, struct pending *p)
+static inline void pending_free(struct spares *spare, struct pending *p)
 {
     if (has_after(p)) {
         resp_buffer_fini(&p->after);

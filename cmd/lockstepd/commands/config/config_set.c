@@ -328,7 +328,7 @@ static void begin_cb(struct wait *wait)
 static bool is_shown(struct session *s)
 {
     struct sessions *owner = s->owner;
-    bool shown = store_revision(group_store(owner->first_group)) >= exec_session_revision(&s->first.exec);
+    bool shown = store_revision(group_store(owner->first_group)) >= s->first.exec.revision;
 
     for (unsigned i = 1; i < node_groups(owner->node) && shown; i++) {
         struct group *group = node_group(owner->node, i);

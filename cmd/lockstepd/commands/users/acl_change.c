@@ -54,7 +54,7 @@ static bool answer_cb(struct wait *wait, bool late)
     if (change->done_ms == 0) {
         return false;
     }
-    const bool applied = store_revision(group_store(owner->first_group)) >= exec_session_revision(&s->first.exec);
+    const bool applied = store_revision(group_store(owner->first_group)) >= s->first.exec.revision;
     if (change->error[0] == '\0' && !applied && uv_now(owner->loop) < change->done_ms + APPLIED_MS_MAX) {
         return false;
     }

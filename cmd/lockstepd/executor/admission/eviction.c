@@ -44,9 +44,9 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
 
     const uint64_t before = ex->writes.queue_bytes;
 
-    exec_session_select(&ex->own, victim->database);
+    ex->own.database = victim->database;
     (void)executor_command(ex, argv, 3, EXECUTOR_DROP);
-    exec_session_select(&ex->own, 0);
+    ex->own.database = 0;
     if (ex->writes.queue_bytes <= before) {
         return false; /* no batch has taken it */
     }

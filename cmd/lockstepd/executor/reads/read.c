@@ -32,10 +32,15 @@ static struct exec_request *take_oldest(struct exec_session *s)
     return read;
 }
 
-void reads_to_riders(struct exec_session *s, struct exec_batch *batch)
+void reads_to_riders(struct exec_request *write)
 {
+    struct exec_session *s = write->session;
+
     while (!list_empty(&s->reads)) {
-        batch_ride(batch, take_oldest(s));
+        struct exec_request *read = take_oldest(s);
+        queue_hand_out(read, EXEC_RIDER);
+        s->executor->stats.reads_riding++;
+        list_push(&write->link, &read->link);
     }
 }
 
@@ -220,7 +225,8 @@ void read_execute(struct executor *ex, struct exec_session *s, const struct stor
     if (meter != NULL && ex->work.gave_up) {
         meter_undo(meter);
     } else if (meter != NULL) {
-        exec_meter_end(ex, &(struct exec_metered){s, ex->work.request, in, reply});
+        const struct meter_call call = {.session = s, .command = in->command, .argv = in->argv, .argc = in->argc};
+        exec_meter_end(ex, ex->work.request, call, reply);
     }
     exec_session_saw(s, store_revision(store));
 }

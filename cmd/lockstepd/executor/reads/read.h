@@ -13,8 +13,6 @@
 
 #include "cmd/lockstepd/executor/queue.h"
 
-struct exec_batch;
-
 struct reads {
     struct list sessions;       /* that have waiting reads */
     uint64_t rounds, confirmed; /* the newest round that was begun, and the newest that was confirmed */
@@ -25,8 +23,8 @@ struct reads {
 void read_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* The read has a record, and waits in this state for the round or the index `number`. */
 void read_wait(struct executor *ex, struct exec_request *request, enum exec_state state, uint64_t number);
-/* A write of the session goes to `batch`: the session's waiting reads become riders in front of it. */
-void reads_to_riders(struct exec_session *session, struct exec_batch *batch);
+/* The write has gone into a batch: the waiting reads of its session become riders in front of it. */
+void reads_to_riders(struct exec_request *write);
 /* Answer the reads whose time has come. */
 void reads_answer(struct executor *ex);
 /* Is there such a read? */

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/executor/remote/forward.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/level1.h"
@@ -29,7 +28,7 @@ struct exec_request *forward_find(struct executor *ex, uint64_t peer, uint64_t n
 {
     struct exec_request *request = ring_get(ring_of(ex, number), number);
 
-    return request != NULL && request->session->route == peer ? request : NULL;
+    return request != NULL && request->session->route.node == peer ? request : NULL;
 }
 
 static void report(struct executor *ex, struct exec_request *request, enum exec_outcome outcome)
@@ -70,25 +69,24 @@ static void send_frame(struct executor *ex)
     resp_buffer_clear(&f->frame);
 }
 
-/* Begin another frame, unless this one takes `len` more bytes for this leader. */
-static void choose_frame(struct executor *ex, uint64_t leader, size_t len)
+/* Begin another frame, unless this one takes `len` more bytes on this route. */
+static inline void choose_frame(struct executor *ex, const struct exec_route *to, size_t len)
 {
     struct forward *f = &ex->forward;
     const bool numbers = recovery_is_on(ex);
-    const struct wire_route route = {.term = replica_term(ex->replica),
-                                     .prefixes = ex->ownership.digest,
+    const struct wire_route route = {.term = to->term,
+                                     .prefixes = to->prefixes,
                                      .node_session = numbers ? ex->recovery.session : 0,
-                                     .floor = numbers ? ex->recovery.floor : 0,
-                                     .wants = f->route.wants};
+                                     .floor = numbers ? to->floor : 0};
 
-    if (f->frame_peer != leader || memcmp(&f->route, &route, sizeof route) != 0 ||
+    if (f->frame_peer != to->node || f->route.term != route.term || f->route.prefixes != route.prefixes ||
+        f->route.node_session != route.node_session || f->route.floor != route.floor ||
         f->frame.len + len > WIRE_FRAME_BYTES) {
         send_frame(ex);
     }
     if (f->frame_count == 0) {
-        f->frame_peer = leader;
+        f->frame_peer = to->node;
         f->route = route;
-        f->route.wants = 0;
         f->frame_plain = f->next;
         f->frame_numbered = ex->recovery.next;
         f->frame_deadline_us = exec_now_us(ex) + (uint64_t)ex->config.forward_timeout_ms * 1000;
@@ -126,7 +124,7 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
         queue_refuse(request, request->record == NULL ? ERROR_NO_MEMORY : ERROR_TOO_BIG);
         return;
     }
-    choose_frame(ex, request->session->route, request->record->len);
+    choose_frame(ex, &request->session->route, request->record->len);
     const bool numbered = f->route.node_session != 0 && exec_is_write(request->command);
     request->number = numbered ? recovery_next_number(&ex->recovery) : f->next++;
     request->deadline_us = f->frame_deadline_us;
@@ -150,7 +148,9 @@ void forward_fence(struct executor *ex, uint64_t leader)
     struct store_record *record = store_record_new(&(struct store_request){.command = NULL});
 
     if (record != NULL) {
-        choose_frame(ex, leader, record->len);
+        const struct exec_route route = {leader, replica_term(ex->replica), ex->ownership.digest, ex->recovery.floor,
+                                         0};
+        choose_frame(ex, &route, record->len);
         wire_request_append(&f->frame, &(struct wire_request){.number = recovery_next_number(&ex->recovery),
                                                               .session = f->fences,
                                                               .proto = 2,
@@ -191,7 +191,7 @@ static void declined(struct executor *ex, struct exec_request *request, enum exe
         request->may_be_executed = true; /* 0.2.0 also declines commands with IDMP that it has proposed */
     }
     if (outcome == EXEC_NOT_LEADER) {
-        route_declined(ex, s->route, s->route_term);
+        route_declined(ex, s->route.node, s->route.term);
     }
     report(ex, request, outcome);
 }
@@ -256,7 +256,7 @@ static bool is_at_leader(const struct executor *ex, const struct exec_request *r
 {
     const struct exec_session *s = request->session;
 
-    return s->route == route_leader(ex) && s->route_term == replica_term(ex->replica);
+    return s->route.node == route_leader(ex) && s->route.term == replica_term(ex->replica);
 }
 
 /* For a request whose reply will not come, and which this node's log will not show. */
@@ -276,13 +276,13 @@ static bool is_late(const struct executor *ex, const struct exec_request *reques
 {
     const struct exec_session *s = request->session;
     const uint64_t patience_us = (uint64_t)ex->config.forward_timeout_ms * 1000;
-    const uint64_t awaited = is_numbered(request->number) ? route_leader(ex) : s->route;
+    const uint64_t awaited = is_numbered(request->number) ? route_leader(ex) : s->route.node;
 
     if (now_us < request->deadline_us ||
         (ex->forward.busy_peer == awaited && now_us < ex->forward.busy_us + patience_us)) {
         return false;
     }
-    return !is_at_leader(ex, request) || (!stops_apply_to(s, s->route) && now_us >= s->alive_us + patience_us);
+    return !is_at_leader(ex, request) || (!stops_apply_to(s, s->route.node) && now_us >= s->alive_us + patience_us);
 }
 
 static void check_deadlines(struct executor *ex, const struct ring *ring, uint64_t now_us)
@@ -311,13 +311,13 @@ void forward_replies_lost(struct executor *ex, uint64_t peer)
     const uint64_t sent_end = ex->forward.frame_count > 0 ? ex->forward.frame_plain : plain->end;
     for (uint64_t number = plain->first; number < sent_end && !ring_is_empty(plain); number++) {
         struct exec_request *request = ring_get(plain, number);
-        if (request != NULL && request->session->route == peer) {
+        if (request != NULL && request->session->route.node == peer) {
             give_up(ex, request, EXEC_NOT_LEADER);
         }
     }
     for (uint64_t number = open->first; number < open->end && !has_writes; number++) {
         const struct exec_request *write = ring_get(open, number);
-        has_writes = write != NULL && (write->session->route == peer || peer == replica_leader(ex->replica));
+        has_writes = write != NULL && (write->session->route.node == peer || peer == replica_leader(ex->replica));
     }
     if (has_writes) {
         recovery_doubt(ex);
@@ -347,7 +347,7 @@ void forward_leader_changed(struct executor *ex)
     send_frame(ex);
     for (uint64_t number = plain->first; number < plain->end && leader != 0; number++) {
         struct exec_request *request = ring_get(plain, number);
-        if (request != NULL && request->session->route != leader && request->deadline_us > grace_us) {
+        if (request != NULL && request->session->route.node != leader && request->deadline_us > grace_us) {
             request->deadline_us = grace_us;
         }
     }

@@ -372,7 +372,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     if (ex->draining) {
         queue_report(&q->request, EXEC_NOT_LEADER);
     } else {
-        exec_admit(ex, &q->request, in);
+        route_request(ex, &q->request, in);
     }
 }
 

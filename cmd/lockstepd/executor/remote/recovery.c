@@ -22,11 +22,6 @@ void recovery_fini(struct executor *ex)
     ring_fini(&ex->recovery.open);
 }
 
-bool recovery_is_on(const struct executor *ex)
-{
-    return replica_feature_level(ex->replica) >= STORE_LEVEL_STAMPS;
-}
-
 static uint64_t doubt_deadline_us(const struct executor *ex)
 {
     return exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 1000 * RECOVERY_TIMEOUTS;
@@ -35,7 +30,7 @@ static uint64_t doubt_deadline_us(const struct executor *ex)
 bool recovery_open(struct executor *ex, struct exec_request *write)
 {
     struct recovery *r = &ex->recovery;
-    const uint64_t term = write->session->route_term;
+    const uint64_t term = write->session->route.term;
 
     assert((write->number & RECOVERY_NUMBERED) != 0);
     if (!ring_put(&r->open, write)) {

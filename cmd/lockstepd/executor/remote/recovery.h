@@ -34,8 +34,6 @@ struct recovery {
 void recovery_init(struct executor *ex);
 void recovery_fini(struct executor *ex);
 
-/* Does the feature level allow numbers? */
-bool recovery_is_on(const struct executor *ex);
 static inline uint64_t recovery_next_number(struct recovery *recovery)
 {
     return recovery->next++;

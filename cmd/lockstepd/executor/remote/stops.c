@@ -32,11 +32,11 @@ void stops_look_at(struct executor *ex, struct exec_session *s)
         return;
     }
     struct stop *stop = malloc(sizeof *stop);
-    if (stop == NULL || !wire_send(ex->config.env, s->route, WIRE_STOP, s->id, 0, NULL)) {
+    if (stop == NULL || !wire_send(ex->config.env, s->route.node, WIRE_STOP, s->id, 0, NULL)) {
         free(stop); /* the next reply is another chance */
         return;
     }
-    *stop = (struct stop){.session = s, .session_id = s->id, .peer = s->route, .term = s->route_term};
+    *stop = (struct stop){.session = s, .session_id = s->id, .peer = s->route.node, .term = s->route.term};
     list_push(&ex->stops.all, &stop->link);
     s->stop = stop;
 }
@@ -51,7 +51,7 @@ static bool is_needed(const struct stop *stop)
 {
     const struct exec_session *s = stop->session;
 
-    return s != NULL && s->away > 0 && s->route == stop->peer && s->route_term == stop->term &&
+    return s != NULL && s->away > 0 && s->route.node == stop->peer && s->route.term == stop->term &&
            s->backlog(s) > GO_BYTES;
 }
 

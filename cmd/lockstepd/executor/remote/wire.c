@@ -77,11 +77,24 @@ enum { CALL_SAMPLE = 1u << 0, CALL_FAILED = 1u << 1, CALL_SCRIPTED = 1u << 2, CA
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
-static void pad(struct resp_buffer *items, size_t len)
+static size_t padded(size_t len)
 {
-    static const char zeros[8];
+    return (len + 7) & ~(size_t)7;
+}
 
-    resp_buffer_append(items, zeros, (8 - len % 8) % 8);
+/* Append an item with room for `len` bytes, which the caller writes to the place returned. NULL: out of memory. */
+static inline char *append_item(struct resp_buffer *items, const void *item, size_t len)
+{
+    const size_t fixed = sizeof(struct request_item), bytes = fixed + padded(len);
+    char *to = resp_buffer_reserve(items, bytes);
+
+    if (to == NULL) {
+        return NULL;
+    }
+    memset(to + bytes - 8, 0, 8); /* the padding */
+    memcpy(to, item, fixed);
+    items->len += bytes;
+    return to + fixed;
 }
 
 void wire_request_append(struct resp_buffer *items, const struct wire_request *request)
@@ -96,11 +109,14 @@ void wire_request_append(struct resp_buffer *items, const struct wire_request *r
                                       .flags =
                                           (uint16_t)((request->recorded ? RECORDED_WANTED : 0) |
                                                      (has_user ? (uint32_t)request->user.mark : 0) << USER_MARK_SHIFT)};
+    char *to = append_item(items, &item, item.len);
 
-    resp_buffer_append(items, &item, sizeof item);
-    resp_buffer_append(items, &request->user.id, user_len);
-    resp_buffer_append(items, request->bytes, request->len);
-    pad(items, request->len);
+    if (to != NULL && has_user) {
+        memcpy(to, &request->user.id, sizeof request->user.id);
+    }
+    if (to != NULL && request->len > 0) {
+        memcpy(to + user_len, request->bytes, request->len);
+    }
 }
 
 size_t wire_reply_begin(struct resp_buffer *items)
@@ -108,7 +124,7 @@ size_t wire_reply_begin(struct resp_buffer *items)
     static const struct reply_item empty;
     const size_t at = items->len;
 
-    resp_buffer_append(items, &empty, sizeof empty);
+    (void)append_item(items, &empty, 0);
     return at;
 }
 
@@ -131,9 +147,10 @@ void wire_reply_end(struct resp_buffer *items, size_t at, const struct wire_repl
                                     .flags = flag_of(reply->outcome) | (reply->recorded ? RECORDED : 0) |
                                              (reply->has_written ? HAS_WRITTEN : 0) |
                                              (uint32_t)reply->clears << CLEARS_SHIFT};
+    static const char zeros[8];
 
     memcpy(items->data + at, &item, sizeof item);
-    pad(items, item.len);
+    resp_buffer_append(items, zeros, padded(item.len) - item.len);
 }
 
 void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc)
@@ -148,13 +165,15 @@ void wire_call_append(struct resp_buffer *items, const struct wire_call *call, c
     for (unsigned i = 0; i < argc; i++) {
         item.len += (uint32_t)(sizeof(uint32_t) + argv[i].iov_len);
     }
-    resp_buffer_append(items, &item, sizeof item);
-    for (unsigned i = 0; i < argc; i++) {
+    char *to = append_item(items, &item, item.len);
+    for (unsigned i = 0; i < argc && to != NULL; i++) {
         const uint32_t len = (uint32_t)argv[i].iov_len;
-        resp_buffer_append(items, &len, sizeof len);
-        resp_buffer_append(items, argv[i].iov_base, len);
+        memcpy(to, &len, sizeof len);
+        if (len > 0) {
+            memcpy(to + sizeof len, argv[i].iov_base, len);
+        }
+        to += sizeof len + len;
     }
-    pad(items, item.len);
 }
 
 bool wire_send(struct env *env, uint64_t peer, enum wire_type type, uint64_t subject, uint32_t count,
@@ -219,7 +238,7 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
 }
 
 /* The fixed part of an item, which ends with the length of what follows and 4 more bytes. */
-static const uint8_t *next_item(struct wire_reader *reader, void *item, uint32_t *len)
+static inline const uint8_t *next_item(struct wire_reader *reader, void *item, uint32_t *len)
 {
     const size_t fixed = sizeof(struct request_item);
 
@@ -228,13 +247,12 @@ static const uint8_t *next_item(struct wire_reader *reader, void *item, uint32_t
     }
     memcpy(item, reader->at, fixed);
     memcpy(len, reader->at + offsetof(struct request_item, len), sizeof *len);
-    const size_t padded = ((size_t)*len + 7) & ~(size_t)7;
-    if (reader->left - fixed < padded) {
+    if (reader->left - fixed < padded(*len)) {
         return NULL;
     }
     const uint8_t *bytes = reader->at + fixed;
-    reader->at += fixed + padded;
-    reader->left -= fixed + padded;
+    reader->at += fixed + padded(*len);
+    reader->left -= fixed + padded(*len);
     reader->count--;
     return bytes;
 }

@@ -41,7 +41,7 @@ enum wire_form {
     WIRE_COMMAND_LEVEL1, /* level1.h */
     WIRE_TRANSACTION_LEVEL1,
     WIRE_RECORD,     /* a struct store_record */
-    WIRE_USER_RECORD /* the same behind the id of a user (exec_session_set_user). Since feature level 3 */
+    WIRE_USER_RECORD /* the same behind the id of a user (exec_session.user). Since feature level 3 */
 };
 
 /* What all requests of a frame have in common. */

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
+#include "store/once.h"
 
 void route_init(struct executor *ex)
 {
@@ -148,27 +149,28 @@ static bool route_to_own_copy(struct executor *ex, struct exec_request *request,
 {
     struct exec_session *s = request->session;
     const bool own_copy = leader != ex->config.id || request->mode == EXEC_STALE;
-    const bool in_order = s->away == 0 || (s->route == ex->config.id && s->route_term == 0);
+    const bool in_order = s->away == 0 || (s->route.node == ex->config.id && s->route.term == 0);
 
     if (!own_copy || !in_order || request->asks_leader || ex->stopping || !local_read_submit(ex, request, in)) {
         return false;
     }
-    s->route = ex->config.id; /* term 0: this node's own copy, whoever leads */
-    s->route_term = 0;
+    s->route = (struct exec_route){.node = ex->config.id}; /* whoever leads */
     return true;
 }
 
-/* Would the request take another route than the last one of its session? It could overtake requests that the leader
- * declines because they were judged by other prefixes or rules, or that were lost with a link. */
-static bool is_other_route(const struct executor *ex, const struct exec_request *request, uint64_t leader)
+static inline struct exec_route route_of(const struct executor *ex, const struct exec_request *request, uint64_t leader)
 {
-    const struct exec_session *s = request->session;
+    return (struct exec_route){leader, replica_term(ex->replica), ex->ownership.digest, ex->recovery.floor,
+                               request->user.mark};
+}
 
-    if (s->route != leader || s->route_term != replica_term(ex->replica)) {
-        return true;
-    }
-    return leader != ex->config.id && (s->route_prefixes != ex->ownership.digest ||
-                                       s->route_floor != ex->recovery.floor || s->route_mark != request->user.mark);
+/* A request on another route than the last one of its session could overtake requests that the leader declines because
+ * they were judged by other prefixes or rules, or that were lost with a link. */
+static inline bool is_other_route(const struct executor *ex, const struct exec_route *last, struct exec_route next)
+{
+    return last->node != next.node || last->term != next.term ||
+           (next.node != ex->config.id &&
+            (last->prefixes != next.prefixes || last->floor != next.floor || last->mark != next.mark));
 }
 
 /* Nothing before the request is parked. */
@@ -187,9 +189,10 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     if (obstacle == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
         return;
     }
+    const struct exec_route route = route_of(ex, request, leader);
     if (leader == 0 && (obstacle == EXEC_UNDECIDED || obstacle == EXEC_FROZEN)) {
         obstacle = EXEC_NO_LEADER; /* and without one, prefixes stay as they are */
-    } else if (obstacle == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, request, leader)) {
+    } else if (obstacle == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, &s->route, route)) {
         obstacle = EXEC_BEHIND;
     } else if (obstacle == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
         obstacle = EXEC_NOT_LEADER;
@@ -200,11 +203,7 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
         put_off(ex, request, in, obstacle);
         return;
     }
-    s->route = leader;
-    s->route_term = replica_term(ex->replica);
-    s->route_prefixes = ex->ownership.digest;
-    s->route_floor = ex->recovery.floor;
-    s->route_mark = request->user.mark;
+    s->route = route;
     if (leader != ex->config.id) {
         forward_submit(ex, request, in);
     } else if (!is_write) {
@@ -216,7 +215,12 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
 
 void route_request(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    if (request->session->parked > 0) {
+    const uint64_t keep_ms = store_request_keep_ms(in);
+
+    request->expires_us = keep_ms > 0 ? exec_now_us(ex) + keep_ms * 1000 / 2 : 0;
+    if (ex->draining) {
+        queue_refuse(request, ex->retired ? ERROR_RETIRED : ERROR_STOPPING);
+    } else if (request->session->parked > 0) {
         put_off(ex, request, in, EXEC_BEHIND);
     } else {
         route_one(ex, request, in);
@@ -230,7 +234,8 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
 static bool would_be_declined(const struct executor *ex, const struct exec_request *request)
 {
     return (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES) &&
-           request->session->away == 0 && !is_other_route(ex, request, route_leader(ex)) &&
+           request->session->away == 0 &&
+           !is_other_route(ex, &request->session->route, route_of(ex, request, route_leader(ex))) &&
            exec_now_us(ex) < request->patience_us;
 }
 

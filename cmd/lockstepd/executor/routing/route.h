@@ -25,7 +25,7 @@ uint64_t route_leader(const struct executor *ex);
 /* On a leader: may users and prefixes change by entries that it has not applied? Their clients may have the reply
  * already, from another node. */
 bool route_awaits_log(const struct executor *ex);
-/* Route a new request: execute it here, forward it, park it or refuse it. */
+/* Route a request that queue_add has got: execute it here, forward it, park it or refuse it. */
 void route_request(struct executor *ex, struct exec_request *request, const struct store_request *input);
 
 /* The node that led in `term` has declined a request, because it does not lead any more. */

@@ -10,12 +10,16 @@
 
 /* --- Pausing ------------------------------------------------------------------------------------------------------ */
 
-void exec_meter_report(const struct exec_metered *done, const struct meter_call *call)
+void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed)
 {
-    const bool failed = done->reply != NULL && done->reply->has_error;
-
-    calls_report(done->request, (struct wire_call){.ns = call->ns, .is_sample = call->is_sample, .failed = failed},
-                 call->argv, call->argc);
+    meter_weigh(meter, call, call->reply_bytes);
+    if (meter_end(meter, failed)) {
+        meter_stop(meter, call);
+    }
+    if (call->session->reports) {
+        calls_report(request, (struct wire_call){.ns = call->ns, .is_sample = call->is_sample, .failed = failed},
+                     call->argv, call->argc);
+    }
 }
 
 void exec_switch_stack(struct executor *ex, struct coroutine *coroutine)

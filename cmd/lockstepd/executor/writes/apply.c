@@ -86,8 +86,8 @@ static void executed_cb(void *ctx, const struct store_command *command, const st
     const struct applying *a = ctx;
 
     if (a->is_metered) {
-        const struct store_request in = {.command = command, .argv = argv, .argc = argc};
-        exec_meter_end(a->executor, &(struct exec_metered){a->request->session, a->request, &in, a->sink});
+        const struct meter_call call = {.session = a->request->session, .command = command, .argv = argv, .argc = argc};
+        exec_meter_end(a->executor, a->request, call, a->sink);
     }
 }
 

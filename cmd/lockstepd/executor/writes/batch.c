@@ -39,20 +39,6 @@ void batch_free(struct exec_batch *batch)
 
 /* --- Filling ------------------------------------------------------------------------------------------------------ */
 
-enum store_status batch_add(struct exec_batch *batch, const struct store_request *in)
-{
-    const enum store_status status = store_batch_add_request(&batch->commands, in);
-
-    if (status == STORE_OK) {
-        const size_t entry_bytes = store_batch_bytes(&batch->commands);
-        batch->bytes += entry_bytes - batch->entry_bytes + BATCH_COMMAND_BYTES;
-        batch->entry_bytes = entry_bytes;
-        batch->scripts += store_request_has_script(in) ? 1 : 0;
-        batch->changes_users = batch->changes_users || store_changes_users(in->command);
-    }
-    return status;
-}
-
 static uint64_t earlier(uint64_t a_us, uint64_t b_us)
 {
     return a_us == 0 || b_us < a_us ? b_us : a_us;
@@ -64,22 +50,25 @@ static bool is_from_client(const struct executor *ex, const struct exec_request 
     return request->session != &ex->own && !request->has_waited;
 }
 
-void batch_append(struct exec_batch *batch, struct exec_request *request)
+enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *in)
 {
+    const size_t before = batch->commands.len;
+    const enum store_status status = store_batch_add_request(&batch->commands, in);
+
+    if (status != STORE_OK) {
+        return status;
+    }
+    batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
+    batch->scripts += store_request_has_script(in) ? 1 : 0;
+    batch->changes_users = batch->changes_users || store_changes_users(in->command);
+    batch->clients += is_from_client(batch->executor, request);
     if (request->expires_us != 0) {
         batch->expires_us = earlier(batch->expires_us, request->expires_us);
     }
     queue_hand_out(request, EXEC_WRITE);
     request->is_answered = false;
-    batch->clients += is_from_client(batch->executor, request);
     list_push(&batch->requests, &request->link);
-}
-
-void batch_ride(struct exec_batch *batch, struct exec_request *request)
-{
-    queue_hand_out(request, EXEC_RIDER);
-    batch->executor->stats.reads_riding++;
-    list_push(&batch->requests, &request->link);
+    return STORE_OK;
 }
 
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level)
@@ -105,9 +94,7 @@ static void move_command(struct exec_batch *from, struct exec_request *request, 
 {
     from->clients -= is_from_client(from->executor, request) ? 1 : 0;
     from->count--;
-    if (batch_add(to, in) == STORE_OK) {
-        batch_append(to, request);
-    } else {
+    if (batch_add(to, request, in) != STORE_OK) {
         queue_refuse(request, ERROR_NO_MEMORY);
     }
 }

@@ -20,7 +20,6 @@ struct exec_batch {
     struct store_batch commands; /* the entry while it grows ... */
     void *data;                  /* ... and when it is sealed. What is proposed belongs to the replica */
     size_t len;
-    size_t entry_bytes;  /* of the entry so far */
     size_t bytes;        /* what the commands count for in the queue */
     uint64_t number;     /* admission/admission.c: later batches have greater ones ... */
     uint64_t growth;     /* ... and what the commands may add to the data beyond `bytes` */
@@ -55,12 +54,9 @@ struct exec_batch *batch_new(struct executor *ex);
 /* No request is left in the batch. */
 void batch_free(struct exec_batch *batch);
 
-/* Add a command to the entry; the request itself follows with batch_append. STORE_FULL: the entry takes no more. */
-enum store_status batch_add(struct exec_batch *batch, const struct store_request *input)
+/* Add a write with its command. STORE_FULL: the entry takes no more. After an error the request is untouched. */
+enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *input)
     __attribute__((warn_unused_result));
-void batch_append(struct exec_batch *batch, struct exec_request *request);
-/* Add a read that takes effect behind all that is in the batch now. */
-void batch_ride(struct exec_batch *batch, struct exec_request *request);
 /* Finish the entry, unless that has been done. False: out of memory. */
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
 /* Has a command waited for so long that the reply of its first run may be gone? Then it could run a second time. */

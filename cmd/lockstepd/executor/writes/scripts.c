@@ -141,7 +141,9 @@ static enum store_trial_result run_metered(struct executor *ex, const struct exe
     if (is_done && request->command == NULL) {
         count_transaction(meter, s->request, request);
     } else if (is_done) {
-        exec_meter_end(ex, &(struct exec_metered){session, s->request, request, &s->batch->replies.reply});
+        const struct meter_call call = {
+            .session = session, .command = request->command, .argv = request->argv, .argc = request->argc};
+        exec_meter_end(ex, s->request, call, &s->batch->replies.reply);
     } else {
         meter_undo(meter);
     }

@@ -27,38 +27,32 @@ bool writes_open(struct executor *ex)
     return ex->writes.open != NULL;
 }
 
-static enum store_status add_to_open(struct executor *ex, const struct store_request *in, uint64_t growth)
-{
-    struct writes *w = &ex->writes;
-    const size_t before = w->open->bytes;
-    const enum store_status status = batch_add(w->open, in);
-    const size_t bytes = w->open->bytes - before;
-
-    w->queue_bytes += bytes;
-    if (bytes > STORE_GROWTH_PLAIN_BYTES || (growth > 0 && status == STORE_OK)) {
-        admission_taken(ex, in, growth);
-    }
-    return status;
-}
-
 /* Add to the open batch, or to a new one if that is full. */
-static enum store_status add(struct executor *ex, const struct store_request *in, uint64_t growth)
+static enum store_status add(struct executor *ex, struct exec_request *request, const struct store_request *in,
+                             uint64_t growth)
 {
     struct writes *w = &ex->writes;
+    enum store_status status = STORE_FULL;
+    size_t bytes = 0;
 
-    if (w->open != NULL && (w->open->entry_bytes >= ex->config.batch_bytes_max ||
-                            store_batch_count(&w->open->commands) == STORE_STAMPS_RECORDS_MAX)) {
-        close_open(w);
-    }
-    enum store_status status;
-    do {
-        status = writes_open(ex) ? add_to_open(ex, in, growth) : STORE_NO_MEMORY;
-        if (status == STORE_FULL) { /* an empty batch never is */
+    while (status == STORE_FULL) { /* an empty batch never is */
+        if (!writes_open(ex)) {
+            return STORE_NO_MEMORY;
+        }
+        struct exec_batch *batch = w->open;
+        const size_t before = batch->bytes;
+        const bool is_full = batch->commands.count == STORE_STAMPS_RECORDS_MAX ||
+                             (batch->commands.count > 0 && batch->commands.len >= ex->config.batch_bytes_max);
+        status = is_full ? STORE_FULL : batch_add(batch, request, in);
+        bytes = batch->bytes - before;
+        if (status == STORE_FULL) {
             close_open(w);
         }
-    } while (status == STORE_FULL);
-    if (status != STORE_OK && w->open != NULL && store_batch_count(&w->open->commands) == 0 &&
-        list_empty(&w->open->requests)) {
+    }
+    w->queue_bytes += bytes;
+    if (status == STORE_OK && (bytes > STORE_GROWTH_PLAIN_BYTES || growth > 0)) {
+        admission_taken(ex, in, growth);
+    } else if (list_empty(&w->open->requests)) {
         batch_free(w->open); /* don't propose an empty entry */
         w->open = NULL;
     }
@@ -93,7 +87,6 @@ static const char *admit(struct executor *ex, const struct store_request **in, s
 
 bool write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct writes *w = &ex->writes;
     struct store_recall recall;
     uint64_t growth = 0;
 
@@ -114,7 +107,7 @@ bool write_submit(struct executor *ex, struct exec_request *request, const struc
         queue_refuse(request, error);
         return true;
     }
-    const enum store_status status = add(ex, in, growth);
+    const enum store_status status = add(ex, request, in, growth);
     if (status != STORE_OK && growth > 0) {
         admission_not_taken(ex);
     }
@@ -125,11 +118,8 @@ bool write_submit(struct executor *ex, struct exec_request *request, const struc
         return true;
     }
     if (!list_empty(&request->session->reads)) {
-        /* Reads of the session that wait must not see this command, so they ride in front of it. Only now is it known
-         * in which batch. */
-        reads_to_riders(request->session, w->open);
+        reads_to_riders(request); /* they must not see this command */
     }
-    batch_append(w->open, request);
     if (ex->added != NULL) {
         ex->added(ex->added_ctx, ex, in);
     }

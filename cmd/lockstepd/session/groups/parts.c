@@ -60,7 +60,8 @@ static void part_set_mode(struct session_part *part)
 {
     const struct session *s = part->session;
 
-    exec_session_set_mode(&part->exec, as_new_as_watched(s, s->read_mode), s->stale_max_us);
+    part->exec.mode = as_new_as_watched(s, s->read_mode);
+    part->exec.stale_max_us = s->stale_max_us;
 }
 
 static void part_init(struct session_part *part, struct session *s, struct group *group, struct executor *executor)
@@ -76,8 +77,8 @@ static void part_init(struct session_part *part, struct session *s, struct group
     part->exec.owner = &owner;
     part->exec.backlog = backlog_cb;
     part_set_mode(part);
-    exec_session_select(&part->exec, s->database);
-    exec_session_set_user(&part->exec, s->first.exec.user);
+    part->exec.database = s->database;
+    part->exec.user = s->first.exec.user;
 }
 
 void parts_init(struct session *s)
@@ -125,14 +126,14 @@ void parts_select(struct session *s, unsigned database)
 {
     s->database = database;
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        exec_session_select(&part->exec, database);
+        part->exec.database = database;
     }
 }
 
 void parts_set_user(struct session *s, struct exec_user user)
 {
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        exec_session_set_user(&part->exec, user);
+        part->exec.user = user;
     }
 }
 
@@ -192,7 +193,8 @@ static bool take_token(struct session *s, struct iovec token)
         uint64_t revision;
         if (!token_find(token, part->group, &revision)) {
             part->is_unnamed = true;
-            exec_session_set_mode(&part->exec, EXEC_LINEARIZABLE, 0);
+            part->exec.mode = EXEC_LINEARIZABLE;
+            part->exec.stale_max_us = 0;
         }
     }
     return true;
@@ -230,7 +232,8 @@ bool parts_adapt_read_mode(struct session *s, const struct store_command *comman
         mode = &linearizable;
     }
     if (mode != &own) {
-        exec_session_set_mode(&s->at->exec, as_new_as_watched(s, mode->mode), mode->stale_max_us);
+        s->at->exec.mode = as_new_as_watched(s, mode->mode);
+        s->at->exec.stale_max_us = mode->stale_max_us;
     }
     return mode != &own;
 }

@@ -32,7 +32,7 @@ void parts_free(struct session *session);
 
 /* Commands that are submitted from now on concern this database, in all groups. */
 void parts_select(struct session *session, unsigned database);
-/* As exec_session_set_user, in all groups. */
+/* Set exec_session.user in all groups. */
 void parts_set_user(struct session *session, struct exec_user user);
 /* Reads that are submitted from now on have this mode, in all groups. False: out of memory. */
 bool parts_set_read_mode(struct session *session, const struct read_mode *mode);

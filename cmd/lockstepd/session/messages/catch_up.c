@@ -56,7 +56,7 @@ static void aim(struct session *s)
 
     c->group = s->at->group;
     c->index = replica_read_local(group_replica(c->group), &received) ? received : 0;
-    c->revision = exec_session_revision(&s->at->exec);
+    c->revision = s->at->exec.revision;
 }
 
 /* The session's new wait ends when the aim is reached. */
@@ -86,8 +86,8 @@ static bool is_needed(const struct session *s, const struct client_request *requ
     if (s->read_mode != EXEC_LINEARIZABLE) {
         return false;
     }
-    return listens(s) || (arg_is(request->argv[0], "info") &&
-                          exec_session_revision(&s->at->exec) > store_revision(group_store(s->at->group)));
+    return listens(s) ||
+           (arg_is(request->argv[0], "info") && s->at->exec.revision > store_revision(group_store(s->at->group)));
 }
 
 bool catch_up_takes(struct session *s, struct client_request *request)
