@@ -9,7 +9,7 @@
 enum store_effect_kind {
     STORE_EFFECT_NONE,     /* there is nothing to repeat, or the key is gone */
     STORE_EFFECT_VALUE,    /* the key is a string, and has this value and deadline now */
-    STORE_EFFECT_COMMAND,  /* this command does the same to an equal key, on any Redis from version 6.2 on */
+    STORE_EFFECT_COMMAND,  /* this command does the same to an equal key, on any Redis from version 7.0 on */
     STORE_EFFECT_TOO_LARGE /* the value is too large to be repeated here: read the key */
 };
 

@@ -80,7 +80,7 @@ XGROUP CREATE stream h 500; XGROUP DESTROY stream h|XREADGROUP GROUP g c COUNT 1
 XACK stream g 999-9|XDEL stream 999-9|XADD stream * f v; XTRIM stream MAXLEN 99999999|XTRIM stream MINID 1
 XSETID stream 99999999999999-0|PUBLISH channel x|SPUBLISH channel x
 """
-# Why the cost of the rows that begin so may grow faster. docs/BENCHMARKS.md has the same.
+# Why the cost of the rows that begin so may grow faster.
 REASONS = {
     ("RENAME str",): "a string lies behind its name in one block, so RENAME copies it, and hashes it for the digest",
     ("COPY str", "BITOP"): "linear in both servers; the result gets new pages from the kernel, and is hashed for the digest",
