@@ -109,6 +109,16 @@ START_TEST(reals_with_seventeen_digits_as_redis)
 }
 END_TEST
 
+START_TEST(whole_reals_have_an_exponent_from_eighteen_digits_on)
+{
+    const double values[] = {0.0, -0.0, -7, 99999999999999984.0, -99999999999999984.0, 1e17};
+    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        resp_write_real(&out, 3, values[i]);
+    }
+    check_written(",0\r\n,-0\r\n,-7\r\n,99999999999999984\r\n,-99999999999999984\r\n,1e+17\r\n");
+}
+END_TEST
+
 START_TEST(reals_without_a_value)
 {
     resp_write_real(&out, 3, (double)INFINITY);
@@ -181,6 +191,7 @@ int main(void)
     tcase_add_test(tcase, nulls_by_protocol);
     tcase_add_test(tcase, aggregates_by_protocol);
     tcase_add_test(tcase, reals_with_seventeen_digits_as_redis);
+    tcase_add_test(tcase, whole_reals_have_an_exponent_from_eighteen_digits_on);
     tcase_add_test(tcase, reals_without_a_value);
     tcase_add_test(tcase, bools_by_protocol);
     tcase_add_test(tcase, verbatim_by_protocol);
