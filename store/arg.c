@@ -1,7 +1,6 @@
 #include "store/arg.h"
 
 #include <string.h>
-#include <strings.h>
 
 bool arg_integer(struct iovec arg, int64_t *value)
 {
@@ -35,9 +34,19 @@ bool arg_integer(struct iovec arg, int64_t *value)
     return true;
 }
 
+static unsigned lower(unsigned char c)
+{
+    return c >= 'A' && c <= 'Z' ? c | 0x20u : c;
+}
+
 bool arg_is(struct iovec arg, const char *word)
 {
-    return strlen(word) == arg.iov_len && strncasecmp(arg.iov_base, word, arg.iov_len) == 0;
+    const unsigned char *bytes = arg.iov_base;
+    size_t i = 0;
+    while (i < arg.iov_len && word[i] != '\0' && lower(bytes[i]) == lower((unsigned char)word[i])) {
+        i++; /* most words that a command tries differ in their first letter */
+    }
+    return i == arg.iov_len && word[i] == '\0';
 }
 
 bool arg_equal(struct iovec a, struct iovec b)
