@@ -91,14 +91,11 @@ struct replica_fsm_snapshots {
      * Until some load is installed, the replica asks for nothing but `time_ms`, which stays. Costs microseconds. Loop
      * thread only. */
     void (*load_displace)(void *load);
-    /* The next four functions touch nothing but the load. Any thread may call them, one at a time. */
+    /* The next three functions touch nothing but the load. Any thread may call them, one at a time. */
     /* The next bytes of the stream, in pieces of any size. The first call may take a while: 10 ns for each key. False:
      * load_error says why. */
     bool (*load_feed)(void *load, const void *data, size_t len);
-    /* After the last byte: do a part of the work that is left, some 0.1 us for each unit of `budget`. True: nothing is
-     * left. */
-    bool (*load_settle)(void *load, uint64_t budget);
-    /* After load_settle: check that the stream was complete, and that the content is what the stream says. False:
+    /* After the last byte: check that the stream was complete, and that the content is what the stream says. False:
      * load_error says why, and only load_abort may follow. */
     bool (*load_finish)(void *load, struct replica_cut *cut);
     uint64_t (*load_keys)(const void *load, uint64_t *total); /* keys loaded so far; `total`: of how many, 0: not known

@@ -80,9 +80,6 @@ struct store_loader *store_loader_new(struct store *store, uint64_t stream_bytes
  * store_loader_error tells more, and only store_loader_free may follow. */
 enum store_status store_loader_feed(struct store_loader *loader, const void *data, size_t len)
     __attribute__((warn_unused_result));
-/* Optional, after the last feed: does a part of the work of store_loader_finish, for `budget` keys (about 0.1 us each).
- * True: nothing is left to do. For owners that must not stall. */
-bool store_loader_settle(struct store_loader *loader, uint64_t budget);
 /* The stream has ended. Checks that it is complete, and that the loaded keys have the number, size and digest that the
  * header says. After STORE_OK the store has the cut's content, revision and time. */
 enum store_status store_loader_finish(struct store_loader *loader) __attribute__((warn_unused_result));

@@ -3,8 +3,7 @@
  * 1. The reader opens the file.
  * 2. BEGIN, ROOM: the owner is asked to drop the live content, if there is one.
  * 3. FEED: its payload goes to the state machine, piece by piece, until the reader has checked the whole file.
- * 4. SETTLE: the state machine does the work that it left for the end.
- * 5. FINISH: the state machine compares the content with the stream's digest, and this file compares it with the header
+ * 4. FINISH: the state machine compares the content with the stream's digest, and this file compares it with the header
  *    and trailer of the file. Then `done` is called.
  *
  * If `off_loop` is false, slices of the work run on the loop. After each slice a timer that is due at once lets other
@@ -22,9 +21,8 @@
 /* Bytes of payload per slice: a few milliseconds of work. Off the loop the thread is shared with decompression. */
 #define SLICE_BYTES (1u << 20)
 #define WORK_BYTES (256u << 10)
-#define SETTLE_BUDGET 20000u
 
-enum step { STEP_BEGIN, STEP_ROOM, STEP_FEED, STEP_SETTLE, STEP_FINISH };
+enum step { STEP_BEGIN, STEP_ROOM, STEP_FEED, STEP_FINISH };
 
 struct replica_load {
     struct replica_load_config config;
@@ -96,9 +94,6 @@ static void work(struct replica_load *load)
     case STEP_FEED:
         load->ok = fsm->load_feed(load->load, load->data, load->len);
         break;
-    case STEP_SETTLE:
-        load->ok = fsm->load_settle(load->load, SETTLE_BUDGET);
-        break;
     case STEP_FINISH:
         load->ok = fsm->load_finish(load->load, &load->cut);
         break;
@@ -124,8 +119,6 @@ static bool take_result(struct replica_load *load)
             return false;
         }
         snapshot_reader_consume(load->reader, load->len);
-    } else if (load->step == STEP_SETTLE) {
-        load->step = load->ok ? STEP_FINISH : STEP_SETTLE;
     } else {
         if (!load->ok) {
             end_damaged(load, load->config.fsm->load_error(load->load));
@@ -143,7 +136,7 @@ static bool take_result(struct replica_load *load)
 static bool prepare(struct replica_load *load, size_t bytes_max)
 {
     if (load->step == STEP_FEED && load->file_good) {
-        load->step = STEP_SETTLE;
+        load->step = STEP_FINISH;
     }
     if (load->step == STEP_FEED) {
         load->len = snapshot_reader_peek(load->reader, &load->data);

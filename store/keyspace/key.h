@@ -7,7 +7,7 @@
  *   name length  1 or 4 bytes
  *   value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
- *   place        4 bytes, index in the heap of deadlines: both only if the key or a field has a deadline. A value
+ *   place        4 bytes, index in the queue of deadlines: both only if the key or a field has a deadline. A value
  *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
  *   name, value
  *

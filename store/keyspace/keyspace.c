@@ -1,4 +1,4 @@
-/* Keys in blocks of memory, in the table and in the heap of deadlines. Every change goes through mutation.h. */
+/* Keys in blocks of memory, in the table and in the queue of deadlines. Every change goes through mutation.h. */
 #include "store/keyspace/keyspace.h"
 
 #include <assert.h>
@@ -255,7 +255,7 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
     block_share(store, moved, key, keep);
     key_revision_set(moved, key_revision_get(key));
     if (has_deadline && key_has_deadline(key)) {
-        /* The caller may pause before the mutation ends: until then the heap must not point to the old block. */
+        /* The caller may pause before the mutation ends: until then the queue must not point to the old block. */
         key_deadline_set(moved, key_deadline_get(key));
         key_place_set(moved, key_place_get(key));
         deadlines_moved(&store->deadlines, moved);
@@ -299,8 +299,15 @@ void keyspace_evict(struct store *store, struct key *key)
 
 void keyspace_expire(struct store *store, struct key *key)
 {
+    const uint64_t hash = keyspace_hash(store, key_name(key));
+    struct mutation m;
     store->stats.expired++;
-    keyspace_delete(store, key, STORE_EVENT_EXPIRED);
+    /* Nobody has looked the key up. These two cache misses pass while it leaves the queue of deadlines. */
+    table_prefetch_slots(&store->table, hash);
+    removals_prefetch(&store->removals, store->selected, key_name(key));
+    mutation_begin(&m, store, key);
+    mutation_leave(&m);
+    remove_key(&m, store, key, STORE_EVENT_EXPIRED);
 }
 
 /* Like table_find, but a dead key is removed first, as a mutation of its own. */

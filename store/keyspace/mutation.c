@@ -127,7 +127,7 @@ void mutation_extend(struct mutation *m)
     m->revision = next_revision(m->store);
 }
 
-/* The heap of deadlines follows the key: from none, in the same place, or into none. */
+/* The queue of deadlines follows the key: from none, in the same place, or into none. */
 static void deadline_follow(const struct mutation *m, struct key *key, uint64_t due_ms)
 {
     struct deadlines *deadlines = &m->store->deadlines;
@@ -208,6 +208,7 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
 void mutation_leave(struct mutation *m)
 {
     deadline_follow(m, NULL, KEYSPACE_NO_DEADLINE);
+    m->old_due_ms = KEYSPACE_NO_DEADLINE;
 }
 
 void mutation_end_flushed(struct mutation *m, unsigned database)

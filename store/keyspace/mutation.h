@@ -19,7 +19,7 @@ struct mutation {
     uint64_t revision;
     const struct key *old; /* NULL: there was no such key */
     uint64_t old_due_ms;   /* KEYSPACE_NO_DEADLINE: none */
-    uint32_t old_place;    /* in the heap of deadlines, if it had one */
+    uint32_t old_place;    /* in the queue of deadlines, if it had one */
     bool by_sum;           /* see mutation_begin_by_sum */
     uint64_t sum;
 };
@@ -38,7 +38,7 @@ void mutation_join(struct mutation *mutation, const struct key *key);
 void mutation_end(struct mutation *mutation, struct key *key, uint64_t deadline_ms, enum store_event event);
 /* The key is not in the table any more. Its block is released after this. */
 void mutation_end_removed(struct mutation *mutation, enum store_event event);
-/* All keys of a database leave its table, one by one: one has left it. Its block is released after this. */
+/* The key leaves the queue of deadlines: ahead of mutation_end_removed, or as one of all keys of a flush. */
 void mutation_leave(struct mutation *mutation);
 /* No key is left in a database; STORE_DATABASES: in any. */
 void mutation_end_flushed(struct mutation *mutation, unsigned database);

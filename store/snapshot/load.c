@@ -64,8 +64,6 @@ struct store_loader {
     struct collection_reader collection;
     uint64_t announced; /* keys of databases beside 0, for which room was made */
     bool reserved;      /* the table of database 0, too */
-    unsigned ordering;  /* the database whose deadlines are being ordered ... */
-    uint64_t ordered;   /* ... and the progress of deadlines_order */
     /* A script of which only some pieces have come. */
     uint8_t *script;
     size_t script_len;
@@ -316,7 +314,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     }
     table_insert(&store->table, ahead->hash, key);
     if (key_has_deadline(key)) {
-        deadlines_append(&store->deadlines, key, mutation_due_ms(key));
+        deadlines_add(&store->deadlines, key, mutation_due_ms(key));
     }
     store->logical_bytes += mutation_logical_bytes(key);
     store->key_digests += ahead->digest;
@@ -788,32 +786,12 @@ static bool content_check(struct store_loader *loader)
     return true;
 }
 
-bool store_loader_settle(struct store_loader *loader, uint64_t budget)
-{
-    struct store *store = loader->store;
-    if (loader->state != LOADER_ENDED || !ahead_drain(loader)) {
-        return true;
-    }
-    database_select(store, loader->ordering);
-    if (!deadlines_order(&store->deadlines, &loader->ordered, budget)) {
-        return false;
-    }
-    if (loader->ordering + 1 < store->n_databases) {
-        loader->ordering++;
-        loader->ordered = 0;
-        return false;
-    }
-    return true;
-}
-
 enum store_status store_loader_finish(struct store_loader *loader)
 {
     if (loader->state != LOADER_ENDED && loader->state != LOADER_FAILED) {
         refuse(loader, "it ends before its trailer");
     }
-    while (!store_loader_settle(loader, UINT64_MAX)) {
-    }
-    if (loader->state == LOADER_FAILED || !content_check(loader)) {
+    if (loader->state == LOADER_FAILED || !ahead_drain(loader) || !content_check(loader)) {
         return loader->status;
     }
     struct store *store = loader->store;

@@ -231,6 +231,10 @@ static void op_fire_cb(struct sim_task *task)
     struct env_disk_req *req = op->req;
     enum env_status status;
 
+    if (req->op == ENV_DISK_WORK && disk->holds_work != NULL && *disk->holds_work) {
+        op_start(disk, op);
+        return;
+    }
     if (op_is_named(op)) {
         name_op_unlink(disk, op);
         status = name_execute(disk, req, false);

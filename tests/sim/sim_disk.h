@@ -42,6 +42,7 @@ struct sim_disk {
     struct env_file *handles;
     struct sim_disk_op *name_ops; /* creates, renames, removes in flight */
     struct sim_disk_op *lost;     /* requests that were in flight when the node crashed */
+    const bool *holds_work;       /* ENV_DISK_WORK does not end while this is true; may be NULL */
     char stalled[96];             /* reads of this file don't end, "": no file */
     void (*completed)(void *ctx, struct env_disk_req *req, enum env_status status);
     void *ctx;

@@ -178,12 +178,6 @@ static inline bool toy_load_feed(void *handle, const void *data, size_t len)
     return !load->bad;
 }
 
-static inline bool toy_load_settle(void *handle, uint64_t budget)
-{
-    (void)handle, (void)budget;
-    return true;
-}
-
 static inline bool toy_load_finish(void *handle, struct replica_cut *cut)
 {
     struct toy_load *load = handle;
@@ -311,7 +305,6 @@ static inline void setup(void)
                                                .load_begin = toy_load_begin,
                                                .load_displace = toy_load_displace,
                                                .load_feed = toy_load_feed,
-                                               .load_settle = toy_load_settle,
                                                .load_finish = toy_load_finish,
                                                .load_keys = toy_load_keys,
                                                .load_error = toy_load_error,

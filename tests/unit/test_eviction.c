@@ -133,6 +133,37 @@ START_TEST(the_key_that_expires_first_goes_first)
 }
 END_TEST
 
+/* Keys are written in the order of their deadlines, or scattered; with _i >= 2, every 20th is a lock that ends sooner.
+ */
+START_TEST(victims_that_wait_together_are_among_those_that_expire_first)
+{
+    enum { N = 20000, VICTIMS = 400 };
+    static bool seen[N];
+    uint64_t ranks = 0;
+    memset(seen, 0, sizeof seen);
+    store_set_policy(one.store, STORE_VOLATILE_TTL);
+    for (unsigned i = 0; i < N; i++) {
+        const unsigned rank = _i % 2 == 0 ? i : i * 7919 % N;
+        (void)ask("SET k%u v EX %u", rank, 100 + rank);
+        if (_i >= 2 && i % 20 == 0) {
+            ck_assert_int_eq(ask("LOCK lock%u PX 1000", i)[0], ':');
+        }
+    }
+    for (unsigned i = 0; i < VICTIMS; i++) {
+        struct store_victim victim;
+        char name[32];
+        ck_assert(store_choose_victim(one.store, i > 0, &victim));
+        (void)snprintf(name, sizeof name, "%.*s", (int)victim.name.iov_len, (const char *)victim.name.iov_base);
+        const unsigned long rank = strtoul(name + 1, NULL, 10);
+        ck_assert_int_eq(name[0], 'k');
+        ck_assert(!seen[rank]);
+        seen[rank] = true;
+        ranks += rank;
+    }
+    ck_assert_uint_lt(ranks / VICTIMS, _i < 2 ? VICTIMS : N / 12); /* the best of 16 at random has N / 17 */
+}
+END_TEST
+
 START_TEST(object_freq_tells_how_often)
 {
     (void)ask("SET k1 v");
@@ -216,6 +247,7 @@ int main(void)
     tcase_add_loop_test(tests, of_keys_with_a_deadline_those_that_are_used_stay, 0, 2);
     tcase_add_loop_test(tests, volatile_policies_leave_other_keys_alone, 0, 4);
     tcase_add_test(tests, the_key_that_expires_first_goes_first);
+    tcase_add_loop_test(tests, victims_that_wait_together_are_among_those_that_expire_first, 0, 4);
     tcase_add_test(tests, object_freq_tells_how_often);
     tcase_add_test(tests, without_a_policy_nothing_goes);
     tcase_add_test(tests, a_key_that_has_changed_stays);

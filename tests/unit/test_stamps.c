@@ -130,8 +130,6 @@ static struct store *through_snapshot(struct store *store)
     while (store_snapshot_step(snapshot, 4096, feed_cb, loader) == STORE_SNAPSHOT_MORE) {
     }
     store_snapshot_end(snapshot);
-    while (!store_loader_settle(loader, 1000)) {
-    }
     ck_assert_int_eq(store_loader_finish(loader), STORE_OK);
     store_loader_free(loader);
     store_replace(copy, loaded);

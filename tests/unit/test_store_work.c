@@ -343,7 +343,7 @@ START_TEST(random_fields_are_found_among_many_that_have_expired)
 }
 END_TEST
 
-/* Keys with deadlines are in a heap, which must never point to a block that was given back. */
+/* Keys with deadlines are in a queue, which must never point to a block that was given back. */
 START_TEST(a_key_with_a_deadline_may_move_during_a_pause)
 {
     store_set_policy(probe.store, STORE_VOLATILE_LRU);

@@ -1,4 +1,4 @@
-/* Inside store/: the databases 0 to 15. Each has its own table of keys and heap of deadlines; memory, revisions,
+/* Inside store/: the databases 0 to 15. Each has its own table of keys and queue of deadlines; memory, revisions,
  * removals and snapshots are common to all.
  *
  * One database is *selected*: its parts lie in struct store itself, where the rest of store/ works on them, and the
@@ -47,7 +47,7 @@ void database_exchange(struct store *store, unsigned a, unsigned b);
 void databases_init(struct store *store, uint64_t seed);
 /* Take all databases of another store, which the caller makes anew. Those of `store` have been given up. */
 void databases_take(struct store *store, struct store *from);
-/* Give up the heaps and, unless somebody has taken them, the tables. What lies in `memory` goes with it. */
+/* Give up the queues and, unless somebody has taken them, the tables. What lies in `memory` goes with it. */
 void databases_fini(struct store *store, bool with_tables);
 
 #endif

@@ -1,4 +1,11 @@
-/* A 4-ary heap in chunks, so that it grows without copying. */
+/* A tournament tree (Knuth, TAOCP 5.2.3): the keys are its leaves, and each inner node names the soonest key beneath
+ * it. A change replays the matches on one path to the root, and as a rule only the first two.
+ *
+ * A heap is several times slower when millions of keys expire. It moves a key at every level, and learns its path one
+ * cache miss at a time. Here keys stay in their places, and all rivals on the path can be fetched at once.
+ *
+ * The tree is cut into groups of 64 seats, so that it grows without copying. The seats of tier 0 are the places of the
+ * keys. Seat i of a higher tier holds a copy of the winner of group i of the tier below. The top tier has one group. */
 #include "store/keyspace/databases/deadline.h"
 
 #include <assert.h>
@@ -6,19 +13,39 @@
 
 #include "store/keyspace/shortage/exhausted.h"
 
-#define CHUNK 256u
-#define WAYS 4u
-/* Keys fetched ahead while they learn their places. */
-#define PLACE_AHEAD 8u
+#define SEAT_BITS 6u
+#define SEATS (1u << SEAT_BITS)
+#define SEARCH_WALKS 4u
+#define VACANT ((struct deadline){.at_ms = KEYSPACE_NO_DEADLINE})
 
-static inline struct deadline *at(const struct deadlines *deadlines, uint32_t i)
+static_assert(DEADLINE_TIERS_MAX * SEAT_BITS >= 32, "the tiers have a seat for every place");
+
+/* Node 1 is the root, the children of node i are 2i and 2i + 1, and node SEATS + s is seat s. */
+struct deadline_group {
+    uint8_t winners[SEATS]; /* the seat of each inner node's winner */
+    struct deadline seats[SEATS];
+};
+
+static inline struct deadline_group *group_of(const struct deadlines *deadlines, unsigned tier, uint32_t i)
 {
-    return &deadlines->chunks[i / CHUNK][i % CHUNK];
+    return deadlines->tiers[tier].groups[i / SEATS];
 }
 
-static bool sooner(const struct deadline *a, const struct deadline *b)
+static inline struct deadline *seat_at(const struct deadlines *deadlines, unsigned tier, uint32_t i)
 {
-    if (a->at_ms != b->at_ms) {
+    return &group_of(deadlines, tier, i)->seats[i % SEATS];
+}
+
+static inline unsigned winner_of(const struct deadline_group *group, unsigned node)
+{
+    return node >= SEATS ? node - SEATS : group->winners[node];
+}
+
+/* --- Matches ------------------------------------------------------------------------------------------------------ */
+
+static inline bool sooner(const struct deadline *a, const struct deadline *b)
+{
+    if (a->at_ms != b->at_ms || a->key == NULL) {
         return a->at_ms < b->at_ms;
     }
     struct key_view x;
@@ -29,185 +56,235 @@ static bool sooner(const struct deadline *a, const struct deadline *b)
     return order != 0 ? order < 0 : x.name_len < y.name_len;
 }
 
+/* A seat has changed. False: the winner of the group has not. */
+static inline bool group_replay(struct deadline_group *group, unsigned seat)
+{
+    unsigned winner = seat;
+    for (unsigned node = SEATS + seat; node > 1; node /= 2) {
+        const unsigned rival = winner_of(group, node ^ 1);
+        winner = sooner(&group->seats[rival], &group->seats[winner]) ? rival : winner;
+        if (winner == group->winners[node / 2] && winner != seat) {
+            return false;
+        }
+        group->winners[node / 2] = (uint8_t)winner;
+    }
+    return true;
+}
+
+/* Never reads the key that had the place: each of its copies is overwritten before that seat plays. */
 static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadline)
 {
-    *at(deadlines, i) = deadline;
-    key_place_set(deadline.key, i);
-}
-
-static void put_silently(struct deadlines *deadlines, uint32_t i, struct deadline deadline)
-{
-    *at(deadlines, i) = deadline;
-}
-
-/* Both find the place of `deadline`, with a hole at `i`. */
-static void sift_up(struct deadlines *deadlines, uint32_t i, struct deadline deadline)
-{
-    while (i > 0) {
-        uint32_t parent = (i - 1) / WAYS;
-        if (!sooner(&deadline, at(deadlines, parent))) {
-            break;
+    for (unsigned tier = 0; tier < deadlines->n_tiers; tier++, i /= SEATS) {
+        struct deadline_group *group = group_of(deadlines, tier, i);
+        group->seats[i % SEATS] = deadline;
+        if (!group_replay(group, i % SEATS)) {
+            return;
         }
-        put(deadlines, i, *at(deadlines, parent));
-        i = parent;
+        deadline = group->seats[group->winners[1]];
     }
-    put(deadlines, i, deadline);
+    deadlines->first = deadline;
 }
 
-static inline void sift_down(struct deadlines *deadlines, uint32_t i, struct deadline deadline,
-                             void (*place)(struct deadlines *deadlines, uint32_t i, struct deadline deadline))
+/* The soonest key is about to leave its place, so every match on its path is replayed. Ties need the names. Inlined,
+ * because GCC drops calls of a function that only prefetches. */
+__attribute__((always_inline)) static inline void prefetch_rivals(const struct deadlines *deadlines, uint32_t i)
 {
-    for (;;) {
-        uint64_t child = (uint64_t)i * WAYS + 1;
-        if (child >= deadlines->n) {
-            break;
+    const struct deadline *first = &deadlines->first;
+    for (unsigned tier = 0; tier + 1 < deadlines->n_tiers; tier++, i /= SEATS) {
+        const struct deadline_group *group = group_of(deadlines, tier, i);
+        for (unsigned node = SEATS + i % SEATS; node > 1; node /= 2) {
+            const struct deadline *rival = &group->seats[winner_of(group, node ^ 1)];
+            const char *key = (const char *)(rival->at_ms == first->at_ms ? rival->key : first->key);
+            __builtin_prefetch(key);
+            __builtin_prefetch(key + 32);
         }
-        uint32_t best = (uint32_t)child;
-        for (uint64_t c = child + 1; c < child + WAYS && c < deadlines->n; c++) {
-            if (sooner(at(deadlines, (uint32_t)c), at(deadlines, best))) {
-                best = (uint32_t)c;
-            }
-        }
-        if (!sooner(at(deadlines, best), &deadline)) {
-            break;
-        }
-        place(deadlines, i, *at(deadlines, best));
-        i = best;
-    }
-    place(deadlines, i, deadline);
-}
-
-static void settle(struct deadlines *deadlines, uint32_t i, struct deadline deadline)
-{
-    if (i > 0 && sooner(&deadline, at(deadlines, (i - 1) / WAYS))) {
-        sift_up(deadlines, i, deadline);
-    } else {
-        sift_down(deadlines, i, deadline, put);
     }
 }
+
+/* --- Growing and shrinking ---------------------------------------------------------------------------------------- */
+
+static void tier_push(struct deadline_tier *tier, struct memory *memory)
+{
+    if (tier->n == tier->capacity) {
+        tier->capacity = tier->capacity == 0 ? 4 : 2 * tier->capacity;
+        tier->groups = realloc(tier->groups, tier->capacity * sizeof *tier->groups);
+        if (tier->groups == NULL) {
+            memory_exhausted(tier->capacity * sizeof *tier->groups);
+        }
+    }
+    struct deadline_group *group = memory_alloc(memory, MEMORY_FIXED, sizeof *group);
+    for (unsigned i = SEATS; i-- > 0;) {
+        group->seats[i] = VACANT;
+        group->winners[i] = (uint8_t)winner_of(group, 2 * i + 1);
+    }
+    tier->groups[tier->n++] = group;
+}
+
+/* Tier 0 is to have `n_groups`, one more or one less than now. The groups that come or go are vacant. */
+static void resize(struct deadlines *deadlines, uint32_t n_groups)
+{
+    const unsigned n_tiers = deadlines->n_tiers;
+    for (unsigned i = 0; i < DEADLINE_TIERS_MAX; i++) {
+        struct deadline_tier *tier = &deadlines->tiers[i];
+        if (tier->n < n_groups) {
+            tier_push(tier, deadlines->memory);
+        } else if (tier->n > n_groups) {
+            memory_release(deadlines->memory, MEMORY_FIXED, tier->groups[--tier->n], sizeof(struct deadline_group));
+        }
+        deadlines->n_tiers = n_groups > 0 ? i + 1 : deadlines->n_tiers;
+        n_groups = n_groups > 1 ? (n_groups + SEATS - 1) / SEATS : 0;
+    }
+    if (deadlines->n_tiers > n_tiers) { /* a new top, for the winner of the old one */
+        struct deadline_group *top = deadlines->tiers[n_tiers].groups[0];
+        top->seats[0] = deadlines->first;
+        (void)group_replay(top, 0);
+    }
+}
+
+/* --- Changes ------------------------------------------------------------------------------------------------------ */
 
 void deadlines_init(struct deadlines *deadlines, struct memory *memory)
 {
-    *deadlines = (struct deadlines){.memory = memory};
+    *deadlines = (struct deadlines){.memory = memory, .first = VACANT};
 }
 
 void deadlines_fini(struct deadlines *deadlines)
 {
-    free(deadlines->chunks);
-    deadlines->chunks = NULL;
-}
-
-/* A place at the end for a key that is not in the heap. */
-static uint32_t push(struct deadlines *deadlines, const struct key *key)
-{
-    assert(key_has_deadline(key));
-    assert(deadlines->n < UINT32_MAX);
-    uint32_t i = deadlines->n;
-    if (i / CHUNK == deadlines->n_chunks) {
-        if (deadlines->n_chunks == deadlines->chunks_capacity) {
-            deadlines->chunks_capacity = deadlines->chunks_capacity == 0 ? 4 : 2 * deadlines->chunks_capacity;
-            deadlines->chunks = realloc(deadlines->chunks, deadlines->chunks_capacity * sizeof *deadlines->chunks);
-            if (deadlines->chunks == NULL) {
-                memory_exhausted(deadlines->chunks_capacity * sizeof *deadlines->chunks);
-            }
-        }
-        deadlines->chunks[deadlines->n_chunks++] =
-            memory_alloc(deadlines->memory, MEMORY_FIXED, CHUNK * sizeof(struct deadline));
+    for (unsigned i = 0; i < DEADLINE_TIERS_MAX; i++) {
+        free(deadlines->tiers[i].groups);
+        deadlines->tiers[i].groups = NULL;
     }
-    return deadlines->n++;
 }
 
 void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms)
 {
-    uint32_t i = push(deadlines, key);
-    sift_up(deadlines, i, (struct deadline){.at_ms = at_ms, .key = key});
+    assert(key_has_deadline(key));
+    assert(at_ms != KEYSPACE_NO_DEADLINE);
+    assert(deadlines->n < UINT32_MAX);
+    const uint32_t place = deadlines->n++;
+    if (place / SEATS == deadlines->tiers[0].n) {
+        resize(deadlines, place / SEATS + 1);
+    }
+    key_place_set(key, place);
+    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key});
 }
 
-void deadlines_append(struct deadlines *deadlines, struct key *key, uint64_t at_ms)
+void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms)
 {
-    uint32_t i = push(deadlines, key);
-    *at(deadlines, i) = (struct deadline){.at_ms = at_ms, .key = key};
+    assert(place < deadlines->n);
+    if (seat_at(deadlines, 0, place)->key == deadlines->first.key) {
+        prefetch_rivals(deadlines, place);
+    }
+    key_place_set(key, place);
+    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key});
 }
 
-bool deadlines_order(struct deadlines *deadlines, uint64_t *step, uint64_t budget)
+void deadlines_remove(struct deadlines *deadlines, uint32_t place)
 {
-    /* First every subtree becomes a heap, beginning with the last one. Then each key learns its place, only once, in
-     * the order of the heap. */
-    uint64_t parents = deadlines->n < 2 ? 0 : (deadlines->n - 2) / WAYS + 1;
-    for (; *step < parents && budget > 0; budget--) {
-        uint32_t i = (uint32_t)(parents - 1 - (*step)++);
-        sift_down(deadlines, i, *at(deadlines, i), put_silently);
+    assert(place < deadlines->n);
+    const uint32_t last = deadlines->n - 1;
+    if (place != last) {
+        const struct deadline moved = *seat_at(deadlines, 0, last);
+        __builtin_prefetch(seat_at(deadlines, 0, last - 1)->key, 1); /* it moves next */
+        deadlines_change(deadlines, place, moved.key, moved.at_ms);
     }
-    for (; *step >= parents && *step < parents + deadlines->n && budget > 0; budget--) {
-        uint32_t i = (uint32_t)((*step)++ - parents);
-        if (i + PLACE_AHEAD < deadlines->n) {
-            __builtin_prefetch(at(deadlines, i + PLACE_AHEAD)->key, 1);
-        }
-        key_place_set(at(deadlines, i)->key, i);
+    put(deadlines, last, VACANT);
+    deadlines->n = last;
+    /* One group is kept in reserve. */
+    if (last / SEATS + 2 < deadlines->tiers[0].n) {
+        resize(deadlines, deadlines->tiers[0].n - 1);
     }
-    return *step == parents + deadlines->n;
-}
-
-void deadlines_remove(struct deadlines *deadlines, uint32_t i)
-{
-    assert(i < deadlines->n);
-    deadlines->n--;
-    struct deadline last = *at(deadlines, deadlines->n);
-    if (i != deadlines->n) {
-        settle(deadlines, i, last);
-    }
-    /* One chunk is kept in reserve. */
-    if (deadlines->n_chunks > 1 && deadlines->n <= (deadlines->n_chunks - 2) * CHUNK) {
-        memory_release(deadlines->memory, MEMORY_FIXED, deadlines->chunks[--deadlines->n_chunks],
-                       CHUNK * sizeof(struct deadline));
-    }
-}
-
-void deadlines_change(struct deadlines *deadlines, uint32_t i, struct key *key, uint64_t at_ms)
-{
-    assert(i < deadlines->n);
-    settle(deadlines, i, (struct deadline){.at_ms = at_ms, .key = key});
 }
 
 void deadlines_moved(struct deadlines *deadlines, struct key *key)
 {
     uint32_t i = key_place_get(key);
     assert(i < deadlines->n);
-    at(deadlines, i)->key = key;
+    const struct key *old = seat_at(deadlines, 0, i)->key;
+    for (unsigned tier = 0; tier < deadlines->n_tiers && seat_at(deadlines, tier, i)->key == old; tier++, i /= SEATS) {
+        seat_at(deadlines, tier, i)->key = key;
+    }
+    if (deadlines->first.key == old) {
+        deadlines->first.key = key;
+    }
 }
+
+/* --- Queries ------------------------------------------------------------------------------------------------------ */
 
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place)
 {
-    return at(deadlines, place)->key;
+    return seat_at(deadlines, 0, place)->key;
 }
 
 const struct deadline *deadlines_first(const struct deadlines *deadlines)
 {
-    return deadlines->n > 0 ? at(deadlines, 0) : NULL;
+    return deadlines->n > 0 ? &deadlines->first : NULL;
 }
 
 void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, unsigned max,
                         void (*each)(void *ctx, struct key *key), void *ctx)
 {
-    uint64_t i = 0;
-    while (max > 0) {
-        if (i < deadlines->n && at(deadlines, (uint32_t)i)->at_ms <= time_ms) {
-            each(ctx, at(deadlines, (uint32_t)i)->key);
-            max--;
-            i = i * WAYS + 1;
+    if (deadlines->n == 0 || deadlines->first.at_ms > time_ms) {
+        return;
+    }
+    unsigned tier = deadlines->n_tiers - 1;
+    for (uint32_t i = 0; max > 0 && tier < deadlines->n_tiers;) {
+        const struct deadline *seat = seat_at(deadlines, tier, i);
+        const bool is_due = seat->key != NULL && seat->at_ms <= time_ms;
+        if (is_due && tier > 0) {
+            tier--;
+            i *= SEATS;
             continue;
         }
-        while (i > 0 && i % WAYS == 0) { /* the last of its siblings */
-            i = (i - 1) / WAYS;
+        if (is_due) {
+            each(ctx, seat->key);
+            max--;
         }
-        if (i++ == 0) {
-            return;
+        for (i++; i % SEATS == 0 && tier < deadlines->n_tiers; i /= SEATS) {
+            tier++;
         }
+    }
+}
+
+/* Follows the soonest key from the root down, and offers the rivals that it has beaten. If one of them does not suit
+ * either, `random` decides which of the two to follow. Returns the deadline of the best that suited, or `best_ms`. */
+static uint64_t walk(const struct deadlines *deadlines, uint64_t random, uint64_t best_ms,
+                     bool (*suits)(void *ctx, const struct key *key), void *ctx)
+{
+    uint32_t i = 0;
+    for (unsigned tier = deadlines->n_tiers; tier-- > 0;) {
+        const struct deadline_group *group = deadlines->tiers[tier].groups[i];
+        unsigned node = 1;
+        for (; node < SEATS; random >>= 1) {
+            node = 2 * node + (winner_of(group, 2 * node) != group->winners[node]);
+            const struct deadline *rival = &group->seats[winner_of(group, node ^ 1)];
+            if (rival->at_ms < best_ms && suits(ctx, rival->key)) {
+                best_ms = rival->at_ms;
+            }
+            node ^= rival->at_ms < best_ms && (random & 1);
+        }
+        i = i * SEATS + node - SEATS;
+    }
+    return best_ms;
+}
+
+void deadlines_search(const struct deadlines *deadlines, uint64_t random,
+                      bool (*suits)(void *ctx, const struct key *key), void *ctx)
+{
+    if (deadlines->n == 0 || suits(ctx, deadlines->first.key)) {
+        return;
+    }
+    uint64_t best_ms = KEYSPACE_NO_DEADLINE;
+    for (unsigned i = 0; i < SEARCH_WALKS; i++, random = random << 13 | random >> 51) {
+        best_ms = walk(deadlines, random, best_ms, suits, ctx);
     }
 }
 
 size_t deadlines_bytes(const struct deadlines *deadlines)
 {
-    return deadlines->n_chunks * CHUNK * sizeof(struct deadline) +
-           deadlines->chunks_capacity * sizeof *deadlines->chunks;
+    size_t bytes = 0;
+    for (const struct deadline_tier *tier = deadlines->tiers; tier < deadlines->tiers + DEADLINE_TIERS_MAX; tier++) {
+        bytes += tier->n * sizeof(struct deadline_group) + tier->capacity * sizeof *tier->groups;
+    }
+    return bytes;
 }

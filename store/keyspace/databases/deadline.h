@@ -1,45 +1,55 @@
-/* Inside store/: a heap of the keys that have a deadline, soonest first: their own, or that of a field of a hash. Owns
- * the heap, not the keys. Each key holds its place in the heap. Equal deadlines are ordered by name, as bytes, the
- * shorter first. Knows nothing of time. */
+/* Inside store/: a priority queue of the keys that have a deadline, soonest first: their own, or that of a field of a
+ * hash. Owns the queue, not the keys. Each key holds its place in the queue; the places from 0 to n - 1 are in no
+ * order. Equal deadlines are ordered by name, as bytes, the shorter first. Knows nothing of time. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
 #define LOCKSTEP_STORE_KEYSPACE_DATABASES_DEADLINE_H
 
 #include "store/keyspace/key.h"
 #include "store/keyspace/memory.h"
 
+#define DEADLINE_TIERS_MAX 6u
+
 struct deadline {
     uint64_t at_ms;
     struct key *key;
 };
 
+struct deadline_tier {
+    struct deadline_group **groups;
+    uint32_t n, capacity;
+};
+
 struct deadlines {
-    struct memory *memory; /* borrowed */
-    struct deadline **chunks;
-    uint32_t n_chunks, chunks_capacity;
+    /* public */
     uint32_t n;
+    /* private */
+    unsigned n_tiers;
+    struct memory *memory; /* borrowed */
+    struct deadline first;
+    struct deadline_tier tiers[DEADLINE_TIERS_MAX];
 };
 
 void deadlines_init(struct deadlines *deadlines, struct memory *memory);
-/* The heap is given up with the memory it came from (memory_discard). */
+/* The queue is given up with the memory it came from (memory_discard). */
 void deadlines_fini(struct deadlines *deadlines);
 void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms);
-/* The same in bulk: until deadlines_order has said that all is done, only this may be called. */
-void deadlines_append(struct deadlines *deadlines, struct key *key, uint64_t at_ms);
-/* Makes a heap of what was appended, in pieces of about `budget` keys; `*at` is 0 before the first. True when done. */
-bool deadlines_order(struct deadlines *deadlines, uint64_t *at, uint64_t budget);
 /* The key at this place has none any more. Its block may be released already. */
 void deadlines_remove(struct deadlines *deadlines, uint32_t place);
 /* The key at this place has another deadline or lies in another block, or both. */
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms);
 /* The key's block has moved; its name and place have not. */
 void deadlines_moved(struct deadlines *deadlines, struct key *key);
-/* The key at a place below `n`. The first places have keys that expire soon. */
+/* The key at a place below `n`. */
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place);
 /* The soonest, NULL if there is none. */
 const struct deadline *deadlines_first(const struct deadlines *deadlines);
 /* Visit the keys that are due at `time_ms`, in any order, and at most `max`. */
 void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, unsigned max,
                         void (*each)(void *ctx, struct key *key), void *ctx);
+/* Search for a key that expires soon and that `suits`. Offers the soonest key first, and at most 144 others, chosen by
+ * `random`. After a key has suited, only sooner ones are offered. */
+void deadlines_search(const struct deadlines *deadlines, uint64_t random,
+                      bool (*suits)(void *ctx, const struct key *key), void *ctx);
 size_t deadlines_bytes(const struct deadlines *deadlines);
 
 #endif

@@ -104,7 +104,13 @@ static unsigned n_databases(const struct store *store)
     return store->n_databases < STORE_DATABASES ? store->n_databases : STORE_DATABASES;
 }
 
-static const struct key *pick(struct store *store, unsigned database, unsigned try)
+/* Hashes without a deadline are among the deadlines, too, if some of their fields have one. They are there to stay. */
+static const struct key *if_volatile(const struct key *key)
+{
+    return key_deadline_get(key) != KEYSPACE_NO_DEADLINE ? key : NULL;
+}
+
+static const struct key *pick(struct store *store, unsigned database)
 {
     const struct deadlines *deadlines = database_deadlines(store, database);
     const uint64_t random = keyspace_victim_random(store);
@@ -112,12 +118,7 @@ static const struct key *pick(struct store *store, unsigned database, unsigned t
         const struct table *table = database_table(store, database);
         return table->n_keys > 0 ? table_pick(table, random) : NULL;
     }
-    /* The heap begins with those that expire first. */
-    const bool first = store->policy == STORE_VOLATILE_TTL && try < TRIES / 2; /* later beyond many locks */
-    const uint64_t place = first ? try / n_databases(store) : deadlines->n > 0 ? random % deadlines->n : 0;
-    const struct key *key = place < deadlines->n ? deadlines_at(deadlines, (uint32_t)place) : NULL;
-    /* The heap has hashes without a deadline, too, if some of their fields have one. They are there to stay. */
-    return key != NULL && key_deadline_get(key) != KEYSPACE_NO_DEADLINE ? key : NULL;
+    return deadlines->n > 0 ? if_volatile(deadlines_at(deadlines, (uint32_t)(random % deadlines->n))) : NULL;
 }
 
 /* How good a victim the key is: greater is better. */
@@ -132,11 +133,8 @@ static uint64_t merit_of(const struct store *store, const struct key *key)
 }
 
 /* Databases take part by the number of their keys, so that all keys are equally likely. */
-static unsigned choose_database(struct store *store, unsigned try)
+static unsigned choose_database(struct store *store)
 {
-    if (store->policy == STORE_VOLATILE_TTL) {
-        return try % n_databases(store);
-    }
     const bool some = is_volatile(store->policy);
     const uint64_t all = some ? store_keys_with_deadline(store) : store_keys(store);
     uint64_t left = all > 0 ? keyspace_victim_random(store) % all : 0;
@@ -164,6 +162,7 @@ struct choice {
     uint64_t merit;
     unsigned database; /* of the next key */
     unsigned found, looked_at;
+    unsigned wanted; /* keys to be found */
 };
 
 static void consider(struct choice *choice, const struct key *key)
@@ -191,6 +190,25 @@ static void consider_cb(void *ctx, struct key *key)
     consider(ctx, key);
 }
 
+static bool suits_cb(void *ctx, const struct key *key)
+{
+    struct choice *choice = ctx;
+    const bool may_go = if_volatile(key) != NULL && !stays(key);
+    consider(choice, may_go ? key : NULL);
+    choice->wanted = may_go ? choice->wanted : SAMPLES; /* many keys that stay can hide the best ones from a search */
+    return may_go && !is_chosen(choice->store, key);
+}
+
+/* Consider keys that expire soon. */
+static void search(struct choice *choice)
+{
+    struct store *store = choice->store;
+    choice->wanted = 1;
+    for (choice->database = 0; choice->database < n_databases(store); choice->database++) {
+        deadlines_search(database_deadlines(store, choice->database), keyspace_victim_random(store), suits_cb, choice);
+    }
+}
+
 /* Consider `n` keys at random. In three passes, so that their cache misses overlap. */
 static void sample(struct choice *choice, unsigned n)
 {
@@ -198,8 +216,8 @@ static void sample(struct choice *choice, unsigned n)
     const struct key *keys[SAMPLES];
     unsigned databases[SAMPLES];
     for (unsigned i = 0; i < n; i++) {
-        databases[i] = store->others.n_keys > 0 ? choose_database(store, choice->looked_at + i) : 0;
-        keys[i] = pick(store, databases[i], choice->looked_at + i);
+        databases[i] = store->others.n_keys > 0 ? choose_database(store) : 0;
+        keys[i] = pick(store, databases[i]);
         __builtin_prefetch(keys[i]);
     }
     for (unsigned i = 0; i < n && store->recency.places > 0; i++) {
@@ -220,13 +238,12 @@ static void scan(struct choice *choice)
     struct store *store = choice->store;
     const uint64_t random = keyspace_victim_random(store);
     const unsigned last = choice->looked_at + SCANNED;
-    choice->database = store->others.n_keys > 0 ? choose_database(store, (unsigned)(random >> 48)) : 0;
+    choice->database = store->others.n_keys > 0 ? choose_database(store) : 0;
     const struct deadlines *deadlines = database_deadlines(store, choice->database);
     const struct table *table = database_table(store, choice->database);
     if (is_volatile(store->policy)) {
         for (uint32_t i = 0; i < deadlines->n && choice->found == 0 && choice->looked_at < last; i++) {
-            const struct key *key = deadlines_at(deadlines, (uint32_t)((random + i) % deadlines->n));
-            consider(choice, key_deadline_get(key) != KEYSPACE_NO_DEADLINE ? key : NULL);
+            consider(choice, if_volatile(deadlines_at(deadlines, (uint32_t)((random + i) % deadlines->n))));
         }
         return;
     }
@@ -238,11 +255,14 @@ static void scan(struct choice *choice)
 
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim)
 {
-    struct choice choice = {.store = store, .victim = victim};
+    struct choice choice = {.store = store, .victim = victim, .wanted = SAMPLES};
     if (!again) {
         store->chosen_round++;
     }
-    while (choice.looked_at < TRIES && choice.found < SAMPLES && store->policy != STORE_NOEVICTION) {
+    if (store->policy == STORE_VOLATILE_TTL) {
+        search(&choice);
+    }
+    while (choice.looked_at < TRIES && choice.found < choice.wanted && store->policy != STORE_NOEVICTION) {
         sample(&choice, SAMPLES - choice.found);
     }
     if (choice.found == 0 && store->policy != STORE_NOEVICTION) {

@@ -54,6 +54,15 @@ static struct removals_bucket *bucket_of(const struct removals *r, uint64_t hash
     return &r->buckets[(hash >> REMOVAL_TAG_BITS) % REMOVALS_BUCKETS];
 }
 
+void removals_prefetch(const struct removals *r, unsigned database, struct iovec name)
+{
+    if (r->buckets != NULL) {
+        const struct removals_bucket *bucket = bucket_of(r, hash_of(database, name));
+        __builtin_prefetch(bucket, 1);
+        __builtin_prefetch(&bucket->removals[REMOVALS_PER_BUCKET - 1], 1);
+    }
+}
+
 /* The newest removal takes the first place. The one that leaves is the older one of the same key, or else the last. */
 void removals_add(struct removals *r, unsigned database, struct iovec name, uint64_t revision)
 {

@@ -37,6 +37,8 @@ void removals_fini(struct removals *removals);
 bool removals_copy(const struct removals *removals, struct removals *to);
 /* A key of a database is removed. Does nothing before removals_begin. */
 void removals_add(struct removals *removals, unsigned database, struct iovec name, uint64_t revision);
+/* Fetch ahead what removals_add will touch. */
+void removals_prefetch(const struct removals *r, unsigned database, struct iovec name);
 /* All keys of a database are removed, or have been exchanged. */
 void removals_add_all(struct removals *removals, uint64_t revision);
 /* Was the key removed after `revision`? May be true without need, but is never wrongly false. After removals_begin. */

@@ -5,13 +5,15 @@
 /* Stands between the replica and the loads of one node, until that node restarts. */
 static struct {
     struct replica_fsm_snapshots real;
-    bool holds;        /* loads don't end */
-    unsigned failures; /* so many are still to fail at their end */
+    unsigned displaced; /* times; the first load is held from then on */
+    bool holds;         /* loads don't end */
+    unsigned failures;  /* so many are still to fail at their end */
 } loads;
 
-static bool settle_cb(void *load, uint64_t budget)
+static void displace_cb(void *load)
 {
-    return loads.real.load_settle(load, budget) && !loads.holds;
+    loads.real.load_displace(load);
+    loads.holds = loads.displaced++ == 0;
 }
 
 static bool finish_cb(void *load, struct replica_cut *cut)
@@ -46,9 +48,11 @@ static bool start_held(struct sim_cluster *cluster, unsigned follower)
     }
     step_require(cluster, store_keys(node->store) > 0, "the node has content to drop");
     loads.real = node->fsm_snapshots;
-    loads.holds = true;
+    loads.holds = false;
+    loads.displaced = 0;
     loads.failures = 0;
-    node->fsm_snapshots.load_settle = settle_cb;
+    node->env.disk->holds_work = &loads.holds;
+    node->fsm_snapshots.load_displace = displace_cb;
     node->fsm_snapshots.load_finish = finish_cb;
     sim_cluster_expect(cluster, has_dropped, &follower, 20 * SECOND, "liveness", "the content is dropped for a load");
     step_require(cluster, store_keys(node->store) == 0, "there is no second copy");
@@ -124,7 +128,8 @@ static void dropped_reads(struct sim_cluster *cluster)
     expect_read(cluster, follower, "READMODE session");
     expect_read(cluster, follower, "READMODE linearizable");
     sim_cluster_run(cluster, 1 * SECOND);
-    step_require(cluster, step_info(cluster, follower).snapshots_taken == 0, "no snapshot is taken of nothing");
+    const struct replica_info info = step_info(cluster, follower);
+    step_require(cluster, !info.snapshot_taking && info.snapshots_taken == 0, "no snapshot is taken of nothing");
     loads.holds = false;
     install_expect_installed(cluster, follower);
     step_expect_snapshot(cluster, &snapshot);

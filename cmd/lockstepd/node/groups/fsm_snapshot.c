@@ -110,13 +110,6 @@ static bool load_feed(void *handle, const void *data, size_t len)
     return store_loader_feed(load->loader, data, len) == STORE_OK;
 }
 
-static bool load_settle(void *handle, uint64_t budget)
-{
-    const struct fsm_load *load = handle;
-
-    return store_loader_settle(load->loader, budget);
-}
-
 static bool load_finish(void *handle, struct replica_cut *cut)
 {
     const struct fsm_load *load = handle;
@@ -180,7 +173,6 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .load_begin = load_begin,
                                           .load_displace = load_displace,
                                           .load_feed = load_feed,
-                                          .load_settle = load_settle,
                                           .load_finish = load_finish,
                                           .load_keys = load_keys,
                                           .load_error = load_error,
