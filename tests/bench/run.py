@@ -17,6 +17,7 @@ sys.path.insert(0, HERE)
 import clients  # noqa: E402
 import compare  # noqa: E402
 import cost  # noqa: E402
+import expiry  # noqa: E402
 import failover  # noqa: E402
 import gigabyte  # noqa: E402
 import jobs  # noqa: E402
@@ -34,12 +35,13 @@ def arguments():
                                      epilog="The data must be on a real disk: on tmpfs syncing costs nothing.")
     parser.add_argument("--scenario", default="compare",
                         choices=("compare", "stall", "gigabyte", "regions", "values", "ledger", "jobs", "messages",
-                                 "failover", "clients", "cost"),
+                                 "failover", "clients", "cost", "expiry"),
                         help="compare: the systems side by side (default); "
                         "stall: a follower is stopped under load; gigabyte: snapshots, "
                         "a join, restarts and replacement of all nodes with 10 million keys; "
                         "regions: three regions with delayed links, kills and moves; "
                         "values: CPU time of all types, and eviction; "
+                        "expiry: 10 million keys expire together, then a restart; "
                         "cost: how each command's cost grows with the data; "
                         "ledger: transfers beside SET and PostgreSQL; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
@@ -71,10 +73,13 @@ def arguments():
     parser.add_argument("--stall-time", type=float, default=60.0, help="seconds the follower is stopped (default 60)")
     parser.add_argument("--gigabyte-keys", type=int, default=10000000, help="keys of that scenario (default 10000000)")
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")
+    parser.add_argument("--expiry-keys", type=int, default=10000000, help="in the scenario expiry (default 10000000)")
+    parser.add_argument("--expiry-nodes", type=int, default=1, help="nodes of Lockstep there (default 1)")
     parser.add_argument("--parts", default="", help="comma list; of compare: loads threads tail memory failover; "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
+                        "of expiry: ttl instant shuffled; "
                         "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
     parser.add_argument("--elements", type=int, help="in a dataset of compare, values and cost (default 1000000)")
     parser.add_argument("--commands", type=int, default=1000000, help="for each figure of values (default 1000000)")
@@ -116,6 +121,8 @@ def main():
         return regions.run(args, say)
     if args.scenario == "values":
         return values.run(args, say)
+    if args.scenario == "expiry":
+        return expiry.run(args, say)
     if args.scenario == "cost":
         return cost.run(args, say)
     if args.scenario == "ledger":
