@@ -264,6 +264,45 @@ START_TEST(a_varying_crowd_is_not_waited_for)
 }
 END_TEST
 
+/* However long the entry has taken: else clients on a slow disk would stay in two groups. */
+START_TEST(clients_are_waited_for_from_their_answer_on)
+{
+    set_many(16);
+    mem_env_advance(mem, 2 * GATHER_US);
+    fake_commit(ex);
+    mem_env_advance(mem, GATHER_US - 1);
+    set_many(5);
+    ck_assert_uint_eq(fake.n, 1);
+    set_many(11);
+    ck_assert_uint_eq(fake.n, 2);
+}
+END_TEST
+
+START_TEST(commands_that_do_not_depend_on_answers_are_not_waited_for)
+{
+    sixteen_answered();
+    set_many(5);
+    set_many(9);
+    ck_assert_uint_eq(fake.n, 2);
+    set_many(8); /* more than the two that were missing */
+    fake_commit(ex);
+    executor_turn_end(ex);
+    ck_assert_uint_eq(fake.n, 3);
+}
+END_TEST
+
+START_TEST(a_large_batch_waits_for_nobody)
+{
+    struct gather gather;
+
+    gather_init(&gather);
+    gather_proposed(&gather, 4 * GATHER_RETURN_MAX, 0);
+    gather_applied(&gather, 4 * GATHER_RETURN_MAX, 0, 0);
+    ck_assert(!gather_is_over(&gather, GATHER_RETURN_MAX - 1, 0));
+    ck_assert(gather_is_over(&gather, GATHER_RETURN_MAX, 0));
+}
+END_TEST
+
 START_TEST(after_a_pause_nobody_is_waited_for)
 {
     sixteen_answered();
@@ -339,6 +378,9 @@ int main(void)
     tcase_add_test(tcase, answered_clients_are_waited_for);
     tcase_add_test(tcase, clients_that_stay_away_are_not_waited_for_long);
     tcase_add_test(tcase, a_varying_crowd_is_not_waited_for);
+    tcase_add_test(tcase, clients_are_waited_for_from_their_answer_on);
+    tcase_add_test(tcase, commands_that_do_not_depend_on_answers_are_not_waited_for);
+    tcase_add_test(tcase, a_large_batch_waits_for_nobody);
     tcase_add_test(tcase, after_a_pause_nobody_is_waited_for);
     tcase_add_test(tcase, few_clients_are_not_waited_for);
     tcase_add_test(tcase, a_listener_hears_of_commands_before_they_are_proposed);

@@ -158,7 +158,7 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     struct applying a = {.executor = ex, .batch = batch, .requests = &batch->requests};
     const struct exec_batch *open = ex->writes.open;
 
-    gather_applied(&ex->writes.gather, batch->clients, open != NULL ? open->clients : 0);
+    gather_applied(&ex->writes.gather, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
     apply_requests(&a, entry);
     batch_free(batch);

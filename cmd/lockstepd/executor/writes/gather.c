@@ -13,12 +13,16 @@ static bool most_are_back(const struct gather *g, unsigned count)
     return count >= g->expected - g->expected / 8;
 }
 
+static bool is_enough(const struct gather *g, unsigned count)
+{
+    return most_are_back(g, count) || count >= GATHER_RETURN_MAX;
+}
+
 /* Nothing is in flight, but the clients that were just answered should be back soon. That holds where the number of
  * commands at once is steady; it varies where clients come and go, or send when they please. */
 static bool should_await_return(const struct gather *g, unsigned count)
 {
-    return g->expected >= GATHER_RETURN_MIN && g->pause == 0 && most_are_back(g, g->at_once) &&
-           !most_are_back(g, count);
+    return g->expected >= GATHER_RETURN_MIN && g->pause == 0 && most_are_back(g, g->at_once) && !is_enough(g, count);
 }
 
 bool gather_is_over(struct gather *g, unsigned count, uint64_t now_us)
@@ -30,14 +34,20 @@ bool gather_is_over(struct gather *g, unsigned count, uint64_t now_us)
         if (count == 0 || !should_await_return(g, count)) {
             return true;
         }
-        g->awaits_return = true;
+        g->awaits_return = g->awaits_return || now_us < gather_until_us(g);
     }
     return now_us >= gather_until_us(g);
 }
 
 uint64_t gather_until_us(const struct gather *g)
 {
-    return g->proposed_us + GATHER_US;
+    return g->since_us + GATHER_US;
+}
+
+static void back_off(struct gather *g)
+{
+    g->pause = g->pause_next;
+    g->pause_next *= g->pause_next < GATHER_PAUSE_MAX ? 2 : 1;
 }
 
 /* Was it worth while to wait for the clients? */
@@ -45,11 +55,10 @@ static void note_return(struct gather *g, unsigned count)
 {
     if (!g->awaits_return) {
         g->pause -= g->pause > 0;
-    } else if (most_are_back(g, count)) {
-        g->pause_next = 1;
+    } else if (is_enough(g, count)) {
+        g->has_awaited = true;
     } else {
-        g->pause = g->pause_next;
-        g->pause_next *= g->pause_next < GATHER_PAUSE_MAX ? 2 : 1;
+        back_off(g);
     }
     g->awaits_return = false;
 }
@@ -59,7 +68,7 @@ void gather_proposed(struct gather *g, unsigned count, uint64_t now_us)
     note_return(g, count);
     g->entries++;
     g->commands += count;
-    g->proposed_us = now_us;
+    g->since_us = now_us;
     g->proposed_commands = count;
 }
 
@@ -68,13 +77,22 @@ void gather_lost(struct gather *g, unsigned count)
     assert(g->entries > 0);
     assert(g->commands >= count);
     g->entries--;
+    g->has_awaited = false;
     g->commands -= count;
 }
 
-void gather_applied(struct gather *g, unsigned count, unsigned open_count)
+void gather_applied(struct gather *g, unsigned count, unsigned open_count, uint64_t now_us)
 {
     const unsigned at_once = g->commands + open_count;
 
+    if (g->has_awaited && at_once > g->expected + g->expected / 8) {
+        back_off(g);
+    } else if (g->has_awaited) {
+        g->pause_next = 1;
+    }
+    if (g->entries == 1) {
+        g->since_us = now_us;
+    }
     /* `expected` follows at once when the number rises, and within some entries when it falls. */
     g->at_once = at_once;
     g->expected = at_once >= g->expected ? at_once : g->expected - (g->expected - at_once + 7) / 8;

@@ -9,18 +9,20 @@
  * - The entry in flight holds a single command. Then there are few clients, and enough processor time.
  *
  * Clients that wait for each answer tend to split into two groups, whose commands go into every other entry. After an
- * entry is applied, the next one therefore waits for the clients that were just answered, for at most GATHER_US since
- * the last entry was proposed. If most of these clients send nothing in that time, the next entries don't wait for
- * them. */
+ * entry is applied, the next one therefore waits for the clients that were just answered, for at most GATHER_US. The
+ * next entries don't wait if that was in vain: most of these clients have sent nothing in that time, or more commands
+ * follow than there were clients, so that they don't depend on the answers. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define GATHER_US 500u
+#define GATHER_US 1000u
 /* An entry waits for returning clients only if there were at least this many commands at once lately. */
 #define GATHER_RETURN_MIN 8u
+/* A batch of so many commands waits for no further clients: the entry's own cost is a small part of theirs. */
+#define GATHER_RETURN_MAX 128u
 /* If clients did not return in time, the next entries don't wait for them. At most this many entries pass before one
  * waits again. */
 #define GATHER_PAUSE_MAX 64u
@@ -30,11 +32,12 @@ struct gather {
     unsigned entries;  /* proposed and not applied yet */
     unsigned commands; /* of clients, in these entries */
     /* private */
-    uint64_t proposed_us;       /* when the last entry was proposed ... */
-    unsigned proposed_commands; /* ... and its commands */
+    uint64_t since_us;          /* when the last entry was proposed, or applied */
+    unsigned proposed_commands; /* of that entry */
     unsigned at_once;           /* commands in flight and in the open batch when an entry was last applied ... */
     unsigned expected;          /* ... and the most of that lately */
     bool awaits_return;         /* the open batch waits for clients that were just answered */
+    bool has_awaited;           /* the oldest entry in flight has waited, and they came */
     unsigned pause;             /* entries that don't wait for them */
     unsigned pause_next;        /* the same, after the next disappointment */
 };
@@ -46,7 +49,7 @@ uint64_t gather_until_us(const struct gather *gather);
 /* An entry of `count` commands was proposed. */
 void gather_proposed(struct gather *gather, unsigned count, uint64_t now_us);
 /* An entry of `count` commands is about to be applied; the open batch has `open_count` commands. */
-void gather_applied(struct gather *gather, unsigned count, unsigned open_count);
+void gather_applied(struct gather *gather, unsigned count, unsigned open_count, uint64_t now_us);
 /* An entry of `count` commands is no longer in flight, and its outcome is unknown. */
 void gather_lost(struct gather *gather, unsigned count);
 
