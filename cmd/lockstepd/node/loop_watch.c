@@ -5,8 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Only for turns longer than this the kernel is asked: that takes a system call, and there are thousands of turns a
- * second. */
+/* The kernel is asked only after so much work: that takes a system call, and there are thousands of turns a second. */
 #define LOOK_US 1000u
 
 uint64_t loop_watch_cpu_us(void)
@@ -76,25 +75,42 @@ void loop_figures_add(struct loop_figures *f, uint64_t busy, uint64_t cpu, uint6
     f->own_over_10ms += own > LOOP_STALL_US;
 }
 
+/* The CPU time of the turn that has just ended. Short turns count as if they had run all the time, so a long one that
+ * follows may be too short by up to LOOK_US. */
+static uint64_t turn_cpu_us(struct loop_watch *watch, uint64_t busy)
+{
+    const uint64_t before = watch->cpu_us + watch->unread_us;
+
+    if (watch->unread_us + busy <= LOOK_US) {
+        watch->unread_us += busy;
+        return busy;
+    }
+    watch->cpu_us = loop_watch_cpu_us();
+    watch->unread_us = 0;
+    const uint64_t cpu = watch->cpu_us > before ? watch->cpu_us - before : 0;
+    return cpu < busy ? cpu : busy;
+}
+
 void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also)
 {
     const uint64_t at_us = uv_hrtime() / 1000;
     const uint64_t idle_us = uv_metrics_idle_time(watch->loop) / 1000;
-    const uint64_t cpu_us = loop_watch_cpu_us();
 
     if (watch->at_us != 0) {
         const uint64_t elapsed = at_us - watch->at_us;
         const uint64_t idle = idle_us - watch->idle_us;
         const uint64_t busy = elapsed > idle ? elapsed - idle : 0;
         const uint64_t waited = busy > LOOK_US ? core_wait_us(watch) : 0;
-        loop_figures_add(&watch->figures, busy, cpu_us - watch->cpu_us, waited);
+        const uint64_t cpu = turn_cpu_us(watch, busy);
+        loop_figures_add(&watch->figures, busy, cpu, waited);
         if (also != NULL) {
-            loop_figures_add(also, busy, cpu_us - watch->cpu_us, waited);
+            loop_figures_add(also, busy, cpu, waited);
         }
+    } else {
+        watch->cpu_us = loop_watch_cpu_us();
     }
     watch->at_us = at_us;
     watch->idle_us = idle_us;
-    watch->cpu_us = cpu_us;
 }
 
 void loop_watch_tick(struct loop_watch *watch)

@@ -12,7 +12,7 @@
 /* In microseconds, since the last reset. Three maxima are kept over all turns:
  *
  *   max       from the first event of a turn to its end
- *   max_cpu   the part of that time in which the thread ran
+ *   max_cpu   the part of that time in which the thread ran, to within a millisecond
  *   max_own   the part of that time in which the thread ran or was blocked, but did not wait for a processor core
  *
  * On a crowded machine `max` says more about the machine than about this program. */
@@ -25,7 +25,8 @@ struct loop_figures {
 struct loop_watch {
     uv_loop_t *loop;
     int schedstat; /* < 0: the kernel has no statistics, so waiting for a core counts in max_own */
-    uint64_t at_us, idle_us, cpu_us;
+    uint64_t at_us, idle_us;
+    uint64_t cpu_us, unread_us;           /* CPU time as last read, and how long the turns since then took */
     uint64_t waited_us;                   /* for a core, as last read ... */
     uint64_t slices;                      /* ... and how often the thread got one */
     uint64_t mean_waited_us, mean_slices; /* the same, at the last loop_watch_mean_wait_us */
@@ -36,7 +37,7 @@ struct loop_watch {
 void loop_watch_init(struct loop_watch *watch, uv_loop_t *loop);
 void loop_watch_fini(struct loop_watch *watch);
 /* Call it at the end of each turn, before the loop may sleep. `also`: further figures in which the turn counts, or
- * NULL. Costs two clock readings. */
+ * NULL. Makes no system call in most short turns. */
 void loop_watch_turn(struct loop_watch *watch, struct loop_figures *also);
 /* Call it every 100 ms or so: reads the kernel's statistics, so that old waits are not counted in a later long turn. */
 void loop_watch_tick(struct loop_watch *watch);
