@@ -78,6 +78,7 @@ struct env_disk_req {
     void (*work)(struct env_disk_req *req);
     void *data;
     void (*cb)(struct env_disk_req *req, enum env_status status);
+    uint64_t ended_us; /* set by an env that has defer_writes: when the request ended, on the now_us scale */
     /* private */
     void *impl;
     int impl_status;
@@ -117,6 +118,9 @@ struct env_ops {
 
     /* Start an asynchronous request. Always accepted; failures are reported through its callback. */
     void (*submit)(struct env *env, struct env_disk_req *req);
+    /* While `defer` is set, a successful write to a file that is not a bulk file does not wake the loop. Its callback
+     * fires when another event does, before the end of that loop iteration. Optional. */
+    void (*defer_writes)(struct env *env, bool defer);
 
     /* One line of log text without newline. Levels: 0 error, 1 warning, 2 info, 3 debug. */
     void (*log)(struct env *env, int level, const char *text);

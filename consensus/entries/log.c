@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/quorum.h"
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
 #include "consensus/replica/start.h"
@@ -286,10 +287,26 @@ bool replica_log_is_stuck(const struct replica *r)
     return wal_pending_bytes(r->log.wal) > STUCK_TIMES * r->config.inflight_bytes_max + r->config.entry_bytes_max;
 }
 
+/* Can more be committed as soon as this leader has stored it? Until enough followers have confirmed more, it can't, and
+ * their confirmation wakes the loop anyway. */
+static bool quorum_is_ahead(const struct replica *r)
+{
+    uint64_t reached[REPLICA_SERVERS_MAX + 1] = {UINT64_MAX};
+    unsigned n = r->members.is_voter ? 1 : 0;
+
+    for (unsigned i = 0; i < r->peers.n; i++) {
+        if (r->peers.list[i].voter) {
+            (void)replica_core_match(r, r->peers.list[i].id, &reached[n++]);
+        }
+    }
+    return quorum_reached(reached, n) > r->log.stored;
+}
+
 void replica_log_turn_end(struct replica *r)
 {
     if (PLANT(PLANT_ACK_BEFORE_SYNC) && wal_last(r->log.wal) > r->log.stored) {
         persisted_cb(r, wal_last(r->log.wal), wal_term_of(r->log.wal, wal_last(r->log.wal)));
     }
     wal_flush(r->log.wal);
+    wal_set_awaited(r->log.wal, !replica_leads(r) || quorum_is_ahead(r));
 }

@@ -1,9 +1,9 @@
 /* Runs disk requests on threads, and brings their results back to the loop.
  *
  * A request is linked into the queue of its class through its private fields, so submitting allocates nothing and can't
- * fail. A thread runs the request, and links it into the env's done list. If that list was empty, the thread wakes the
- * loop, which then calls back everything in the list. Writes run in the order in which they were submitted, since one
- * thread runs them all.
+ * fail. A thread runs the request, and links it into the env's done list. The loop calls back everything in that list
+ * after its poll phase. The thread wakes it for that, unless the request is a deferred write. Writes run in the order
+ * in which they were submitted, since one thread runs them all.
  *
  * Stopping: each thread finishes its current request, returns the others as ENV_CANCELED, and ends. */
 #include <errno.h>
@@ -43,12 +43,9 @@ static void enqueue(struct env_uv *env, enum disk_class class, struct env_disk_r
 {
     struct disk_queue *queue = &env->threads[class].queue;
     pthread_mutex_lock(&queue->mutex);
-    bool empty = queue->head == NULL;
     list_push(&queue->head, &queue->tail, req);
     pthread_mutex_unlock(&queue->mutex);
-    if (empty) {
-        pthread_cond_signal(&queue->cond);
-    }
+    sem_post(&queue->posted);
 }
 
 /* The name is gone when this returns. The space of a large file is given back later, in small steps, by the thread for
@@ -116,24 +113,43 @@ static void wake_loop(struct env_uv *env)
 }
 
 /* Hand a finished request to the loop. */
-static void done(struct env_uv *env, struct env_disk_req *req, enum env_status status)
+static void done(struct env_uv *env, struct env_disk_req *req, enum env_status status, bool may_defer)
 {
     req->impl_status = (int)status;
+    req->ended_us = env_uv_now_us(&env->env);
     pthread_mutex_lock(&env->done_mutex);
-    bool first = env->done_head == NULL;
+    const bool wake = !env->woken && !(env->defers && may_defer && status == ENV_OK);
+    env->woken = env->woken || wake;
     list_push(&env->done_head, &env->done_tail, req);
+    atomic_store(&env->has_done, true);
     pthread_mutex_unlock(&env->done_mutex);
-    if (first) {
+    if (wake) {
+        wake_loop(env);
+    }
+}
+
+void env_uv_defer_writes(struct env *base, bool defer)
+{
+    struct env_uv *env = (struct env_uv *)base;
+    if (defer == env->defers) {
+        return;
+    }
+    pthread_mutex_lock(&env->done_mutex);
+    const bool wake = env->done_head != NULL && !env->woken;
+    env->woken = env->woken || wake;
+    env->defers = defer;
+    pthread_mutex_unlock(&env->done_mutex);
+    if (wake) {
         wake_loop(env);
     }
 }
 
 static struct env_disk_req *take(struct disk_queue *queue, bool *stopping)
 {
-    pthread_mutex_lock(&queue->mutex);
-    while (queue->head == NULL && !queue->stop) {
-        pthread_cond_wait(&queue->cond, &queue->mutex);
+    while (sem_wait(&queue->posted) != 0) {
+        assert(errno == EINTR);
     }
+    pthread_mutex_lock(&queue->mutex);
     struct env_disk_req *req = queue->head;
     if (req != NULL) {
         queue->head = req_next(req);
@@ -167,7 +183,7 @@ static void *thread_main(void *arg)
         } else if (is_close(req)) {
             (void)run(env, req); /* frees the request; nobody waits for it */
         } else {
-            done(env, req, stopping ? ENV_CANCELED : run(env, req));
+            done(env, req, stopping ? ENV_CANCELED : run(env, req), thread->class == DISK_WRITES);
         }
     }
     pthread_mutex_lock(&env->done_mutex);
@@ -217,7 +233,7 @@ void env_uv_submit(struct env *base, struct env_disk_req *req)
         req->file->pending++;
     }
     if (env->closing) {
-        done(env, req, ENV_CANCELED);
+        done(env, req, ENV_CANCELED, false);
         return;
     }
     enqueue(env, class_of(req), req);
@@ -264,15 +280,14 @@ static void call_back(struct env_uv *env, struct env_disk_req *req)
 
 void env_uv_disk_drain(struct env_uv *env)
 {
-    for (;;) {
+    while (atomic_load(&env->has_done)) {
         pthread_mutex_lock(&env->done_mutex);
         struct env_disk_req *req = env->done_head;
         env->done_head = NULL;
         env->done_tail = NULL;
+        env->woken = false;
+        atomic_store(&env->has_done, false);
         pthread_mutex_unlock(&env->done_mutex);
-        if (req == NULL) {
-            return;
-        }
         while (req != NULL) {
             struct env_disk_req *next = req_next(req); /* the callback may reuse the request */
             call_back(env, req);
@@ -322,12 +337,17 @@ static void done_cb(uv_poll_t *poll, int status, int events)
     env_uv_finish_close(env);
 }
 
+static void check_cb(uv_check_t *check)
+{
+    env_uv_disk_drain(check->data);
+}
+
 static void queue_stop(struct disk_queue *queue)
 {
     pthread_mutex_lock(&queue->mutex);
     queue->stop = true;
     pthread_mutex_unlock(&queue->mutex);
-    pthread_cond_signal(&queue->cond);
+    sem_post(&queue->posted);
 }
 
 void env_uv_disk_stop(struct env_uv *env)
@@ -344,19 +364,21 @@ static bool thread_start(struct env_uv *env, enum disk_class class)
     thread->env = env;
     thread->class = class;
     pthread_mutex_init(&thread->queue.mutex, NULL);
-    pthread_cond_init(&thread->queue.cond, NULL);
+    sem_init(&thread->queue.posted, 0, 0);
     return pthread_create(&thread->thread, NULL, thread_main, thread) == 0;
 }
 
 /* False: there is no handle to close. */
 static bool poll_start(struct env_uv *env)
 {
-    env->poll_closed = true;
     env->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (env->done_fd < 0 || uv_poll_init(env->loop, &env->done_poll, env->done_fd) != 0) {
         return false;
     }
-    env->poll_closed = false;
+    env->handles = 2;
+    (void)uv_check_init(env->loop, &env->done_check); /* neither call can fail */
+    (void)uv_check_start(&env->done_check, check_cb);
+    env->done_check.data = env;
     env->done_poll.data = env;
     const int status = uv_poll_start(&env->done_poll, UV_READABLE, done_cb);
     assert(status == 0); /* only says what to wait for */

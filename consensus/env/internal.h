@@ -1,10 +1,11 @@
 /* For the files of the production env: uv.c (object, timers, clock), disk.c (threads and queues) and file.c (system
- * calls). Nobody else includes this. */
+ * calls). Only their unit test includes this, too. */
 #ifndef LOCKSTEP_CONSENSUS_ENV_INTERNAL_H
 #define LOCKSTEP_CONSENSUS_ENV_INTERNAL_H
 
 #include <assert.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 
 #include "consensus/env/uv.h"
@@ -23,7 +24,7 @@ struct env_file {
 
 struct disk_queue {
     pthread_mutex_t mutex;
-    pthread_cond_t cond;
+    sem_t posted; /* once for each request, and once for `stop` */
     struct env_disk_req *head;
     struct env_disk_req *tail;
     bool stop;
@@ -52,11 +53,15 @@ struct env_uv {
 
     struct disk_thread threads[DISK_CLASSES];
     uv_poll_t done_poll;
-    int done_fd; /* eventfd: something is in the done list, or a thread has ended */
+    uv_check_t done_check; /* calls back the done list, whatever has woken the loop */
+    int done_fd;           /* eventfd: something is in the done list, or a thread has ended */
     pthread_mutex_t done_mutex;
     struct env_disk_req *done_head;
     struct env_disk_req *done_tail;
-    unsigned exited; /* disk threads that have ended; under done_mutex */
+    atomic_bool has_done; /* the done list is not empty; changed under done_mutex */
+    bool woken;           /* done_fd was written for the present list; under done_mutex */
+    bool defers;          /* see defer_writes; changed by the loop thread, under done_mutex */
+    unsigned exited;      /* disk threads that have ended; under done_mutex */
 
     struct env_disk_req space_req; /* recognised by its address */
     bool space_pending;
@@ -69,7 +74,7 @@ struct env_uv {
     unsigned n_timers;
     bool closing;
     bool threads_joined;
-    bool poll_closed;
+    unsigned handles; /* of done_poll and done_check: not closed yet */
     void (*closed)(void *ctx);
     void *closed_ctx;
 };
@@ -87,6 +92,7 @@ enum env_status env_uv_disk_start(struct env_uv *env);
 void env_uv_disk_stop(struct env_uv *env);
 void env_uv_disk_drain(struct env_uv *env);
 void env_uv_submit(struct env *env, struct env_disk_req *req);
+void env_uv_defer_writes(struct env *env, bool defer);
 void env_uv_close_file(struct env *env, struct env_file *file);
 uint64_t env_uv_free_bytes(struct env *env);
 

@@ -234,6 +234,7 @@ static const struct env_ops uv_ops = {
     .close = env_uv_close_file,
     .free_bytes = env_uv_free_bytes,
     .submit = env_uv_submit,
+    .defer_writes = env_uv_defer_writes,
     .log = log_line,
     .fail_stop = fail_stop,
 };
@@ -302,8 +303,8 @@ enum env_status env_uv_new(const struct env_uv_config *config, struct env **out,
     }
     status = env_uv_disk_start(env);
     if (status != ENV_OK) {
-        if (env->poll_closed) {
-            env_free(env); /* else when the loop has closed the handle */
+        if (env->handles == 0) {
+            env_free(env); /* else when the loop has closed the handles */
         }
         return status;
     }
@@ -315,10 +316,10 @@ enum env_status env_uv_new(const struct env_uv_config *config, struct env **out,
     return ENV_OK;
 }
 
-static void poll_closed_cb(uv_handle_t *handle)
+static void handle_closed_cb(uv_handle_t *handle)
 {
     struct env_uv *env = handle->data;
-    env->poll_closed = true;
+    env->handles--;
     env_uv_finish_close(env);
 }
 
@@ -329,13 +330,14 @@ void env_uv_finish_close(struct env_uv *env)
         return;
     }
     if (!uv_is_closing((uv_handle_t *)&env->done_poll)) {
-        uv_close((uv_handle_t *)&env->done_poll, poll_closed_cb);
+        uv_close((uv_handle_t *)&env->done_poll, handle_closed_cb);
+        uv_close((uv_handle_t *)&env->done_check, handle_closed_cb);
         return;
     }
-    if (!env->poll_closed) {
+    if (env->handles > 0) {
         return;
     }
-    env_uv_disk_drain(env); /* requests submitted while the handle was closing */
+    env_uv_disk_drain(env); /* requests submitted while the handles were closing */
     void (*closed)(void *ctx) = env->closed;
     void *ctx = env->closed_ctx;
     env_free(env);

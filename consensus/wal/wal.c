@@ -179,6 +179,7 @@ static void close_clean(struct wal *wal)
 
 void wal_close(struct wal *wal)
 {
+    wal_set_awaited(wal, true);
     if (wal == NULL) {
         return;
     }
@@ -296,6 +297,15 @@ void wal_flush(struct wal *wal)
     }
     wal->flush_seq = wal->seq;
     wal_write_submit(wal);
+}
+
+void wal_set_awaited(struct wal *wal, bool awaited)
+{
+    const bool has_next = wal->head != NULL && wal->head->next != NULL;
+
+    if (wal->env->ops->defer_writes != NULL) {
+        wal->env->ops->defer_writes(wal->env, !awaited && !has_next);
+    }
 }
 
 enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term)

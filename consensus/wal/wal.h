@@ -99,6 +99,9 @@ void wal_drop_prefix(struct wal *wal, uint64_t index);
 enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term) __attribute__((warn_unused_result));
 /* Start writing what was appended. If a write is in flight, the rest follows when that is done. */
 void wal_flush(struct wal *wal);
+/* Does anything wait for `persisted`? If not, and no further write waits either, the end of a write does not wake the
+ * loop: it is reported with the next event. Call it again at the end of each loop iteration. */
+void wal_set_awaited(struct wal *wal, bool awaited);
 /* True while a write is in flight. */
 bool wal_is_writing(const struct wal *wal);
 /* Bytes appended that are not yet durable. */

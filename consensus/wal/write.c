@@ -332,7 +332,8 @@ static uint64_t shortest(uint64_t before, uint64_t took_us)
 static void count_write(struct wal *wal, const struct wal_chunk *chunk)
 {
     struct wal_stats *stats = &wal->stats;
-    uint64_t took_us = wal->env->ops->now_us(wal->env) - wal->write_start_us;
+    const uint64_t ended_us = wal->write_req.ended_us != 0 ? wal->write_req.ended_us : wal->env->ops->now_us(wal->env);
+    const uint64_t took_us = ended_us > wal->write_start_us ? ended_us - wal->write_start_us : 0;
     stats->writes++;
     stats->bytes += wal->write_req.len;
     stats->entries += chunk->n_entries;

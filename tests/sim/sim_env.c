@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/sim_file.h"
+
 /* A clock may be stopped: look at it again after this time at the latest. */
 #define TIMER_WAIT_MAX_US 3600000000u
 
@@ -226,9 +228,39 @@ static void sim_env_submit(struct env *base, struct env_disk_req *req)
         sim_disk_submit_dead(env->disk, req);
         return;
     }
+    if (req->op == ENV_DISK_WRITE && req->file->file->stable == NULL) {
+        env->log_write = req;
+    }
     /* If the node dies here, the request has reached the disk. The crash decides whether it has begun. */
     sim_disk_submit(env->disk, req);
     (void)fuse_burns(env);
+}
+
+static void sim_env_defer_writes(struct env *env, bool defer)
+{
+    env_of(env)->defers = defer;
+}
+
+bool sim_env_defers(struct sim_env *env, struct env_disk_req *req, enum env_status status)
+{
+    req->ended_us = sim_env_now_us(&env->env);
+    if (req != env->log_write) {
+        return false;
+    }
+    assert(env->deferred == NULL);
+    env->log_write = NULL;
+    env->deferred = env->defers && status == ENV_OK ? req : NULL;
+    return env->deferred != NULL;
+}
+
+void sim_env_turn(struct sim_env *env)
+{
+    struct env_disk_req *req = env->deferred;
+
+    if (req != NULL && !env->dead) {
+        env->deferred = NULL;
+        req->cb(req, ENV_OK);
+    }
 }
 
 static void sim_env_log(struct env *env, int level, const char *text)
@@ -266,6 +298,7 @@ static const struct env_ops sim_env_ops = {
     .close = sim_env_close,
     .free_bytes = sim_env_free_bytes,
     .submit = sim_env_submit,
+    .defer_writes = sim_env_defer_writes,
     .log = sim_env_log,
     .fail_stop = sim_env_fail_stop,
 };
@@ -286,6 +319,10 @@ void sim_env_init(struct sim_env *env, struct sim_world *world, struct sim_disk 
 void sim_env_kill(struct sim_env *env)
 {
     env->dead = true;
+    if (env->deferred != NULL) {
+        sim_disk_submit_dead(env->disk, env->deferred);
+        env->deferred = NULL;
+    }
 }
 
 void sim_env_fini(struct sim_env *env)

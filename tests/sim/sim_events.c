@@ -184,7 +184,9 @@ void sim_events_disk_cb(void *ctx, struct env_disk_req *req, enum env_status sta
     struct sim_node *node = ctx;
 
     assert(node->state == SIM_NODE_UP);
-    node_bring(node, (struct sim_inbox_item){.kind = INBOX_DISK, .disk = req, .status = status});
+    if (!sim_env_defers(&node->env, req, status)) {
+        node_bring(node, (struct sim_inbox_item){.kind = INBOX_DISK, .disk = req, .status = status});
+    }
 }
 
 void sim_node_clients(struct sim_node *node)

@@ -238,6 +238,9 @@ static void turn_fire_cb(struct sim_task *task)
         return;
     }
     begin_event(p);
+    for (unsigned i = 0; i < p->n_groups; i++) {
+        sim_env_turn(&p->groups[i].node->env);
+    }
     sim_loop_run(&p->loop);
     node_prefixes_turn_end(&p->prefixes);
     for (unsigned i = 0; i < p->n_groups; i++) {

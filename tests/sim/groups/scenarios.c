@@ -61,7 +61,9 @@ static bool takes_next(struct groups *g, void *arg)
         return false;
     }
     gift->step++;
-    gift->from_last = groups_last_index(g, gift->from, gift->from_leader);
+    if (gift->step != FROZEN) { /* the turn that applies the freeze may propose the gift, too */
+        gift->from_last = groups_last_index(g, gift->from, gift->from_leader);
+    }
     gift->to_last = groups_last_index(g, gift->to, gift->to_leader);
     return true;
 }
@@ -181,7 +183,7 @@ static void read_late(struct groups *g, struct late *late)
     late->reader = (late->leader + 1) % 3;
     giver_give(&g->givers[0], late->prefix, 'b');
     (void)groups_until(g, leader_has_frozen, late, "the prefix is frozen");
-    late->index = groups_last_index(g, 0, late->leader);
+    late->index = replica_applied(home->nodes[late->leader].replica); /* the gift may be proposed already */
     (void)groups_until(g, reader_has_gift, late, "the reader receives the gift");
     sim_net_block(&home->net, late->leader, late->reader, true);
     sim_net_block(&g->clusters[1].net, receiver, late->reader, true);
