@@ -217,7 +217,9 @@ static void submit(unsigned session, uint8_t what)
     } else {
         const struct store_watch watch = {{"a", 1}, 1, 0};
         const struct store_queued queued[] = {{commands[0].argv, commands[0].argc, 0}, {commands[1].argv, 3, 0}};
-        executor_submit_transaction(run.executor, &run.sessions[session], &c->request, &watch, 1, queued, 2);
+        executor_submit_as(
+            &run.sessions[session], &c->request, run.sessions[session].user, run.sessions[session].mode,
+            &(struct store_request){.watches = &watch, .n_watches = 1, .commands = queued, .n_commands = 2});
     }
     run.submitting = false;
 }

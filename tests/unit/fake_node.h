@@ -116,22 +116,21 @@ bool executor_awaits_leader(const struct executor *executor)
 void executor_submit_as(struct exec_session *session, struct exec_request *request, struct exec_user user,
                         enum exec_read_mode mode, const struct store_request *in)
 {
-    (void)user;
-    (void)mode;
-    executor_submit(session->executor, session, request, NULL, in->argv, in->argc);
-}
-void executor_submit_transaction(struct executor *executor, struct exec_session *session, struct exec_request *request,
-                                 const struct store_watch *watches, unsigned n_watches,
-                                 const struct store_queued *commands, unsigned n_commands)
-{
-    char *text = fake_take(executor, session, request)->text;
+    (void)user, (void)mode;
+    if (in->argc > 0) {
+        executor_submit(session->executor, session, request, NULL, in->argv, in->argc);
+        return;
+    }
+    const struct store_watch *watches = in->watches;
+    const struct store_queued *commands = in->commands;
+    char *text = fake_take(session->executor, session, request)->text;
     fake_add_text(text, "EXEC");
-    for (unsigned i = 0; i < n_watches; i++) {
+    for (unsigned i = 0; i < in->n_watches; i++) {
         fake_add_text(text, " %.*s=%d", (int)watches[i].key.iov_len, (const char *)watches[i].key.iov_base,
                       (int)watches[i].revision);
     }
     fake_add_text(text, ":");
-    for (unsigned i = 0; i < n_commands; i++) {
+    for (unsigned i = 0; i < in->n_commands; i++) {
         fake_add_text(text, " [");
         fake_add_arguments(text, commands[i].argv, commands[i].argc);
         fake_add_text(text, "]");

@@ -48,7 +48,8 @@ static struct test_request *submit_transaction(const char *const *commands, unsi
         (void)snprintf(lines[i], sizeof lines[i], "%s", commands[i]);
         queued[i] = (struct store_queued){argv[i], split(lines[i], argv[i]), 0};
     }
-    executor_submit_transaction(ex, &session, &t->request, NULL, 0, queued, n);
+    executor_submit_as(&session, &t->request, session.user, session.mode,
+                       &(struct store_request){.commands = queued, .n_commands = n});
     return t;
 }
 
@@ -162,7 +163,8 @@ static struct test_request *submit_many(void)
         memcpy(argv[i], words, sizeof words);
         queued[i] = (struct store_queued){argv[i], 4, 0};
     }
-    executor_submit_transaction(ex, &session, &many->request, NULL, 0, queued, COMMANDS);
+    executor_submit_as(&session, &many->request, session.user, session.mode,
+                       &(struct store_request){.commands = queued, .n_commands = COMMANDS});
     return many;
 }
 

@@ -106,7 +106,8 @@ START_TEST(watched_keys_count_as_changed_when_they_are_given_away)
     struct test_request *exec = request_new();
 
     change("lockstep.prefix first p: us");
-    executor_submit_transaction(ex, &session, &exec->request, &watch, 1, NULL, 0);
+    executor_submit_as(&session, &exec->request, session.user, session.mode,
+                       &(struct store_request){.watches = &watch, .n_watches = 1});
     turn();
     assert_reply(exec, "*-1\r\n");
 }

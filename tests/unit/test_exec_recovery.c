@@ -178,7 +178,8 @@ START_TEST(a_transaction_gets_the_replies_of_its_reads_whatever_their_size)
     struct test_request *exec = request_new();
 
     fill_key_a(100000);
-    executor_submit_transaction(ex, &session, &exec->request, NULL, 0, commands, 2);
+    executor_submit_as(&session, &exec->request, session.user, session.mode,
+                       &(struct store_request){.commands = commands, .n_commands = 2});
     turn();
     replace_leader(3);
     commit_sent(0, 0);

@@ -53,7 +53,9 @@ START_TEST(unproposed_transaction_keeps_its_watches)
     const struct store_queued commands[] = {{get_k, 2, 0}, {set_k, 3, 0}};
 
     fill_flight(&first, &second);
-    executor_submit_transaction(ex, &session, &t->request, &watch, 1, commands, 2);
+    executor_submit_as(
+        &session, &t->request, session.user, session.mode,
+        &(struct store_request){.watches = &watch, .n_watches = 1, .commands = commands, .n_commands = 2});
     fake_lose_leadership(ex, 3, 6);
     turn();
     commit_fence(3);
@@ -144,7 +146,8 @@ START_TEST(a_database_does_not_hide_a_new_command)
     const struct store_queued commands[] = {{newer, 2, 1}, {older, 2, 1}};
     struct test_request *t = request_new();
     fake.feature_level = 7;
-    executor_submit_transaction(ex, &session, &t->request, NULL, 0, commands, 2);
+    executor_submit_as(&session, &t->request, session.user, session.mode,
+                       &(struct store_request){.commands = commands, .n_commands = 2});
     turn();
     assert_reply(t, "-ERR some nodes of the cluster may not support this command yet");
     t = request_new();

@@ -19,15 +19,6 @@ static const struct {
 };
 #define CHANNEL_COMMANDS (sizeof channel_commands / sizeof channel_commands[0])
 
-/* The row that the rules are about: a subcommand, if there is one. */
-static const struct command_entry *row_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
-{
-    const bool may_contain = entry->row->keys[0].use == 0 && argc > 1;
-    const struct command_entry *sub = may_contain ? command_find_sub(entry, argv[1]) : NULL;
-
-    return sub != NULL ? sub : entry;
-}
-
 /* HELP has no row: whoever may use the container, or a part of it, may read how. An unknown subcommand does nothing,
  * and the client is told so. */
 static bool is_harmless(const struct acl_selector *part, const struct command_table *table,
@@ -111,7 +102,7 @@ static struct acl_decision check_part(const struct acl_selector *part, const str
                                       const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                                       enum context context, unsigned *place)
 {
-    const struct command_entry *row = row_of(entry, argv, argc);
+    const struct command_entry *row = command_leaf(entry, argv, argc);
     const bool is_free = (row->row->flags & COMMAND_NO_AUTH) != 0;
     struct key_check keys = {.part = part, .follows = context == ALONE && strcmp(entry->name, "xread") == 0};
 

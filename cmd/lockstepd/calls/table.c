@@ -159,6 +159,14 @@ const struct command_entry *command_find_sub(const struct command_entry *command
     return sub;
 }
 
+const struct command_entry *command_leaf(const struct command_entry *command, const struct iovec *argv, unsigned argc)
+{
+    const bool may_contain = command->row->keys[0].use == 0 && argc > 1; /* spares most calls a look at names */
+    const struct command_entry *sub = may_contain ? command_find_sub(command, argv[1]) : NULL;
+
+    return sub != NULL ? sub : command;
+}
+
 void command_run(const struct command_entry *command, struct call *call)
 {
     call->command = command;

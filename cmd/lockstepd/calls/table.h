@@ -54,6 +54,8 @@ uint32_t command_categories(const struct command_entry *command);
 
 /* The subcommand that `word` names; NULL if there is none, or `command` is no container. */
 const struct command_entry *command_find_sub(const struct command_entry *command, struct iovec word);
+/* The subcommand that a call names, or else the command itself. */
+const struct command_entry *command_leaf(const struct command_entry *command, const struct iovec *argv, unsigned argc);
 /* The entry behind `at`, which is `container` or one of its subcommands, if that is one too; else NULL. */
 const struct command_entry *command_next_sub(const struct command_entry *container, const struct command_entry *at);
 

@@ -90,14 +90,3 @@ void executor_submit_as(struct exec_session *s, struct exec_request *request, st
     request->mode = (uint8_t)mode;
     route_request(s->executor, request, in);
 }
-
-void executor_submit_transaction(struct executor *ex, struct exec_session *s, struct exec_request *request,
-                                 const struct store_watch *watches, unsigned n_watches,
-                                 const struct store_queued *commands, unsigned n_commands)
-{
-    const struct store_request in = {
-        .watches = watches, .n_watches = n_watches, .commands = commands, .n_commands = n_commands};
-
-    queue_add(s, request, NULL);
-    route_request(ex, request, &in);
-}

@@ -195,7 +195,7 @@ bool executor_look(struct executor *executor, struct exec_session *session, cons
 /* Submit one command of the store, whose arity the caller has checked. Arguments are copied as needed. */
 void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request,
                      const struct store_command *command, const struct iovec *argv, unsigned argc);
-/* The same with a user and a read mode that need not be the session's. */
+/* The same for any request, also a transaction, with a user and a read mode that need not be the session's. */
 void executor_submit_as(struct exec_session *session, struct exec_request *request, struct exec_user user,
                         enum exec_read_mode mode, const struct store_request *input);
 /* This node leads, and has just added a command or a transaction to the open batch. What is submitted before the end of
@@ -213,10 +213,6 @@ void executor_set_users_old(struct executor *executor, bool are_old);
  * come in pairs. Meanwhile a follower asks the leader for each entry that it has received. Otherwise it may be told
  * only by the next heartbeat that the entry is committed. */
 void executor_await_changes(struct executor *executor, bool on);
-/* Submit a transaction: everything between MULTI and EXEC. */
-void executor_submit_transaction(struct executor *executor, struct exec_session *session, struct exec_request *request,
-                                 const struct store_watch *watches, unsigned n_watches,
-                                 const struct store_queued *commands, unsigned n_commands);
 /* Is there no memory for a command that a client queues in a transaction? Redis refuses it at once. */
 bool executor_is_full_for(struct executor *executor, const struct store_command *command, const struct iovec *argv,
                           unsigned argc);

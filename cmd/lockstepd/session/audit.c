@@ -418,8 +418,7 @@ static void put_key(void *ctx, struct iovec key, unsigned use)
 
 void audit_command(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    const struct command_entry *sub = argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-    const struct command_entry *leaf = sub != NULL ? sub : entry;
+    const struct command_entry *leaf = command_leaf(entry, argv, argc);
     struct resp_buffer line;
 
     if (!is_on(s->owner) || event_of(leaf, argv, argc) != NULL) {

@@ -110,18 +110,10 @@ static void submit(struct session *s, const struct store_command *command, const
 
 /* --- Everything else ---------------------------------------------------------------------------------------------- */
 
-/* The subcommand, if the command is a container and has it. */
-static const struct command_entry *find_leaf(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
-{
-    const struct command_entry *sub = argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-
-    return sub != NULL ? sub : entry;
-}
-
 void dispatch_run(const struct command_entry *entry, struct call *call)
 {
     struct meter *meter = &call->session->owner->observer.meter;
-    const struct command_entry *leaf = find_leaf(entry, call->argv, call->argc);
+    const struct command_entry *leaf = command_leaf(entry, call->argv, call->argc);
     const size_t begin = call->out->len;
 
     /* The executor counts what it executes. HELP, and what a container does not have, is not counted. */
@@ -158,7 +150,7 @@ static void run_here(struct session *s, const struct command_entry *entry, const
     struct call call = {.session = s, .out = out, .proto = s->proto, .argv = argv, .argc = argc};
     const size_t max = out->max;
 
-    s->last = find_leaf(entry, argv, argc);
+    s->last = command_leaf(entry, argv, argc);
     out->max = s->owner->config->client_output_bytes; /* above it the connection closes */
     dispatch_run(entry, &call);
     out->max = max;
@@ -241,13 +233,23 @@ static bool needs_no_users(const struct command_entry *leaf)
 static const char *distrust(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
                             unsigned argc)
 {
-    const struct command_entry *sub = entry->is_container && argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-    const struct command_entry *leaf = sub != NULL ? sub : entry;
+    const struct command_entry *leaf = entry->is_container ? command_leaf(entry, argv, argc) : entry;
 
     if (s->owner->rights->is_ignorant) {
         return needs_no_users(leaf) ? NULL : ERROR_LOADING;
     }
     return s->is_trusted || (leaf->row->flags & COMMAND_NO_AUTH) != 0 ? NULL : ERROR_NOAUTH;
+}
+
+/* Write the error, if there is one. An EXEC that gets it is discarded. */
+static bool turn_down(struct session *s, const struct client_request *r, const char *error, struct resp_buffer *out)
+{
+    if (error != NULL && strcmp(r->entry->name, "exec") == 0) {
+        multi_refuse_exec(s, error, out);
+    } else if (error != NULL) {
+        resp_write_error(out, error, strlen(error));
+    }
+    return error != NULL;
 }
 
 /* Does the user lack the right? Then the error is written. Either way the audit log is told. */
@@ -256,27 +258,10 @@ static bool is_forbidden(struct session *s, const struct client_request *r, stru
     struct rights_refusal refusal;
 
     rights_check(s, s->in_multi ? ACL_IN_MULTI : ACL_TOPLEVEL, r->entry, r->argv, r->argc, &refusal);
-    if (refusal.error != NULL && strcmp(r->entry->name, "exec") == 0) {
-        multi_refuse_exec(s, refusal.error, out);
-    } else if (refusal.error != NULL) {
-        resp_write_error(out, refusal.error, strlen(refusal.error));
-    } else if (s->is_audited || audit_is_always_told(r->entry->row)) {
+    if (refusal.error == NULL && (s->is_audited || audit_is_always_told(r->entry->row))) {
         audit_command(s, r->entry, r->argv, r->argc);
     }
-    return refusal.error != NULL;
-}
-
-/* Does a long script keep the command out? Then the error is written. */
-static bool is_busy(struct session *s, const struct client_request *r, struct resp_buffer *out)
-{
-    const char *error = busy_refusal(s, r->entry, r->argv, r->argc);
-
-    if (error != NULL && strcmp(r->entry->name, "exec") == 0) {
-        multi_refuse_exec(s, error, out);
-    } else if (error != NULL) {
-        resp_write_error(out, error, strlen(error));
-    }
-    return error != NULL;
+    return turn_down(s, r, refusal.error, out);
 }
 
 /* True: the reply is written. */
@@ -306,7 +291,7 @@ static bool execute(struct session *s, const struct client_request *r, struct re
 static void reject(struct session *s, const struct client_request *r)
 {
     if (r->entry != NULL) {
-        s->owner->observer.meter.rows[find_leaf(r->entry, r->argv, r->argc)->number].rejected++;
+        s->owner->observer.meter.rows[command_leaf(r->entry, r->argv, r->argc)->number].rejected++;
     }
     multi_abort(s);
 }
@@ -333,7 +318,8 @@ static void route(struct session *s, const struct client_request *r, struct resp
     } else if (is_loading(s, entry, r->argv, r->argc)) {
         resp_write_error(out, ERROR_LOADING, sizeof ERROR_LOADING - 1);
         reject(s, r);
-    } else if (store_would_refuse(s, entry, r->argv, r->argc, out) || is_busy(s, r, out)) {
+    } else if (store_would_refuse(s, entry, r->argv, r->argc, out) ||
+               turn_down(s, r, busy_refusal(s, entry, r->argv, r->argc), out)) {
         reject(s, r);
     } else if (r->refusal != NULL) {
         resp_write_error(out, r->refusal, strlen(r->refusal));

@@ -562,7 +562,8 @@ static bool submit(struct session *s, const struct store_queued *conditions, boo
         tracking_read(s, store_command_find(name.iov_base, name.iov_len), stored[i].argv, stored[i].argc);
     }
     const struct store_watch *watches = watch_keys(s, &n_watches);
-    executor_submit_transaction(s->at->executor, &s->at->exec, request, watches, n_watches, stored, n);
+    const struct store_request all = {.watches = watches, .n_watches = n_watches, .commands = stored, .n_commands = n};
+    executor_submit_as(&s->at->exec, request, s->at->exec.user, s->at->exec.mode, &all);
     dispatch_check_load(s);
     free(stored);
     return true;

@@ -12,14 +12,6 @@
 /* These commands answer at once, and use nothing of their session but its owner. */
 static const char *const allowed[] = {"command", "info", "lastsave", "lolwut", "pubsub"};
 
-/* The subcommand that is named, or the command itself. */
-static const struct command_entry *leaf_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
-{
-    const struct command_entry *sub = argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-
-    return sub != NULL ? sub : entry;
-}
-
 static const struct store_command *find_cb(void *ctx, const struct iovec *argv, unsigned argc, bool *is_allowed)
 {
     const struct sessions *owner = ctx;
@@ -29,7 +21,7 @@ static const struct store_command *find_cb(void *ctx, const struct iovec *argv, 
     for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
         *is_allowed = *is_allowed || arg_is(argv[0], allowed[i]);
     }
-    return entry != NULL ? leaf_of(entry, argv, argc)->row : NULL;
+    return entry != NULL ? command_leaf(entry, argv, argc)->row : NULL;
 }
 
 /* --- Commands of the node ----------------------------------------------------------------------------------------- */
@@ -120,7 +112,7 @@ static void observe_cb(void *ctx, const struct store_script_call *call, unsigned
         command_table_find(owner->commands, call->argv[0].iov_base, call->argv[0].iov_len);
 
     if ((how & SCRIPT_CALL_COUNTS) != 0 && entry != NULL) { /* a newer leader has more commands */
-        meter_count(&owner->observer.meter, leaf_of(entry, call->argv, call->argc)->number, 1,
+        meter_count(&owner->observer.meter, command_leaf(entry, call->argv, call->argc)->number, 1,
                     (how & SCRIPT_CALL_FAILED) != 0);
     }
     if ((how & SCRIPT_CALL_SHOWS) != 0 && is_monitored_cb(owner)) {

@@ -194,26 +194,21 @@ static void replace_reply(struct proxy *p, struct exec_request *request)
     }
 }
 
-static bool leads_for(const struct executor *ex, const struct proxy_request *q)
-{
-    return route_leader(ex) == ex->config.id && replica_term(ex->replica) == q->route.term;
-}
-
 /* Frames without a node session get only the outcomes that 0.2.0 has. The text of the error says the rest. */
 static enum exec_outcome outcome_of(const struct executor *ex, const struct proxy_request *q)
 {
     const enum exec_outcome outcome = (enum exec_outcome)q->request.outcome;
     /* After EXEC_NOT_LEADER the other node sends nothing more in this term. */
-    const bool leads_on =
-        outcome == EXEC_NOT_LEADER && !ex->draining && leads_for(ex, q) && replica_is_leader(ex->replica);
+    const bool leads_on = outcome == EXEC_NOT_LEADER && !ex->draining && route_leader(ex) == ex->config.id &&
+                          replica_term(ex->replica) == q->route.term && replica_is_leader(ex->replica);
 
-    if (exec_outcome_declines(outcome) && !leads_on) {
+    if (outcome == EXEC_EXECUTED || (exec_outcome_declines(outcome) && !leads_on)) {
         return outcome;
     }
     if (q->route.node_session == 0) {
         return EXEC_EXECUTED;
     }
-    return outcome == EXEC_EXECUTED || outcome == EXEC_NOT_KNOWN ? outcome : EXEC_REFUSED;
+    return outcome == EXEC_NOT_KNOWN ? outcome : EXEC_REFUSED;
 }
 
 /* The reply has been given: complete its item in the frame. If memory was exhausted, the frame is dropped as a whole,
@@ -313,12 +308,12 @@ static enum exec_outcome judge_user(const struct executor *ex, const struct prox
 }
 
 enum exec_outcome proxy_judge(const struct executor *ex, const struct exec_request *request,
-                              const struct store_request *in)
+                              const struct store_request *in, const struct exec_route *route)
 {
     const struct proxy_request *q = (const struct proxy_request *)request;
     const struct reply_queue *out = ((const struct proxy *)request->session)->out;
 
-    if (!leads_for(ex, q)) {
+    if (route->node != ex->config.id || route->term != q->route.term) {
         return EXEC_NOT_LEADER;
     }
     if (request->number != 0 && (q->route.node_session != out->node_session || request->number < out->floor) &&
@@ -332,8 +327,10 @@ enum exec_outcome proxy_judge(const struct executor *ex, const struct exec_reque
     if (route_awaits_log(ex)) {
         return EXEC_NOT_READY;
     }
-    const enum exec_outcome obstacle = ownership_judge_forwarded(ex, q->route.prefixes);
-    return obstacle != EXEC_UNDECIDED ? obstacle : judge_user(ex, q, in);
+    if (ex->ownership.judges && ownership_is_frozen(ex)) {
+        return EXEC_FROZEN;
+    }
+    return q->route.prefixes == route->prefixes ? judge_user(ex, q, in) : EXEC_OTHER_PREFIXES;
 }
 
 /* A frame of requests. */

@@ -37,6 +37,11 @@ static bool is_unprepared(const struct executor *ex)
 
 /* --- Judging ------------------------------------------------------------------------------------------------------ */
 
+bool ownership_is_frozen(const struct executor *ex)
+{
+    return ex->ownership.changes > 0 || is_unprepared(ex);
+}
+
 enum exec_outcome ownership_judge(const struct executor *ex, const struct exec_session *s,
                                   const struct store_request *in)
 {
@@ -46,7 +51,7 @@ enum exec_outcome ownership_judge(const struct executor *ex, const struct exec_s
     if (s == &ex->own || ex->stopping) {
         return EXEC_UNDECIDED; /* the node's own commands concern no keys of clients */
     }
-    if (ex->ownership.changes > 0 || is_unprepared(ex)) {
+    if (ownership_is_frozen(ex)) {
         return EXEC_FROZEN;
     }
     if (store_is_here(ex->config.store, in, &row, &key)) {
@@ -57,14 +62,6 @@ enum exec_outcome ownership_judge(const struct executor *ex, const struct exec_s
     }
     const enum executor_place place = ex->config.find_key(ex->config.ctx, key);
     return place == EXECUTOR_HERE ? EXEC_FROZEN : place == EXECUTOR_NOWHERE ? EXEC_NO_GROUP : EXEC_OTHER_GROUP;
-}
-
-enum exec_outcome ownership_judge_forwarded(const struct executor *ex, uint64_t digest)
-{
-    if (ex->ownership.changes > 0 || is_unprepared(ex)) {
-        return EXEC_FROZEN;
-    }
-    return digest == ex->ownership.digest ? EXEC_UNDECIDED : EXEC_OTHER_PREFIXES;
 }
 
 bool ownership_allow_read(const struct executor *ex, const struct store_request *read)

@@ -28,8 +28,8 @@ void ownership_applied(struct executor *ex);
 /* What keeps a request of this node from going on? EXEC_UNDECIDED: nothing. Call this only if `judges`. */
 enum exec_outcome ownership_judge(const struct executor *ex, const struct exec_session *session,
                                   const struct store_request *input);
-/* The same on a leader, for a request that another node has judged by prefixes with this digest. */
-enum exec_outcome ownership_judge_forwarded(const struct executor *ex, uint64_t digest);
+/* Must all requests of clients wait, because the prefixes are about to change? */
+bool ownership_is_frozen(const struct executor *ex);
 /* May a read be executed now? Call this only if `judges`. */
 bool ownership_allow_read(const struct executor *ex, const struct store_request *read);
 /* `more` is 1 when a change of prefixes is submitted, and -1 when it has ended. Requests of clients wait in between. */

@@ -178,8 +178,9 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
 {
     struct exec_session *s = request->session;
     const uint64_t leader = route_leader(ex);
+    const struct exec_route route = route_of(ex, request, leader);
     const bool is_write = exec_is_write(in->command);
-    enum exec_outcome obstacle = s->is_proxy            ? proxy_judge(ex, request, in)
+    enum exec_outcome obstacle = s->is_proxy            ? proxy_judge(ex, request, in, &route)
                                  : ex->ownership.judges ? ownership_judge(ex, s, in)
                                                         : EXEC_UNDECIDED;
 
@@ -189,15 +190,15 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     if (obstacle == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
         return;
     }
-    const struct exec_route route = route_of(ex, request, leader);
     if (leader == 0 && (obstacle == EXEC_UNDECIDED || obstacle == EXEC_FROZEN)) {
         obstacle = EXEC_NO_LEADER; /* and without one, prefixes stay as they are */
     } else if (obstacle == EXEC_UNDECIDED && s->away > 0 && is_other_route(ex, &s->route, route)) {
         obstacle = EXEC_BEHIND;
     } else if (obstacle == EXEC_UNDECIDED && request->only_here && leader != ex->config.id) {
         obstacle = EXEC_NOT_LEADER;
-    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && s != &ex->own && route_awaits_log(ex)) {
-        obstacle = EXEC_NOT_READY;
+    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && s != &ex->own && !s->is_proxy &&
+               route_awaits_log(ex)) {
+        obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
     }
     if (obstacle != EXEC_UNDECIDED) {
         put_off(ex, request, in, obstacle);

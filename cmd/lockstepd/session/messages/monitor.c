@@ -96,9 +96,7 @@ static void show(struct sessions *owner, const struct session *spared, const cha
 
 void monitor_show(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    const struct command_entry *sub = argc > 1 ? command_find_sub(entry, argv[1]) : NULL;
-
-    if (((sub != NULL ? sub : entry)->row->flags & COMMAND_ADMIN) == 0) {
+    if ((command_leaf(entry, argv, argc)->row->flags & COMMAND_ADMIN) == 0) {
         show(s->owner, arg_is(argv[0], "reset") ? s : NULL, /* it ends MONITOR, so its reply comes next */
              conn_peer_name(s->conn), &(struct store_script_call){.argv = argv, .argc = argc, .database = s->database});
     }
