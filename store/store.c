@@ -44,7 +44,20 @@ bool store_tidy(struct store *store)
     assert(!store->applying);
     keyspace_tidy(store);
     const bool nodes = nodes_step(&store->nodes, STORE_GIVE_BACK_NODES);
-    return memory_step(store->memory, STORE_GIVE_BACK_BYTES) || nodes;
+    const bool compacts = !nodes && compaction_step(store);
+    return memory_step(store->memory, STORE_GIVE_BACK_BYTES) || nodes || compacts;
+}
+
+void store_footprint(const struct store *store, struct store_footprint *footprint)
+{
+    const struct memory *flushed = store->cut != NULL && store->cut->detached ? store->cut->memory : NULL;
+    const uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
+    const uint64_t logical = store_memory(store);
+
+    *footprint =
+        (struct store_footprint){.bytes = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0),
+                                 .overhead_bytes = used > logical ? used - logical : 0,
+                                 .has_garbage = store->cut != NULL || store->nodes.dead != NULL};
 }
 
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,

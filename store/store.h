@@ -198,8 +198,21 @@ void store_apply(struct store *store, const void *data, size_t len, const struct
 bool store_apply_until(struct store *store, const void *data, size_t len, uint64_t revision, uint64_t *before);
 
 /* Memory that commands free in bulk (FLUSHALL, large values) goes back to the system in pieces, one per store_apply.
- * Call this when idle to give back another piece; false when nothing is left. Never changes content. */
+ * Call this when idle to give back another piece, and to go on with compaction; false when nothing is left. Never
+ * changes content. */
 bool store_tidy(struct store *store);
+/* Call it every 100 ms or so: if deletes have left many pages sparse, store_tidy begins to move their blocks together.
+ * `is_short`: memory is, so a smaller gain is worth the work. */
+void store_plan_compaction(struct store *store, bool is_short);
+
+/* The real memory of the content. It may differ between replicas. */
+struct store_footprint {
+    uint64_t bytes;          /* held from the system, with holes */
+    uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, room to grow */
+    bool has_garbage;        /* these may include deleted data, which a snapshot keeps or store_tidy will free */
+};
+/* Allowed at any time. Takes about a microsecond. */
+void store_footprint(const struct store *store, struct store_footprint *footprint);
 
 /* Execute a command that is no COMMAND_WRITE against the current content. */
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,

@@ -628,7 +628,7 @@ static unsigned database_of_block(const struct store *store, enum memory_kind ki
     return found;
 }
 
-static void move_block(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes)
+void keyspace_move_block(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes)
 {
     struct store *store = ctx;
     const unsigned selected = store->selected;
@@ -651,7 +651,7 @@ static void move_block(void *ctx, enum memory_kind kind, void *to, void *from, s
 
 void keyspace_tidy(struct store *store)
 {
-    memory_tidy(store->memory, move_block, store);
+    memory_tidy(store->memory, keyspace_move_block, store);
 }
 
 /* --- What commands ask for ---------------------------------------------------------------------------------------- */

@@ -33,6 +33,8 @@
  * are moved at little cost, and all segments outgrow a class at about the same time. */
 #define SPARSE_KEYS 4u
 #define SPARSE_SLOTS 16u
+/* memory_gather leaves a page alone if less than this part of it is free. */
+#define DENSE_PART 32u
 /* Moves that one released block pays for, and the most that one call makes. */
 #define MOVES_PER_RELEASE 2u
 #define MOVES_MAX 8u
@@ -64,7 +66,8 @@ struct region {
     struct page pages[REGION_PAGES];
 };
 static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
-static_assert(sizeof(struct region) < PAGE_BYTES, "page 0 begins with the region's description");
+#define HEAD_BYTES ((size_t)4096)
+static_assert(sizeof(struct region) <= HEAD_BYTES, "page 0 begins with the region's description");
 
 /* A block above SPAN_BLOCK_MAX is mapped by itself, so that it can be given back in pieces. */
 struct large {
@@ -301,9 +304,10 @@ static void page_give(struct memory *memory, struct page *page)
     if (memory->n_warm_pages < WARM_PAGES_MAX) {
         region->warm_pages |= (uint64_t)1 << i;
         memory->n_warm_pages++;
-    } else if (i != 0) {
+    } else {
+        const size_t kept = i == 0 ? HEAD_BYTES : 0;
         /* Failure only means that the memory stays. */
-        (void)madvise(page_address(page), PAGE_BYTES, MADV_DONTNEED);
+        (void)madvise(page_address(page) + kept, PAGE_BYTES - kept, MADV_DONTNEED);
     }
     if (region->free_pages == UINT64_MAX && memory->n_free_pages > REGION_PAGES + WARM_PAGES_MAX) {
         memory->n_free_pages -= REGION_PAGES;
@@ -465,6 +469,44 @@ void memory_tidy(struct memory *memory, memory_move *move, void *ctx)
     }
     /* Debts are not piled up: a command that releases thousands of blocks does not slow down all later ones. */
     memory->moves_owed = memory->victim == NULL ? 0 : memory->moves_owed < 1024 ? memory->moves_owed : 1024;
+}
+
+/* Pages that the blocks of a class don't need, but for one. */
+static uint32_t class_spare_pages(const struct memory *memory, unsigned class)
+{
+    const struct class *c = &memory->classes[class];
+    const uint32_t needed = c->pages < 2 ? c->pages : c->used / (uint32_t)(PAGE_BYTES / class_bytes(class)) + 2;
+
+    return c->pages > needed ? c->pages - needed : 0;
+}
+
+void memory_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx)
+{
+    if (size > MEMORY_SMALL_MAX) {
+        return; /* spans give back their holes */
+    }
+    const struct page *page = &region_of(block)->pages[(uintptr_t)block % REGION_BYTES / PAGE_BYTES];
+    const unsigned class = page->class;
+    const struct page *target = memory->classes[class].partial;
+    const uint32_t blocks = page_blocks(page);
+
+    assert(class % N_CLASSES == class_of(size));
+    if (target == NULL || target == page || blocks - page->used <= blocks / DENSE_PART ||
+        class_spare_pages(memory, class) == 0) {
+        return;
+    }
+    move(ctx, (enum memory_kind)(class / N_CLASSES), small_alloc(memory, class), block, class_bytes(class));
+    small_release(memory, block, class);
+}
+
+size_t memory_scattered(const struct memory *memory)
+{
+    size_t pages = 0;
+
+    for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
+        pages += class_spare_pages(memory, class);
+    }
+    return pages * PAGE_BYTES;
 }
 
 /* --- Larger blocks ------------------------------------------------------------------------------------------------ */
@@ -635,6 +677,16 @@ void memory_free(struct memory *memory)
     while (memory_step(memory, SIZE_MAX / 2)) {
     }
     free(memory);
+}
+
+size_t memory_used(const struct memory *memory)
+{
+    size_t bytes = memory->spans.used_bytes + memory->large_bytes;
+
+    for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
+        bytes += memory->classes[class].used * class_bytes(class);
+    }
+    return bytes;
 }
 
 size_t memory_bytes(const struct memory *memory)

@@ -15,7 +15,7 @@ struct memory;
 
 /* What a block is for; blocks of different kinds don't share pages. */
 enum memory_kind {
-    MEMORY_FIXED, /* stays where it is */
+    MEMORY_FIXED, /* stays where it is, unless its owner calls memory_gather */
     MEMORY_KEY,   /* small ones may be moved by memory_tidy */
     MEMORY_SLOTS, /* as well */
     MEMORY_KINDS
@@ -51,6 +51,14 @@ void memory_keep_region(struct memory *memory);
  * where nobody holds a pointer into a block. */
 typedef void memory_move(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes);
 void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
+
+/* The same for one block, of any kind, that its owner comes across: if it lies in a page with holes, and its class
+ * could do with fewer pages, it is moved. Pages become free when this has been done with all their blocks. */
+void memory_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx);
+/* Bytes of the pages that would become free if all blocks were gathered. Takes about a microsecond. */
+size_t memory_scattered(const struct memory *memory);
+/* Bytes of live blocks, by memory_usable. Takes as long. */
+size_t memory_used(const struct memory *memory);
 
 /* Bytes held from the system for live blocks and free space within their pages; what waits for memory_step is not
  * counted. */

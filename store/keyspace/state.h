@@ -10,6 +10,7 @@
 #include "store/keyspace/databases/deadline.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/memory.h"
+#include "store/keyspace/shortage/compaction.h"
 #include "store/keyspace/shortage/recency.h"
 #include "store/keyspace/watch/removals.h"
 #include "store/keyspace/settings.h"
@@ -48,6 +49,7 @@ struct store {
 
     struct memory *memory;
     struct nodes nodes; /* of large collections */
+    struct compaction compaction;
     struct settings settings;
     const struct settings *settings_beneath; /* of the store on which this one is an overlay; NULL: it is none */
     const struct beneath *beneath;           /* the same for keys */
@@ -119,5 +121,7 @@ void keyspace_replace(struct store *store, struct store *loaded);
 void keyspace_drop(struct store *store, struct memory *heir);
 /* Between commands: a bounded piece of the work that keeps memory dense. Pointers to keys end here. */
 void keyspace_tidy(struct store *store);
+/* The memory_move of keys and slots; `ctx` is the store. */
+memory_move keyspace_move_block;
 
 #endif

@@ -161,3 +161,64 @@ bool nodes_step(struct nodes *nodes, unsigned budget)
     }
     return nodes->dead != NULL;
 }
+
+/* --- Gathering ---------------------------------------------------------------------------------------------------- */
+
+struct node_owner {
+    struct nodes *nodes;
+    struct node **at;
+};
+
+static void move_node(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes)
+{
+    const struct node_owner *owner = ctx;
+
+    (void)kind;
+    node_leaf_changes(owner->nodes, from);
+    *owner->at = memcpy(to, from, bytes);
+}
+
+/* True: its children come next. Those of a shared node stay where they are: a snapshot may be reading them. */
+static bool gather_node(struct nodes *nodes, struct node **at)
+{
+    const struct node *node = *at;
+
+    if (node == NULL || node->owners > 1) {
+        return false;
+    }
+    const size_t size = node->level == 0 ? leaf_size_of(node) : inner_size(node->n);
+    memory_gather(nodes->memory, *at, size, move_node, &(struct node_owner){nodes, at});
+    return (*at)->level > 0;
+}
+
+bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget)
+{
+    struct node *path[NODE_DEPTH_MAX];
+    unsigned depth = 0;
+
+    if (gather_node(nodes, root)) {
+        path[depth++] = *root;
+    }
+    while (depth > 0) {
+        uint16_t *child = &walk->child[depth - 1];
+        if (*child >= path[depth - 1]->n) {
+            *child = 0;
+            if (--depth > 0) {
+                walk->child[depth - 1]++;
+            }
+            continue;
+        }
+        if (*budget == 0) {
+            return false;
+        }
+        struct node **at = &node_children(path[depth - 1])[*child].node;
+        if (gather_node(nodes, at) && depth < NODE_DEPTH_MAX) {
+            path[depth++] = *at;
+        } else {
+            ++*child;
+            --*budget;
+        }
+    }
+    *walk = (struct node_walk){0};
+    return true;
+}

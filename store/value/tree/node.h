@@ -66,6 +66,15 @@ void node_inner_release(struct nodes *nodes, struct node *node);
 struct node *node_inner_own(struct nodes *nodes, struct node *node);
 /* Gives up one ownership; the last one frees a leaf, and leaves an inner node to nodes_step. */
 void node_drop(struct nodes *nodes, struct node *node);
+/* Where nodes_gather goes on: the child to take at each depth. Starts as zeros. The tree may change between two calls:
+ * then some nodes are left out, or visited twice. */
+#define NODE_DEPTH_MAX 16u
+struct node_walk {
+    uint16_t child[NODE_DEPTH_MAX];
+};
+/* Move the nodes from `*root` down out of sparse pages (memory_gather), but for those that are shared. Each leaf takes
+ * one of `*budget`. True: the tree is done, and `walk` is zeros again. */
+bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
 /* Frees up to `budget` dead nodes and their leaves; false when none is left. */
 bool nodes_step(struct nodes *nodes, unsigned budget);
 

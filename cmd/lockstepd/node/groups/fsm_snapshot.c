@@ -22,7 +22,20 @@ struct fsm_cut {
     const struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
+    uint64_t overhead_bytes; /* of the store at the cut */
 };
+
+/* While memory is short, a snapshot may keep this part of it, or so many bytes, that writes have replaced. */
+#define KEPT_PART 32u
+#define KEPT_BYTES ((uint64_t)16 * 1024 * 1024)
+
+static uint64_t overhead_bytes(const struct store *store)
+{
+    struct store_footprint footprint;
+
+    store_footprint(store, &footprint);
+    return footprint.overhead_bytes;
+}
 
 static void *cut_begin(void *ctx, struct replica_cut *cut)
 {
@@ -42,16 +55,29 @@ static void *cut_begin(void *ctx, struct replica_cut *cut)
     store_snapshot_cut(taken->snapshot, &shown);
     *cut = (struct replica_cut){shown.revision, shown.time_ms, shown.digest};
     taken->revision = shown.revision;
+    taken->overhead_bytes = overhead_bytes(fsm->store);
     if (fsm->taking != NULL) {
         fsm->taking(fsm->ctx);
     }
     return taken;
 }
 
+/* The store bounds the strings that it keeps, but not shared trees, nor what FLUSHALL hands over. */
+static bool keeps_too_much(const struct fsm_cut *taken)
+{
+    const uint64_t part = taken->fsm->memory_bytes / KEPT_PART;
+
+    return overhead_bytes(taken->fsm->store) > taken->overhead_bytes + (part > KEPT_BYTES ? part : KEPT_BYTES);
+}
+
 static enum replica_cut_state cut_step(void *cut, size_t bytes_max,
                                        void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
     const struct fsm_cut *taken = cut;
+
+    if (taken->fsm->is_short && keeps_too_much(taken)) {
+        return REPLICA_CUT_OVERFLOW;
+    }
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
     const bool waits = state == STORE_SNAPSHOT_DONE && taken->fsm->is_durable != NULL &&
                        !taken->fsm->is_durable(taken->fsm->ctx, taken->revision);

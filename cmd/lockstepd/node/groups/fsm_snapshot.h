@@ -14,6 +14,7 @@ struct fsm_snapshot {
     /* Memory that this process may use. A larger snapshot is not loaded, since the system could end the process without
      * a word. 0: not known. */
     uint64_t memory_bytes;
+    bool is_short; /* that memory is nearly used up; may change at any time */
     /* The content of the store was replaced by that of a snapshot up to entry `index`. Optional. */
     void (*installed)(void *ctx, uint64_t index);
     /* A snapshot of the present content is being taken. Optional. */

@@ -1,0 +1,216 @@
+/* Memory that deletes have left in sparse pages goes back, and memory of displaced content goes to the load. */
+#include <stdio.h>
+
+#include "cmd/lockstepd/node/groups/fsm_snapshot.h"
+#include "store/keyspace/state.h"
+#include "tests/unit/snapshot_probe.h"
+#include "tests/unit/suite.h"
+
+#define MIB ((uint64_t)1024 * 1024)
+#define KEYS 400u
+#define ELEMENTS 300u
+
+/* The command, its key, `before`, the number of the element, `after`, a value. */
+static const struct adding {
+    const char *command, *before, *after;
+} adds[] = {{"HSET", "f", " "}, {"RPUSH", "", ""}, {"SADD", "", ""}, {"ZADD", "1 ", ""}, {"XADD", "1-", " f "}};
+
+static uint64_t held(const struct store *store)
+{
+    struct store_footprint footprint;
+
+    store_footprint(store, &footprint);
+    return footprint.bytes;
+}
+
+static void add(struct store *store, struct adding how, unsigned key, unsigned element)
+{
+    char line[400], value[201] = "";
+
+    memset(value, 'v', sizeof value - 1);
+    (void)snprintf(line, sizeof line, "%s k%u %s%u%s%s", how.command, key, how.before, element + 1, how.after, value);
+    tell(store, line);
+}
+
+/* The elements come interleaved, so that each page holds some of every key. */
+static struct store *filled(struct adding how, unsigned keys, unsigned elements)
+{
+    struct store *store = probe_store(PROBE_SEED);
+
+    for (unsigned i = 0; i < keys * elements; i++) {
+        add(store, how, i % keys, i / keys);
+    }
+    return store;
+}
+
+static void delete_most(struct store *store, unsigned keys)
+{
+    char line[32];
+
+    for (unsigned i = 0; i < keys; i++) {
+        (void)snprintf(line, sizeof line, "DEL k%u", i);
+        if (i % 10 != 0) {
+            tell(store, line);
+        }
+    }
+    while (store_tidy(store)) {
+    }
+}
+
+/* Returns the number of steps. */
+static unsigned compact(struct store *store)
+{
+    unsigned steps = 0;
+
+    store_plan_compaction(store, false); /* perhaps the store is still shrinking */
+    store_plan_compaction(store, false);
+    while (store_tidy(store)) {
+        steps++;
+    }
+    return steps;
+}
+
+static void expect_intact(struct store *store, const struct bytes *before)
+{
+    struct bytes stream = snapshot_all(store);
+    struct store *was = load_ok(before, PROBE_SEED), *is = load_ok(&stream, PROBE_SEED);
+
+    ck_assert_same(was, is);
+    store_free(was);
+    store_free(is);
+    bytes_fini(&stream);
+}
+
+START_TEST(a_tenth_of_the_collections_takes_little_more_than_a_tenth)
+{
+    struct store *store = filled(adds[_i], KEYS, ELEMENTS);
+    const uint64_t full = held(store);
+
+    delete_most(store, KEYS);
+    struct bytes before = snapshot_all(store);
+    ck_assert_uint_gt(held(store), full / 2);
+    (void)compact(store);
+    ck_assert_uint_lt(held(store), full / 8 + 6 * MIB); /* each size class keeps a page */
+    ck_assert_uint_eq(compact(store), 0);
+    expect_intact(store, &before);
+    bytes_fini(&before);
+    store_free(store);
+}
+END_TEST
+
+/* Also trees of several levels, which take many steps, and a copy that shares one. */
+START_TEST(writes_and_a_snapshot_go_on_during_a_pass)
+{
+    struct store *store = filled(adds[_i], 10, 3000), *twin = filled(adds[_i], 10, 3000);
+    struct bytes before, stream = {0};
+    unsigned steps = 0;
+
+    delete_most(store, 10);
+    delete_most(twin, 10);
+    before = snapshot_all(store);
+    struct store_snapshot *snapshot = NULL;
+    store_plan_compaction(store, true);
+    for (; store_tidy(store); steps++) {
+        if (steps == 2) {
+            bytes_fini(&before);
+            before = snapshot_all(store);
+            snapshot = begin(store);
+            ck_assert_int_eq(step_into(snapshot, 10000, &stream), STORE_SNAPSHOT_MORE);
+        }
+        const char *line = steps == 4 ? "COPY k0 copy" : "SET other value";
+        tell(store, line);
+        tell(twin, line);
+        add(store, adds[_i], 0, 3000 + steps);
+        add(twin, adds[_i], 0, 3000 + steps);
+    }
+    ck_assert_ptr_nonnull(snapshot);
+    finish_into(snapshot, 65536, &stream);
+    struct store *was = load_ok(&before, PROBE_SEED), *cut = load_ok(&stream, PROBE_SEED);
+    ck_assert_same(was, cut);
+    ck_assert_same(store, twin);
+    store_free(was);
+    store_free(cut);
+    store_free(store);
+    store_free(twin);
+    bytes_fini(&before);
+    bytes_fini(&stream);
+}
+END_TEST
+
+START_TEST(a_snapshot_that_keeps_flushed_keys_counts_as_overhead)
+{
+    struct store *store = filled(adds[0], KEYS, 30);
+    const uint64_t logical = store_memory(store);
+    struct store_snapshot *snapshot = begin(store);
+    struct store_footprint footprint;
+
+    tell(store, "FLUSHALL");
+    store_footprint(store, &footprint);
+    ck_assert(footprint.has_garbage);
+    ck_assert_uint_gt(footprint.overhead_bytes, logical);
+    store_snapshot_end(snapshot);
+    store_footprint(store, &footprint);
+    ck_assert(!footprint.has_garbage);
+    ck_assert_uint_lt(footprint.bytes, MIB);
+    store_free(store);
+}
+END_TEST
+
+START_TEST(such_a_snapshot_is_given_up_when_memory_is_short)
+{
+    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
+    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
+    struct bytes stream = {0};
+    struct replica_cut shown;
+
+    set_filled(fsm.store, "a", 10 * MIB, 1);
+    set_filled(fsm.store, "b", 10 * MIB, 2);
+    void *cut = table.cut_begin(&fsm, &shown);
+    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
+    tell(fsm.store, "FLUSHALL");
+    fsm.is_short = false;
+    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
+    fsm.is_short = true;
+    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_OVERFLOW);
+    table.cut_end(cut);
+    bytes_fini(&stream);
+    store_free(fsm.store);
+}
+END_TEST
+
+START_TEST(displaced_content_leaves_revision_and_time)
+{
+    struct store *store = filled(adds[0], KEYS, 30), *loading = probe_store(PROBE_SEED);
+    const uint64_t revision = store_revision(store), time_ms = store_time_ms(store), digest = store_digest(store);
+    struct bytes stream = snapshot_all(store);
+    struct store_loader *loader = store_loader_new(loading, stream.len);
+
+    store_displace(store, loading);
+    ck_assert_uint_eq(store_keys(store), 0);
+    ck_assert_uint_eq(store_revision(store), revision);
+    ck_assert_uint_eq(store_time_ms(store), time_ms);
+    ck_assert_int_eq(store_loader_feed(loader, stream.data, stream.len), STORE_OK);
+    ck_assert_int_eq(store_loader_finish(loader), STORE_OK);
+    store_loader_free(loader);
+    store_replace(store, loading);
+    ck_assert_uint_eq(store_digest(store), digest);
+    bytes_fini(&stream);
+    store_free(store);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("compaction");
+    TCase *tests = tcase_create("compaction");
+    const int n = sizeof adds / sizeof adds[0];
+
+    suite_add_tcase(suite, tests);
+    tcase_set_timeout(tests, 120);
+    tcase_add_loop_test(tests, a_tenth_of_the_collections_takes_little_more_than_a_tenth, 0, n);
+    tcase_add_loop_test(tests, writes_and_a_snapshot_go_on_during_a_pass, 0, n);
+    tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
+    tcase_add_test(tests, such_a_snapshot_is_given_up_when_memory_is_short);
+    tcase_add_test(tests, displaced_content_leaves_revision_and_time);
+    return suite_run(suite);
+}
