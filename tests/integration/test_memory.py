@@ -9,6 +9,7 @@ import subprocess
 from cluster import Cluster, RespError, wait_for
 from harness import expect, expect_error, expect_refuses_start, expect_same_content, test
 from test_backup import LOCKSTEP, addr, run
+from test_install import leave_behind
 
 MIB = 1 << 20
 GROWN = 536870911  # offset of the last byte that a value may have
@@ -76,7 +77,7 @@ def without_maxmemory_growth_ends_before_memory_does():
         leader = start_small(cluster, 800 * MIB)
         info = leader.info("memory")
         limit = int(info["maxmemory"])
-        expect(100 * MIB < limit < 320 * MIB, "the limit is %d", limit)
+        expect(400 * MIB < limit < 560 * MIB, "the limit is %d", limit)
         expect("maxmemory is %d MB" % (limit // MIB) in leader.log_text(), "the log does not name the limit")
         keys = fill(leader, "k")
         expect(limit - 60 * MIB < keys * 15 * MIB <= limit, "%d keys of 15 MB were taken", keys)
@@ -112,16 +113,88 @@ def the_member_with_the_least_memory_sets_the_limit():
         with address_space(800 * MIB):
             small.start()
         cluster.start()
-        wait_for(lambda: max(limits(cluster)) < 320, what="the limit of the smallest node to count everywhere")
+        wait_for(lambda: max(limits(cluster)) < 560, what="the limit of the smallest node to count everywhere")
         writer = cluster.nodes[0]
-        expect(5 < fill(writer, "k") < 22, "%d MB are stored", writer.call("DBSIZE") * 15)
+        expect(22 < fill(writer, "k") < 38, "%d MB are stored", writer.call("DBSIZE") * 15)
         expect("because node 3 may use less memory" in writer.log_text(), "the log does not say which node it is")
         cluster.wait_converged()
         small.kill()
         expect(fill(writer, "more") < 3, "the limit does not hold while the node is down")
         small.start()
-        wait_for(lambda: min(limits(cluster)) > 400, what="the limit to rise")
+        wait_for(lambda: min(limits(cluster)) > 600, what="the limit to rise")
         expect_same_content(cluster)
+
+
+def peak_bytes(node):
+    with open("/proc/%d/status" % node.process.pid) as status:
+        return next(int(line.split()[1]) * 1024 for line in status if line.startswith("VmHWM:"))
+
+
+@test
+def an_install_keeps_no_second_copy():
+    """A node that holds 64 MB installs a snapshot of as much: its peak RSS grows by less than half of that. Stale reads
+    find their key all the time."""
+    with Cluster(3, flags=["--wal-segment-size", "1mb", "--log-keep", "256kb", "--snapshot-rate", "0"]) as cluster:
+        with cluster.leader().client() as client:
+            for batch in range(16):
+                client.write_all([["SET", "k%d:%d" % (batch, i), b"v" * 65536] for i in range(64)])
+        away = cluster.followers()[0]
+        cluster.wait_converged()
+        away.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+        leave_behind(cluster, away, 2)
+        for node in cluster.live():
+            node.pause()
+        away.start()
+        with wait_for(away.client, what="the node to listen") as client:
+            wait_for(lambda: client.once("READMODE", "STALE") and client.once("EXISTS", "k0:0"), what="the node to load")
+            before = peak_bytes(away)
+            for node in cluster.nodes:
+                if node is not away:
+                    node.resume()
+
+            def installed():
+                expect(client.call("EXISTS", "k0:0") == 1, "a stale read misses a key")
+                return away.info()["snapshot_installs"] != "0"
+
+            wait_for(installed, what="the install", interval=0.001)
+        grown = peak_bytes(away) - before
+        expect(grown < 32 * MIB, "the peak grew by %d MB", grown // MIB)
+        expect_same_content(cluster)
+        return "the peak grew by %d MB" % (grown // MIB)
+
+
+@test
+def data_with_large_indexes_lowers_the_default_limit():
+    """Sorted sets of short members take several times what mem_logical counts. Growth ends in -OOM all the same."""
+    cluster = Cluster(1)
+    with contextlib.closing(cluster):
+        node = start_small(cluster, 200 * MIB)
+        limit = int(node.info("memory")["maxmemory"])
+        members = [word for i in range(20000) for word in (b"1", b"%d" % i)]
+        with node.client() as client:
+            wait_for(lambda: isinstance(client.pipeline([["ZADD", os.urandom(8), *members]])[0], RespError), 120,
+                     "a write to be refused", interval=0, check=node.check_alive)
+        expect_error(node, "OOM", "SET", "k", b"v" * (4 * MIB))
+        info = node.info("memory")
+        expect(int(info["maxmemory"]) < limit * 3 // 4, "the limit is %s of %d", info["maxmemory"], limit)
+        return "%s bytes of data in %s" % (info["mem_logical"], info["used_memory_rss"])
+
+
+@test
+def groups_share_the_default_limit():
+    """Of three regions, one takes most of the limit."""
+    cluster = Cluster(3, regions=["eu", "us", "ap"])
+    with contextlib.closing(cluster):
+        start_small(cluster, 640 * MIB)
+        node = cluster.nodes[0]
+        limit = int(node.info("memory")["maxmemory"])
+        with node.client() as client:
+            wait_for(lambda: isinstance(client.pipeline([["SET", b"eu:" + os.urandom(8), b"v" * MIB]])[0], RespError)
+                     and int(node.info("memory")["mem_logical"]) > limit * 7 // 8, what="one group to fill", interval=0)
+        expect(int(node.info("memory")["mem_logical"]) < limit, "the limit of %d was passed", limit)
+        expect(cluster.nodes[1].call("SET", "us:k", b"v" * MIB) == "OK", "another group has no room")
+        for each in cluster.nodes:
+            each.check_alive()
 
 
 @test

@@ -11,7 +11,7 @@
 
 static void use_limit(uint64_t bytes)
 {
-    executor_set_maxmemory(ex, bytes, STORE_NOEVICTION);
+    executor_set_maxmemory(ex, bytes, bytes / 4, STORE_NOEVICTION);
 }
 
 /* Everything that was submitted is proposed, committed and applied. */
@@ -384,7 +384,7 @@ START_TEST(with_a_policy_old_keys_make_room)
 {
     char line[64];
     unsigned kept = 0;
-    executor_set_maxmemory(ex, MIB, STORE_ALLKEYS_LRU);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_LRU);
     for (unsigned i = 0; i < 30000;) {
         n_requests = 0;
         for (unsigned n = 0; n < REQUESTS_MAX - 1; n++) {
@@ -418,7 +418,7 @@ static void fill_with_small_keys(enum store_policy policy)
         (void)snprintf(line, sizeof line, "SET key-%05u vv", i);
         apply(line);
     }
-    executor_set_maxmemory(ex, MIB, policy);
+    executor_set_maxmemory(ex, MIB, MIB / 4, policy);
 }
 
 /* The loop turns until nothing is evicted any more. */
@@ -463,7 +463,7 @@ END_TEST
 START_TEST(a_pipeline_may_be_larger_than_the_cache)
 {
     char line[64];
-    executor_set_maxmemory(ex, MIB, STORE_ALLKEYS_RANDOM);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_RANDOM);
     for (unsigned i = 0; i < 6; i++) {
         (void)snprintf(line, sizeof line, "SETRANGE k%u 300000 x", i);
         (void)submit(line);
@@ -479,7 +479,7 @@ END_TEST
 START_TEST(writes_that_outrun_eviction_wait)
 {
     char line[64];
-    executor_set_maxmemory(ex, MIB, STORE_ALLKEYS_RANDOM);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_RANDOM);
     for (unsigned i = 0; i < 3; i++) {
         (void)snprintf(line, sizeof line, "SETRANGE k%u 1000000 x", i);
         (void)submit(line);
@@ -501,7 +501,7 @@ END_TEST
 
 START_TEST(followers_report_their_reads)
 {
-    executor_set_maxmemory(ex, MIB, STORE_ALLKEYS_LFU);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_LFU);
     apply("SET a 1");
     apply("SET b 1");
     set_leader(2, 6);
@@ -540,7 +540,7 @@ END_TEST
 START_TEST(a_new_leader_with_too_much_data_takes_deletes)
 {
     fill_key_a(2 * MIB);
-    executor_set_maxmemory(ex, MIB, STORE_NOEVICTION);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_NOEVICTION);
     fake.unready = true;
     set_leader(1, fake.term + 1);
     struct test_request *del = submit("DEL a");
@@ -554,7 +554,7 @@ END_TEST
 
 START_TEST(nothing_is_evicted_in_vain)
 {
-    executor_set_maxmemory(ex, MIB, STORE_ALLKEYS_LRU);
+    executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_LRU);
     run("SET a 1", "+OK");
     run("SET b 2", "+OK");
     run("SETRANGE c 2000000 x", "-OOM");

@@ -19,12 +19,14 @@
 
 struct group {
     uint64_t voter;
+    uint64_t bytes, overhead, limit;
+    bool is_silent;
 };
 
-static struct group groups[2];
+static struct group groups[3];
 static unsigned n_groups;
 static struct config config;
-static uint64_t data_bytes;
+static uint32_t feature_level;
 static bool has_settings;
 
 unsigned node_groups(const struct node *node)
@@ -56,13 +58,49 @@ struct store *group_store(struct group *group)
 }
 uint64_t store_memory(const struct store *store)
 {
-    (void)store;
-    return data_bytes;
+    return ((const struct group *)store)->bytes;
+}
+void store_footprint(const struct store *store, struct store_footprint *footprint)
+{
+    const struct group *group = (const struct group *)store;
+    *footprint = (struct store_footprint){.bytes = group->bytes + group->overhead, .overhead_bytes = group->overhead};
+}
+void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy)
+{
+    (void)grace_bytes, (void)policy;
+    ((struct group *)executor)->limit = bytes;
 }
 bool group_is_current(struct group *group)
 {
+    return !group->is_silent;
+}
+bool group_is_retired(const struct group *group)
+{
     (void)group;
     return false;
+}
+void group_set_memory_short(struct group *group, bool is_short)
+{
+    (void)group, (void)is_short;
+}
+struct server *node_server(struct node *node)
+{
+    (void)node;
+    return NULL;
+}
+void node_config_changed(struct node *node)
+{
+    (void)node;
+}
+bool replica_lacks_content(const struct replica *replica)
+{
+    (void)replica;
+    return false;
+}
+bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
+{
+    (void)replica;
+    return level <= feature_level;
 }
 bool executor_command(struct executor *executor, const struct iovec *argv, unsigned argc,
                       enum executor_if_moved if_moved)
@@ -130,9 +168,9 @@ START_TEST(data_from_before_the_default_limit_raises_it)
     struct node_memory memory = {0};
 
     config = (struct config){.maxmemory_safe = 100 * MB};
-    data_bytes = 100 * MB;
+    groups[0].bytes = 100 * MB;
     ck_assert(!node_memory_inherit(&memory));
-    data_bytes = 130 * MB;
+    groups[0].bytes = 130 * MB;
     has_settings = true; /* the cluster has had the default */
     ck_assert(!node_memory_inherit(&memory));
     has_settings = false;
@@ -140,6 +178,96 @@ START_TEST(data_from_before_the_default_limit_raises_it)
     ck_assert_uint_eq(config_maxmemory(&config), 200 * MB);
     config.maxmemory = 120 * MB; /* the operator's */
     ck_assert(!node_memory_inherit(&memory));
+}
+END_TEST
+
+/* Three groups whose voter, node 1, can hold 100 MB of each. */
+static struct node_memory shared;
+
+static void share_at(uint32_t level)
+{
+    config = (struct config){.id = 3};
+    feature_level = level;
+    n_groups = 3;
+    for (unsigned i = 0; i < n_groups; i++) {
+        groups[i] = (struct group){.voter = 1};
+    }
+    node_memory_init(&shared, NULL, n_groups);
+    node_memory_turn_end(&shared);
+    node_memory_follow(&shared);
+    node_memory_tick(&shared, 0);
+}
+
+/* The groups of the mask write as much as they may, and evict what is above their limit. */
+static void fill(unsigned mask)
+{
+    for (unsigned round = 0; round < 300; round++) {
+        for (unsigned i = 0; i < n_groups; i++) {
+            groups[i].bytes = mask >> i & 1 ? groups[i].limit : groups[i].bytes;
+        }
+        ck_assert_uint_le(groups[0].bytes + groups[1].bytes + groups[2].bytes, 300 * MB);
+        node_memory_tick(&shared, 0);
+    }
+}
+
+static unsigned mb(unsigned group)
+{
+    return (unsigned)((groups[group].bytes + MB / 2) / MB);
+}
+
+START_TEST(one_group_may_take_most_and_gives_way_to_others)
+{
+    share_at(8);
+    ck_assert_uint_eq(config_maxmemory(&config), 300 * MB);
+    fill(1);
+    ck_assert_uint_eq(mb(0), 281);
+    fill(7);
+    for (unsigned i = 0; i < n_groups; i++) {
+        ck_assert_uint_eq(mb(i), 100);
+    }
+}
+END_TEST
+
+START_TEST(both_sides_of_a_partition_together_stay_within_the_budget)
+{
+    unsigned sum = 0;
+
+    for (unsigned side = 0; side < 2; side++) {
+        share_at(8);
+        groups[0].bytes = 150 * MB;
+        node_memory_tick(&shared, 0);
+        groups[0].is_silent = side != 0;
+        groups[1].is_silent = groups[2].is_silent = side == 0;
+        fill(side == 0 ? 1 : 6);
+        sum += side == 0 ? mb(0) : mb(1) + mb(2);
+        ck_assert_uint_gt(side == 0 ? mb(0) : mb(1), side == 0 ? 170 : 40);
+    }
+    ck_assert_uint_le(sum, 300);
+}
+END_TEST
+
+START_TEST(old_versions_and_an_explicit_limit_keep_fixed_parts)
+{
+    share_at(7);
+    fill(1);
+    ck_assert_uint_eq(mb(0), 100);
+    share_at(8);
+    config.maxmemory = 40 * MB;
+    node_memory_enforce(&shared);
+    fill(1);
+    ck_assert_uint_eq(mb(0), 40);
+}
+END_TEST
+
+START_TEST(overhead_lowers_the_default_limit)
+{
+    share_at(8);
+    groups[1].overhead = 20 * MB;
+    node_memory_tick(&shared, 0);
+    ck_assert_uint_eq(config_maxmemory(&config), 300 * MB);
+    groups[2].overhead = 101 * MB;
+    node_memory_tick(&shared, 0);
+    ck_assert_uint_eq(config_maxmemory(&config) / MB, 200);
 }
 END_TEST
 
@@ -151,5 +279,9 @@ int main(void)
     suite_add_tcase(suite, tests);
     tcase_add_test(tests, the_smallest_voter_of_all_groups_counts);
     tcase_add_test(tests, data_from_before_the_default_limit_raises_it);
+    tcase_add_test(tests, one_group_may_take_most_and_gives_way_to_others);
+    tcase_add_test(tests, both_sides_of_a_partition_together_stay_within_the_budget);
+    tcase_add_test(tests, old_versions_and_an_explicit_limit_keep_fixed_parts);
+    tcase_add_test(tests, overhead_lowers_the_default_limit);
     return suite_run(suite);
 }

@@ -95,14 +95,41 @@ START_TEST(a_resource_limit_counts_without_what_is_used)
 }
 END_TEST
 
-START_TEST(data_gets_two_fifths_of_what_buffers_leave)
+#define BUDGET(size) (&(struct memory_budget){.bytes = (size), .n_groups = 1, .buffer_bytes = 72 * MIB})
+
+START_TEST(data_gets_70_percent_and_everything_fits)
+{
+    struct memory_budget *mapped = BUDGET(400 * MIB);
+
+    mapped->counts_mappings = true;
+    ck_assert_uint_eq(memory_budget_data(mapped), 166 * MIB); /* stacks count */
+    ck_assert_uint_eq(memory_budget_data(BUDGET(2000 * MIB)), 1400 * MIB);
+    ck_assert_uint_eq(memory_budget_data(BUDGET(600 * MIB)), 420 * MIB);
+    ck_assert_uint_eq(memory_budget_data(BUDGET(200 * MIB)), 125 * MIB);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 100), 1400);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 700), 800);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 7000), 1);
+    ck_assert_uint_eq(memory_budget_grace(400, 1600), 100);
+    ck_assert_uint_eq(memory_budget_grace(1600, 1600), 100);
+    ck_assert_uint_eq(memory_budget_grace(2000, 1600), 500); /* the operator knows better */
+    for (uint64_t bytes = 512 * MIB; bytes < 1000000 * MIB; bytes += bytes / 3) {
+        const uint64_t data = memory_budget_data(BUDGET(bytes));
+        const uint64_t held = data + data / 14 + memory_budget_grace(data, data);
+        ck_assert(!memory_budget_is_short(BUDGET(bytes), data + data / 14));
+        ck_assert_uint_le(held + memory_budget_clients_left(BUDGET(bytes), held) + 72 * MIB, bytes);
+    }
+}
+END_TEST
+
+START_TEST(old_versions_get_two_fifths_of_what_buffers_leave)
 {
     ck_assert_uint_eq(memory_budget_clients(16000 * MIB, 256 * MIB), 2000 * MIB);
     ck_assert_uint_eq(memory_budget_clients(1600 * MIB, 256 * MIB), 256 * MIB);
     ck_assert_uint_eq(memory_budget_clients(400 * MIB, 256 * MIB), 100 * MIB);
-    ck_assert_uint_eq(memory_budget_data(10000 * MIB, 500 * MIB), 3800 * MIB);
-    ck_assert_uint_eq(memory_budget_data(400 * MIB, 500 * MIB), 120 * MIB); /* buffers count for a quarter at most */
-    ck_assert_uint_gt(memory_budget_data(0, 500 * MIB), 0);                 /* which would mean no limit */
+    ck_assert_uint_eq(memory_budget_data_twice(10000 * MIB, 500 * MIB), 3800 * MIB);
+    ck_assert_uint_eq(memory_budget_data_twice(400 * MIB, 500 * MIB),
+                      120 * MIB);                        /* buffers count for a quarter at most */
+    ck_assert_uint_gt(memory_budget_data(BUDGET(0)), 0); /* which would mean no limit */
 }
 END_TEST
 
@@ -115,7 +142,8 @@ int main(void)
     tcase_add_test(tc, version_2_the_smallest_limit_on_the_way_up_counts);
     tcase_add_test(tc, version_1_in_a_container_that_sees_the_path_from_outside);
     tcase_add_test(tc, a_resource_limit_counts_without_what_is_used);
-    tcase_add_test(tc, data_gets_two_fifths_of_what_buffers_leave);
+    tcase_add_test(tc, data_gets_70_percent_and_everything_fits);
+    tcase_add_test(tc, old_versions_get_two_fifths_of_what_buffers_leave);
     suite_add_tcase(suite, tc);
     return suite_run(suite);
 }

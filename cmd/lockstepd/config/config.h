@@ -89,13 +89,16 @@ struct config {
     struct prefix_modes prefix_modes;   /* the same, parsed by config_finish */
     unsigned databases;                 /* that clients can use, from 1 */
     uint64_t memory_bytes;              /* that this process may use: set by node_start, 0 before */
-    uint64_t maxmemory;                 /* of store_memory; 0: maxmemory_safe */
+    uint64_t maxmemory;                 /* of store_memory in each group; 0: maxmemory_default */
     int maxmemory_policy;               /* enum store_policy */
     char password[PASSWORD_HASH_BYTES]; /* of clients, as CONFIG_PASSWORD says; "": they need none */
     uint32_t keyspace_events;           /* by bit: the letters of CONFIG_EVENT_LETTERS */
-    uint64_t maxmemory_safe;            /* what all members can hold: set by node_start, 0 before */
-    uint64_t maxmemory_clients;         /* of the connections of all clients; 0: maxmemory_clients_safe */
-    uint64_t maxmemory_clients_safe;    /* set by node_start, 0 before */
+    /* The next three are set by node/limits/memory.c, and 0 before node_start. */
+    uint64_t maxmemory_safe;    /* what all members can hold of each group, if all groups are full */
+    uint64_t maxmemory_default; /* of all groups together; below feature level 8 of each */
+    uint64_t maxmemory_of_group[CONFIG_GROUPS_MAX]; /* the limits in force */
+    uint64_t maxmemory_clients;                     /* of the connections of all clients; 0: maxmemory_clients_safe */
+    uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
     bool feed;           /* note changes for XREAD of __feed__ */
@@ -146,7 +149,7 @@ enum config_read_grants { READ_GRANTS_ALL, READ_GRANTS_LEADER };
 /* The limit in force; 0: none. */
 static inline uint64_t config_maxmemory(const struct config *config)
 {
-    return config->maxmemory != 0 ? config->maxmemory : config->maxmemory_safe;
+    return config->maxmemory != 0 ? config->maxmemory : config->maxmemory_default;
 }
 
 static inline uint64_t config_maxmemory_clients(const struct config *config)

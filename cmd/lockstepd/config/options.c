@@ -110,8 +110,9 @@ static const struct config_option options[] = {
      "How many databases clients can use: SELECT takes 0 to one less. With a lower number, keys in the databases above "
      "stay, and can be reached again when the number is raised."},
     {"maxmemory", CONFIG_SIZE64, FIELD(maxmemory), 0, 1024 * TIB, "0", CONFIG_CLUSTER,
-     "Size of keys and values above which writes that add data get -OOM. 0: what is safe with the memory that each of "
-     "the nodes may use, about a third of it."},
+     "Size of keys and values above which writes that add data get -OOM. With regions, the limit of each group. 0: "
+     "what is safe with the memory that each of "
+     "the nodes may use, up to 70 % of it, for all groups together."},
     {"requirepass", CONFIG_PASSWORD, FIELD(password), 0, 0, "", CONFIG_NODE,
      "Password of the user default (AUTH). CONFIG SET changes it on all nodes. In the configuration of a node it "
      "counts until the cluster has one. A node keeps only its SHA-256, with a # before it, and takes that, too. \"\": "
@@ -132,7 +133,8 @@ static const struct config_option options[] = {
      "to it."},
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
      "Memory for requests and unread replies of all clients together. Above it, the client that uses most is "
-     "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more."},
+     "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more; down to "
+     "a sixteenth if the data leaves no more."},
     {"wal-segment-size", CONFIG_SIZE64, FIELD(wal_segment_bytes), MIB, 4 * GIB, "16mb", CONFIG_FIXED,
      "Size of one file of the log. A value above 1gb counts as 1gb. Files are larger if max-entry-size is, or when a "
      "larger entry comes."},

@@ -55,7 +55,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
                              .term = info.term,
                              .keys = store_keys(group_store(group)),
                              .memory = store_memory(group_store(group)),
-                             .memory_max = config_maxmemory(owner->config),
+                             .memory_max = owner->config->maxmemory_of_group[i],
                              .evicts = owner->config->maxmemory_policy != STORE_NOEVICTION,
                              .is_disputed = info.disputed != 0};
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);

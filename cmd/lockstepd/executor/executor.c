@@ -309,9 +309,9 @@ void executor_free(struct executor *ex)
 
 /* --- Settings and figures ----------------------------------------------------------------------------------------- */
 
-void executor_set_maxmemory(struct executor *ex, uint64_t bytes, enum store_policy policy)
+void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy)
 {
-    admission_set_limit(ex, bytes);
+    admission_set_limit(ex, bytes, grace_bytes);
     eviction_set_policy(ex, policy);
 }
 

@@ -153,7 +153,8 @@ void executor_stop(struct executor *executor);
 
 /* --- Settings and figures ----------------------------------------------------------------------------------------- */
 
-void executor_set_maxmemory(struct executor *executor, uint64_t bytes, enum store_policy policy);
+/* `bytes` 0: no limit. admission/admission.h says what may pass it by `grace_bytes`. */
+void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy);
 void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* executor_config.batch_bytes_max */
 /* The group's election timeout, by which requests wait for a leader and for answers. Also forward_timeout_ms. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);

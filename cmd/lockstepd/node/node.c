@@ -199,6 +199,7 @@ static void turn_end_cb(uv_prepare_t *handle)
     if (node->watch.figures.last >= LOOP_NOTED_US) {
         note_latency(node, takes_snapshot ? LATENCY_SNAPSHOT : LATENCY_TURN, node->watch.figures.last);
     }
+    node_memory_turn_end(&node->memory);
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }
@@ -241,7 +242,7 @@ static void cron_cb(uv_timer_t *handle)
     for (unsigned i = 1; i < node_groups(node); i++) {
         cluster_options_copy(node_first_group(node), node_group(node, i));
     }
-    member_memory_tick(&node->memory.members, node_first_group(node), uv_now(node->loop));
+    node_memory_tick(&node->memory, uv_now(node->loop));
     loop_watch_tick(&node->watch);
     tell_core_wait(node);
     certificates_tick(node->config->certificates, uv_now(node->loop));
@@ -265,8 +266,6 @@ static struct group_settings settings_of(const struct config *c)
         .read_grants = c->read_grants == READ_GRANTS_ALL,
         .rebuild = c->rebuild,
         .hand_over_when_slow = c->hand_over_when_slow,
-        .maxmemory = config_maxmemory(c),
-        .maxmemory_policy = (enum store_policy)c->maxmemory_policy,
         .memory_bytes = c->memory_bytes,
         .batch_bytes_max = c->batch_bytes_max,
         .entry_bytes_max = c->entry_bytes_max,
@@ -485,6 +484,7 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
     node_memory_tell(&node->memory);
     error = open_groups(node, dir);
     if (error == START_OK) {
+        node_memory_enforce(&node->memory);
         error = open_server(node);
     }
     if (error == START_OK) {
@@ -617,9 +617,7 @@ void node_config_changed(struct node *node)
     const struct group_settings settings = settings_of(node->config);
 
     groups_configure(node->groups, &settings);
-    if (node->server != NULL) {
-        server_set_memory_max(node->server, config_maxmemory_clients(node->config));
-    }
+    node_memory_enforce(&node->memory);
     node_memory_tell(&node->memory);
 }
 

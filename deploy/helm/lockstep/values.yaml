@@ -32,7 +32,7 @@ tls:
   enabled: false
   secretName: lockstep-tls
 
-# By default, a node holds up to a third of the memory limit as data.
+# By default, a node holds up to 70 % of the memory limit as data.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}

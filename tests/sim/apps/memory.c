@@ -23,8 +23,8 @@ static void set_limits(struct memory *m, bool is_on, int64_t room)
 
         for (unsigned i = 0; i < cluster->n_nodes; i++) {
             if (cluster->nodes[i].state == SIM_NODE_UP) {
-                executor_set_maxmemory(cluster->nodes[i].group->executor, is_on && bytes > 0 ? (uint64_t)bytes : 0,
-                                       m->policy);
+                const uint64_t limit = is_on && bytes > 0 ? (uint64_t)bytes : 0;
+                executor_set_maxmemory(cluster->nodes[i].group->executor, limit, limit / 4, m->policy);
             }
         }
     }

@@ -174,7 +174,7 @@ static void session_overtaken(struct sim_cluster *first)
 
     groups_expect(g, "SET key a", "OK");
     const unsigned leader = step_leader(first), node = (leader + 1) % 3;
-    executor_set_maxmemory(g->processes[leader].groups[0].executor, 1, STORE_NOEVICTION);
+    executor_set_maxmemory(g->processes[leader].groups[0].executor, 1, 0, STORE_NOEVICTION);
     block_to(first, node);
     pipeline_open(&p, g, node);
     pipeline_send(&p, "SET key b");

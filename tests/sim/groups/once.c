@@ -47,7 +47,7 @@ static void set_memory(struct groups *g, uint64_t bytes)
 {
     for (unsigned i = 0; i < g->n_nodes; i++) {
         for (unsigned k = 0; k < g->n_groups && g->processes[i].is_up; k++) {
-            executor_set_maxmemory(g->processes[i].groups[k].executor, bytes, STORE_NOEVICTION);
+            executor_set_maxmemory(g->processes[i].groups[k].executor, bytes, bytes / 4, STORE_NOEVICTION);
         }
     }
 }

@@ -45,7 +45,7 @@ static uint64_t headroom(const struct executor *ex)
 {
     const uint64_t evicted_later = ex->eviction.policy != STORE_NOEVICTION ? ex->config.entry_bytes_max : 0;
 
-    return ex->writes.admission.limit_bytes / 4 + (evicted_later > HEADROOM_MIN ? evicted_later : HEADROOM_MIN);
+    return ex->writes.admission.grace_bytes + (evicted_later > HEADROOM_MIN ? evicted_later : HEADROOM_MIN);
 }
 
 /* Will evictions make room for `bytes` more? If all keys are chosen already, those that are being written come next. */
@@ -59,7 +59,7 @@ static bool evicts_later(const struct executor *ex, uint64_t bytes)
 
 bool admission_lags(const struct executor *ex)
 {
-    return admission_excess(ex, 0) > ex->writes.admission.limit_bytes / 4;
+    return admission_excess(ex, 0) > ex->writes.admission.grace_bytes;
 }
 
 /* Beyond the headroom the limit was lowered, and the wait could be long. Without disk space evictions may fail. */
@@ -203,7 +203,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     }
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
-    const uint64_t allowed = needs ? 0 : a->limit_bytes / 4;
+    const uint64_t allowed = needs ? 0 : a->grace_bytes;
     if (above > allowed) {
         store_growth_refused(a->growth); /* evictions are asked about in between */
         const char *error = make_room(ex, in, bound, above - allowed);
@@ -329,9 +329,10 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-void admission_set_limit(struct executor *ex, uint64_t bytes)
+void admission_set_limit(struct executor *ex, uint64_t bytes, uint64_t grace_bytes)
 {
     ex->writes.admission.limit_bytes = bytes;
+    ex->writes.admission.grace_bytes = grace_bytes;
     update(ex);
 }
 

@@ -5,9 +5,10 @@
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *
  * Redis allows commands such as EXPIRE and RENAME above the limit. Each adds little, but many add up. Here they are
- * refused when the data could pass the limit by a quarter. So is a script that has begun to write, as a whole.
+ * refused when the data could pass the limit by more than the grace. So is a script that has begun to write, as a
+ * whole.
  *
- * With an eviction policy the data may pass the limit while eviction catches up: by a quarter and the largest entry. */
+ * With an eviction policy the data may pass the limit while eviction catches up: by the grace and the largest entry. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ADMISSION_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_ADMISSION_ADMISSION_H
 
@@ -23,6 +24,7 @@ struct admission {
     /* private */
     struct store_growth *growth;
     uint64_t limit_bytes;    /* of store_memory; 0: none */
+    uint64_t grace_bytes;    /* by which the data may pass it */
     uint64_t evicting_bytes; /* of keys whose removal is on its way */
     uint64_t proposed_bytes; /* of batches that are proposed and not applied */
     uint64_t expected_bytes; /* what batches that are not applied may add beyond their bytes */
@@ -36,7 +38,7 @@ struct admission {
 
 bool admission_init(struct executor *ex);
 void admission_fini(struct executor *ex);
-void admission_set_limit(struct executor *ex, uint64_t bytes);
+void admission_set_limit(struct executor *ex, uint64_t bytes, uint64_t grace_bytes);
 
 /* Does the row of the command say how much it adds (store_command.growth)? Then it is not a plain one. */
 static inline bool admission_is_special(const struct store_request *input)
@@ -63,7 +65,7 @@ void admission_effect(struct executor *ex, const struct exec_batch *batch, const
 
 /* By how much the data would pass the limit with so many bytes more. */
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes);
-/* Is the data more than a quarter above the limit? */
+/* Is the data more than the grace above the limit? */
 bool admission_lags(const struct executor *ex);
 /* Should clients send no more writes for now, because eviction will soon have made room for the largest one? */
 bool admission_is_congested(const struct executor *ex);

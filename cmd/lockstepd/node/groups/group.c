@@ -437,7 +437,6 @@ static enum start_error open_executor(struct group *group)
     if (group->executor == NULL) {
         return START_IO;
     }
-    executor_set_maxmemory(group->executor, s->maxmemory, s->maxmemory_policy);
     return START_OK;
 }
 
@@ -682,13 +681,18 @@ void group_tidy(struct group *group)
         failures_forget(&group->failures);
     }
     note_copies(group);
+    store_plan_compaction(group->store, group->fsm_snapshot.is_short);
     tidy_store(group);
+}
+
+void group_set_memory_short(struct group *group, bool is_short)
+{
+    group->fsm_snapshot.is_short = is_short;
 }
 
 void group_configure(struct group *group, const struct group_settings *settings)
 {
     group->config.settings = *settings;
-    executor_set_maxmemory(group->executor, settings->maxmemory, settings->maxmemory_policy);
     executor_set_batch_bytes(group->executor, settings->batch_bytes_max);
     replica_leases_configure(group->replica, settings->leases, settings->read_grants);
     replica_snapshot_configure(group->replica, &settings->snapshots);

@@ -14,7 +14,6 @@
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "cmd/lockstepd/node/start_error.h"
 #include "consensus/replica.h"
-#include "store/eviction.h"
 #include "store/store.h"
 
 struct group;
@@ -28,8 +27,6 @@ struct group_settings {
     bool read_grants; /* followers do so too */
     bool rebuild;     /* a quarantined replica rebuilds its content automatically */
     bool hand_over_when_slow;
-    uint64_t maxmemory;
-    enum store_policy maxmemory_policy;
     uint64_t memory_bytes; /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;
@@ -99,6 +96,9 @@ void group_turn_end(struct group *group);
 void group_work(struct group *group);
 /* Work that can be done at any time. Call it every 100 ms or so. */
 void group_tidy(struct group *group);
+/* The node's memory is nearly used up, or not any more. While it is, the store is compacted sooner, and a snapshot is
+ * given up if it keeps much that writes have replaced. */
+void group_set_memory_short(struct group *group, bool is_short);
 /* Apply those settings that can change while the group runs: all that CONFIG SET changes. */
 void group_configure(struct group *group, const struct group_settings *settings);
 /* Reset the statistics of executor and store. */

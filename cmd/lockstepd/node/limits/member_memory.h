@@ -11,11 +11,11 @@
 /* Embedded by the node. */
 struct member_memory {
     /* private */
-    uint64_t id, bytes; /* of this node */
+    uint64_t id, bytes; /* of this node, for each group */
     uint64_t next_ms;   /* don't store the bound again before */
 };
 
-/* This node can hold `bytes` of data (memory_budget_data). */
+/* This node can hold `bytes` of data in each group (memory_budget_data). */
 void member_memory_init(struct member_memory *m, uint64_t id, uint64_t bytes);
 /* The smallest bound of a voter of `voting`, and the voter that has it. `first` is the first group, which has the
  * cluster's settings. */

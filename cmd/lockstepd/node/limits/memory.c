@@ -1,20 +1,167 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
+#include <malloc.h>
+
 #include "cmd/lockstepd/node/node.h"
+#include "net/server.h"
 #include "store/settings.h"
+
+/* The feature level of version 0.3.0. */
+#define LEVEL_SHARED 8u
+
+/* What this node can hold of each group. */
+static void find_own_bound(struct node_memory *m)
+{
+    const struct config *c = node_config(m->node);
+    const uint64_t bytes = m->budget.bytes;
+    const uint64_t clients =
+        c->maxmemory_clients != 0 ? c->maxmemory_clients : memory_budget_clients(bytes, c->client_output_bytes);
+    const uint64_t twice = memory_budget_data_twice(bytes, m->budget.n_groups * m->budget.buffer_bytes + clients);
+    const uint64_t once = m->is_shared ? memory_budget_data(&m->budget) : 0;
+    const uint64_t data = once > twice ? once : twice; /* an upgrade never lowers the limit */
+
+    member_memory_init(&m->members, c->id, (data + m->budget.n_groups - 1) / m->budget.n_groups);
+}
+
+static void set_default(const struct node_memory *m)
+{
+    struct config *c = node_config(m->node);
+    uint64_t overhead = 0;
+
+    for (unsigned i = 0; i < m->budget.n_groups; i++) {
+        overhead += m->groups[i].overhead_bytes;
+    }
+    c->maxmemory_default = m->is_shared ? memory_budget_less_overhead(c->maxmemory_safe * m->budget.n_groups, overhead)
+                                        : c->maxmemory_safe;
+}
 
 void node_memory_init(struct node_memory *m, struct node *node, unsigned n_groups)
 {
     struct config *c = node_config(node);
 
-    *m = (struct node_memory){.node = node, .least_id = c->id};
+    *m = (struct node_memory){.node = node, .is_shared = true, .least_id = c->id};
     memory_budget_find(&m->budget);
+    m->budget.n_groups = n_groups;
+    m->budget.buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
+    if (m->budget.counts_mappings) {
+        (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
+    }
+    find_own_bound(m);
     c->memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
-    const uint64_t buffers = n_groups * (c->log_tail_bytes + 4 * c->inflight_bytes) + config_maxmemory_clients(c);
-    c->maxmemory_safe = memory_budget_data(m->budget.bytes, buffers) / n_groups;
-    member_memory_init(&m->members, c->id, c->maxmemory_safe);
+    c->maxmemory_safe = m->members.bytes;
+    set_default(m);
 }
+
+/* --- Limits in force ---------------------------------------------------------------------------------------------- */
+
+/* A group of which this node hears nothing may still be written elsewhere. Its leader then does not hear of the other
+ * groups either. So on both sides the silent groups count with their last limits, and the sum stays within the budget.
+ */
+static void share(struct node_memory *m)
+{
+    struct config *c = node_config(m->node);
+    uint64_t own[CONFIG_GROUPS_MAX], counted[CONFIG_GROUPS_MAX], all = 0;
+    const unsigned n = node_groups(m->node);
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct group_memory *g = &m->groups[i];
+        own[i] = store_memory(group_store(node_group(m->node, i)));
+        counted[i] = g->is_known || own[i] > g->claim_bytes ? own[i] : g->claim_bytes;
+        all += counted[i];
+    }
+    for (unsigned i = 0; i < n; i++) {
+        c->maxmemory_of_group[i] = memory_budget_group(c->maxmemory_default, n, own[i], all - counted[i] + own[i]);
+    }
+}
+
+static void limit_groups(struct node_memory *m)
+{
+    struct config *c = node_config(m->node);
+    const bool shares = m->is_shared && c->maxmemory == 0;
+    const uint64_t each = shares ? c->maxmemory_safe : config_maxmemory(c);
+    const uint64_t grace = m->is_shared ? memory_budget_grace(each, c->maxmemory_safe) : each / 4;
+
+    if (shares) {
+        share(m);
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        c->maxmemory_of_group[i] = shares ? c->maxmemory_of_group[i] : each;
+        executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
+                               (enum store_policy)c->maxmemory_policy);
+    }
+}
+
+void node_memory_enforce(struct node_memory *m)
+{
+    struct config *c = node_config(m->node);
+    const uint64_t most = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
+    const uint64_t left = memory_budget_clients_left(&m->budget, m->held_bytes);
+
+    set_default(m);
+    limit_groups(m);
+    c->maxmemory_clients_safe = left < most ? left : most;
+    if (node_server(m->node) != NULL) {
+        server_set_memory_max(node_server(m->node), config_maxmemory_clients(c));
+    }
+}
+
+void node_memory_turn_end(struct node_memory *m)
+{
+    if (m->is_shared != replica_feature_level_may_be(group_replica(node_first_group(m->node)), LEVEL_SHARED)) {
+        m->is_shared = !m->is_shared;
+        find_own_bound(m);
+        node_memory_follow(m);
+        node_config_changed(m->node);
+    } else if (m->budget.n_groups > 1) {
+        limit_groups(m);
+    }
+}
+
+static void measure(struct node_memory *m, unsigned i)
+{
+    struct group *group = node_group(m->node, i);
+    struct group_memory *g = &m->groups[i];
+    struct store_footprint footprint;
+
+    store_footprint(group_store(group), &footprint);
+    m->held_bytes += footprint.bytes;
+    if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
+        g->overhead_bytes = footprint.overhead_bytes;
+    }
+    g->is_known = group_is_retired(group) || (group_is_current(group) && !replica_lacks_content(group_replica(group)));
+}
+
+/* After a start, what the groups have loaded gives their first limits. */
+static void note_claims(struct node_memory *m)
+{
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        if (replica_is_loading(group_replica(node_group(m->node, i)))) {
+            return;
+        }
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        struct group_memory *g = &m->groups[i];
+        g->claim_bytes =
+            g->is_known || g->claim_bytes == 0 ? node_config(m->node)->maxmemory_of_group[i] : g->claim_bytes;
+    }
+}
+
+void node_memory_tick(struct node_memory *m, uint64_t now_ms)
+{
+    member_memory_tick(&m->members, node_first_group(m->node), now_ms);
+    m->held_bytes = 0;
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        measure(m, i);
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        group_set_memory_short(node_group(m->node, i), memory_budget_is_short(&m->budget, m->held_bytes));
+    }
+    node_memory_enforce(m);
+    note_claims(m);
+}
+
+/* --- Members and the log ------------------------------------------------------------------------------------------ */
 
 void node_memory_follow(struct node_memory *m)
 {
@@ -38,7 +185,7 @@ bool node_memory_inherit(struct node_memory *m)
     const struct store *store = group_store(node_first_group(m->node));
     struct store_setting setting;
 
-    if (config->maxmemory != 0 || store_memory(store) <= config->maxmemory_safe ||
+    if (m->is_shared || config->maxmemory != 0 || store_memory(store) <= config->maxmemory_safe ||
         store_setting_find(store, "maxmemory", &setting)) {
         return false;
     }
@@ -58,8 +205,8 @@ static void tell_own(const struct node_memory *m, bool exceeds, unsigned long lo
     if (exceeds) {
         node_log(
             m->node, 1,
-            "maxmemory is %llu MB, but only %llu MB are safe: this process may use %llu MB of memory (%s), and must "
-            "have room for two copies of its data. Above that it may run out of memory and stop",
+            "maxmemory is %llu MB, but only %llu MB are safe: this process may use %llu MB of memory (%s), and needs "
+            "room beside its data. Above that it may run out of memory and stop",
             limit_mb, safe_mb, memory_mb, m->budget.from);
     } else {
         node_log(m->node, 2,
@@ -91,8 +238,9 @@ static void tell_other(const struct node_memory *m, bool exceeds, unsigned long 
 void node_memory_tell(struct node_memory *m)
 {
     const struct config *config = node_config(m->node);
-    const uint64_t limit = config_maxmemory(config), safe = config->maxmemory_safe;
-    const bool exceeds = limit > safe;
+    const uint64_t safe = config->maxmemory_safe;
+    const uint64_t limit = config->maxmemory != 0 ? config->maxmemory : m->is_shared ? safe * m->budget.n_groups : safe;
+    const bool exceeds = config->maxmemory > safe;
 
     if (limit == m->told_limit && (!exceeds || m->least_id == m->told_least)) {
         return;

@@ -1,5 +1,6 @@
 /* What a node does with the memory that it may use: it finds out how much that is, derives the limits for data and
- * clients in `struct config`, and tells the log which limit is in force and why. Loop thread only. */
+ * clients in `struct config`, and tells the log which limit is in force and why. Only a leader acts on a limit for
+ * data, by refusing writes or by logging evictions. So nodes need not agree on it. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_H
 
@@ -15,14 +16,27 @@ struct node_memory {
     struct member_memory members;
     /* private */
     struct node *node;
+    /* Feature level 8: no member keeps a second copy of the data, and all groups draw on one budget. */
+    bool is_shared;
+    struct group_memory {
+        bool is_known;           /* this node hears what the group writes */
+        uint64_t claim_bytes;    /* its limit when that was last so; 0: never */
+        uint64_t overhead_bytes; /* store_footprint, without garbage */
+    } groups[CONFIG_GROUPS_MAX];
+    uint64_t held_bytes;             /* store_footprint of all groups */
     uint64_t least_id;               /* the member that can hold the least data */
     uint64_t told_limit, told_least; /* what the log has last said */
 };
 
-/* `maxmemory` is the limit of each group, so the groups share what is safe. */
 void node_memory_init(struct node_memory *memory, struct node *node, unsigned n_groups);
-/* The members can hold more or less data than before. All groups have the same limit, so it fits the voters of all. */
+/* The members can hold more or less data than before. The limit fits the voters of all groups. */
 void node_memory_follow(struct node_memory *memory);
+/* Call it every 100 ms or so: measures the real memory of the groups. `now_ms` is any clock that only goes forward. */
+void node_memory_tick(struct node_memory *memory, uint64_t now_ms);
+/* Give executors and clients the limits that follow from the configuration and from what the groups hold. */
+void node_memory_enforce(struct node_memory *memory);
+/* Call it before the groups propose. */
+void node_memory_turn_end(struct node_memory *memory);
 /* Version 0.1.0 had no default limit, and stored no settings. If its data exceeds today's default, `maxmemory` becomes
  * what fits into memory at all, and the cluster keeps that value when its feature level is raised. Call it before
  * writes are admitted. True: the configuration has changed. */

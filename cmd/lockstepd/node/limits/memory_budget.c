@@ -94,7 +94,7 @@ static void read_usage(unsigned long long *address_space, unsigned long long *da
 static void apply_limit(struct memory_budget *budget, uint64_t bytes, const char *from)
 {
     if (bytes < budget->bytes) {
-        *budget = (struct memory_budget){bytes, from};
+        *budget = (struct memory_budget){.bytes = bytes, .from = from};
     }
 }
 
@@ -110,24 +110,88 @@ void memory_budget_find(struct memory_budget *budget)
 {
     const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     unsigned long long address_space, data;
-    *budget = (struct memory_budget){(uint64_t)sysconf(_SC_PHYS_PAGES) * page, "this machine"};
+    *budget = (struct memory_budget){.bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * page, .from = "this machine"};
     apply_limit(budget, memory_budget_cgroup(""), "the cgroup");
     read_usage(&address_space, &data);
+    const uint64_t resident = budget->bytes;
     apply_rlimit(budget, RLIMIT_AS, address_space * page, "ulimit -v");
     apply_rlimit(budget, RLIMIT_DATA, data * page, "ulimit -d");
+    budget->counts_mappings = budget->bytes < resident;
+}
+
+/* --- Its parts ---------------------------------------------------------------------------------------------------- */
+
+#define DATA_PERCENT 70u
+/* The program, its threads, and the buffers of snapshot files. */
+#define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
+/* The stacks of threads and coroutines, 8 MiB each: of the process, and of each group. */
+#define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
+#define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t less(uint64_t bytes, uint64_t taken)
+{
+    return bytes - smaller(bytes, taken);
+}
+
+/* What is left for data and clients. A small node never has all its buffers full at once. */
+static uint64_t usable(const struct memory_budget *b)
+{
+    const uint64_t stacks = b->counts_mappings ? STACKS_BYTES + b->n_groups * GROUP_STACKS_BYTES : 0;
+    const uint64_t bytes = b->bytes - smaller(stacks, b->bytes / 2);
+
+    return bytes - smaller(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);
+}
+
+uint64_t memory_budget_data(const struct memory_budget *b)
+{
+    return larger(smaller(b->bytes * DATA_PERCENT / 100, usable(b) - b->bytes / 8), 1);
+}
+
+uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
+{
+    /* Each copy may be a quarter above the limit: 2 * 1.25 = 5 / 2. */
+    return larger((bytes - smaller(buffers, bytes / 4)) / 5 * 2, 1);
+}
+
+uint64_t memory_budget_less_overhead(uint64_t data, uint64_t overhead)
+{
+    return larger(smaller(data, less(data + data / 14, overhead)), 1);
+}
+
+uint64_t memory_budget_grace(uint64_t limit, uint64_t safe)
+{
+    return limit <= safe ? smaller(limit / 4, safe + safe / 16 - limit) : limit / 4;
 }
 
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes)
 {
-    const uint64_t share = bytes / 8;
-    return smaller(share > client_bytes ? share : client_bytes, bytes / 4);
+    return smaller(larger(bytes / 8, client_bytes), bytes / 4);
 }
 
-uint64_t memory_budget_data(uint64_t bytes, uint64_t buffers)
+uint64_t memory_budget_clients_left(const struct memory_budget *b, uint64_t held)
 {
-    const uint64_t left = bytes - smaller(buffers, bytes / 4);
-    /* A node that gets a snapshot holds two copies of the data, and each may be a quarter above the limit
-     * (executor/admission/admission.h): 2 * 1.25 = 5 / 2. */
-    const uint64_t data = left / 5 * 2;
-    return data > 0 ? data : 1;
+    return larger(less(usable(b) - b->bytes / 16, held), b->bytes / 16);
+}
+
+bool memory_budget_is_short(const struct memory_budget *b, uint64_t held)
+{
+    return held > memory_budget_data(b) / 10 * 11;
+}
+
+/* A group may take an nth of what is free, so all together take no more than that, whenever their leaders decide.
+ * Groups above an equal part leave a sixteenth free. If they evict for that, a smaller group can always grow to its
+ * part. */
+uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uint64_t all)
+{
+    const int64_t n = n_groups, unused = (int64_t)data - (int64_t)all;
+    const int64_t small = (int64_t)own + unused / n, large = (int64_t)own + (unused - (int64_t)(data / 16)) / n;
+    const int64_t equal = (int64_t)data / n;
+    const int64_t limit = large > equal ? large : small < equal ? small : equal;
+
+    return limit > 0 ? (uint64_t)limit : 1;
 }

@@ -2,11 +2,16 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_BUDGET_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_MEMORY_BUDGET_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct memory_budget {
     uint64_t bytes;
-    const char *from; /* what sets it, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
+    const char *from;     /* what sets it, for the log: "this machine", "the cgroup", "ulimit -v", "ulimit -d" */
+    bool counts_mappings; /* it is a resource limit: memory counts also if it was never touched */
+    /* Set by the owner: */
+    unsigned n_groups;
+    uint64_t buffer_bytes; /* that the log of one group takes at most */
 };
 
 /* The smallest of the machine's memory, the limits of the process's cgroup and of those above it (versions 1 and 2),
@@ -16,11 +21,29 @@ void memory_budget_find(struct memory_budget *budget);
 /* The limit of the cgroups alone, with `root` before all paths. UINT64_MAX: there is none. */
 uint64_t memory_budget_cgroup(const char *root);
 
-/* How much of `bytes` the requests and replies of all clients together may take, if those of one client may take
- * `client_bytes`. */
+/* The parts of the budget. Limits of data are as store_memory
+ * counts, and never 0. On a node that is large enough:
+ *
+ *   up to 70 %   data                                       memory_budget_data
+ *   up to 75 %   ... with its overhead                      memory_budget_less_overhead
+ *   above 77 %   ... holes and old values must give way     memory_budget_is_short
+ *   up to 80 %   ... with writes that may pass the limit    memory_budget_grace
+ *   the rest     clients, buffers, and a sixteenth spare    memory_budget_clients_left */
+uint64_t memory_budget_data(const struct memory_budget *budget);
+/* The same for versions before 0.3.0, which hold two copies while they install a snapshot. `buffers`: of all logs and
+ * clients. */
+uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers);
+/* The limit that is left of `data` if the real memory of the data is `overhead` larger than store_memory says. */
+uint64_t memory_budget_less_overhead(uint64_t data, uint64_t overhead);
+/* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
+uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
+/* How much the requests and replies of all clients together may take, if those of one client may take `client_bytes`.
+ */
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes);
-/* How much data, as store_memory counts it, a node may hold within `bytes` of memory, if its buffers take up to
- * `buffers` of them. Never 0. */
-uint64_t memory_budget_data(uint64_t bytes, uint64_t buffers);
+/* ... and how much is left for them while the stores hold `held` bytes of real memory. */
+uint64_t memory_budget_clients_left(const struct memory_budget *budget, uint64_t held);
+bool memory_budget_is_short(const struct memory_budget *budget, uint64_t held);
+/* The limit of a group that holds `own`, if all groups share the limit `data`, and hold `all` together. */
+uint64_t memory_budget_group(uint64_t data, unsigned n_groups, uint64_t own, uint64_t all);
 
 #endif
