@@ -22,6 +22,7 @@ import failover  # noqa: E402
 import gigabyte  # noqa: E402
 import jobs  # noqa: E402
 import ledger  # noqa: E402
+import memory_limit  # noqa: E402
 import messages  # noqa: E402
 import regions  # noqa: E402
 import stall  # noqa: E402
@@ -35,7 +36,7 @@ def arguments():
                                      epilog="The data must be on a real disk: on tmpfs syncing costs nothing.")
     parser.add_argument("--scenario", default="compare",
                         choices=("compare", "stall", "gigabyte", "regions", "values", "ledger", "jobs", "messages",
-                                 "failover", "clients", "cost", "expiry"),
+                                 "failover", "clients", "cost", "expiry", "memory-limit"),
                         help="compare: the systems side by side (default); "
                         "stall: a follower is stopped under load; gigabyte: snapshots, "
                         "a join, restarts and replacement of all nodes with 10 million keys; "
@@ -43,6 +44,7 @@ def arguments():
                         "values: CPU time of all types, and eviction; "
                         "expiry: 10 million keys expire together, then a restart; "
                         "cost: how each command's cost grows with the data; "
+                        "memory-limit: a full node through a snapshot, an install, a restart and a mass delete; "
                         "ledger: transfers beside SET and PostgreSQL; "
                         "jobs: queues of Celery, RQ and BullMQ while the leader is killed again and again; "
                         "messages: blocked clients, and PUBLISH; "
@@ -75,6 +77,8 @@ def arguments():
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")
     parser.add_argument("--expiry-keys", type=int, default=10000000, help="in the scenario expiry (default 10000000)")
     parser.add_argument("--expiry-nodes", type=int, default=1, help="nodes of Lockstep there (default 1)")
+    parser.add_argument("--memory-mb", type=int, default=2048, help="the node's limit in memory-limit (default 2048)")
+    parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
     parser.add_argument("--parts", default="", help="comma list; of compare: loads threads tail memory failover; "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
@@ -117,6 +121,8 @@ def main():
             raise RuntimeError("%s is missing: ./dev build" % program)
     if args.scenario == "gigabyte":
         return gigabyte.run(args, say)
+    if args.scenario == "memory-limit":
+        return memory_limit.run(args, say)
     if args.scenario == "regions":
         return regions.run(args, say)
     if args.scenario == "values":
