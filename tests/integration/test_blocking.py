@@ -67,17 +67,18 @@ def one_line_for_the_whole_cluster(cluster):
 
 @cluster_test(1)
 def nobody_overtakes_who_waits(cluster):
-    """An element and a new client come at the same moment."""
+    """An element and a new client come at the same moment, in either order."""
     node = cluster.nodes[0]
-    for i in range(6):
+    for i in range(20):
         with node.client() as old, node.client() as new, node.client() as writer:
             new.call("PING")
             writer.call("DEL", "k", "to")
             old.send("BLMOVE", "k", "to", "LEFT", "RIGHT", 0)
             expect_blocked(cluster, 1)
             node.pause()
-            writer.send("RPUSH", "k", "first")
-            new.send("BLMOVE", "k", "to", "LEFT", "RIGHT", 0)
+            requests = [(writer, ("RPUSH", "k", "first")), (new, ("BLMOVE", "k", "to", "LEFT", "RIGHT", 0))]
+            for client, request in reversed(requests) if i % 2 else requests:
+                client.send(*request)
             node.resume()
             expect_equal(old.read(), b"first", "round %d: who waited" % i)
             writer.read()

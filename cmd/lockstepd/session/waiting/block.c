@@ -420,6 +420,14 @@ static bool is_for_others(const struct blocked *b)
            !waiter_may_take(&b->waiter);
 }
 
+/* The client has just come. An element has come since, and others who have waited longer are about to try for it. */
+static bool lets_others_go_first(struct blocked *b)
+{
+    const struct waiter *first = waiter_first(&b->waiter);
+
+    return !b->waited && !b->wait.late && first != &b->waiter && first->early && first->wait.state == WAIT_DUE;
+}
+
 static void try_cb(struct wait *wait)
 {
     struct blocked *b = (struct blocked *)wait;
@@ -431,6 +439,10 @@ static void try_cb(struct wait *wait)
     }
     if (is_over(b)) {
         wait_on(b, true);
+        return;
+    }
+    if (lets_others_go_first(b)) {
+        wait_go(wait);
         return;
     }
     if (b->is_behind && !b->waited && !b->waiter.early && waits_behind(b)) {
