@@ -3,7 +3,7 @@ file(GLOB tls_sources CONFIGURE_DEPENDS tls/*.c)
 add_library(lockstep_tls STATIC ${tls_sources})
 target_link_libraries(lockstep_tls PRIVATE lockstep_flags PUBLIC PkgConfig::OPENSSL)
 
-file(GLOB sources CONFIGURE_DEPENDS *.c http/*.c)
+file(GLOB sources CONFIGURE_DEPENDS *.c http/*.c transport/*.c)
 add_library(lockstep_net STATIC ${sources})
 target_link_libraries(lockstep_net PRIVATE lockstep_flags PkgConfig::XXHASH PkgConfig::MICROHTTPD PkgConfig::GNUTLS
     PUBLIC lockstep_tls PkgConfig::LIBUV)

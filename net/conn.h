@@ -7,17 +7,13 @@
 #include "net/listener.h"
 #include "net/server.h"
 #include "net/socket.h"
-#include "net/tls/tls.h"
 #include "net/turn.h"
+#include "net/transport/transports.h"
 
 #define SERVER_PORTS_MAX 16u
-/* One buffer for reading from all connections, one after the other. */
-#define SERVER_READ_BYTES (64u * 1024)
-/* The same for encrypted bytes. */
-#define SERVER_SEALED_BYTES (32u * 1024)
 /* Empty output buffers that are kept. A connection has one only while it has output, so few are in use at a time. */
 #define SERVER_SPARE_OUTPUTS 128u
-/* libuv counts the bytes of a buffer in an unsigned: output_bytes_max is never above this. */
+/* output_bytes_max is never above this. */
 #define CONN_WRITE_BYTES_MAX (1024u * 1024 * 1024)
 
 struct server_port {
@@ -30,6 +26,7 @@ struct server {
     struct server_config config;
     struct server_stats stats;
     struct turn turn;
+    struct transports *transports;
     struct server_port *ports;
     unsigned n_ports;
     unsigned port;                         /* the first one */
@@ -39,19 +36,16 @@ struct server {
     struct list lingering;
     struct list greeting; /* connections in the TLS handshake */
     unsigned n_greeting;
-    uint64_t greeting_turn;       /* in this turn of the loop ... */
-    unsigned greeting_turn_steps; /* ... the handshakes have made so many steps */
-    uv_timer_t sweep;             /* of the connections that linger or greet */
-    struct list dirty;            /* connections with output to write at the end of this turn */
+    uv_timer_t sweep;  /* of the connections that linger or greet, and of late reports */
+    struct list dirty; /* connections with output to write at the end of this turn */
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
     unsigned n_spare;
     uint64_t next_id;
-    unsigned handles; /* on the loop: listeners, connections, refusals, the turn */
+    unsigned handles; /* on the loop: listeners, connections, refusals, the turn, the timer */
     bool closing;
     void (*closed)(void *ctx);
     void *closed_ctx;
-    char *sealed; /* SERVER_SEALED_BYTES; NULL: no port speaks TLS */
-    char read_buffer[SERVER_READ_BYTES];
+    struct resp_batch batch; /* of the connection whose requests are being given to the owner */
 };
 
 /*
@@ -64,51 +58,23 @@ enum conn_state {
     CONN_OPEN,
     CONN_DRAINING,  /* gives no more requests, and ends when all output has been written */
     CONN_LINGERING, /* conn_linger.c: the client may still be sending */
-    CONN_CLOSING    /* uv_close was called */
-};
-
-/* What a connection has in addition if it speaks TLS. */
-struct conn_tls {
-    struct conn *conn;
-    struct tls *tls;
-    struct list greeting; /* in server.greeting until the handshake is complete; only then there is a session */
-    uint64_t since_ms;
-    bool has_begun; /* the client speaks TLS indeed */
-    char *rest;     /* encrypted bytes that uv_write is sending */
-    size_t sealed;  /* how many bytes of `writing` are encrypted */
-};
-
-/* Shared bytes that belong between those of a connection's `output` (conn_shared.c). All zero: none. */
-struct conn_splices {
-    struct resp_buffer list; /* struct splice */
-    size_t first;            /* those before it have been sent */
-    size_t shared_sent;      /* bytes of the first one */
-    size_t output_sent;      /* bytes of `output` */
-    size_t bytes;            /* of all splices, not sent yet */
+    CONN_CLOSING    /* waits until its transport has left, and then for uv_close */
 };
 
 struct conn {
-    union { /* both begin as a uv_stream_t */
-        uv_tcp_t tcp;
-        uv_pipe_t pipe;
-    };
+    struct transport transport;
     struct server *server;
-    struct conn_tls *tls; /* NULL: it does not speak TLS */
-    struct list all, ready, dirty;
-    void *session;
+    void *session; /* NULL until the TLS handshake is complete */
     struct resp_reader *reader;
-    struct resp_buffer output;  /* replies of this turn */
-    struct resp_buffer writing; /* uv_write is sending this, or it is being encrypted */
-    struct conn_splices splices;
-    uv_write_t write;
+    struct list ready, dirty;
+    struct outgoing output; /* replies of this turn */
     enum conn_state state;
-    bool write_busy;
+    uint32_t credit_owed; /* bytes that the transport has read, and has got no new credit for */
+    bool write_busy;      /* the transport has `transport.lent` */
     bool held;            /* conn_hold: the output ends in the middle of a reply */
-    bool reading;         /* between uv_read_start and uv_read_stop */
     bool eof;             /* the client sends nothing more */
     bool waits_session;   /* for conn_resume */
     bool waits_output;    /* until the client has taken enough of the output */
-    bool no_memory;       /* to read into */
     bool refused_request; /* the client broke the protocol, and may be in the middle of a request */
     bool resumed;         /* conn_resume was called from inside the request callback */
     const char *why;
@@ -116,8 +82,12 @@ struct conn {
     uint64_t id, created_ms;
     uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent something meanwhile */
     uint64_t turn;                /* in this turn of the loop the connection may still ... */
-    uint32_t turn_requests;       /* ... give so many requests ... */
-    uint32_t turn_bytes;          /* ... and read so many bytes */
+    uint32_t turn_requests;       /* ... give so many requests */
+    struct list all, greeting;
+    union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
+        uv_tcp_t tcp;
+        uv_pipe_t pipe;
+    };
     char peer_name[SOCKET_NAME_MAX], local_name[SOCKET_NAME_MAX];
 };
 
@@ -125,56 +95,49 @@ struct conn {
 void conn_accept(struct server *server, struct server_port *port, uv_stream_t *stream);
 /* Tell the owner of the connection. */
 void conn_begin(struct conn *conn);
-/* Give the owner requests that have been read, as many as this turn allows. */
-void conn_process(struct conn *conn);
-/* Write the output; called at the end of the turn. */
-void conn_flush(struct conn *conn);
-void conn_output_fini(struct conn *conn);
-void conn_write_cb(uv_write_t *req, int status);
-/* Write what the socket takes now: `*written` bytes. False: the connection was closed. */
-bool conn_try_write(struct conn *conn, const uv_buf_t *pieces, unsigned n, size_t *written);
-/* Have uv_write send `writing` from `offset` on. */
-void conn_writing_start(struct conn *conn, size_t offset);
-/* Send the next part of an output that has splices. */
-void conn_shared_send(struct conn *conn);
-void conn_shared_fini(struct conn *conn);
-/* `writing` is not needed any more. */
-void conn_writing_done(struct conn *conn);
-/* conn_count in the middle of a turn: does nothing if the end of the turn is early enough. */
-void conn_count_early(struct conn *conn);
-/* The client sends nothing more. */
-void conn_eof(struct conn *conn);
-/* Read on, unless enough requests wait already. */
-void conn_read_on(struct conn *conn);
-/* All output is written: close the connection, now or when the client has stopped sending. */
-void conn_linger(struct conn *conn);
-/* Bytes that nobody wants were read, or the client has gone. */
-void conn_discard(struct conn *conn, ssize_t nread);
-/* The client has taken output: go on with its requests if that was why they waited. */
-void conn_unblock(struct conn *conn);
-/* Close connections that have lingered or greeted for too long, from now on until there are none. */
-void conn_sweep_start(struct server *server);
+/* The transport of a closing connection has left. */
+void conn_close_socket(struct conn *conn);
 /* A libuv handle of the server has closed. */
 void server_handle_closed(struct server *server);
 
-/* --- TLS (conn_tls.c) ------------------------------------------------------------------------------------------- */
+/* --- Requests (conn_input.c) ------------------------------------------------------------------------------------ */
 
-/* False: out of memory. */
-bool conn_tls_begin(struct conn *conn, struct tls_keys *keys);
-void conn_tls_fini(struct conn *conn);
+/* What transports report. `ctx` is the server. */
+void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n);
+/* Give the owner requests that have been read, as many as this turn allows. */
+void conn_process(struct conn *conn);
+/* Read on, unless enough requests wait already. */
+void conn_read_on(struct conn *conn);
+/* The client has taken output: go on with its requests if that was why they waited. */
+void conn_unblock(struct conn *conn);
+
+/* --- Replies (conn_output.c) and memory (conn_memory.c) --------------------------------------------------------- */
+
+/* Write the output; called at the end of the turn. */
+void conn_flush(struct conn *conn);
+/* The transport has sent what it was lent, perhaps long ago. */
+void conn_sent(struct conn *conn);
+/* The connection closes, so its shared bytes don't count any more. */
+void conn_output_uncount(struct conn *conn);
+/* Only when the transport has left. */
+void conn_output_fini(struct conn *conn);
+/* conn_count in the middle of a turn: does nothing if the end of the turn is early enough. */
+void conn_count_early(struct conn *conn);
+
+/* --- The beginning (conn_greeting.c) and the end (conn_linger.c) ------------------------------------------------ */
+
+/* The connection begins with a TLS handshake. */
+void conn_greeting_begin(struct conn *conn);
 /* The handshake is over, or the connection is. */
-void conn_tls_greeted(struct conn *conn);
-/* Where to read encrypted bytes to; none: not in this turn. */
-uv_buf_t conn_tls_buffer(struct conn *conn);
-/* Encrypted bytes have arrived. True: plain bytes may have reached the reader, or the client has ended. */
-bool conn_tls_read(struct conn *conn, const char *bytes, size_t len);
-/* Encrypt `writing`, and send it. Sets write_busy if the socket does not take everything. */
-void conn_tls_send(struct conn *conn);
-/* Bytes of `writing` that are not encrypted yet. */
-size_t conn_tls_unsealed(const struct conn *conn);
-/* Tell the client that nothing more will follow. */
-void conn_tls_end(struct conn *conn);
+void conn_greeting_end(struct conn *conn);
+/* The client does not speak TLS, or TLS has failed. */
+void conn_refuse_plain(struct conn *conn);
+void conn_tls_failed(struct conn *conn, const char *why);
 /* Close the connections whose handshake takes too long. */
-void conn_tls_sweep(struct server *server);
+void conn_greeting_sweep(struct server *server);
+/* All output is written: close the connection, now or when the client has stopped sending. */
+void conn_linger(struct conn *conn);
+/* Look after connections that linger, greet or are served by I/O threads, from now on until there are none. */
+void conn_sweep_start(struct server *server);
 
 #endif

@@ -7,7 +7,6 @@
 #include "net/conn.h"
 
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 
 #define SWEEP_MS 250u
 #define IDLE_MS 1000u
@@ -17,21 +16,6 @@ static bool has_unread(const struct conn *conn)
 {
     int bytes = 0;
     return ioctl(conn_fd(conn), FIONREAD, &bytes) == 0 && bytes > 0;
-}
-
-void conn_discard(struct conn *conn, ssize_t nread)
-{
-    if (nread == UV_ENOBUFS)
-        return;
-    conn->heard_ms = uv_now(conn->server->config.loop);
-    if (nread >= 0) {
-        conn->turn_bytes -= (uint32_t)nread < conn->turn_bytes ? (uint32_t)nread : conn->turn_bytes;
-        return;
-    }
-    conn->eof = true;
-    conn->reading = false;
-    if (nread != UV_EOF || conn->state == CONN_LINGERING)
-        conn_close(conn, conn->why);
 }
 
 static void sweep_cb(uv_timer_t *timer)
@@ -44,8 +28,10 @@ static void sweep_cb(uv_timer_t *timer)
         if (now - conn->heard_ms >= IDLE_MS || now - conn->linger_ms >= LINGER_MS_MAX)
             conn_close(conn, conn->why);
     }
-    conn_tls_sweep(server);
-    if (list_empty(&server->lingering) && list_empty(&server->greeting))
+    conn_greeting_sweep(server);
+    transports_receive(server->transports);
+    if (list_empty(&server->lingering) && list_empty(&server->greeting) &&
+        (server->config.threads == 0 || list_empty(&server->conns)))
         uv_timer_stop(timer);
 }
 
@@ -60,15 +46,14 @@ void conn_linger(struct conn *conn)
     struct server *server = conn->server;
     if (conn->state == CONN_LINGERING)
         return;
-    if (conn->tls != NULL)
-        conn_tls_end(conn);
+    transport_end(&conn->transport);
     if (conn->eof || (!conn->refused_request && !has_unread(conn))) {
         conn_close(conn, conn->why);
         return;
     }
-    (void)shutdown(conn_fd(conn), SHUT_WR);
     conn->state = CONN_LINGERING;
     conn->linger_ms = conn->heard_ms = uv_now(server->config.loop);
     conn_sweep_start(server);
     list_push(&server->lingering, &conn->ready);
+    conn_read_on(conn);
 }

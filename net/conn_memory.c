@@ -10,20 +10,23 @@ static size_t own_memory(const struct conn *conn)
 {
     const struct server_config *config = &conn->server->config;
     const size_t session = config->memory != NULL && conn->session != NULL ? config->memory(conn->session) : 0;
-    const size_t tls =
-        conn->tls != NULL ? sizeof(*conn->tls) + tls_memory(conn->tls->tls) + conn->tcp.write_queue_size : 0;
-    return sizeof(*conn) + tls + resp_reader_memory(conn->reader) + conn->output.capacity + conn->writing.capacity +
-           conn->splices.list.capacity + session;
+    return sizeof(*conn) + transport_memory(&conn->transport) + resp_reader_memory(conn->reader) +
+           outgoing_memory(&conn->output) + session;
+}
+
+static size_t shared_memory(const struct conn *conn)
+{
+    return conn->state != CONN_CLOSING ? conn->output.shared_bytes + conn->transport.lent.shared_bytes : 0;
 }
 
 size_t conn_memory(const struct conn *conn)
 {
-    return own_memory(conn) + conn->splices.bytes;
+    return own_memory(conn) + shared_memory(conn);
 }
 
 size_t conn_counted(const struct conn *conn)
 {
-    return conn->counted + conn->splices.bytes;
+    return conn->counted + shared_memory(conn);
 }
 
 void conn_count(struct conn *conn)
@@ -38,7 +41,7 @@ void conn_count(struct conn *conn)
 
 void conn_count_early(struct conn *conn)
 {
-    if (list_empty(&conn->dirty) || conn->output.capacity > MUCH_BYTES)
+    if (list_empty(&conn->dirty) || conn->output.bytes.capacity > MUCH_BYTES)
         conn_count(conn);
 }
 

@@ -1,121 +1,103 @@
 /* Writing replies to a client.
  *
- * Replies of one loop turn gather in `output`, and one system call writes them at the end of the turn. If the socket
- * does not take all of them, the buffer becomes `writing`, and uv_write sends the rest. The next replies gather in a
- * new `output`, so no byte is copied. Empty buffers go back to the server, so a connection without output holds
- * none. */
+ * Replies of one loop turn gather in `output`. At the end of the turn the connection lends them to its transport, which
+ * sends them with one system call if the socket takes them. The next replies gather in a new `output` meanwhile, so no
+ * byte is copied. Empty buffers go back to the server, so a connection without output holds none. */
 #include "net/conn.h"
 
 #include <assert.h>
-#include <string.h>
+
+#include "net/shared.h"
 
 /* Above this size output is written before the turn ends. */
 #define FLUSH_EARLY_BYTES (256u * 1024)
 #define SPARE_BYTES_MAX (16u * 1024)
+/* Fewer shared bytes are copied: that is faster than to send them as a piece of their own. */
+#define SHARED_BYTES_MIN 1024u
 
 static void output_take_spare(struct conn *conn)
 {
     struct server *server = conn->server;
-    if (conn->output.data != NULL || server->n_spare == 0)
+    if (conn->output.bytes.data != NULL || server->n_spare == 0)
         return;
-    conn->output = server->spare[--server->n_spare];
+    conn->output.bytes = server->spare[--server->n_spare];
 }
 
-static void buffer_give_back(struct server *server, struct resp_buffer *buffer)
+/* Shared bytes count once in the server's memory, however many connections have them. */
+static void shared_uncount(struct server *server, const struct outgoing *outgoing)
 {
-    if (buffer->data == NULL || buffer->capacity > SPARE_BYTES_MAX || server->n_spare == SERVER_SPARE_OUTPUTS) {
-        resp_buffer_fini(buffer);
-        return;
+    for (size_t i = 0; i < outgoing_splices(outgoing); i++) {
+        struct shared *shared = outgoing_shared(outgoing, i);
+        if (--shared->queued == 0)
+            server->stats.memory -= shared->bytes.capacity;
     }
-    resp_buffer_clear(buffer);
-    server->spare[server->n_spare++] = *buffer;
-    resp_buffer_init(buffer);
+}
+
+static void outgoing_give_back(struct server *server, struct outgoing *outgoing)
+{
+    struct resp_buffer *bytes = &outgoing->bytes;
+    if (bytes->data != NULL && bytes->capacity <= SPARE_BYTES_MAX && server->n_spare < SERVER_SPARE_OUTPUTS) {
+        server->spare[server->n_spare++] = (struct resp_buffer){.data = bytes->data, .capacity = bytes->capacity};
+        *bytes = (struct resp_buffer){0};
+    }
+    if (bytes->data != NULL || outgoing->splices.data != NULL) {
+        shared_uncount(server, outgoing);
+        outgoing_fini(outgoing);
+    }
+}
+
+void conn_output_uncount(struct conn *conn)
+{
+    shared_uncount(conn->server, &conn->output);
+    shared_uncount(conn->server, &conn->transport.lent);
 }
 
 void conn_output_fini(struct conn *conn)
 {
-    resp_buffer_fini(&conn->output);
-    resp_buffer_fini(&conn->writing);
-}
-
-void conn_writing_done(struct conn *conn)
-{
-    buffer_give_back(conn->server, &conn->writing);
+    outgoing_fini(&conn->output);
+    outgoing_fini(&conn->transport.lent);
 }
 
 size_t conn_output_bytes(const struct conn *conn)
 {
-    return conn->output.len - conn->splices.output_sent + conn->splices.bytes + conn_tls_unsealed(conn) +
-           conn->tcp.write_queue_size;
-}
-
-bool conn_try_write(struct conn *conn, const uv_buf_t *pieces, unsigned n, size_t *written)
-{
-    const int status = uv_try_write((uv_stream_t *)&conn->tcp, pieces, n);
-    if (status < 0 && status != UV_EAGAIN) {
-        conn_close(conn, uv_strerror(status));
-        return false;
-    }
-    *written = status > 0 ? (size_t)status : 0;
-    conn->server->stats.bytes_out += *written;
-    return true;
-}
-
-void conn_writing_start(struct conn *conn, size_t offset)
-{
-    assert(!conn->write_busy);
-    conn->server->stats.bytes_out += conn->writing.len - offset;
-    uv_buf_t buf = uv_buf_init(conn->writing.data + offset, (unsigned)(conn->writing.len - offset));
-    int status = uv_write(&conn->write, (uv_stream_t *)&conn->tcp, &buf, 1, conn_write_cb);
-    if (status != 0) {
-        conn_close(conn, uv_strerror(status));
-        return;
-    }
-    conn->write_busy = true;
+    return outgoing_len(&conn->output) + (conn->write_busy ? transport_unsent(&conn->transport) : 0);
 }
 
 /* True if the connection was closed. */
 static bool output_limit_check(struct conn *conn)
 {
     struct server *server = conn->server;
-    if (conn->output.failed && !conn->output.full) {
+    const struct resp_buffer *bytes = &conn->output.bytes;
+    if (bytes->failed && !bytes->full) {
         conn_close(conn, "out of memory");
         return true;
     }
-    if (!conn->output.full && conn_output_bytes(conn) <= server->config.output_bytes_max)
+    if (!bytes->full && conn_output_bytes(conn) <= server->config.output_bytes_max)
         return false;
     server->stats.output_limit_closed++;
     conn_close(conn, "output buffer limit reached");
     return true;
 }
 
-/* Write what the socket takes now, and have uv_write send the rest. */
-static void output_write(struct conn *conn)
+/* Take back what the transport was lent. False: it is still sending. */
+static bool reclaim(struct conn *conn)
 {
-    struct resp_buffer *output = &conn->output;
+    if (conn->write_busy && transport_unsent(&conn->transport) == 0) {
+        outgoing_give_back(conn->server, &conn->transport.lent);
+        conn->write_busy = false;
+    }
+    return !conn->write_busy;
+}
+
+/* May close the connection. */
+static void lend(struct conn *conn)
+{
     assert(!conn->write_busy);
-    if (conn->tls != NULL) {
-        conn->writing = *output;
-        resp_buffer_init(output);
-        conn_tls_send(conn);
-        return;
-    }
-    const size_t len = output->len < CONN_WRITE_BYTES_MAX ? output->len : CONN_WRITE_BYTES_MAX;
-    uv_buf_t buf = uv_buf_init(output->data, (unsigned)len);
-    size_t written;
-    if (!conn_try_write(conn, &buf, 1, &written))
-        return;
-    if (written == output->len) {
-        buffer_give_back(conn->server, output);
-        return;
-    }
-    if (output->len - written > conn->server->config.output_bytes_max) {
-        output_limit_check(conn);
-        return;
-    }
-    conn->writing = *output;
-    resp_buffer_init(output);
-    conn_writing_start(conn, written);
+    conn->server->stats.bytes_out += outgoing_len(&conn->output);
+    conn->transport.lent = conn->output;
+    conn->output = (struct outgoing){0};
+    conn->write_busy = true;
+    transport_send(&conn->transport);
 }
 
 /* Have the output looked at when the turn ends. False: it will be, anyway. */
@@ -128,53 +110,47 @@ static bool mark_dirty(struct conn *conn)
     return true;
 }
 
+/* Does anything depend on the end of the write? Usually not, and then no thread is woken to learn of it. */
+static bool awaits_write(const struct conn *conn)
+{
+    return outgoing_len(&conn->output) > 0 || conn->state == CONN_DRAINING || conn->waits_output ||
+           outgoing_len(&conn->transport.lent) > SPARE_BYTES_MAX;
+}
+
 void conn_flush(struct conn *conn)
 {
     if (conn->state == CONN_CLOSING || output_limit_check(conn) || conn->held)
         return;
-    if (!conn->write_busy && conn->splices.bytes > 0)
-        conn_shared_send(conn);
-    else if (!conn->write_busy && conn->output.len > 0)
-        output_write(conn);
-    else if (!conn->write_busy)
-        buffer_give_back(conn->server, &conn->output);
-    if (conn->write_busy)
-        conn_read_on(conn); /* the session may wait for the client now */
-    if (conn->state == CONN_CLOSING || conn->write_busy)
+    if (outgoing_len(&conn->output) == 0)
+        outgoing_give_back(conn->server, &conn->output);
+    else if (reclaim(conn))
+        lend(conn);
+    if (conn->state == CONN_CLOSING)
         return;
-    if (conn->splices.bytes > 0 || conn->output.len > 0 || conn->output.data != NULL)
-        (void)mark_dirty(conn); /* the rest behind shared bytes, or a buffer to give back */
+    if (conn->write_busy && awaits_write(conn))
+        transport_await_sent(&conn->transport);
+    if (!reclaim(conn))
+        conn_read_on(conn); /* the session may wait for the client now */
+    else if (outgoing_len(&conn->output) > 0)
+        (void)mark_dirty(conn);
     else if (conn->state == CONN_DRAINING)
         conn_linger(conn);
     else
         conn_unblock(conn);
 }
 
-void conn_write_cb(uv_write_t *req, int status)
+void conn_sent(struct conn *conn)
 {
-    struct conn *conn = LIST_OWNER(req, struct conn, write);
-    conn->write_busy = false;
-    if (conn->tls == NULL)
-        conn_writing_done(conn);
-    if (conn->state == CONN_CLOSING)
-        return;
-    if (status != 0) {
-        conn_close(conn, uv_strerror(status));
-        return;
-    }
-    if (conn->tls != NULL)
-        conn_tls_send(conn);
-    if (conn->splices.bytes > 0 && conn->state != CONN_CLOSING)
-        (void)mark_dirty(conn); /* many sockets may have room at once, and the end of the turn has a bound */
-    else
-        conn_flush(conn);
-    conn_count(conn);
+    if (awaits_write(conn))
+        (void)mark_dirty(conn);
+    else if (conn->write_busy && reclaim(conn))
+        conn_count_early(conn);
 }
 
 void conn_hold(struct conn *conn)
 {
     conn->held = true;
-    conn->output.max = conn->server->config.output_bytes_max;
+    conn->output.bytes.max = conn->server->config.output_bytes_max;
     if (conn->state != CONN_CLOSING)
         (void)mark_dirty(conn);
 }
@@ -182,30 +158,56 @@ void conn_hold(struct conn *conn)
 void conn_let_go(struct conn *conn)
 {
     conn->held = false;
-    conn->output.max = 0;
+    conn->output.bytes.max = 0;
     if (conn->state != CONN_CLOSING)
         (void)mark_dirty(conn);
 }
 
+static void flush_early(struct conn *conn)
+{
+    if (conn->held || output_limit_check(conn) || !reclaim(conn))
+        return;
+    lend(conn);
+    transports_pass_orders(conn->server->transports);
+    if (conn->state != CONN_CLOSING)
+        (void)reclaim(conn);
+    output_take_spare(conn);
+}
+
 struct resp_buffer *conn_output(struct conn *conn)
 {
-    if (conn->state == CONN_CLOSING) {
-        resp_buffer_clear(&conn->output); /* nobody will read it */
-        return &conn->output;
-    }
-    if (mark_dirty(conn)) {
+    if (conn->state == CONN_CLOSING)
+        resp_buffer_clear(&conn->output.bytes); /* nobody will read it */
+    else if (mark_dirty(conn))
         output_take_spare(conn);
-        return &conn->output;
-    }
-    if (conn->output.len >= FLUSH_EARLY_BYTES && !conn->held && !output_limit_check(conn) && !conn->write_busy &&
-        conn->splices.bytes == 0) {
-        output_write(conn);
-        output_take_spare(conn);
-    }
-    return &conn->output;
+    else if (conn->output.bytes.len >= FLUSH_EARLY_BYTES)
+        flush_early(conn);
+    return &conn->output.bytes;
 }
 
 void conn_write(struct conn *conn, const void *data, size_t len)
 {
     resp_buffer_append(conn_output(conn), data, len);
+}
+
+void conn_write_shared(struct conn *conn, struct shared *shared)
+{
+    struct server *server = conn->server;
+    struct resp_buffer *output = conn_output(conn);
+    assert(!shared->bytes.failed);
+    if (conn->state == CONN_CLOSING)
+        return;
+    if (shared->bytes.len < SHARED_BYTES_MIN) {
+        resp_buffer_append(output, shared->bytes.data, shared->bytes.len);
+        return;
+    }
+    if (!outgoing_add_shared(&conn->output, shared)) {
+        conn_close(conn, "out of memory");
+        return;
+    }
+    if (shared->queued++ > 0)
+        return;
+    server->stats.memory += shared->bytes.capacity;
+    if (server->stats.memory > server->config.memory_bytes_max)
+        server->config.crowded(server->config.ctx);
 }

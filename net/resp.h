@@ -49,6 +49,20 @@ enum resp_status {
     RESP_ERROR, /* protocol error: send resp_reader_error, then close the connection */
     RESP_NO_MEMORY
 };
+
+#define RESP_BATCH_REQUESTS 64u
+#define RESP_BATCH_CELLS 512u
+/* Requests that were parsed together. Each has one cell with the address of its end and the number of its arguments,
+ * and then a cell for each argument. */
+struct resp_batch {
+    uint32_t n_requests, n_cells;
+    struct iovec cells[RESP_BATCH_CELLS];
+};
+/* Parse the complete requests with which `bytes` begin, as many as fit. It stops before an inline command, an empty
+ * request or an error: those are left to a reader. Needs no state and no memory, so any thread can do it for a reader.
+ * Writes only the first `n_cells` cells. */
+void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits, const char *bytes, size_t len);
+
 struct resp_reader;
 struct resp_reader *resp_reader_new(const struct resp_limits *limits);
 void resp_reader_free(struct resp_reader *reader);
@@ -58,10 +72,13 @@ void resp_reader_set_strict(struct resp_reader *reader, bool strict);
 /* Where to read the next bytes to: at least `want` of them, if there is memory. Then call resp_reader_fed. */
 enum resp_status resp_reader_space(struct resp_reader *reader, size_t want, char **space, size_t *len);
 void resp_reader_fed(struct resp_reader *reader, size_t len);
-/* Instead of resp_reader_space: lend the reader a buffer, so that a connection without an unfinished request needs no
- * memory. The bytes of an unfinished request are copied to the front of the buffer. False: they don't fit, so call
- * resp_reader_space. The buffer is borrowed until resp_reader_settle. */
-bool resp_reader_lend(struct resp_reader *reader, char *buffer, size_t capacity, char **space, size_t *len);
+/* Instead of these two: lend the reader bytes that were read elsewhere, so that a connection without an unfinished
+ * request needs no memory. `batch` is NULL, or what resp_batch_parse has made of them. Both are borrowed until
+ * resp_reader_settle. If the reader holds bytes already, it copies the new ones and ignores the batch. */
+enum resp_status resp_reader_lend(struct resp_reader *reader, char *bytes, size_t len, const struct resp_batch *batch);
+/* Parse the next requests together, so that the caller can look at them before resp_reader_next gives them. The batch
+ * is borrowed until resp_reader_settle. False: there are none, or those of another batch are left. */
+bool resp_reader_parse_ahead(struct resp_reader *reader, struct resp_batch *batch);
 /* After the requests have been taken: move the rest of the bytes from a lent buffer into the reader's own, or free that
  * one if nothing is left. The arguments of the last request are no longer valid. */
 enum resp_status resp_reader_settle(struct resp_reader *reader);

@@ -40,7 +40,9 @@ struct resp_reader {
     int64_t bulk;       /* length of the argument that is arriving, or NO_BULK: its header comes next */
     uint32_t args_left; /* of the request being parsed; 0 between requests */
     unsigned argc, argv_capacity;
-    struct iovec *argv; /* argv_few or from the heap */
+    struct iovec *argv;        /* argv_few or from the heap */
+    const struct iovec *ahead; /* the cell of the request at `start`, in a borrowed batch ... */
+    unsigned n_ahead;          /* ... which has so many left */
     bool lent;
     bool complete; /* the caller has a request in argv, until the next call */
     bool broken;   /* protocol error */
@@ -148,6 +150,7 @@ static size_t buffer_goal(const struct resp_reader *r, size_t held, size_t want)
 enum resp_status resp_reader_space(struct resp_reader *r, size_t want, char **space, size_t *len)
 {
     request_release(r);
+    r->n_ahead = 0;
     if (r->lent && resp_reader_settle(r) != RESP_OK)
         return RESP_NO_MEMORY;
     const size_t held = r->end - r->start;
@@ -180,25 +183,40 @@ void resp_reader_fed(struct resp_reader *r, size_t len)
     r->end += len;
 }
 
-bool resp_reader_lend(struct resp_reader *r, char *buffer, size_t capacity, char **space, size_t *len)
+static enum resp_status buffer_append(struct resp_reader *r, const char *bytes, size_t len)
+{
+    while (len > 0) {
+        char *space;
+        size_t room;
+        if (resp_reader_space(r, len, &space, &room) != RESP_OK)
+            return RESP_NO_MEMORY;
+        room = room < len ? room : len;
+        memcpy(space, bytes, room);
+        r->end += room;
+        bytes += room;
+        len -= room;
+    }
+    return RESP_OK;
+}
+
+enum resp_status resp_reader_lend(struct resp_reader *r, char *bytes, size_t len, const struct resp_batch *batch)
 {
     assert(!r->lent);
+    assert(r->n_ahead == 0);
     request_release(r);
-    const size_t held = r->end - r->start;
-    if (held > capacity / 4 || (r->bulk >= BULK_EXACT_MIN && (size_t)r->bulk > capacity / 2))
-        return false;
-    if (held > 0) {
-        memcpy(buffer, r->data + r->start, held);
-        slices_move(r, (uintptr_t)(r->data + r->start), buffer);
-    }
-    free(r->data);
-    offsets_rebase(r);
-    r->data = buffer;
-    r->capacity = capacity;
+    if (r->end > r->start)
+        return buffer_append(r, bytes, len);
+    if (r->data != NULL)
+        free(r->data);
+    r->data = bytes;
+    r->start = r->cursor = 0;
+    r->end = r->capacity = len;
     r->lent = true;
-    *space = buffer + r->end;
-    *len = capacity - r->end;
-    return true;
+    if (batch != NULL) {
+        r->ahead = batch->cells;
+        r->n_ahead = batch->n_requests;
+    }
+    return RESP_OK;
 }
 
 /* The buffer is empty: free it, so that an idle connection needs no memory. */
@@ -219,6 +237,7 @@ static void buffer_drop(struct resp_reader *r)
 enum resp_status resp_reader_settle(struct resp_reader *r)
 {
     request_release(r);
+    r->n_ahead = 0;
     const size_t held = r->end - r->start;
     if (held == 0) {
         buffer_drop(r);
@@ -541,10 +560,54 @@ static enum resp_status reader_inline(struct resp_reader *r)
     return status;
 }
 
-enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **argv, unsigned *argc)
+/* --- Batches ---------------------------------------------------------------------------------------------------- */
+
+void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits, const char *bytes, size_t len)
+{
+    struct resp_reader r; /* without what only a reader that lives on needs */
+    r.limits = *limits;
+    limits_default(&r.limits);
+    r.data = (char *)(uintptr_t)bytes;
+    r.start = r.cursor = 0;
+    r.end = len;
+    r.bulk = NO_BULK;
+    r.strict = false;
+    batch->n_requests = batch->n_cells = 0;
+    while (batch->n_requests < RESP_BATCH_REQUESTS && r.start < len && bytes[r.start] == '*') {
+        if (reader_count(&r) != RESP_OK || r.args_left == 0 || r.args_left >= RESP_BATCH_CELLS - batch->n_cells)
+            return;
+        struct iovec *head = &batch->cells[batch->n_cells];
+        r.argv = head + 1;
+        r.argc = 0;
+        r.argv_capacity = r.args_left;
+        if (reader_args(&r) != RESP_OK)
+            return;
+        *head = (struct iovec){r.data + r.cursor, r.argc};
+        batch->n_cells += 1 + r.argc;
+        batch->n_requests++;
+        r.start = r.cursor;
+    }
+}
+
+bool resp_reader_parse_ahead(struct resp_reader *r, struct resp_batch *batch)
+{
+    if (r->n_ahead > 0 || r->args_left > 0 || r->start == r->end || r->strict || r->broken)
+        return false;
+    request_release(r);
+    resp_batch_parse(batch, &r->limits, r->data + r->start, r->end - r->start);
+    r->ahead = batch->cells;
+    r->n_ahead = batch->n_requests;
+    return r->n_ahead > 0;
+}
+
+/* --- The next request ------------------------------------------------------------------------------------------- */
+
+__attribute__((noinline)) static enum resp_status reader_next(struct resp_reader *r, const struct iovec **argv,
+                                                              unsigned *argc)
 {
     enum resp_status status = RESP_OK;
     request_release(r);
+    r->n_ahead = 0;
     if (r->broken)
         return RESP_ERROR;
     if (r->args_left == 0) {
@@ -563,6 +626,19 @@ enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **ar
     r->complete = true;
     *argv = r->argv;
     *argc = r->argc;
+    return RESP_OK;
+}
+
+enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **argv, unsigned *argc)
+{
+    if (r->n_ahead == 0 || r->strict) /* a batch is parsed without the limits for strangers */
+        return reader_next(r, argv, argc);
+    const struct iovec head = *r->ahead;
+    *argv = r->ahead + 1;
+    *argc = (unsigned)head.iov_len;
+    r->ahead += 1 + head.iov_len;
+    r->n_ahead--;
+    r->start = r->cursor = (size_t)((char *)head.iov_base - r->data);
     return RESP_OK;
 }
 

@@ -5,10 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Output that is written in one turn: some milliseconds. A system call costs as much as FLUSH_CALL_BYTES. */
-#define FLUSH_BYTES_MAX (16u * 1024 * 1024)
-#define FLUSH_CALL_BYTES (16u * 1024)
-
 static void config_default(struct server_config *config)
 {
     if (config->clients_max == 0)
@@ -42,24 +38,15 @@ static void server_work(struct turn *turn)
     }
 }
 
-/* Connections for which this turn has no time left come first in the next one. */
 static bool server_flush(struct turn *turn)
 {
     struct server *server = turn->data;
-    const uint64_t bytes_before = server->stats.bytes_out;
-    uint64_t n = 0;
     struct list dirty;
     list_take(&dirty, &server->dirty);
-    while (!list_empty(&dirty) && server->stats.bytes_out - bytes_before + n++ * FLUSH_CALL_BYTES < FLUSH_BYTES_MAX) {
+    while (!list_empty(&dirty)) {
         struct conn *conn = LIST_OWNER(dirty.next, struct conn, dirty);
         list_remove(&conn->dirty);
         conn_flush(conn);
-        conn_count(conn);
-    }
-    while (!list_empty(&dirty)) {
-        struct conn *conn = LIST_OWNER(dirty.prev, struct conn, dirty);
-        list_remove(&conn->dirty);
-        list_push(server->dirty.next, &conn->dirty);
         conn_count(conn);
     }
     if (server->config.flushed != NULL)
@@ -78,6 +65,18 @@ struct server *server_new(const struct server_config *config)
         return NULL;
     server->config = *config;
     config_default(&server->config);
+    /* Before the server's turn: libuv calls the newest prepare handle first, and the transports pass on what it
+     * flushes. */
+    server->transports = transports_new(&(struct transports_config){.loop = config->loop,
+                                                                    .limits = config->limits,
+                                                                    .threads = config->threads,
+                                                                    .threads_always = config->threads_always,
+                                                                    .ctx = server,
+                                                                    .receive = conn_receive});
+    if (server->transports == NULL) {
+        free(server);
+        return NULL;
+    }
     list_init(&server->conns);
     list_init(&server->ready);
     list_init(&server->dirty);
@@ -126,8 +125,7 @@ int server_listen(struct server *server, const char *host, unsigned port, const 
 static struct server_port *port_new(struct server *server, struct tls_keys *keys, const char **error)
 {
     *error = server->n_ports == SERVER_PORTS_MAX ? "too many ports to listen on" : "out of memory";
-    if (server->n_ports == SERVER_PORTS_MAX ||
-        (keys != NULL && server->sealed == NULL && (server->sealed = malloc(SERVER_SEALED_BYTES)) == NULL))
+    if (server->n_ports == SERVER_PORTS_MAX)
         return NULL;
     struct server_port *new = calloc(1, sizeof(*new));
     if (new == NULL)
@@ -174,6 +172,11 @@ int server_listen_unix(struct server *server, const char *path, unsigned mode, c
         listener_open_unix(&new->listener, server->config.loop, path, mode, (int)server->config.backlog, error));
 }
 
+void server_set_threads_always(struct server *server, bool always)
+{
+    transports_set_threads_always(server->transports, always);
+}
+
 unsigned server_port(const struct server *server)
 {
     return server->port;
@@ -191,6 +194,16 @@ void server_stop_listening(struct server *server)
 
 /* --- End -------------------------------------------------------------------------------------------------------- */
 
+static void transports_closed_cb(void *ctx)
+{
+    struct server *server = ctx;
+    for (unsigned i = 0; i < server->n_spare; i++)
+        resp_buffer_fini(&server->spare[i]);
+    if (server->closed != NULL)
+        server->closed(server->closed_ctx);
+    free(server);
+}
+
 void server_handle_closed(struct server *server)
 {
     assert(server->handles > 0);
@@ -198,12 +211,7 @@ void server_handle_closed(struct server *server)
         return;
     assert(server->closing);
     assert(list_empty(&server->conns));
-    for (unsigned i = 0; i < server->n_spare; i++)
-        resp_buffer_fini(&server->spare[i]);
-    if (server->closed != NULL)
-        server->closed(server->closed_ctx);
-    free(server->sealed);
-    free(server);
+    transports_close(server->transports, transports_closed_cb);
 }
 
 static void sweep_closed_cb(uv_handle_t *handle)
@@ -231,5 +239,9 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx)
 
 void server_stats(const struct server *server, struct server_stats *stats)
 {
+    const struct transports_stats transports = transports_stats(server->transports);
     *stats = server->stats;
+    stats->threaded_reads = transports.threaded_reads;
+    stats->threaded_writes = transports.threaded_writes;
+    stats->threads_active = transports.threads_active;
 }

@@ -1,5 +1,6 @@
 /* Client connections on a libuv loop. Owns listeners, sockets and buffers. Gives complete requests to its owner, and
- * takes the bytes of replies. Knows nothing of commands, keys or Raft. Loop thread only.
+ * takes the bytes of replies. Knows nothing of commands, keys or Raft. Loop thread only: the I/O threads that
+ * serve the sockets under load (net/transport/transports.h) never call the owner.
  *
  * No client can hold up the others: in one turn of the loop the owner gets at most `requests_per_turn` requests of each
  * connection, and only a bounded amount of output is written. */
@@ -15,6 +16,14 @@ struct server;
 struct conn;
 struct shared;
 
+/* A request that is about to be given to the owner, unless its connection waits or closes before. */
+struct server_preview {
+    void *session;
+    const struct iovec *argv;
+    unsigned argc;
+};
+#define SERVER_PREVIEWS_MAX (2 * RESP_BATCH_REQUESTS)
+
 struct server_config {
     uv_loop_t *loop;
     struct resp_limits limits;
@@ -29,12 +38,17 @@ struct server_config {
     uint32_t tcp_keepalive_s; /* default 300; 0: off */
     uint32_t backlog;         /* default 511 */
     uint64_t first_id;        /* of the first connection; the others count up. Default 1 */
+    /* Threads for sockets, besides the loop's own. They work only under load, or always. */
+    unsigned threads;
+    bool threads_always;
     void *ctx;
     /* A connection was accepted. Returns what the callbacks below get as `session`; NULL refuses the connection. */
     void *(*accepted)(void *ctx, struct conn *conn);
     /* One complete request; argv is borrowed until return. False: give no further request of this connection until
      * conn_resume. */
     bool (*request)(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
+    /* Optional. These requests come next, so the owner may fetch what they need into the CPU's cache. */
+    void (*preview)(void *ctx, const struct server_preview *previews, unsigned n);
     /* The connection has closed, whoever closed it. `conn` must not be used after this. Called once. */
     void (*closed)(void *session, struct conn *conn, const char *why);
     /* Optional. The client will send nothing more, and the owner has got all its requests, or has told this connection
@@ -59,6 +73,7 @@ struct server_config {
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why);
 };
 
+/* NULL: out of memory, threads or descriptors. */
 struct server *server_new(const struct server_config *config);
 /* Listen on numeric addresses ("127.0.0.1 ::1", "0.0.0.0") and a port (0: any free one; see server_port). May be
  * called several times. Returns 0 or a negative errno; then *error says what to do. */
@@ -71,12 +86,15 @@ int server_listen_unix(struct server *server, const char *path, unsigned mode, c
 unsigned server_port(const struct server *server);
 void server_stop_listening(struct server *server);
 void server_set_memory_max(struct server *server, uint64_t bytes);
+void server_set_threads_always(struct server *server, bool always);
 /* Close all connections. When nothing is left on the loop, calls `closed` and frees the server. */
 void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
-    uint64_t memory; /* of all connections, in bytes */
+    uint64_t memory;                          /* of all connections, in bytes */
+    uint64_t threaded_reads, threaded_writes; /* that I/O threads have made */
+    uint64_t threads_active;                  /* 1: connections are being given to I/O threads */
 };
 void server_stats(const struct server *server, struct server_stats *stats);
 

@@ -392,6 +392,9 @@ uint64_t store_next_deadline_ms(const struct store *store);
 
 /* --- What the owner may ask between entries ----------------------------------------------------------------------- */
 
+/* Fetch these keys into the CPU's cache, all at once. Changes nothing. Not while an entry is half applied. */
+void store_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n);
+
 /* The functions below and store_read are about keys of the selected database, which is 0 at first. Whoever selects
  * another one selects 0 again afterwards. Entries name their databases by themselves. */
 void store_select(struct store *store, unsigned database);

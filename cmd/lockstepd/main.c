@@ -17,6 +17,7 @@
 #include "cmd/lockstepd/config/usage.h"
 #include "cmd/lockstepd/health/health.h"
 #include "cmd/lockstepd/health/startup.h"
+#include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/groups/failures.h"
 #include "cmd/lockstepd/node/groups/renewal.h"
@@ -337,6 +338,9 @@ static int prepare(struct program *program)
     if (!join_prepare(&program->config, program->dir, JOIN_PATIENCE_S, error)) {
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;
+    }
+    if (program->config.io_threads == 0) {
+        program->config.io_threads = cores_io_threads(cores_available());
     }
     return descriptors_prepare(&program->config, node_dir_groups(program->dir)) ? 0 : EXIT_SYSTEM;
 }

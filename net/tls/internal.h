@@ -9,18 +9,10 @@
 
 #define TLS_FILES 3u /* certificate, key, authorities */
 
-/* Bytes for the network. */
-struct tls_buffer {
-    char *data;
-    size_t len, capacity;
-};
-
 struct tls_keys {
     struct tls_settings settings;
     SSL_CTX *ctx;
     struct stat stamps[TLS_FILES]; /* when the files were last read */
-    /* One empty buffer for all connections: most of them have output only for a moment. */
-    struct tls_buffer spare;
 };
 
 /* What OpenSSL's error queue of this thread says, in plain English. */

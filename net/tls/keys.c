@@ -194,6 +194,5 @@ void tls_keys_free(struct tls_keys *keys)
     if (keys == NULL)
         return;
     SSL_CTX_free(keys->ctx);
-    free(keys->spare.data);
     free(keys);
 }

@@ -13,17 +13,20 @@
 
 #include "net/tls/internal.h"
 
-/* Larger buffers are freed as soon as they are empty. */
-#define SPARE_BYTES_MAX (64u * 1024)
 #define OUTPUT_BYTES_MIN 1024u
 /* What OpenSSL 3.0 takes for a connection, measured: between requests, and during the handshake or while half a record
  * has arrived. */
 #define IDLE_BYTES (20u * 1024)
 #define BUSY_BYTES (48u * 1024)
 
+/* Bytes for the network. */
+struct tls_buffer {
+    char *data;
+    size_t len, capacity;
+};
+
 struct tls {
     SSL *ssl;
-    struct tls_keys *keys;
     const char *in; /* what has come from the network, borrowed */
     size_t in_len;
     struct tls_buffer out;
@@ -66,10 +69,6 @@ static int bio_write(BIO *bio, const char *from, int len)
     struct tls *tls = BIO_get_data(bio);
     struct tls_buffer *out = &tls->out;
     BIO_clear_retry_flags(bio);
-    if (out->data == NULL) {
-        *out = tls->keys->spare;
-        tls->keys->spare = (struct tls_buffer){0};
-    }
     if (out->capacity - out->len < (size_t)len && !buffer_grow(out, out->len + (size_t)len)) {
         tls->no_memory = true;
         return -1;
@@ -106,7 +105,6 @@ struct tls *tls_new(struct tls_keys *keys, enum tls_role role)
     struct tls *tls = calloc(1, sizeof(*tls));
     if (tls == NULL || bio_method == NULL)
         goto err;
-    tls->keys = keys;
     tls->ssl = SSL_new(keys->ctx);
     if (tls->ssl == NULL)
         goto err;
@@ -242,6 +240,8 @@ enum tls_status tls_handshake(struct tls *tls)
 enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len)
 {
     assert(capacity > 0);
+    if (tls->in_len == 0 && SSL_has_pending(tls->ssl) == 0 && SSL_is_init_finished(tls->ssl))
+        return TLS_AGAIN; /* OpenSSL would take and release a buffer to find that out */
     ERR_clear_error();
     const int result = SSL_read_ex(tls->ssl, to, capacity, len);
     return result == 1 ? TLS_OK : status_of(tls, result);
@@ -283,11 +283,7 @@ void tls_sent(struct tls *tls, size_t len)
     if (tls->sent < out->len)
         return;
     tls->sent = 0;
-    out->len = 0;
-    if (tls->keys->spare.data == NULL && out->capacity <= SPARE_BYTES_MAX)
-        tls->keys->spare = *out;
-    else
-        free(out->data);
+    free(out->data);
     *out = (struct tls_buffer){0};
 }
 

@@ -1,5 +1,5 @@
 /* TLS of one connection, without its socket: turns bytes of the network into plain bytes, and back. Owns the state of
- * OpenSSL. The owner of the socket moves the bytes. The threads that use connections of the same keys must take turns.
+ * OpenSSL. The owner of the socket moves the bytes. One thread at a time; tls_new belongs to the thread of the keys.
  *
  *   network --> tls_feed --> tls_read  --> plain bytes
  *   network <-- tls_output <-- tls_write <-- plain bytes

@@ -27,6 +27,20 @@ struct keyed {
     unsigned database;
 };
 
+void store_prefetch(const struct store *store, unsigned database, const struct iovec *names, unsigned n)
+{
+    const struct table *table = database_table(store, database);
+    for (uint64_t hashes[TABLE_PREFETCH_MAX]; n > 0 && table->n_segments > 0;) {
+        unsigned n_hashes = 0;
+        for (; n > 0 && n_hashes < TABLE_PREFETCH_MAX; names++, n--) {
+            if (names->iov_len <= AHEAD_NAME_BYTES_MAX) {
+                hashes[n_hashes++] = table_hash(&store->table, names->iov_base, names->iov_len);
+            }
+        }
+        table_prefetch(table, hashes, n_hashes);
+    }
+}
+
 /* False: it has none in a place that is quickly found. */
 static bool first_key(const uint8_t *record, const struct record_header *header, struct iovec *key)
 {

@@ -13,22 +13,19 @@
 #define ROUNDS 20u
 #define ROUND_REQUESTS 1000000u
 
-/* Parses `depth` copies of the request per read, as a server does: lend, fed, next until empty, settle. */
+/* Parses `depth` copies of the request per read, as a server does: batch, lend, next until empty, settle. */
 static uint64_t round_run(struct resp_reader *reader, char *shared, const char *request, size_t len, unsigned depth)
 {
     const struct iovec *argv;
     unsigned argc;
     uint64_t bytes = 0;
+    static struct resp_batch batch;
+    for (unsigned i = 0; i < depth; i++)
+        memcpy(shared + i * len, request, len);
     for (unsigned n = 0; n < ROUND_REQUESTS; n += depth) {
-        char *space;
-        size_t room;
-        if (!resp_reader_lend(reader, shared, SHARED_BYTES, &space, &room) || room < len * depth)
+        resp_batch_parse(&batch, &(struct resp_limits){0}, shared, len * depth);
+        if (resp_reader_lend(reader, shared, len * depth, &batch) != RESP_OK)
             abort();
-        if (n == 0) {
-            for (unsigned i = 0; i < depth; i++)
-                memcpy(space + i * len, request, len);
-        }
-        resp_reader_fed(reader, len * depth);
         while (resp_reader_next(reader, &argv, &argc) == RESP_OK)
             bytes += argv[argc - 1].iov_len;
         if (resp_reader_settle(reader) != RESP_OK)

@@ -17,11 +17,14 @@ static void check(int condition)
 }
 
 /* Writes what the reader gives as text to `out`; false after an error. */
-static bool drain(struct resp_reader *reader, struct resp_buffer *out)
+static bool drain(struct resp_reader *reader, bool in_batches, struct resp_buffer *out)
 {
+    static struct resp_batch batch;
     const struct iovec *argv;
     unsigned argc;
     for (;;) {
+        if (in_batches)
+            (void)resp_reader_parse_ahead(reader, &batch);
         switch (resp_reader_next(reader, &argv, &argc)) {
         case RESP_OK:
             resp_write_array(out, argc);
@@ -40,12 +43,20 @@ static bool drain(struct resp_reader *reader, struct resp_buffer *out)
     }
 }
 
-static size_t feed(struct resp_reader *reader, const uint8_t *data, size_t len, char *shared)
+static size_t feed(struct resp_reader *reader, const struct resp_limits *limits, const uint8_t *data, size_t len,
+                   char *shared)
 {
     char *space = NULL;
     size_t room = 0;
-    if (shared == NULL || !resp_reader_lend(reader, shared, SHARED_BYTES, &space, &room))
-        check(resp_reader_space(reader, 64, &space, &room) == RESP_OK);
+    if (shared != NULL) {
+        static struct resp_batch batch;
+        len = len < SHARED_BYTES ? len : SHARED_BYTES;
+        memcpy(shared, data, len);
+        resp_batch_parse(&batch, limits, shared, len);
+        check(resp_reader_lend(reader, shared, len, &batch) == RESP_OK);
+        return len;
+    }
+    check(resp_reader_space(reader, 64, &space, &room) == RESP_OK);
     check(room > 0);
     if (len > room)
         len = room;
@@ -68,10 +79,10 @@ static void parse(const struct resp_limits *limits, const uint8_t *data, size_t 
             len = 1 + (split >> 16) % 40;
             len = len < size ? len : size;
         }
-        len = feed(reader, data, len, shared);
+        len = feed(reader, limits, data, len, shared);
         data += len;
         size -= len;
-        if (!drain(reader, out))
+        if (!drain(reader, lend, out))
             break;
         check(resp_reader_settle(reader) == RESP_OK);
         check(resp_reader_memory(reader) < 1024 * 1024);

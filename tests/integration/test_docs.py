@@ -163,7 +163,7 @@ def guide_migrate():
 
 @test
 def guide_tune():
-    """Tune memory and disk."""
+    """Tune memory, disk and CPU."""
     return run_guide("tune")
 
 

@@ -151,6 +151,10 @@ bool executor_read_local(struct executor *executor, struct exec_session *session
     (void)executor, (void)session, (void)command, (void)argv, (void)argc, (void)reply;
     return false;
 }
+void executor_prefetch(struct executor *executor, unsigned database, const struct iovec *keys, unsigned n)
+{
+    (void)executor, (void)database, (void)keys, (void)n;
+}
 static struct store *fake_store;
 static bool fake_looks; /* this node's copy answers, and not a request */
 bool executor_look(struct executor *executor, struct exec_session *session, const struct store_command *command,

@@ -132,6 +132,13 @@ static inline void setup(void)
         .loop = &f.loop, .ctx = &f, .accepted = accepted_cb, .request = request_cb, .closed = closed_cb};
 }
 
+static inline void setup_threads(void)
+{
+    setup();
+    f.config.threads = 2;
+    f.config.threads_always = true;
+}
+
 static inline void start(void)
 {
     const char *error;
@@ -260,15 +267,18 @@ static inline struct shared *shared_of(size_t len)
     return shared;
 }
 
-/* Runs the tests that `add` puts into the case. */
-static inline int run_server_tests(const char *name, void (*add)(TCase *tcase))
+/* Runs the tests that `add` puts into the case: without I/O threads, and with them. Tests that count the turns of the
+ * loop make no sense with threads. */
+static inline int run_server_tests(const char *name, void (*add)(TCase *tcase, bool threaded))
 {
     Suite *suite = suite_create(name);
-    TCase *tcase = tcase_create(name);
-    tcase_set_timeout(tcase, 60);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    add(tcase);
-    suite_add_tcase(suite, tcase);
+    for (int threaded = 0; threaded < 2; threaded++) {
+        TCase *tcase = tcase_create(threaded ? "threads" : "alone");
+        tcase_set_timeout(tcase, 60);
+        tcase_add_checked_fixture(tcase, threaded ? setup_threads : setup, teardown);
+        add(tcase, threaded);
+        suite_add_tcase(suite, tcase);
+    }
     return suite_run(suite);
 }
 

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/node/limits/cgroup.h"
+#include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "tests/unit/suite.h"
 
@@ -44,9 +46,9 @@ static void write_file(const char *path, const char *text)
 
 START_TEST(without_cgroups_there_is_no_limit)
 {
-    ck_assert_uint_eq(memory_budget_cgroup(root), UINT64_MAX);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), UINT64_MAX);
     write_file("/proc/self/cgroup", "0::/\n");
-    ck_assert_uint_eq(memory_budget_cgroup(root), UINT64_MAX);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), UINT64_MAX);
 }
 END_TEST
 
@@ -54,11 +56,11 @@ START_TEST(version_2_the_smallest_limit_on_the_way_up_counts)
 {
     write_file("/proc/self/cgroup", "0::/system.slice/lockstepd.service\n");
     write_file("/sys/fs/cgroup/system.slice/lockstepd.service/memory.max", "max\n");
-    ck_assert_uint_eq(memory_budget_cgroup(root), UINT64_MAX);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), UINT64_MAX);
     write_file("/sys/fs/cgroup/system.slice/memory.max", "2000000000\n");
-    ck_assert_uint_eq(memory_budget_cgroup(root), 2000000000);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), 2000000000);
     write_file("/sys/fs/cgroup/system.slice/lockstepd.service/memory.high", "1000000000\n");
-    ck_assert_uint_eq(memory_budget_cgroup(root), 1000000000);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), 1000000000);
 }
 END_TEST
 
@@ -66,7 +68,30 @@ START_TEST(version_1_in_a_container_that_sees_the_path_from_outside)
 {
     write_file("/proc/self/cgroup", "11:cpu,cpuacct:/docker/abc\n4:memory:/docker/abc\n0::/docker/abc\n");
     write_file("/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
-    ck_assert_uint_eq(memory_budget_cgroup(root), 512 * MIB);
+    ck_assert_uint_eq(cgroup_memory_bytes(root), 512 * MIB);
+}
+END_TEST
+
+START_TEST(a_cpu_quota_counts_in_whole_cores)
+{
+    write_file("/proc/self/cgroup", "5:cpuset:/pod\n3:cpu,cpuacct:/pod\n0::/pod\n");
+    write_file("/sys/fs/cgroup/pod/cpu.max", "max 100000\n");
+    write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1\n");
+    write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "50000\n");
+    ck_assert_uint_eq(cgroup_cores(root), UINT64_MAX);
+    write_file("/sys/fs/cgroup/pod/cpu.max", "650000 100000\n");
+    ck_assert_uint_eq(cgroup_cores(root), 6);
+    write_file("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "10000\n");
+    ck_assert_uint_eq(cgroup_cores(root), 1);
+}
+END_TEST
+
+START_TEST(io_threads_leave_one_core)
+{
+    ck_assert_uint_eq(cores_io_threads(1), 1);
+    ck_assert_uint_eq(cores_io_threads(3), 1);
+    ck_assert_uint_eq(cores_io_threads(4), 3);
+    ck_assert_uint_eq(cores_io_threads(96), 8);
 }
 END_TEST
 
@@ -141,6 +166,8 @@ int main(void)
     tcase_add_test(tc, without_cgroups_there_is_no_limit);
     tcase_add_test(tc, version_2_the_smallest_limit_on_the_way_up_counts);
     tcase_add_test(tc, version_1_in_a_container_that_sees_the_path_from_outside);
+    tcase_add_test(tc, a_cpu_quota_counts_in_whole_cores);
+    tcase_add_test(tc, io_threads_leave_one_core);
     tcase_add_test(tc, a_resource_limit_counts_without_what_is_used);
     tcase_add_test(tc, data_gets_70_percent_and_everything_fits);
     tcase_add_test(tc, old_versions_get_two_fifths_of_what_buffers_leave);

@@ -132,18 +132,11 @@ static bool read_requests(void)
     bool ok = reader != NULL;
 
     for (size_t at = 0; ok && at < request_len;) {
-        char *space;
-        size_t len;
-        if (!resp_reader_lend(reader, lent, sizeof lent, &space, &len) &&
-            resp_reader_space(reader, 4096, &space, &len) != RESP_OK) {
-            ok = false;
-            break;
-        }
-        len = len < request_len - at ? len : request_len - at;
-        memcpy(space, request_bytes + at, len);
-        resp_reader_fed(reader, len);
+        const size_t len = sizeof lent < request_len - at ? sizeof lent : request_len - at;
+        memcpy(lent, request_bytes + at, len);
         at += len;
-        ok = drain(reader, &requests, &args) && resp_reader_settle(reader) == RESP_OK;
+        ok = resp_reader_lend(reader, lent, len, NULL) == RESP_OK && drain(reader, &requests, &args) &&
+             resp_reader_settle(reader) == RESP_OK;
     }
     if (ok) {
         MUST(requests == 3);

@@ -60,19 +60,16 @@ static void feed(struct resp_reader *reader, const char *data, size_t len)
     }
 }
 
-/* Feeds through a lent buffer, as the server does; space if the reader refuses it. */
-static void feed_lent(struct resp_reader *reader, char *shared, size_t shared_len, const char *data, size_t len)
+/* Feeds through a lent buffer and a batch, as the server does. What does not fit is copied. */
+static void feed_lent(struct resp_reader *reader, const struct resp_limits *limits, char shared[4096], const char *data,
+                      size_t len)
 {
-    char *space;
-    size_t room;
-    if (!resp_reader_lend(reader, shared, shared_len, &space, &room)) {
-        feed(reader, data, len);
-        return;
-    }
-    room = room < len ? room : len;
-    memcpy(space, data, room);
-    resp_reader_fed(reader, room);
-    feed(reader, data + room, len - room);
+    static struct resp_batch batch;
+    const size_t lent = len < 4096 ? len : 4096;
+    memcpy(shared, data, lent);
+    resp_batch_parse(&batch, limits, shared, lent);
+    ck_assert_int_eq(resp_reader_lend(reader, shared, lent, &batch), RESP_OK);
+    feed(reader, data + lent, len - lent);
 }
 
 /* Reads `data` in pieces that end at `first` and `second`, and checks what comes out. */
@@ -90,7 +87,7 @@ static void check_split(const struct resp_limits *limits, const char *data, size
         if (ends[i] < at)
             continue;
         if (lend)
-            feed_lent(reader, shared, sizeof(shared), data + at, ends[i] - at);
+            feed_lent(reader, limits, shared, data + at, ends[i] - at);
         else
             feed(reader, data + at, ends[i] - at);
         at = ends[i];
@@ -447,12 +444,12 @@ START_TEST(an_idle_reader_holds_no_buffer)
     struct resp_reader *reader = resp_reader_new(&no_limits);
     struct outcome o = {0};
     char shared[4096];
-    feed_lent(reader, shared, sizeof(shared), "*1\r\n$4\r\nPING\r\n*1\r\n$4", 20);
+    feed_lent(reader, &no_limits, shared, "*1\r\n$4\r\nPING\r\n*1\r\n$4", 20);
     ck_assert(outcome_drain(&o, reader));
     ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
     ck_assert_uint_eq(resp_reader_buffered(reader), 6);
     const size_t partial = resp_reader_memory(reader);
-    feed_lent(reader, shared, sizeof(shared), "\r\nPING\r\n", 8);
+    feed_lent(reader, &no_limits, shared, "\r\nPING\r\n", 8);
     ck_assert(outcome_drain(&o, reader));
     ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
     ck_assert_uint_eq(resp_reader_buffered(reader), 0);
@@ -464,18 +461,41 @@ START_TEST(an_idle_reader_holds_no_buffer)
 }
 END_TEST
 
-START_TEST(a_large_partial_request_refuses_a_lent_buffer)
+START_TEST(a_batch_ends_before_what_needs_a_reader)
+{
+    static const char *const ends[] = {"PING\r\n", "*0\r\n", "*1\r\n$4\r\nPI", "*1\r\n+x\r\n", "*512\r\n", ""};
+    struct resp_batch batch;
+    for (size_t i = 0; i < LENGTH(ends); i++) {
+        char bytes[64];
+        const int len = snprintf(bytes, sizeof(bytes), "*2\r\n$3\r\nGET\r\n$1\r\nk\r\n%s", ends[i]);
+        resp_batch_parse(&batch, &no_limits, bytes, (size_t)len);
+        ck_assert_uint_eq(batch.n_requests, 1);
+        ck_assert_uint_eq(batch.n_cells, 3);
+        ck_assert_ptr_eq(batch.cells[0].iov_base, bytes + 20);
+        ck_assert_mem_eq(batch.cells[2].iov_base, "k", 1);
+    }
+}
+END_TEST
+
+START_TEST(a_batch_does_not_lift_the_limits_for_strangers)
 {
     struct resp_reader *reader = resp_reader_new(&no_limits);
-    struct outcome o = {0};
-    char shared[4096], *space;
-    size_t len;
-    const char head[] = "*1\r\n$100000\r\nabc";
-    feed_lent(reader, shared, sizeof(shared), head, sizeof(head) - 1);
-    ck_assert(outcome_drain(&o, reader));
-    ck_assert_int_eq(resp_reader_settle(reader), RESP_OK);
-    ck_assert(!resp_reader_lend(reader, shared, sizeof(shared), &space, &len));
-    resp_buffer_fini(&o.text);
+    struct resp_buffer bytes = {0};
+    const struct iovec *argv;
+    unsigned argc;
+    char shared[4096];
+    for (unsigned request = 0; request < 2; request++) {
+        resp_write_array(&bytes, 11);
+        for (unsigned i = 0; i < 11; i++)
+            resp_write_text(&bytes, "x");
+    }
+    feed_lent(reader, &no_limits, shared, bytes.data, bytes.len);
+    ck_assert_int_eq(resp_reader_next(reader, &argv, &argc), RESP_OK);
+    ck_assert_uint_eq(resp_reader_buffered(reader), bytes.len / 2);
+    resp_reader_set_strict(reader, true);
+    ck_assert_int_eq(resp_reader_next(reader, &argv, &argc), RESP_ERROR);
+    ck_assert_str_eq(resp_reader_error(reader), "ERR Protocol error: unauthenticated multibulk length");
+    resp_buffer_fini(&bytes);
     resp_reader_free(reader);
 }
 END_TEST
@@ -530,7 +550,8 @@ int main(void)
     tcase_add_test(tcase, a_large_argument_moves_few_times_and_ends_exact);
     tcase_add_test(tcase, arguments_point_into_the_buffer_that_was_filled);
     tcase_add_test(tcase, an_idle_reader_holds_no_buffer);
-    tcase_add_test(tcase, a_large_partial_request_refuses_a_lent_buffer);
+    tcase_add_test(tcase, a_batch_ends_before_what_needs_a_reader);
+    tcase_add_test(tcase, a_batch_does_not_lift_the_limits_for_strangers);
     tcase_add_test(tcase, reading_ahead_without_parsing);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

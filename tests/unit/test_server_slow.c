@@ -278,7 +278,7 @@ START_TEST(shared_bytes_count_once_for_all_and_in_full_for_each)
 }
 END_TEST
 
-static void add(TCase *tcase)
+static void add(TCase *tcase, bool threaded)
 {
     tcase_add_test(tcase, shared_and_own_bytes_keep_their_order_for_a_slow_client);
     tcase_add_loop_test(tcase, shared_bytes_count_once_for_all_and_in_full_for_each, 0, 3);
@@ -286,11 +286,13 @@ static void add(TCase *tcase)
     tcase_add_test(tcase, close_after_write_waits_for_a_slow_client);
     tcase_add_test(tcase, a_client_may_send_its_whole_pipeline_before_it_reads);
     tcase_add_test(tcase, a_pipeline_beyond_the_limit_is_executed_in_spite_of_unread_replies);
-    tcase_add_test(tcase, a_client_is_read_on_when_the_session_waits_for_it);
     tcase_add_test(tcase, requests_wait_for_a_client_that_does_not_read);
     tcase_add_test(tcase, output_beyond_the_limit_closes);
     tcase_add_test(tcase, pushed_output_beyond_the_limit_closes);
     tcase_add_test(tcase, the_owner_hears_when_all_connections_take_too_much);
+    if (threaded)
+        return;
+    tcase_add_test(tcase, a_client_is_read_on_when_the_session_waits_for_it);
     tcase_add_test(tcase, many_replies_in_one_turn_are_written_early);
 }
 

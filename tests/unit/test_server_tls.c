@@ -371,7 +371,7 @@ START_TEST(silent_strangers_make_room)
 }
 END_TEST
 
-static void add(TCase *tcase)
+static void add(TCase *tcase, bool threaded)
 {
     tcase_add_test(tcase, requests_and_replies_are_encrypted);
     tcase_add_test(tcase, shared_bytes_are_encrypted_in_their_place);
@@ -382,6 +382,7 @@ static void add(TCase *tcase)
     tcase_add_test(tcase, a_client_that_trusts_nobody_is_named);
     tcase_add_test(tcase, a_refused_client_hears_why_while_it_sends);
     tcase_add_test(tcase, silent_strangers_make_room);
+    (void)threaded;
 }
 
 int main(void)

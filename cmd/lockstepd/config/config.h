@@ -121,6 +121,8 @@ struct config {
     uint64_t latency_threshold_ms; /* LATENCY keeps events that take so long; 0: none */
     uint32_t timeout_s;            /* for idle clients, 0: none */
     uint32_t tcp_keepalive_s;
+    uint32_t io_threads; /* with the executing one; 0 until main has chosen */
+    bool io_threads_always;
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
     uint64_t hash_entries, hash_value, zset_entries, zset_value, intset_entries, set_entries, set_value;
     /* They tune how Redis stores values, and change nothing here. */

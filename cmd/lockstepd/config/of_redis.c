@@ -61,7 +61,7 @@ static const struct {
       "active*",
       "jemalloc-*",
       "disable-thp",
-      "io-threads*",
+      "io-threads-*",
       "tcp-backlog",
       "lfu-*",
       "maxmemory-samples",

@@ -181,6 +181,12 @@ static const struct config_option options[] = {
      "has no replicas, and it refuses CLUSTER. Not for clients in cluster mode."},
     {"maxclients", CONFIG_NUMBER32, FIELD(maxclients), 1, 1000000, "10000", CONFIG_FIXED,
      "Most client connections at a time. Fewer, if the process may not open enough files (ulimit -n)."},
+    {"io-threads", CONFIG_NUMBER32, FIELD(io_threads), 0, 128, "0", CONFIG_FIXED,
+     "Threads for clients. One executes commands; under load, the others read, decrypt, parse, encrypt and write. 0: "
+     "one "
+     "less than the cores that the process may use, at most 8, and 1 below four cores."},
+    {"io-threads-always-active", CONFIG_BOOL, FIELD(io_threads_always), 0, 0, "no", CONFIG_NODE,
+     "yes: the I/O threads also serve clients while the load is low, which adds latency. For tests."},
     {"client-output-limit", CONFIG_SIZE64, FIELD(client_output_bytes), 64 * KIB, 64 * GIB, "256mb", CONFIG_FIXED,
      "A client is disconnected when more unread replies than this wait for it."},
     {"client-query-buffer-limit", CONFIG_SIZE64, FIELD(client_query_bytes), MIB, 64 * GIB, "1gb", CONFIG_FIXED,

@@ -192,6 +192,8 @@ bool executor_read_local(struct executor *executor, struct exec_session *session
 /* The same for a read that no client has sent: it is not counted among the commands. */
 bool executor_look(struct executor *executor, struct exec_session *session, const struct store_command *command,
                    const struct iovec *argv, unsigned argc, struct store_reply *reply);
+/* These keys may be needed soon: fetch them into the CPU's cache. */
+void executor_prefetch(struct executor *executor, unsigned database, const struct iovec *keys, unsigned n);
 /* Submit one command of the store, whose arity the caller has checked. Arguments are copied as needed. */
 void executor_submit(struct executor *executor, struct exec_session *session, struct exec_request *request,
                      const struct store_command *command, const struct iovec *argv, unsigned argc);

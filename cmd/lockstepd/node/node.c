@@ -371,7 +371,10 @@ static enum start_error open_server(struct node *node)
                                      .tcp_keepalive_s = c->tcp_keepalive_s,
                                      .backlog = 511,
                                      .first_id = first_client_id(c->id),
+                                     .threads = c->io_threads > 1 ? c->io_threads - 1 : 0,
+                                     .threads_always = c->io_threads_always,
                                      .ctx = node->sessions.ctx,
+                                     .preview = node->sessions.preview,
                                      .accepted = node->sessions.accepted,
                                      .request = node->sessions.request,
                                      .closed = node->sessions.closed,
@@ -387,7 +390,7 @@ static enum start_error open_server(struct node *node)
 
     node->server = server_new(&sc);
     if (node->server == NULL) {
-        node_log(node, 0, "out of memory");
+        node_log(node, 0, "out of memory, or the I/O threads can't be started: raise the limits, or lower io-threads");
         return START_IO;
     }
     const enum start_error status = listen_for_clients(node, c->port, NULL);
@@ -541,11 +544,15 @@ void node_stop(struct node *node)
     if (node->groups != NULL) {
         groups_stop(node->groups);
     }
-    if (node->server != NULL) {
+    if (node->handles > 0) {
         server_close(node->server, server_closed_cb, node);
-    } else {
-        server_closed_cb(node);
+        return;
     }
+    /* The start has failed. There is no client to wait for, and no link may call the sessions, which have no node. */
+    if (node->server != NULL) {
+        server_close(node->server, NULL, NULL);
+    }
+    server_closed_cb(node);
 }
 
 void node_free(struct node *node)
@@ -618,6 +625,7 @@ void node_config_changed(struct node *node)
 
     groups_configure(node->groups, &settings);
     node_memory_enforce(&node->memory);
+        server_set_threads_always(node->server, node->config->io_threads_always);
     node_memory_tell(&node->memory);
 }
 

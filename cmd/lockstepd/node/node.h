@@ -25,6 +25,7 @@ struct node_sessions {
     void (*closed)(void *session, struct conn *conn, const char *why);
     bool (*eof)(void *session, struct conn *conn);                         /* as in server_config */
     void (*malformed)(void *session, struct conn *conn, const char *text); /* the same */
+    void (*preview)(void *ctx, const struct server_preview *, unsigned n); /* the same */
     void (*paused)(void *ctx, const char *why);                            /* the same */
     void (*tls_failed)(void *ctx, const char *peer_name, const char *why); /* the same */
     size_t (*memory)(const void *session);                                 /* the same */

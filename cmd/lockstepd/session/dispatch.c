@@ -432,3 +432,20 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
     }
     return s->paused == 0;
 }
+
+/* The first argument of most commands is a key. To find out for sure would cost more than a fetch in vain. */
+void dispatch_preview(void *sessions, const struct server_preview *previews, unsigned n)
+{
+    const struct session *s = previews[0].session;
+    struct iovec keys[SERVER_PREVIEWS_MAX];
+    unsigned n_keys = 0;
+
+    (void)sessions;
+    for (unsigned i = 0; i < n; i++) {
+        __builtin_prefetch(previews[i].session);
+        if (previews[i].argc > 1) {
+            keys[n_keys++] = previews[i].argv[1];
+        }
+    }
+    executor_prefetch(s->at->executor, s->database, keys, n_keys);
+}

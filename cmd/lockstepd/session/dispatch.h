@@ -21,6 +21,8 @@ struct client_request {
 
 /* One request of a session; server_config.request. */
 bool dispatch_request(void *session, struct conn *conn, const struct iovec *argv, unsigned argc);
+/* server_config.preview. */
+void dispatch_preview(void *sessions, const struct server_preview *previews, unsigned n);
 /* Run a command that the node answers by itself, and count it. */
 void dispatch_run(const struct command_entry *entry, struct call *call);
 /* Keep the request in a wait, whose `run` is dispatch_again or leads to it. False: out of memory, and the request has

@@ -223,6 +223,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
     *callbacks = (struct node_sessions){
         .accepted = session_accepted,
         .request = dispatch_request,
+        .preview = dispatch_preview,
         .closed = session_closed,
         .eof = session_eof,
         .malformed = session_malformed,

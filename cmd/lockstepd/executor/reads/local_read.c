@@ -134,6 +134,13 @@ bool executor_look(struct executor *ex, struct exec_session *s, const struct sto
     return answer_now(ex, s, command, argv, argc, reply, true);
 }
 
+void executor_prefetch(struct executor *ex, unsigned database, const struct iovec *keys, unsigned n)
+{
+    if (ex->work.kind != WORK_ENTRY) { /* a table may be half changed */
+        store_prefetch(ex->config.store, database, keys, n);
+    }
+}
+
 /* --- Reads that wait ---------------------------------------------------------------------------------------------- */
 
 bool local_read_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)

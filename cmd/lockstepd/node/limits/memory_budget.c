@@ -1,82 +1,15 @@
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define PATH_BYTES 4096u
-
-/* --- Cgroups ------------------------------------------------------------------------------------------------------ */
-
-/* The number in a file; UINT64_MAX if there is no file or no number, since "max" stands for no limit. */
-static uint64_t read_limit(const char *directory, const char *name)
-{
-    char path[PATH_BYTES + 64];
-    unsigned long long value = 0;
-    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return UINT64_MAX;
-    }
-    const int n = fscanf(file, "%20llu", &value);
-    (void)fclose(file);
-    return n == 1 ? value : UINT64_MAX;
-}
+#include "cmd/lockstepd/node/limits/cgroup.h"
 
 static uint64_t smaller(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
-
-/* The smallest limit of the group and of those above it. A process in a container may see the path of its group from
- * outside, where the files of that path don't exist; then those of the root are its own. */
-static uint64_t limit_of_group(const char *mount, const char *group)
-{
-    char path[PATH_BYTES];
-    uint64_t limit = UINT64_MAX;
-    const int n = snprintf(path, sizeof path, "%s%s", mount, group);
-    if (n < 0 || (size_t)n >= sizeof path) {
-        return limit;
-    }
-    for (char *end = path + n; end != NULL && end >= path + strlen(mount); end = strrchr(path, '/')) {
-        *end = '\0';
-        limit = smaller(limit, read_limit(path, "memory.max"));            /* version 2 */
-        limit = smaller(limit, read_limit(path, "memory.high"));           /* above it the process is slowed down */
-        limit = smaller(limit, read_limit(path, "memory.limit_in_bytes")); /* version 1 */
-    }
-    return limit;
-}
-
-uint64_t memory_budget_cgroup(const char *root)
-{
-    char path[PATH_BYTES], mount[PATH_BYTES], line[PATH_BYTES];
-    uint64_t limit = UINT64_MAX;
-    (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return limit;
-    }
-    while (fgets(line, sizeof line, file) != NULL) { /* "0::/group" or "4:memory:/group" */
-        line[strcspn(line, "\n")] = '\0';
-        char *controllers = strchr(line, ':');
-        char *group = controllers != NULL ? strchr(controllers + 1, ':') : NULL;
-        if (group == NULL) {
-            continue;
-        }
-        *group++ = '\0';
-        if (controllers[1] == '\0' || strcmp(controllers + 1, "memory") == 0) {
-            (void)snprintf(mount, sizeof mount, "%.4000s/sys/fs/cgroup%s", root,
-                           controllers[1] == '\0' ? "" : "/memory");
-            limit = smaller(limit, limit_of_group(mount, group));
-        }
-    }
-    (void)fclose(file);
-    return limit;
-}
-
-/* --- The whole ---------------------------------------------------------------------------------------------------- */
 
 /* Pages of address space, and of data, that this process has now. */
 static void read_usage(unsigned long long *address_space, unsigned long long *data)
@@ -111,7 +44,7 @@ void memory_budget_find(struct memory_budget *budget)
     const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     unsigned long long address_space, data;
     *budget = (struct memory_budget){.bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * page, .from = "this machine"};
-    apply_limit(budget, memory_budget_cgroup(""), "the cgroup");
+    apply_limit(budget, cgroup_memory_bytes(""), "the cgroup");
     read_usage(&address_space, &data);
     const uint64_t resident = budget->bytes;
     apply_rlimit(budget, RLIMIT_AS, address_space * page, "ulimit -v");

@@ -18,8 +18,6 @@ struct memory_budget {
  * and the process's resource limits. Call it at the start: what the process uses already is left out of resource
  * limits. */
 void memory_budget_find(struct memory_budget *budget);
-/* The limit of the cgroups alone, with `root` before all paths. UINT64_MAX: there is none. */
-uint64_t memory_budget_cgroup(const char *root);
 
 /* The parts of the budget. Limits of data are as store_memory
  * counts, and never 0. On a node that is large enough:

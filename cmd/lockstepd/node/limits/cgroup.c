@@ -1,0 +1,112 @@
+#include "cmd/lockstepd/node/limits/cgroup.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PATH_BYTES 4096u
+
+/* The number that is word 0 or 1 of a file. UINT64_MAX if there is none, since "max" and -1 stand for no limit. */
+static uint64_t read_number(const char *directory, const char *name, unsigned word)
+{
+    char path[PATH_BYTES + 64], words[2][24] = {"", ""};
+    (void)snprintf(path, sizeof path, "%s/%s", directory, name);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return UINT64_MAX;
+    }
+    const int n = fscanf(file, "%23s %23s", words[0], words[1]);
+    (void)fclose(file);
+    return n > (int)word && words[word][0] >= '0' && words[word][0] <= '9' ? strtoull(words[word], NULL, 10)
+                                                                           : UINT64_MAX;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t memory_of(const char *directory)
+{
+    const uint64_t high = read_number(directory, "memory.high", 0); /* above it the process is slowed down */
+    return smaller(smaller(read_number(directory, "memory.max", 0), high),
+                   read_number(directory, "memory.limit_in_bytes", 0)); /* version 1 */
+}
+
+static uint64_t cores_of(const char *directory)
+{
+    const uint64_t quota = smaller(read_number(directory, "cpu.max", 0), read_number(directory, "cpu.cfs_quota_us", 0));
+    const uint64_t period =
+        smaller(read_number(directory, "cpu.max", 1), read_number(directory, "cpu.cfs_period_us", 0));
+    if (quota == UINT64_MAX || period == UINT64_MAX || period == 0) {
+        return UINT64_MAX;
+    }
+    return quota > period ? quota / period : 1;
+}
+
+/* Is the name in a list such as "cpu,cpuacct"? */
+static bool is_listed(const char *list, const char *name)
+{
+    for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
+        len = strcspn(list, ",");
+        if (len == strlen(name) && strncmp(list, name, len) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The smallest limit of the group and of those above it. A process in a container may see the path of its group from
+ * outside, where the files of that path don't exist; then those of the root are its own. */
+static uint64_t limit_of_group(const char *mount, const char *group, uint64_t (*limit_of)(const char *directory))
+{
+    char path[PATH_BYTES];
+    uint64_t limit = UINT64_MAX;
+    const int n = snprintf(path, sizeof path, "%s%s", mount, group);
+    if (n < 0 || (size_t)n >= sizeof path) {
+        return limit;
+    }
+    for (char *end = path + n; end != NULL && end >= path + strlen(mount); end = strrchr(path, '/')) {
+        *end = '\0';
+        limit = smaller(limit, limit_of(path));
+    }
+    return limit;
+}
+
+static uint64_t limit_of_process(const char *root, const char *controller, uint64_t (*limit_of)(const char *directory))
+{
+    char path[PATH_BYTES], mount[PATH_BYTES], line[PATH_BYTES];
+    uint64_t limit = UINT64_MAX;
+    (void)snprintf(path, sizeof path, "%s/proc/self/cgroup", root);
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return limit;
+    }
+    while (fgets(line, sizeof line, file) != NULL) { /* "0::/group" or "4:memory:/group" */
+        line[strcspn(line, "\n")] = '\0';
+        char *controllers = strchr(line, ':');
+        char *group = controllers != NULL ? strchr(controllers + 1, ':') : NULL;
+        if (group == NULL) {
+            continue;
+        }
+        *group++ = '\0';
+        if (controllers[1] == '\0' || is_listed(controllers + 1, controller)) {
+            (void)snprintf(mount, sizeof mount, "%.4000s/sys/fs/cgroup%s%.32s", root, controllers[1] == '\0' ? "" : "/",
+                           controllers + 1);
+            limit = smaller(limit, limit_of_group(mount, group, limit_of));
+        }
+    }
+    (void)fclose(file);
+    return limit;
+}
+
+uint64_t cgroup_memory_bytes(const char *root)
+{
+    return limit_of_process(root, "memory", memory_of);
+}
+
+uint64_t cgroup_cores(const char *root)
+{
+    return limit_of_process(root, "cpu", cores_of);
+}

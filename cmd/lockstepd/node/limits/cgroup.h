@@ -1,0 +1,12 @@
+/* Limits that the process's cgroup and those above it set (versions 1 and 2). Any thread. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CGROUP_H
+#define LOCKSTEP_LOCKSTEPD_NODE_LIMITS_CGROUP_H
+
+#include <stdint.h>
+
+/* `root` stands before all paths. UINT64_MAX: there is no limit. */
+uint64_t cgroup_memory_bytes(const char *root);
+/* The CPU quota, rounded down, but at least 1. */
+uint64_t cgroup_cores(const char *root);
+
+#endif

@@ -1,0 +1,28 @@
+#include "cmd/lockstepd/node/limits/cores.h"
+
+#include <sched.h>
+#include <unistd.h>
+
+#include "cmd/lockstepd/node/limits/cgroup.h"
+
+/* Seven threads read and write about as many requests as one can execute. */
+#define IO_THREADS_DEFAULT_MAX 8u
+
+uint64_t cores_available(void)
+{
+    cpu_set_t set;
+    const long allowed = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
+    const uint64_t cores = allowed > 0 ? (uint64_t)allowed : 1, quota = cgroup_cores("");
+
+    return quota < cores ? quota : cores;
+}
+
+/* One core is left for the log, for snapshots and for the kernel. A single I/O thread would only take over the work of
+ * the executing one. */
+uint32_t cores_io_threads(uint64_t cores)
+{
+    if (cores < 4) {
+        return 1;
+    }
+    return cores - 1 < IO_THREADS_DEFAULT_MAX ? (uint32_t)cores - 1 : IO_THREADS_DEFAULT_MAX;
+}

@@ -1,0 +1,73 @@
+/* Connections in the TLS handshake, which their transports make. A connection gets a session when its handshake is
+ * complete. At most GREETING_MAX handshakes go on at a time, each for at most GREETING_MS. */
+#include "net/conn.h"
+
+#define GREETING_MAX 256u
+#define GREETING_MS 10000u
+
+static struct conn *oldest(const struct server *server)
+{
+    return LIST_OWNER(server->greeting.next, struct conn, greeting);
+}
+
+void conn_greeting_begin(struct conn *conn)
+{
+    struct server *server = conn->server;
+    if (server->n_greeting == GREETING_MAX)
+        conn_close(oldest(server), "too many TLS handshakes");
+    list_push(&server->greeting, &conn->greeting);
+    server->n_greeting++;
+    conn_sweep_start(server);
+    conn_count(conn);
+}
+
+void conn_greeting_end(struct conn *conn)
+{
+    if (list_empty(&conn->greeting))
+        return;
+    list_remove(&conn->greeting);
+    conn->server->n_greeting--;
+}
+
+static void tell_owner(const struct conn *conn, const char *why)
+{
+    const struct server_config *config = &conn->server->config;
+    if (config->tls_failed != NULL)
+        config->tls_failed(config->ctx, conn->peer_name, why);
+}
+
+/* Such a client can read an error in plain text. */
+void conn_refuse_plain(struct conn *conn)
+{
+    static const char text[] = "ERR this port speaks TLS, and you don't: connect with TLS, or to a port without it";
+    if (conn->state != CONN_OPEN)
+        return;
+    tell_owner(conn, "the client does not speak TLS");
+    conn_greeting_end(conn);
+    conn->refused_request = true;
+    resp_write_error(conn_output(conn), text, sizeof(text) - 1);
+    conn_close_after_write(conn);
+}
+
+void conn_tls_failed(struct conn *conn, const char *why)
+{
+    if (conn->state == CONN_LINGERING)
+        return; /* the transport has been ended, and `why` is gone */
+    tell_owner(conn, why);
+    if (list_empty(&conn->greeting)) {
+        conn_close(conn, "TLS failed");
+        return;
+    }
+    /* A client may send its first requests before it hears that the handshake has failed. */
+    conn_greeting_end(conn);
+    conn->refused_request = true;
+    conn->why = "TLS failed";
+    conn_linger(conn);
+}
+
+void conn_greeting_sweep(struct server *server)
+{
+    const uint64_t now = uv_now(server->config.loop);
+    while (!list_empty(&server->greeting) && now - oldest(server)->created_ms >= GREETING_MS)
+        conn_tls_failed(oldest(server), "the handshake was not complete in time");
+}

@@ -1,0 +1,295 @@
+/* The requests of a connection, on their way from its transport to the owner.
+ *
+ * Requests are given to the owner from where the transport has read and parsed them. Remaining bytes, such as half a
+ * request or requests for the next turn, then move to memory of the connection. So an idle connection holds no buffer,
+ * and a busy one allocates nothing. A connection that has enough requests waiting gives its transport no more credit.
+ *
+ * Clients that write before they read. Many clients send a whole pipeline, and only then read the first reply. So a
+ * connection is read on while its client leaves replies lying. Its requests wait in memory, where they take less room
+ * than their replies would. If more than output_bytes_max bytes of requests wait, the client probably reads no reply
+ * before it has sent its whole pipeline. The owner then gets them in spite of the unread replies. */
+#include "net/conn.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* A connection that waits for its session reads on up to this, since only reading shows that a client has gone. */
+#define READ_AHEAD_BYTES (32u * 1024)
+
+static void turn_begin(struct conn *conn)
+{
+    if (conn->turn == conn->server->turn.number)
+        return;
+    conn->turn = conn->server->turn.number;
+    conn->turn_requests = conn->server->config.requests_per_turn;
+}
+
+/* Has the client sent so much that it won't read a reply before it has sent everything? */
+static bool client_insists(const struct conn *conn)
+{
+    return resp_reader_buffered(conn->reader) >= conn->server->config.output_bytes_max;
+}
+
+size_t conn_backlog(const struct conn *conn)
+{
+    return client_insists(conn) ? 0 : conn_output_bytes(conn);
+}
+
+/* If the session waits for the client to take replies, the connection is read on. */
+static bool read_ahead_full(const struct conn *conn)
+{
+    return conn->waits_session && resp_reader_buffered(conn->reader) >= READ_AHEAD_BYTES &&
+           conn_backlog(conn) <= conn->server->config.output_bytes_pause;
+}
+
+void conn_read_on(struct conn *conn)
+{
+    if (conn->credit_owed < TRANSPORT_CREDIT_BYTES / 4 || conn->state == CONN_CLOSING)
+        return;
+    if (conn->state == CONN_OPEN && (read_ahead_full(conn) || !list_empty(&conn->ready)))
+        return;
+    transport_give_credit(&conn->transport, conn->credit_owed);
+    conn->credit_owed = 0;
+}
+
+static void ready_add(struct conn *conn)
+{
+    if (conn->state != CONN_OPEN || !list_empty(&conn->ready))
+        return;
+    list_push(&conn->server->ready, &conn->ready);
+    turn_wake(&conn->server->turn);
+}
+
+/* --- Requests --------------------------------------------------------------------------------------------------- */
+
+struct previews {
+    unsigned n;
+    struct server_preview all[SERVER_PREVIEWS_MAX];
+};
+
+static void previews_add(struct previews *previews, const struct conn *conn, const struct resp_batch *batch)
+{
+    for (unsigned at = 0; at < batch->n_cells && previews->n < SERVER_PREVIEWS_MAX;) {
+        const unsigned argc = (unsigned)batch->cells[at].iov_len;
+        previews->all[previews->n++] = (struct server_preview){conn->session, &batch->cells[at + 1], argc};
+        at += 1 + argc;
+    }
+}
+
+/* Cache misses overlap only if there are several requests. */
+static void previews_show(const struct server *server, const struct previews *previews)
+{
+    if (previews->n > 1 && server->config.preview != NULL)
+        server->config.preview(server->config.ctx, previews->all, previews->n);
+}
+
+/* For requests that the transport has not parsed: those of a long pipeline. */
+__attribute__((noinline)) static void parse_ahead(struct conn *conn)
+{
+    struct previews previews;
+    if (!resp_reader_parse_ahead(conn->reader, &conn->server->batch))
+        return;
+    previews.n = 0;
+    previews_add(&previews, conn, &conn->server->batch);
+    previews_show(conn->server, &previews);
+}
+
+static void conn_protocol_error(struct conn *conn)
+{
+    const char *error = resp_reader_error(conn->reader);
+    const struct server_config *config = &conn->server->config;
+    conn->server->stats.protocol_errors++;
+    conn->refused_request = true;
+    if (resp_reader_met_tls(conn->reader) && config->tls_failed != NULL)
+        config->tls_failed(config->ctx, conn->peer_name, "it connected to a port without TLS: use tls-port");
+    if (config->malformed != NULL) {
+        conn->waits_session = true; /* read no further */
+        config->malformed(conn->session, conn, error);
+        return;
+    }
+    resp_write_error(conn_output(conn), error, strlen(error));
+    conn_close_after_write(conn);
+    if (conn->state == CONN_DRAINING)
+        conn->why = "protocol error";
+}
+
+static void conn_ended(struct conn *conn)
+{
+    const struct server_config *config = &conn->server->config;
+    if (config->eof != NULL && config->eof(conn->session, conn))
+        return;
+    if (conn->state != CONN_OPEN)
+        return;
+    if (conn->waits_session) {
+        conn_close(conn, "client closed connection");
+        return;
+    }
+    conn_close_after_write(conn);
+    if (conn->state == CONN_DRAINING)
+        conn->why = "client closed connection";
+}
+
+static void conn_request(struct conn *conn, const struct iovec *argv, unsigned argc)
+{
+    struct server *server = conn->server;
+    server->stats.requests++;
+    conn->resumed = false;
+    if (!server->config.request(conn->session, conn, argv, argc) && !conn->resumed)
+        conn->waits_session = true;
+}
+
+/* Give requests to the owner. True: all that were read have been given. False: the rest must wait. */
+static bool requests_hand_out(struct conn *conn)
+{
+    const uint64_t pause = conn->server->config.output_bytes_pause;
+    const struct iovec *argv;
+    unsigned argc;
+    for (unsigned n = 0; conn->state == CONN_OPEN && !conn->waits_session && conn->turn_requests > 0; n++) {
+        if (conn_backlog(conn) > pause) {
+            conn->waits_output = true;
+            return false;
+        }
+        if (n == 1) /* not earlier: if each request waits, the others would be parsed again and again */
+            parse_ahead(conn);
+        switch (resp_reader_next(conn->reader, &argv, &argc)) {
+        case RESP_OK:
+            conn->turn_requests--;
+            if (argc > 0)
+                conn_request(conn, argv, argc);
+            break;
+        case RESP_AGAIN:
+            return true;
+        case RESP_ERROR:
+            conn_protocol_error(conn);
+            return false;
+        case RESP_NO_MEMORY:
+            conn_close(conn, "out of memory");
+            return false;
+        }
+    }
+    return false;
+}
+
+void conn_process(struct conn *conn)
+{
+    turn_begin(conn);
+    conn->waits_output = false;
+    const bool drained = requests_hand_out(conn);
+    if (resp_reader_settle(conn->reader) != RESP_OK)
+        conn_close(conn, "out of memory");
+    if (conn->state != CONN_OPEN)
+        return;
+    if (conn->eof && !conn->waits_output && (drained || conn->waits_session)) {
+        conn_ended(conn);
+        return;
+    }
+    if (!drained && !conn->waits_output && !conn->waits_session &&
+        (resp_reader_buffered(conn->reader) > 0 || conn->eof))
+        ready_add(conn);
+    conn_read_on(conn);
+}
+
+void conn_unblock(struct conn *conn)
+{
+    if (conn->state == CONN_OPEN && conn->waits_output)
+        ready_add(conn);
+}
+
+void conn_set_strict(struct conn *conn, bool strict)
+{
+    resp_reader_set_strict(conn->reader, strict);
+}
+
+void conn_resume(struct conn *conn)
+{
+    conn->resumed = true;
+    if (!conn->waits_session)
+        return;
+    conn->waits_session = false;
+    ready_add(conn);
+}
+
+/* --- Reports of the transport ----------------------------------------------------------------------------------------
+ */
+
+static void input_arrived(struct conn *conn, struct transport_report *report)
+{
+    conn->credit_owed += report->len;
+    if (conn->state != CONN_OPEN) { /* nobody wants these bytes */
+        conn->heard_ms = uv_now(conn->server->config.loop);
+        conn_read_on(conn);
+        return;
+    }
+    conn->server->stats.bytes_in += report->len;
+    if (resp_reader_lend(conn->reader, report->bytes, report->len, transport_report_batch(report)) != RESP_OK) {
+        conn_close(conn, "out of memory");
+        return;
+    }
+    conn_process(conn);
+    conn_count_early(conn);
+}
+
+static void input_ended(struct conn *conn)
+{
+    conn->eof = true;
+    if (conn->state == CONN_LINGERING)
+        conn_close(conn, conn->why);
+    else if (conn->state == CONN_OPEN && conn->session == NULL)
+        conn_close(conn, "client closed connection");
+    else if (conn->state == CONN_OPEN)
+        conn_process(conn);
+}
+
+static void report_handle(struct conn *conn, struct transport_report *report)
+{
+    if (conn->state == CONN_CLOSING && report->event != TRANSPORT_LEFT)
+        return;
+    switch (report->event) {
+    case TRANSPORT_INPUT:
+        input_arrived(conn, report);
+        break;
+    case TRANSPORT_INPUT_ENDED:
+        input_ended(conn);
+        break;
+    case TRANSPORT_SENT:
+        conn_sent(conn);
+        break;
+    case TRANSPORT_GREETED:
+        conn_greeting_end(conn);
+        if (conn->state == CONN_OPEN) /* the handshake was in time */
+            conn_begin(conn);
+        break;
+    case TRANSPORT_NOT_TLS:
+        conn_refuse_plain(conn);
+        break;
+    case TRANSPORT_TLS_FAILED:
+        conn_tls_failed(conn, report->why);
+        break;
+    case TRANSPORT_FAILED:
+        conn_close(conn, conn->state == CONN_LINGERING ? conn->why : report->why);
+        break;
+    case TRANSPORT_LEFT:
+        conn_close_socket(conn);
+        break;
+    }
+}
+
+static struct conn *conn_of(const struct transport_report *report)
+{
+    return LIST_OWNER(report->transport, struct conn, transport);
+}
+
+void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n)
+{
+    struct server *server = ctx;
+    struct previews previews;
+    previews.n = 0;
+    for (unsigned i = 0; i < n; i++) {
+        const struct conn *conn = conn_of(reports[i]);
+        if (reports[i]->event == TRANSPORT_INPUT && conn->state == CONN_OPEN && conn->session != NULL)
+            previews_add(&previews, conn, transport_report_batch(reports[i]));
+    }
+    previews_show(server, &previews);
+    for (unsigned i = 0; i < n; i++)
+        report_handle(conn_of(reports[i]), reports[i]);
+}

@@ -1,0 +1,27 @@
+/* Inside net/transport/: one I/O thread, and the hand-over of orders to it and of reports from it. These functions are
+ * for the owner's thread. */
+#ifndef LOCKSTEP_NET_TRANSPORT_THREAD_H
+#define LOCKSTEP_NET_TRANSPORT_THREAD_H
+
+#include "net/transport/bell.h"
+#include "net/transport/loop.h"
+
+/* Reports that the owner looks at together. */
+#define THREAD_REPORTS_MAX 32u
+
+struct transport_thread;
+
+/* `bell` is rung when there are urgent reports. NULL: out of memory, threads or descriptors. */
+struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct bell *bell);
+/* No transport is on its loop. Waits for the thread to end. */
+void transport_thread_free(struct transport_thread *thread);
+struct transport_loop *transport_thread_loop(struct transport_thread *thread);
+struct transport_thread *transport_thread_of(struct transport_loop *loop);
+/* The transport obeys after transport_thread_pass_orders at the latest. */
+void transport_thread_order(struct transport_thread *thread, struct transport *transport, unsigned orders);
+void transport_thread_pass_orders(struct transport_thread *thread);
+/* Give `receive` the reports that are there now, a few at a time. */
+void transport_thread_receive(struct transport_thread *thread,
+                              void (*receive)(void *, struct transport_report **, unsigned), void *ctx);
+
+#endif

@@ -1,0 +1,290 @@
+#include "net/transport/transports.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "net/tls/tls.h"
+#include "net/transport/spread.h"
+#include "net/transport/thread.h"
+
+/* A TLS handshake takes as much CPU time as sending so many bytes. */
+#define GREETING_BYTES (2u * 1024 * 1024)
+
+struct transports {
+    struct transports_config config;
+    struct transport_loop loop; /* the owner's */
+    struct spread spread;
+    struct transports_stats stats;
+    struct bell bell; /* open if there are threads */
+    void (*closed)(void *ctx);
+    _Alignas(struct transport_report) char room[TRANSPORT_REPORT_BYTES_MAX];
+    unsigned n_threads;
+    struct served {
+        struct transport_thread *thread;
+        unsigned n_transports;
+    } threads[];
+};
+
+/* --- Where a transport is --------------------------------------------------------------------------------------------
+ */
+
+static bool is_threaded(const struct transport *transport)
+{
+    return transport->place != &transport->transports->loop;
+}
+
+static bool threads_are_active(const struct transports *transports)
+{
+    return transports->n_threads > 0 && (transports->spread.is_on || transports->config.threads_always);
+}
+
+void transports_set_threads_always(struct transports *transports, bool always)
+{
+    transports->config.threads_always = always;
+}
+
+static void order(struct transport *transport, unsigned orders)
+{
+    if (transport->is_leaving) {
+        transport->held_orders |= orders;
+        return;
+    }
+    transport->is_leaving = (orders & ORDER_LEAVE) != 0;
+    if (!is_threaded(transport)) {
+        transport_obey(transport, transport->place, orders);
+        return;
+    }
+    transport_thread_order(transport_thread_of(transport->place), transport, orders);
+    turn_wake(&transport->transports->loop.turn);
+}
+
+/* The owner's loop, or that of the thread with the fewest transports. */
+static void enter(struct transport *transport)
+{
+    struct transports *transports = transport->transports;
+    const unsigned held = transport->held_orders;
+    transport->place = &transports->loop;
+    if (threads_are_active(transports)) {
+        struct served *least = &transports->threads[0];
+        for (unsigned i = 1; i < transports->n_threads; i++)
+            least = transports->threads[i].n_transports < least->n_transports ? &transports->threads[i] : least;
+        least->n_transports++;
+        transport->place = transport_thread_loop(least->thread);
+    }
+    transport->is_leaving = transport->is_moving = false;
+    transport->held_orders = 0;
+    order(transport, ORDER_ENTER | held);
+}
+
+/* True: it has left for good. */
+static bool has_left(struct transport *transport)
+{
+    struct transports *transports = transport->transports;
+    assert(transport->is_leaving);
+    for (unsigned i = 0; i < transports->n_threads; i++)
+        transports->threads[i].n_transports -= transport->place == transport_thread_loop(transports->threads[i].thread);
+    if (!transport->is_moving)
+        return true;
+    enter(transport);
+    return false;
+}
+
+/* A transport moves when it has traffic, so idle ones cost nothing. */
+static void traffic_count(struct transport *transport, size_t bytes)
+{
+    struct transports *transports = transport->transports;
+    if (transports->n_threads == 0)
+        return;
+    spread_count(&transports->spread, &transport->period, bytes, uv_now(transports->config.loop));
+    if (is_threaded(transport) != threads_are_active(transports) && !transport->is_leaving) {
+        transport->is_moving = true;
+        order(transport, ORDER_LEAVE);
+    }
+}
+
+/* --- Reports ---------------------------------------------------------------------------------------------------- */
+
+static void receive(void *ctx, struct transport_report **reports, unsigned n)
+{
+    struct transports *transports = ctx;
+    unsigned kept = 0;
+    for (unsigned i = 0; i < n; i++) {
+        struct transport_report *report = reports[i];
+        if (report->event == TRANSPORT_LEFT) {
+            /* The owner gets the earlier reports before those of the transport's next loop. */
+            transports->config.receive(transports->config.ctx, reports, kept);
+            kept = 0;
+            if (!has_left(report->transport))
+                continue;
+        } else if (report->event == TRANSPORT_INPUT) {
+            transports->stats.threaded_reads += is_threaded(report->transport);
+            traffic_count(report->transport, report->len);
+        } else if (report->event == TRANSPORT_GREETED) {
+            traffic_count(report->transport, GREETING_BYTES);
+        }
+        reports[kept++] = report;
+    }
+    transports->config.receive(transports->config.ctx, reports, kept);
+}
+
+static struct transport_report *room_cb(struct transport_loop *loop)
+{
+    return (struct transport_report *)(void *)LIST_OWNER(loop, struct transports, loop)->room;
+}
+
+static void post_cb(struct transport_loop *loop, struct transport_report *report, bool is_urgent)
+{
+    if (is_urgent)
+        receive(LIST_OWNER(loop, struct transports, loop), &report, 1);
+}
+
+void transports_receive(struct transports *transports)
+{
+    for (unsigned i = 0; i < transports->n_threads; i++)
+        transport_thread_receive(transports->threads[i].thread, receive, transports);
+}
+
+static void rung_cb(struct bell *bell)
+{
+    transports_receive(LIST_OWNER(bell, struct transports, bell));
+}
+
+/* --- Orders ----------------------------------------------------------------------------------------------------- */
+
+void transports_pass_orders(struct transports *transports)
+{
+    for (unsigned i = 0; i < transports->n_threads; i++)
+        transport_thread_pass_orders(transports->threads[i].thread);
+}
+
+static void turn_ends_cb(struct transport_loop *loop)
+{
+    transports_pass_orders(LIST_OWNER(loop, struct transports, loop));
+}
+
+bool transport_init(struct transport *transport, struct transports *transports, struct tls_keys *keys)
+{
+    transport->transports = transports;
+    transport->place = transport->loop = &transports->loop;
+    transport->credit = TRANSPORT_CREDIT_BYTES;
+    transport->state = keys != NULL ? TRANSPORT_SILENT : TRANSPORT_READING;
+    transport->tls = keys != NULL ? tls_new(keys, TLS_SERVER) : NULL;
+    list_init(&transport->waiting);
+    transport_count_tls(transport);
+    return keys == NULL || transport->tls != NULL;
+}
+
+void transport_fini(struct transport *transport)
+{
+    assert(!transport->is_polled);
+    tls_free(transport->tls);
+}
+
+void transport_open(struct transport *transport, int fd)
+{
+    transport->fd = fd;
+    enter(transport);
+}
+
+void transport_give_credit(struct transport *transport, uint32_t bytes)
+{
+    (void)atomic_fetch_add_explicit(&transport->new_credit, bytes, memory_order_relaxed);
+    order(transport, ORDER_CREDIT);
+}
+
+void transport_send(struct transport *transport)
+{
+    const size_t len = outgoing_len(&transport->lent);
+    assert(len > 0);
+    assert(transport_unsent(transport) == 0);
+    atomic_store_explicit(&transport->unsent, 2 * len, memory_order_relaxed);
+    transport->transports->stats.threaded_writes += is_threaded(transport);
+    order(transport, ORDER_SEND);
+    traffic_count(transport, len);
+    if (!is_threaded(transport) || transport->is_leaving)
+        transport_await_sent(transport); /* the owner's loop makes no reports that are not urgent */
+}
+
+void transport_await_sent(struct transport *transport)
+{
+    if (transport_unsent(transport) > 0)
+        (void)atomic_fetch_or_explicit(&transport->unsent, 1, memory_order_acq_rel);
+}
+
+void transport_end(struct transport *transport)
+{
+    order(transport, ORDER_END);
+}
+
+void transport_close(struct transport *transport)
+{
+    order(transport, ORDER_LEAVE);
+}
+
+/* --- Life ------------------------------------------------------------------------------------------------------- */
+
+static void threads_free(struct transports *transports)
+{
+    while (transports->n_threads > 0) {
+        assert(transports->threads[transports->n_threads - 1].n_transports == 0);
+        transport_thread_free(transports->threads[--transports->n_threads].thread);
+    }
+}
+
+struct transports *transports_new(const struct transports_config *config)
+{
+    struct transports *transports = calloc(1, sizeof(*transports) + config->threads * sizeof(transports->threads[0]));
+    if (transports == NULL)
+        return NULL;
+    transports->config = *config;
+    transports->bell.rung = rung_cb;
+    for (; transports->n_threads < config->threads; transports->n_threads++) {
+        struct transport_thread *thread =
+            transport_thread_new(transports->n_threads + 1, &config->limits, &transports->bell);
+        if (thread == NULL)
+            goto err_after_threads;
+        transports->threads[transports->n_threads].thread = thread;
+    }
+    if (config->threads > 0 && !bell_open(&transports->bell, config->loop))
+        goto err_after_threads;
+    transports->loop.limits = config->limits;
+    transports->loop.room = room_cb;
+    transports->loop.post = post_cb;
+    transports->loop.turn_ends = turn_ends_cb;
+    transport_loop_init(&transports->loop, config->loop);
+    return transports;
+
+err_after_threads:
+    threads_free(transports);
+    free(transports);
+    return NULL;
+}
+
+static void turn_closed_cb(struct turn *turn)
+{
+    struct transports *transports = LIST_OWNER(turn, struct transports, loop.turn);
+    transports->closed(transports->config.ctx);
+    free(transports);
+}
+
+static void bell_closed_cb(struct bell *bell)
+{
+    turn_close(&LIST_OWNER(bell, struct transports, bell)->loop.turn, turn_closed_cb);
+}
+
+void transports_close(struct transports *transports, void (*closed)(void *ctx))
+{
+    transports->closed = closed;
+    threads_free(transports);
+    if (transports->config.threads > 0)
+        bell_close(&transports->bell, bell_closed_cb);
+    else
+        turn_close(&transports->loop.turn, turn_closed_cb);
+}
+
+struct transports_stats transports_stats(const struct transports *transports)
+{
+    struct transports_stats stats = transports->stats;
+    stats.threads_active = threads_are_active(transports);
+    return stats;
+}

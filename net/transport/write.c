@@ -1,0 +1,135 @@
+/* A transport sends what it was lent, from where that lies. With TLS it encrypts a part, and the next one only when the
+ * socket has taken the last. So a slow client holds little more memory than without TLS. */
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "net/tls/tls.h"
+#include "net/transport/loop.h"
+
+/* What a loop sends in one turn: some milliseconds. A system call costs as much as CALL_BYTES. */
+#define TURN_BYTES_MAX (16u * 1024 * 1024)
+#define CALL_BYTES (16u * 1024)
+#define PIECES_MAX 64u                 /* of one system call ... */
+#define WRITE_BYTES_MAX (1024u * 1024) /* ... and their bytes */
+#define SEAL_BYTES (128u * 1024)       /* some records of TLS */
+
+static size_t min(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* After the last bytes, `lent` is the owner's again. */
+static void progress(struct transport *transport, size_t len)
+{
+    if (len == 0)
+        return;
+    const size_t before = atomic_fetch_sub_explicit(&transport->unsent, 2 * len, memory_order_acq_rel);
+    if (before / 2 > len)
+        return;
+    struct transport_report report = {.transport = transport, .event = TRANSPORT_SENT, .size = sizeof(report)};
+    transport->loop->post(transport->loop, &report, before % 2 != 0);
+}
+
+/* Returns 0 if the socket has taken all `*len` bytes, else EAGAIN or another errno. *len is what it has taken. */
+static int transmit(struct transport *transport, struct iovec *pieces, unsigned n, size_t *len)
+{
+    const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = n};
+    const size_t wanted = *len;
+    const ssize_t sent = n == 1 ? send(transport->fd, pieces[0].iov_base, wanted, MSG_NOSIGNAL)
+                                : sendmsg(transport->fd, &message, MSG_NOSIGNAL);
+    *len = sent > 0 ? (size_t)sent : 0;
+    transport->loop->turn_bytes += CALL_BYTES + *len;
+    if (sent < 0 && errno != EINTR)
+        return errno;
+    return *len == wanted ? 0 : EAGAIN;
+}
+
+static int write_plain(struct transport *transport)
+{
+    struct iovec pieces[PIECES_MAX];
+    struct outgoing_cursor cursor = transport->cursor;
+    const size_t most = min(transport->left, WRITE_BYTES_MAX);
+    size_t len = 0;
+    unsigned n = 0;
+    if (most == 0)
+        return 0;
+    for (; n < PIECES_MAX && len < most; n++) {
+        pieces[n] = outgoing_next(&transport->lent, &cursor, most - len);
+        len += pieces[n].iov_len;
+    }
+    const int error = transmit(transport, pieces, n, &len);
+    if (error == 0)
+        transport->cursor = cursor;
+    for (size_t done = 0; error != 0 && done < len;)
+        done += outgoing_next(&transport->lent, &transport->cursor, len - done).iov_len;
+    transport->left -= len;
+    progress(transport, len);
+    return error;
+}
+
+int transport_write_sealed(struct transport *transport)
+{
+    const char *data;
+    size_t len = tls_output(transport->tls, &data);
+    if (len == 0)
+        return 0;
+    const int error = transmit(transport, &(struct iovec){(void *)(uintptr_t)data, len}, 1, &len);
+    tls_sent(transport->tls, len);
+    return error;
+}
+
+/* EPROTO: TLS has failed. */
+static int write_encrypted(struct transport *transport)
+{
+    for (const bool is_free = transport->sealed == 0;
+         is_free && transport->left > 0 && transport->sealed < SEAL_BYTES;) {
+        const struct iovec piece = outgoing_next(&transport->lent, &transport->cursor, SEAL_BYTES - transport->sealed);
+        if (tls_write(transport->tls, piece.iov_base, piece.iov_len) != TLS_OK)
+            return EPROTO;
+        transport->sealed += piece.iov_len;
+        transport->left -= piece.iov_len;
+    }
+    const int error = transport_write_sealed(transport);
+    transport_count_tls(transport);
+    if (error == 0) {
+        const size_t len = transport->sealed;
+        transport->sealed = 0;
+        progress(transport, len);
+    }
+    return error;
+}
+
+static bool has_turn(struct transport_loop *loop)
+{
+    transport_loop_count(loop);
+    return loop->turn_bytes < TURN_BYTES_MAX;
+}
+
+void transport_write(struct transport *transport)
+{
+    struct transport_loop *loop = transport->loop;
+    int error = 0;
+    list_remove(&transport->waiting);
+    do {
+        if (!has_turn(loop)) {
+            list_push(&loop->waiting, &transport->waiting);
+            turn_wake(&loop->turn);
+            break;
+        }
+        error = transport->tls != NULL ? write_encrypted(transport) : write_plain(transport);
+    } while (error == 0 && transport->left > 0);
+    transport->is_blocked = error == EAGAIN;
+    if (error == EPROTO && transport->tls != NULL)
+        transport_fail_tls(transport);
+    else if (error != 0 && error != EAGAIN)
+        transport_fail(transport, error);
+}
+
+void transport_loop_write(struct transport_loop *loop)
+{
+    while (!list_empty(&loop->waiting) && has_turn(loop)) {
+        struct transport *transport = LIST_OWNER(loop->waiting.next, struct transport, waiting);
+        transport_write(transport);
+        transport_watch(transport);
+    }
+}
