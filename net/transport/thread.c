@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define RING_BYTES (512u * 1024)
+#define STACK_BYTES (1024u * 1024) /* counts against ulimit -v */
 /* A long turn wakes the owner after so many reports, so that both threads work at the same time. */
 #define TURN_REPORTS 64u
 /* Requests that the owner looks at together, about: their keys must still be in the CPU's cache when they execute. */
@@ -184,10 +185,15 @@ static void *thread_main(void *data)
 static bool thread_start(struct transport_thread *thread, unsigned number)
 {
     sigset_t all, before;
+    pthread_attr_t attributes;
     char name[16];
+    if (pthread_attr_init(&attributes) != 0)
+        return false;
+    (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
-    const int error = pthread_create(&thread->id, NULL, thread_main, thread);
+    const int error = pthread_create(&thread->id, &attributes, thread_main, thread);
+    (void)pthread_attr_destroy(&attributes);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)snprintf(name, sizeof(name), "io-%u", number);
     if (error == 0)

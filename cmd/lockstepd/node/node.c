@@ -625,7 +625,9 @@ void node_config_changed(struct node *node)
 
     groups_configure(node->groups, &settings);
     node_memory_enforce(&node->memory);
+    if (node->server != NULL) {
         server_set_threads_always(node->server, node->config->io_threads_always);
+    }
     node_memory_tell(&node->memory);
 }
 
