@@ -126,6 +126,18 @@ static inline struct exec_request *exec_first(const struct list *list)
     return list_empty(list) ? NULL : LIST_OWNER(list->next, struct exec_request, link);
 }
 
+/* Fetch a request into the cache, with the part of its owner behind it. Any address will do. */
+__attribute__((always_inline)) static inline void exec_prefetch_request(const struct exec_request *request)
+{
+    const uintptr_t at = (uintptr_t)request;
+
+    __builtin_prefetch((const void *)at);
+    __builtin_prefetch((const void *)(at + 64));
+    __builtin_prefetch((const void *)(at + 128));
+    __builtin_prefetch((const void *)(at + 192));
+    __builtin_prefetch((const void *)(at + 240));
+}
+
 /* Was the read given up that has just been executed? Then its reply is incomplete. */
 static inline bool exec_gave_up(struct executor *ex)
 {

@@ -101,7 +101,9 @@ static inline void set_state(struct exec_request *request, enum exec_state state
 void queue_add(struct exec_session *s, struct exec_request *request, const struct store_command *command)
 {
     request->clears = 0;
-    memset(&request->session, 0, sizeof *request - offsetof(struct exec_request, session));
+    /* In two parts: gcc clears more than 80 bytes with `rep stos`, which is slow to start. */
+    memset(&request->state, 0, offsetof(struct exec_request, record) - offsetof(struct exec_request, state));
+    memset(&request->record, 0, offsetof(struct exec_request, stale_max_us) - offsetof(struct exec_request, record));
     request->session = s;
     request->command = command;
     request->user = s->user;

@@ -138,7 +138,7 @@ struct exec_request {
     bool is_look;    /* not a command that the client has sent: it is not counted */
     bool has_waited; /* the client sent the command long ago, and can't be expected back soon (writes/gather.h) */
     uint8_t clears;  /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
-    /* private; `session` is the first */
+    /* private; queue_add clears what stands between `command` and `stale_max_us` */
     struct exec_session *session;
     const struct store_command *command; /* NULL: a transaction */
     uint8_t state;                       /* enum exec_state */

@@ -2,21 +2,37 @@
 
 #include <string.h>
 
+/* Slots that are fetched before the first of them is written. A write that misses the cache holds up all later ones. */
+#define TOUCH_AHEAD 32u
+
 struct touch {
     struct pending_keys *pending;
     uint64_t index;
+    uint64_t *slots[TOUCH_AHEAD];
+    unsigned n;
 };
+
+static void touch_write(struct touch *t)
+{
+    while (t->n > 0) {
+        *t->slots[--t->n] = t->index;
+    }
+}
 
 static void touch_cb(void *ctx, uint64_t hash)
 {
-    const struct touch *t = ctx;
+    struct touch *t = ctx;
 
-    t->pending->touched[hash & (PENDING_KEYS_SLOTS - 1)] = t->index;
+    t->slots[t->n] = &t->pending->touched[hash & (PENDING_KEYS_SLOTS - 1)];
+    __builtin_prefetch(t->slots[t->n], 1);
+    if (++t->n == TOUCH_AHEAD) {
+        touch_write(t);
+    }
 }
 
 void pending_keys_add(struct pending_keys *p, const struct store *store, uint64_t index, const void *data, size_t len)
 {
-    struct touch touch = {p, index};
+    struct touch touch = {.pending = p, .index = index};
 
     if (store_entry_check(data, len) != STORE_OK) {
         p->touched_all = index; /* if it is ever committed, executor_apply stops the node */
@@ -31,6 +47,7 @@ void pending_keys_add(struct pending_keys *p, const struct store *store, uint64_
     if (!store_entry_keys(store, data, len, touch_cb, &touch)) {
         p->touched_all = index;
     }
+    touch_write(&touch);
 }
 
 void pending_keys_reset(struct pending_keys *p)

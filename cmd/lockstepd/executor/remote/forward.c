@@ -8,6 +8,8 @@
 
 /* Deadlines are checked so often in an election timeout. */
 #define CHECKS_PER_TIMEOUT 4u
+/* Replies mostly come in the order of their numbers: the request of a later one is fetched into the cache. */
+#define REPLIES_AHEAD 4u
 
 static bool is_numbered(uint64_t number)
 {
@@ -217,7 +219,11 @@ static bool receive_reply(struct executor *ex, uint64_t from, const struct wire_
     const struct forward *f = &ex->forward;
     struct exec_request *request = forward_find(ex, from, reply->number);
     const bool numbered = is_numbered(reply->number);
+    const struct exec_request *later = ring_get(ring_of(ex, reply->number), reply->number + REPLIES_AHEAD);
 
+    if (later != NULL) {
+        exec_prefetch_request(later);
+    }
     if (request == NULL) {
         return true; /* its outcome is known already, or it was given up */
     }

@@ -40,16 +40,6 @@ static inline struct exec_request *request_of(const struct applying *a, unsigned
     return first->state == EXEC_RIDER ? run_riders(a) : first;
 }
 
-/* Fetch the request behind `link` into the cache while the command before it is executed. */
-static void prefetch_request(const struct list *link)
-{
-    const struct exec_request *next = LIST_OWNER(link, struct exec_request, link);
-
-    __builtin_prefetch(next);
-    __builtin_prefetch(&next->session);
-    __builtin_prefetch(link);
-}
-
 static struct store_reply *begin_cb(void *ctx, unsigned i)
 {
     struct applying *a = ctx;
@@ -61,7 +51,7 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
         return NULL;
     }
     assert(request->state == EXEC_WRITE);
-    prefetch_request(request->link.next);
+    exec_prefetch_request(LIST_OWNER(request->link.next, struct exec_request, link));
     a->revision = store_revision(ex->config.store);
     /* The effects of scripts are not what clients have sent, and neither are commands of the node itself. A follower
      * may apply a request of its own before the leader has reported it. */
