@@ -191,7 +191,7 @@ bool replica_apply_is_due(const struct replica *r)
 static void trim(struct replica *r)
 {
     const uint64_t durable = wal_durable(r->log.wal);
-    const bool waits = (r->apply.busy && r->apply.data != NULL) || replica_apply_is_due(r);
+    const bool waits = (r->apply.busy && r->apply.data != NULL) || r->apply.reading || replica_apply_is_due(r);
     const bool late = replica_awaits_snapshot(r) || (waits && !replica_leads(r));
 
     log_tail_trim(&r->log.tail, r->config.tail_bytes_max, late || r->apply.index >= durable ? durable : r->apply.index);

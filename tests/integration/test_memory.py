@@ -164,6 +164,32 @@ def an_install_keeps_no_second_copy():
 
 
 @test
+def entries_that_arrive_during_a_replay_wait_on_disk():
+    """A node replays 128 MB of its own log while the leader sends as much again: those entries don't pile up in memory."""
+    with Cluster(3, flags=["--snapshot-log-size", "0", "--election-timeout-ms", "1500"]) as cluster:
+        away, most = cluster.followers()[0], [0]
+
+        def write():
+            with cluster.leader().client() as client:
+                for _ in range(128):
+                    client.write_all([["SET", "k%d" % i, b"v" * 16384] for i in range(64)])
+            return cluster.wait_converged()
+
+        def has_caught_up():
+            info = away.info()
+            most[0] = max(most[0], int(info["used_memory_overhead"]))
+            return int(info["applied"]) >= goal
+
+        write()
+        away.stop()
+        goal = write()
+        away.start()
+        wait_for(has_caught_up, 120, interval=0.005)
+        expect(most[0] < 80 * MIB, "%d MB of the log were in memory", most[0] // MIB)
+        return "at most %d MB" % (most[0] // MIB)
+
+
+@test
 def data_with_large_indexes_lowers_the_default_limit():
     """Sorted sets of short members take several times what mem_logical counts. Growth ends in -OOM all the same."""
     cluster = Cluster(1)
