@@ -2,6 +2,7 @@
 #include "net/conn.h"
 
 #include <assert.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,9 +47,11 @@ static void conn_closed_cb(uv_handle_t *handle)
     struct conn *conn = handle->data;
     struct server *server = conn->server;
     assert(conn->state == CONN_CLOSING);
-    list_remove(&conn->all);
-    if (conn->session != NULL)
+    if (handle == (uv_handle_t *)&conn->farewell && conn->session != NULL)
         server->config.closed(conn->session, conn, conn->why);
+    if (++conn->closed_handles < 2)
+        return;
+    list_remove(&conn->all);
     transport_fini(&conn->transport);
     conn_output_fini(conn);
     resp_reader_free(conn->reader);
@@ -138,6 +141,9 @@ void conn_close(struct conn *conn, const char *why)
     conn_greeting_end(conn);
     conn_output_uncount(conn);
     conn_count(conn);
+    uv_idle_init(conn->server->config.loop, &conn->farewell);
+    conn->farewell.data = conn;
+    uv_close((uv_handle_t *)&conn->farewell, conn_closed_cb);
     transport_close(&conn->transport);
 }
 
@@ -181,6 +187,12 @@ int conn_fd(const struct conn *conn)
     if (uv_fileno((const uv_handle_t *)&conn->tcp, &fd) != 0)
         return -1;
     return fd;
+}
+
+bool conn_has_hung_up(const struct conn *conn)
+{
+    struct pollfd socket = {.fd = conn_fd(conn), .events = POLLRDHUP};
+    return poll(&socket, 1, 0) > 0;
 }
 
 size_t conn_query_bytes(const struct conn *conn)

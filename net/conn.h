@@ -88,6 +88,9 @@ struct conn {
         uv_tcp_t tcp;
         uv_pipe_t pipe;
     };
+    /* Only closed, so that the owner hears of the end in the same turn. The socket may stay open for longer. */
+    uv_idle_t farewell;
+    unsigned closed_handles; /* of these two */
     char peer_name[SOCKET_NAME_MAX], local_name[SOCKET_NAME_MAX];
 };
 

@@ -15,6 +15,12 @@
 /* Fewer shared bytes are copied: that is faster than to send them as a piece of their own. */
 #define SHARED_BYTES_MIN 1024u
 
+/* The client has been told that nothing more will follow, or will not be told anything. */
+static bool is_mute(const struct conn *conn)
+{
+    return conn->state == CONN_LINGERING || conn->state == CONN_CLOSING;
+}
+
 static void output_take_spare(struct conn *conn)
 {
     struct server *server = conn->server;
@@ -119,7 +125,7 @@ static bool awaits_write(const struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-    if (conn->state == CONN_CLOSING || output_limit_check(conn) || conn->held)
+    if (is_mute(conn) || output_limit_check(conn) || conn->held)
         return;
     if (outgoing_len(&conn->output) == 0)
         outgoing_give_back(conn->server, &conn->output);
@@ -176,7 +182,7 @@ static void flush_early(struct conn *conn)
 
 struct resp_buffer *conn_output(struct conn *conn)
 {
-    if (conn->state == CONN_CLOSING)
+    if (is_mute(conn))
         resp_buffer_clear(&conn->output.bytes); /* nobody will read it */
     else if (mark_dirty(conn))
         output_take_spare(conn);
@@ -195,7 +201,7 @@ void conn_write_shared(struct conn *conn, struct shared *shared)
     struct server *server = conn->server;
     struct resp_buffer *output = conn_output(conn);
     assert(!shared->bytes.failed);
-    if (conn->state == CONN_CLOSING)
+    if (is_mute(conn))
         return;
     if (shared->bytes.len < SHARED_BYTES_MIN) {
         resp_buffer_append(output, shared->bytes.data, shared->bytes.len);

@@ -70,6 +70,7 @@ struct server *server_new(const struct server_config *config)
     server->transports = transports_new(&(struct transports_config){.loop = config->loop,
                                                                     .limits = config->limits,
                                                                     .threads = config->threads,
+                                                                    .cores = config->cores,
                                                                     .threads_always = config->threads_always,
                                                                     .ctx = server,
                                                                     .receive = conn_receive});

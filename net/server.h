@@ -38,8 +38,9 @@ struct server_config {
     uint32_t tcp_keepalive_s; /* default 300; 0: off */
     uint32_t backlog;         /* default 511 */
     uint64_t first_id;        /* of the first connection; the others count up. Default 1 */
-    /* Threads for sockets, besides the loop's own. They work only under load, or always. */
-    unsigned threads;
+    /* Threads for sockets, besides the loop's own. As many work as the load needs and the other cores can run; with
+     * `threads_always` all do. */
+    unsigned threads, cores;
     bool threads_always;
     void *ctx;
     /* A connection was accepted. Returns what the callbacks below get as `session`; NULL refuses the connection. */
@@ -94,7 +95,7 @@ struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
     uint64_t memory;                          /* of all connections, in bytes */
     uint64_t threaded_reads, threaded_writes; /* that I/O threads have made */
-    uint64_t threads_active;                  /* 1: connections are being given to I/O threads */
+    uint64_t threads_active;                  /* to which connections are being given */
 };
 void server_stats(const struct server *server, struct server_stats *stats);
 
@@ -123,6 +124,8 @@ void conn_close(struct conn *conn, const char *why);
 uint64_t conn_id(const struct conn *conn);
 const char *conn_peer_name(const struct conn *conn); /* "127.0.0.1:40412" */
 const char *conn_local_name(const struct conn *conn);
+/* Has the client closed its side? Asks the socket, so it is true before all requests have been read. */
+bool conn_has_hung_up(const struct conn *conn);
 int conn_fd(const struct conn *conn);
 size_t conn_query_bytes(const struct conn *conn);
 size_t conn_output_bytes(const struct conn *conn);

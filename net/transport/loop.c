@@ -141,8 +141,9 @@ static void left_cb(uv_handle_t *handle)
 
 static void transport_leave(struct transport *transport)
 {
-    transport->is_blocked =
-        transport->is_blocked || !list_empty(&transport->waiting); /* so that another loop goes on */
+    const char *unsent;
+    if (!list_empty(&transport->waiting) || (transport->tls != NULL && tls_output(transport->tls, &unsent) > 0))
+        transport->is_blocked = true; /* so that another loop goes on sending */
     list_remove(&transport->waiting);
     if (!transport->is_polled) {
         transport_tell(transport, TRANSPORT_LEFT, NULL);

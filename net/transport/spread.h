@@ -1,7 +1,8 @@
-/* Decides whether sockets are spread over the I/O threads. Pure: the caller passes in the traffic and the time.
+/* Decides over how many I/O threads the sockets are spread. Pure: the caller passes in the traffic and the time.
  *
  * A hand-over to a sleeping thread and back takes longer than a read and a write. It pays only if several connections
- * together keep the owner's loop busy with their sockets. */
+ * together keep the owner's loop busy with their sockets. Each further thread makes the batches smaller, and is one
+ * more to wake. So as few threads work as can keep up. */
 #ifndef LOCKSTEP_NET_TRANSPORT_SPREAD_H
 #define LOCKSTEP_NET_TRANSPORT_SPREAD_H
 
@@ -10,24 +11,39 @@
 #include <stdint.h>
 
 #define SPREAD_PERIOD_MS 100u
-/* Threads begin to work after a period with so many reads and writes, about a tenth of a core, of so many connections.
- * They end after SPREAD_CALM_MS with less than half of these calls, or fewer connections. */
+/* The first thread works after a period with so many reads and writes, about a tenth of a core, of so many connections.
+ * It is needed as long as there are half of these calls. */
 #define SPREAD_CALLS 2000u
 #define SPREAD_CONNECTIONS 4u
-#define SPREAD_CALM_MS 2000u
 /* So many bytes count as one more call. */
 #define SPREAD_CALL_BYTES (16u * 1024)
+/* Another thread works after a period in which the others were so busy. It is needed as long as they would be so busy
+ * without it. */
+#define SPREAD_MORE_PERCENT 70u
+#define SPREAD_KEEP_PERCENT 55u
+/* Threads end their work when they have not been needed for so long. */
+#define SPREAD_CALM_MS 2000u
 
 /* Starts as zeros. */
 struct spread {
-    /* public, read only */
-    bool is_on;
+    /* public */
+    unsigned threads_max;
+    unsigned threads; /* read only */
     /* private */
-    uint64_t period, since_ms, busy_ms;
+    uint64_t period, since_ms, needed_ms;
+    uint64_t cpu_us;             /* at since_ms */
     uint64_t calls, connections; /* of this period */
 };
 
-/* A connection has read or written. `*period` is its own, and starts as 0. `now_ms` never goes back. */
-void spread_count(struct spread *spread, uint64_t *period, size_t bytes, uint64_t now_ms);
+/* `now_ms` never goes back. */
+static inline bool spread_is_due(const struct spread *spread, uint64_t now_ms)
+{
+    return now_ms - spread->since_ms >= SPREAD_PERIOD_MS;
+}
+
+/* Call it when it is due. `cpu_us`: what all I/O threads have taken since they began. */
+void spread_decide(struct spread *spread, uint64_t now_ms, uint64_t cpu_us);
+/* A connection has read or written. `*period` is its own, and starts as 0. */
+void spread_count(struct spread *spread, uint64_t *period, size_t bytes);
 
 #endif

@@ -47,6 +47,15 @@ struct transport_thread *transport_thread_of(struct transport_loop *loop)
     return LIST_OWNER(loop, struct transport_thread, loop);
 }
 
+uint64_t transport_thread_cpu_us(const struct transport_thread *thread)
+{
+    struct timespec taken = {0};
+    clockid_t clock;
+    if (pthread_getcpuclockid(thread->id, &clock) == 0)
+        (void)clock_gettime(clock, &taken);
+    return (uint64_t)taken.tv_sec * 1000000 + (uint64_t)taken.tv_nsec / 1000;
+}
+
 /* --- Reports ---------------------------------------------------------------------------------------------------- */
 
 static struct transport_report *report_at(struct transport_thread *thread, uint64_t position)
@@ -177,6 +186,9 @@ static void rung_cb(struct bell *bell)
 static void *thread_main(void *data)
 {
     struct transport_thread *thread = data;
+    /* A woken thread takes an idle core, but does not preempt another thread, least of all the executing one. That also
+     * makes batches larger while cores are short. */
+    (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &(struct sched_param){0});
     (void)uv_run(&thread->uv, UV_RUN_DEFAULT);
     return NULL;
 }

@@ -17,6 +17,8 @@ struct transport_thread *transport_thread_new(unsigned number, const struct resp
 void transport_thread_free(struct transport_thread *thread);
 struct transport_loop *transport_thread_loop(struct transport_thread *thread);
 struct transport_thread *transport_thread_of(struct transport_loop *loop);
+/* What the thread has taken since it began. */
+uint64_t transport_thread_cpu_us(const struct transport_thread *thread);
 /* The transport obeys after transport_thread_pass_orders at the latest. */
 void transport_thread_order(struct transport_thread *thread, struct transport *transport, unsigned orders);
 void transport_thread_pass_orders(struct transport_thread *thread);

@@ -19,10 +19,8 @@ struct transports {
     void (*closed)(void *ctx);
     _Alignas(struct transport_report) char room[TRANSPORT_REPORT_BYTES_MAX];
     unsigned n_threads;
-    struct served {
-        struct transport_thread *thread;
-        unsigned n_transports;
-    } threads[];
+    uint32_t tickets; /* given so far */
+    struct transport_thread *threads[];
 };
 
 /* --- Where a transport is --------------------------------------------------------------------------------------------
@@ -33,9 +31,24 @@ static bool is_threaded(const struct transport *transport)
     return transport->place != &transport->transports->loop;
 }
 
-static bool threads_are_active(const struct transports *transports)
+static unsigned threads_active(const struct transports *transports)
 {
-    return transports->n_threads > 0 && (transports->spread.is_on || transports->config.threads_always);
+    return transports->config.threads_always ? transports->n_threads : transports->spread.threads;
+}
+
+/* Transports draw a ticket when they leave the owner's loop. Idle ones don't, so the threads get equal shares of the
+ * busy ones. */
+static struct transport_loop *place_for(struct transport *transport)
+{
+    struct transports *transports = transport->transports;
+    const unsigned n = threads_active(transports);
+    if (n == 0) {
+        transport->ticket = 0;
+        return &transports->loop;
+    }
+    if (transport->ticket == 0)
+        transport->ticket = ++transports->tickets;
+    return transport_thread_loop(transports->threads[transport->ticket % n]);
 }
 
 void transports_set_threads_always(struct transports *transports, bool always)
@@ -58,35 +71,24 @@ static void order(struct transport *transport, unsigned orders)
     turn_wake(&transport->transports->loop.turn);
 }
 
-/* The owner's loop, or that of the thread with the fewest transports. */
 static void enter(struct transport *transport)
 {
-    struct transports *transports = transport->transports;
     const unsigned held = transport->held_orders;
-    transport->place = &transports->loop;
-    if (threads_are_active(transports)) {
-        struct served *least = &transports->threads[0];
-        for (unsigned i = 1; i < transports->n_threads; i++)
-            least = transports->threads[i].n_transports < least->n_transports ? &transports->threads[i] : least;
-        least->n_transports++;
-        transport->place = transport_thread_loop(least->thread);
-    }
+    transport->place = place_for(transport);
     transport->is_leaving = transport->is_moving = false;
     transport->held_orders = 0;
     order(transport, ORDER_ENTER | held);
 }
 
-/* True: it has left for good. */
-static bool has_left(struct transport *transport)
+static void threads_decide(struct transports *transports)
 {
-    struct transports *transports = transport->transports;
-    assert(transport->is_leaving);
+    const uint64_t now_ms = uv_now(transports->config.loop);
+    uint64_t cpu_us = 0;
+    if (!spread_is_due(&transports->spread, now_ms))
+        return;
     for (unsigned i = 0; i < transports->n_threads; i++)
-        transports->threads[i].n_transports -= transport->place == transport_thread_loop(transports->threads[i].thread);
-    if (!transport->is_moving)
-        return true;
-    enter(transport);
-    return false;
+        cpu_us += transport_thread_cpu_us(transports->threads[i]);
+    spread_decide(&transports->spread, now_ms, cpu_us);
 }
 
 /* A transport moves when it has traffic, so idle ones cost nothing. */
@@ -95,8 +97,9 @@ static void traffic_count(struct transport *transport, size_t bytes)
     struct transports *transports = transport->transports;
     if (transports->n_threads == 0)
         return;
-    spread_count(&transports->spread, &transport->period, bytes, uv_now(transports->config.loop));
-    if (is_threaded(transport) != threads_are_active(transports) && !transport->is_leaving) {
+    threads_decide(transports);
+    spread_count(&transports->spread, &transport->period, bytes);
+    if (!transport->is_leaving && transport->place != place_for(transport)) {
         transport->is_moving = true;
         order(transport, ORDER_LEAVE);
     }
@@ -110,13 +113,14 @@ static void receive(void *ctx, struct transport_report **reports, unsigned n)
     unsigned kept = 0;
     for (unsigned i = 0; i < n; i++) {
         struct transport_report *report = reports[i];
-        if (report->event == TRANSPORT_LEFT) {
+        if (report->event == TRANSPORT_LEFT && report->transport->is_moving) {
             /* The owner gets the earlier reports before those of the transport's next loop. */
             transports->config.receive(transports->config.ctx, reports, kept);
             kept = 0;
-            if (!has_left(report->transport))
-                continue;
-        } else if (report->event == TRANSPORT_INPUT) {
+            enter(report->transport);
+            continue;
+        }
+        if (report->event == TRANSPORT_INPUT) {
             transports->stats.threaded_reads += is_threaded(report->transport);
             traffic_count(report->transport, report->len);
         } else if (report->event == TRANSPORT_GREETED) {
@@ -141,7 +145,7 @@ static void post_cb(struct transport_loop *loop, struct transport_report *report
 void transports_receive(struct transports *transports)
 {
     for (unsigned i = 0; i < transports->n_threads; i++)
-        transport_thread_receive(transports->threads[i].thread, receive, transports);
+        transport_thread_receive(transports->threads[i], receive, transports);
 }
 
 static void rung_cb(struct bell *bell)
@@ -154,7 +158,7 @@ static void rung_cb(struct bell *bell)
 void transports_pass_orders(struct transports *transports)
 {
     for (unsigned i = 0; i < transports->n_threads; i++)
-        transport_thread_pass_orders(transports->threads[i].thread);
+        transport_thread_pass_orders(transports->threads[i]);
 }
 
 static void turn_ends_cb(struct transport_loop *loop)
@@ -225,10 +229,8 @@ void transport_close(struct transport *transport)
 
 static void threads_free(struct transports *transports)
 {
-    while (transports->n_threads > 0) {
-        assert(transports->threads[transports->n_threads - 1].n_transports == 0);
-        transport_thread_free(transports->threads[--transports->n_threads].thread);
-    }
+    while (transports->n_threads > 0)
+        transport_thread_free(transports->threads[--transports->n_threads]);
 }
 
 struct transports *transports_new(const struct transports_config *config)
@@ -238,12 +240,14 @@ struct transports *transports_new(const struct transports_config *config)
         return NULL;
     transports->config = *config;
     transports->bell.rung = rung_cb;
+    const unsigned spare_cores = config->cores > 1 ? config->cores - 1 : 1;
+    transports->spread.threads_max = spare_cores < config->threads ? spare_cores : config->threads;
     for (; transports->n_threads < config->threads; transports->n_threads++) {
         struct transport_thread *thread =
             transport_thread_new(transports->n_threads + 1, &config->limits, &transports->bell);
         if (thread == NULL)
             goto err_after_threads;
-        transports->threads[transports->n_threads].thread = thread;
+        transports->threads[transports->n_threads] = thread;
     }
     if (config->threads > 0 && !bell_open(&transports->bell, config->loop))
         goto err_after_threads;
@@ -285,6 +289,6 @@ void transports_close(struct transports *transports, void (*closed)(void *ctx))
 struct transports_stats transports_stats(const struct transports *transports)
 {
     struct transports_stats stats = transports->stats;
-    stats.threads_active = threads_are_active(transports);
+    stats.threads_active = threads_active(transports);
     return stats;
 }

@@ -77,6 +77,7 @@ struct transport {
     struct transport_loop *place; /* where it is, or is leaving */
     unsigned held_orders;         /* while it leaves */
     bool is_leaving, is_moving;
+    uint32_t ticket; /* says to which thread it belongs; 0: none yet */
     uint64_t period; /* for spread.h */
     /* Its loop's. */
     TRANSPORT_APART struct transport_loop *loop;
@@ -96,7 +97,7 @@ struct transport {
 struct transports_config {
     uv_loop_t *loop;
     struct resp_limits limits;
-    unsigned threads;
+    unsigned threads, cores; /* as in server_config */
     bool threads_always;
     void *ctx;
     /* Reports of each transport come in order. They are borrowed until return. TRANSPORT_FAILED and
@@ -107,7 +108,7 @@ struct transports_config {
 
 struct transports_stats {
     uint64_t threaded_reads, threaded_writes;
-    bool threads_active;
+    unsigned threads_active;
 };
 
 /* Starts the threads. NULL: out of memory, threads or descriptors. */

@@ -68,6 +68,11 @@ const char *conn_local_name(const struct conn *conn)
     (void)conn;
     return "127.0.0.1:7379";
 }
+bool conn_has_hung_up(const struct conn *conn)
+{
+    (void)conn;
+    return false; /* the end of its input says so */
+}
 int conn_fd(const struct conn *conn)
 {
     return (int)conn->id + 7;

@@ -113,6 +113,46 @@ START_TEST(a_connection_ends_while_it_moves)
 }
 END_TEST
 
+/* Otherwise a blocked client that was killed could still take an element. */
+START_TEST(the_owner_hears_of_a_close_in_the_same_turn)
+{
+    start();
+    const int fd = client_new();
+    client_send_text(fd, "PING\r\n");
+    client_expect(fd, "+PONG\r\n");
+    conn_close(sessions[0].conn, "killed");
+    turn_once();
+    ck_assert_uint_eq(sessions[0].closed, 1);
+}
+END_TEST
+
+START_TEST(a_hang_up_is_known_before_it_is_reported)
+{
+    start();
+    const int fd = client_new();
+    RUN_UNTIL(n_sessions == 1);
+    ck_assert(!conn_has_hung_up(sessions[0].conn));
+    ck_assert_int_eq(shutdown(fd, SHUT_WR), 0);
+    while (!conn_has_hung_up(sessions[0].conn))
+        continue;
+}
+END_TEST
+
+START_TEST(a_lingering_connection_takes_no_output)
+{
+    static char message[8 * 1024 * 1024];
+    start();
+    const int fd = client_new();
+    client_send_text(fd, "*x\r\n");
+    client_expect(fd, "-ERR Protocol error: invalid multibulk length\r\n");
+    client_expect_end(fd);
+    const uint64_t before = stats_now().bytes_out;
+    conn_write(sessions[0].conn, message, sizeof(message));
+    turn_once();
+    ck_assert_uint_eq(stats_now().bytes_out, before);
+}
+END_TEST
+
 /* The credit of these clients together is four times the ring, and the loop does not turn until they have sent it. */
 START_TEST(a_thread_waits_for_a_loop_that_is_behind)
 {
@@ -165,46 +205,68 @@ START_TEST(the_owner_sees_requests_before_it_gets_them)
 }
 END_TEST
 
-/* For `ms`, so many connections make so many calls per period. */
-static bool spread_after(struct spread *spread, uint64_t *now_ms, unsigned ms, unsigned connections, unsigned calls)
+static struct spread spread;
+static uint64_t now_ms, cpu_us;
+
+/* For `ms`, so many connections make so many calls per period, and the threads take so much of one core. */
+static unsigned threads_after(unsigned ms, unsigned connections, unsigned calls, unsigned percent)
 {
     uint64_t periods[SPREAD_CONNECTIONS] = {0};
-    for (const uint64_t end_ms = *now_ms + ms; *now_ms < end_ms; *now_ms += SPREAD_PERIOD_MS) {
+    for (const uint64_t end_ms = now_ms + ms; now_ms < end_ms;) {
         for (unsigned i = 0; i < calls; i++)
-            spread_count(spread, &periods[i % connections], 64, *now_ms);
+            spread_count(&spread, &periods[i % connections], 64);
+        now_ms += SPREAD_PERIOD_MS;
+        cpu_us += (uint64_t)SPREAD_PERIOD_MS * 10 * percent;
+        ck_assert(spread_is_due(&spread, now_ms));
+        spread_decide(&spread, now_ms, cpu_us);
     }
-    return spread->is_on;
+    return spread.threads;
 }
 
 START_TEST(threads_work_only_under_the_load_of_several_connections)
 {
-    struct spread spread = {0};
-    uint64_t now_ms = 1000;
-    ck_assert(!spread_after(&spread, &now_ms, 1000, SPREAD_CONNECTIONS - 1, 10 * SPREAD_CALLS));
-    ck_assert(!spread_after(&spread, &now_ms, 1000, SPREAD_CONNECTIONS, SPREAD_CALLS - 1));
-    ck_assert(spread_after(&spread, &now_ms, 2 * SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, SPREAD_CALLS));
-    ck_assert(spread_after(&spread, &now_ms, 2 * SPREAD_CALM_MS, SPREAD_CONNECTIONS, SPREAD_CALLS / 2));
-    ck_assert(spread_after(&spread, &now_ms, SPREAD_CALM_MS, SPREAD_CONNECTIONS, 10));
-    ck_assert(!spread_after(&spread, &now_ms, SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, 10));
-    ck_assert(spread_after(&spread, &now_ms, 2 * SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, SPREAD_CALLS));
+    spread = (struct spread){.threads_max = 3};
+    ck_assert_uint_eq(threads_after(1000, SPREAD_CONNECTIONS - 1, 10 * SPREAD_CALLS, 0), 0);
+    ck_assert_uint_eq(threads_after(1000, SPREAD_CONNECTIONS, SPREAD_CALLS - 1, 0), 0);
+    ck_assert_uint_eq(threads_after(SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 0), 1);
+    ck_assert_uint_eq(threads_after(2 * SPREAD_CALM_MS, SPREAD_CONNECTIONS, SPREAD_CALLS / 2, 5), 1);
+    ck_assert_uint_eq(threads_after(SPREAD_CALM_MS - SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, 10, 0), 1);
+    ck_assert_uint_eq(threads_after(SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, 10, 0), 0);
+    ck_assert_uint_eq(threads_after(SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 0), 1);
     now_ms += 60000; /* a burst long ago is no load */
-    ck_assert(!spread_after(&spread, &now_ms, SPREAD_PERIOD_MS, 1, 1));
+    ck_assert_uint_eq(threads_after(SPREAD_PERIOD_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 0), 0);
+}
+END_TEST
+
+START_TEST(as_few_threads_work_as_can_keep_up)
+{
+    spread = (struct spread){.threads_max = 4};
+    ck_assert_uint_eq(threads_after(1000, SPREAD_CONNECTIONS, SPREAD_CALLS, 69), 1);
+    ck_assert_uint_eq(threads_after(1000, SPREAD_CONNECTIONS, SPREAD_CALLS, 70), 2);
+    ck_assert_uint_eq(threads_after(2 * SPREAD_CALM_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 55), 2);
+    ck_assert_uint_eq(threads_after(1000, SPREAD_CONNECTIONS, SPREAD_CALLS, 400), 4);
+    ck_assert_uint_eq(threads_after(SPREAD_CALM_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 100), 2);
+    ck_assert_uint_eq(threads_after(SPREAD_CALM_MS, SPREAD_CONNECTIONS, SPREAD_CALLS, 54), 1);
 }
 END_TEST
 
 int main(void)
 {
     Suite *suite = suite_create("server_threads");
-    TCase *threads = tcase_create("threads"), *spread = tcase_create("spread");
+    TCase *threads = tcase_create("threads"), *policy = tcase_create("spread");
     tcase_set_timeout(threads, 60);
     tcase_add_checked_fixture(threads, setup_threads, teardown);
     tcase_add_loop_test(threads, nothing_is_lost_while_connections_move, 0, 3);
     tcase_add_test(threads, a_connection_moves_with_its_next_request);
     tcase_add_test(threads, a_connection_ends_while_it_moves);
+    tcase_add_test(threads, the_owner_hears_of_a_close_in_the_same_turn);
+    tcase_add_test(threads, a_hang_up_is_known_before_it_is_reported);
+    tcase_add_test(threads, a_lingering_connection_takes_no_output);
     tcase_add_test(threads, a_thread_waits_for_a_loop_that_is_behind);
     tcase_add_test(threads, the_owner_sees_requests_before_it_gets_them);
-    tcase_add_test(spread, threads_work_only_under_the_load_of_several_connections);
+    tcase_add_test(policy, as_few_threads_work_as_can_keep_up);
+    tcase_add_test(policy, threads_work_only_under_the_load_of_several_connections);
     suite_add_tcase(suite, threads);
-    suite_add_tcase(suite, spread);
+    suite_add_tcase(suite, policy);
     return suite_run(suite);
 }

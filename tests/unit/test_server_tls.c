@@ -139,6 +139,37 @@ static void hear(struct client *c, const char *expected)
     c->len = 0;
 }
 
+/* In TLS 1.2 the server has the last word, which the client waits for. */
+START_TEST(a_connection_may_move_at_the_end_of_its_handshake)
+{
+    char error[TLS_ERROR_MAX];
+    struct server_stats stats = {0};
+    struct client *c = &clients[0];
+
+    f.config.threads = 1;
+    begin();
+    tls_keys_set(keys, &(struct tls_settings){.cert_file = files.cert,
+                                              .key_file = files.key,
+                                              .ca_file = files.ca,
+                                              .protocols = "TLSv1.2",
+                                              .auth = TLS_AUTH_YES});
+    ck_assert_msg(tls_keys_load(keys, error), "%s", error);
+    c->fd = client_new();
+    while (stats.accepted == 0) {
+        turn_once();
+        server_stats(f.server, &stats);
+    }
+    server_set_threads_always(f.server, !f.config.threads_always);
+    c->tls = tls_new(keys, TLS_CLIENT);
+    for (take(c); !c->ready;) {
+        turn(c, SIZE_MAX);
+    }
+    say(c, "PING\r\n", 6);
+    hear(c, "+PONG\r\n");
+    end();
+}
+END_TEST
+
 START_TEST(shared_bytes_are_encrypted_in_their_place)
 {
     struct shared *shared = shared_of(40000);
@@ -375,6 +406,7 @@ static void add(TCase *tcase, bool threaded)
 {
     tcase_add_test(tcase, requests_and_replies_are_encrypted);
     tcase_add_test(tcase, shared_bytes_are_encrypted_in_their_place);
+    tcase_add_test(tcase, a_connection_may_move_at_the_end_of_its_handshake);
     tcase_add_test(tcase, requests_may_be_cut_anywhere);
     tcase_add_test(tcase, large_requests_arrive_whole);
     tcase_add_test(tcase, a_slow_client_holds_little_memory);

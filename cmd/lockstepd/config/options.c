@@ -186,7 +186,7 @@ static const struct config_option options[] = {
      "one "
      "less than the cores that the process may use, at most 8, and 1 below four cores."},
     {"io-threads-always-active", CONFIG_BOOL, FIELD(io_threads_always), 0, 0, "no", CONFIG_NODE,
-     "yes: the I/O threads also serve clients while the load is low, which adds latency. For tests."},
+     "yes: all I/O threads serve clients, also if the load needs fewer. That costs latency and CPU time. For tests."},
     {"client-output-limit", CONFIG_SIZE64, FIELD(client_output_bytes), 64 * KIB, 64 * GIB, "256mb", CONFIG_FIXED,
      "A client is disconnected when more unread replies than this wait for it."},
     {"client-query-buffer-limit", CONFIG_SIZE64, FIELD(client_query_bytes), MIB, 64 * GIB, "1gb", CONFIG_FIXED,

@@ -21,6 +21,7 @@
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/groups.h"
 #include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/groups/prefixes.h"
 #include "cmd/lockstepd/node/groups/routing.h"
@@ -372,6 +373,7 @@ static enum start_error open_server(struct node *node)
                                      .backlog = 511,
                                      .first_id = first_client_id(c->id),
                                      .threads = c->io_threads > 1 ? c->io_threads - 1 : 0,
+                                     .cores = (unsigned)cores_available(),
                                      .threads_always = c->io_threads_always,
                                      .ctx = node->sessions.ctx,
                                      .preview = node->sessions.preview,

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/session/sessions.h"
 
 #include <assert.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -100,11 +99,8 @@ static void close_idle(struct sessions *owner, uint64_t now_ms)
 static void close_gone(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        if (s->wait != NULL && conn_query_bytes(s->conn) > 0) {
-            struct pollfd socket = {.fd = conn_fd(s->conn), .events = POLLRDHUP};
-            if (poll(&socket, 1, 0) > 0) {
-                wait_input_ended(s->wait);
-            }
+        if (s->wait != NULL && conn_query_bytes(s->conn) > 0 && conn_has_hung_up(s->conn)) {
+            wait_input_ended(s->wait);
         }
     }
 }

@@ -350,6 +350,12 @@ const char *conn_local_name(const struct conn *conn)
     return "node";
 }
 
+bool conn_has_hung_up(const struct conn *conn)
+{
+    (void)conn;
+    return false; /* the end of its input says so */
+}
+
 int conn_fd(const struct conn *conn)
 {
     (void)conn;

@@ -103,10 +103,12 @@ void wait_input_ended(struct wait *wait)
     }
 }
 
-/* True: the connection closes when the client has read its earlier replies. Nothing must be taken for it. */
+/* True: the connection closes when the client has read its earlier replies. Nothing must be taken for it. The socket is
+ * asked, since the news may be slower than a later push, which another I/O thread has read. */
 static bool close_if_left(struct wait *wait)
 {
-    const bool is_left = wait->session != NULL && wait->session->input_ended && waits_for_nobody(wait);
+    const bool is_left = wait->session != NULL && waits_for_nobody(wait) &&
+                         (wait->session->input_ended || conn_has_hung_up(wait->session->conn));
 
     if (is_left) {
         wait_input_ended(wait);
