@@ -40,6 +40,8 @@ class Contender(NamedTuple):
 Results = dict[str, dict[str, list[dict[str, float]]]]  # load -> system -> the figures of each round
 
 PLAIN_GET, PLAIN_SET = Load(report.GET, ["GET {key}"], depth=1), Load(report.SET, [SET], depth=1)
+MANY_GET, MANY_SET = (each._replace(name=each.name + ", 500 connections", connections=500)
+                      for each in (PLAIN_GET, PLAIN_SET))
 SETS = [Load("SET, one connection", [SET], 1, 1), PLAIN_SET, Load("SET, pipelined", [SET])]
 STRINGS = [PLAIN_GET, Load("GET, pipelined", ["GET {key}"]), *SETS]
 TYPES = [Load("HGET", ["HGET hash {key}"], fill=HSET), Load("HSET", [HSET], fill=HSET),
@@ -49,13 +51,14 @@ TYPES = [Load("HGET", ["HGET hash {key}"], fill=HSET), Load("HSET", [HSET], fill
                                       "1 {key} {value}"])]
 TRANSFER = Load("LEDGER.TRANSFER", [ledger.RANDOM], fill="LEDGER.OPEN")
 LOADS = [*STRINGS, *TYPES, TRANSFER]
+ALL_LOADS = [*LOADS, MANY_GET, MANY_SET]
 
 
 # --- One run ----------------------------------------------------------------------------------------------------------
 
 
 def send(args: Any, system: Any, port: int, each: Load, seed: int, connected: Callable[[], Any]) -> Any:
-    seconds = args.time if each in STRINGS else args.time / 2
+    seconds = args.time / 2 if each in (*TYPES, TRANSFER) else args.time
     if isinstance(system, systems.Etcd):
         return json_of([args.etcdbench, "-endpoints", system.endpoints, "-clients", each.connections, "-keys", KEYS,
                         "-time", seconds, "-warmup", seconds / 4])
@@ -106,7 +109,7 @@ def run_round(args: Any, chosen: dict[str, Contender], directory: str, number: i
     with contextlib.ExitStack() as stack:
         started = {name: stack.enter_context(each.make(os.path.join(directory, name))) for name, each in chosen.items()}
         filled = set()
-        for each in (each for each in LOADS if args.only in each.name):
+        for each in (each for each in ALL_LOADS if args.only in each.name):
             targets = []
             for name in (name for name, contender in chosen.items() if each in contender.loads):
                 targets += [name, name + "-follower"] if each in chosen[name].forwarded else [name]
@@ -122,9 +125,10 @@ def run_round(args: Any, chosen: dict[str, Contender], directory: str, number: i
 def run_rounds(args: Any, known: dict[str, Any], directory: str) -> Results:
     """`known`: the contenders by name, with a false value for those that are not installed."""
     chosen = {name: contender for name, contender in known.items()
-              if contender and (not args.systems or name.removesuffix("-threads") in args.systems.split(","))
+              if contender and (not args.systems or name.removesuffix("-threads").removesuffix("-forced")
+                                in args.systems.split(","))
               and any(args.only in each.name for each in contender.loads)}
-    runs: Any = {each.name: collections.defaultdict(list) for each in LOADS}
+    runs: Any = {each.name: collections.defaultdict(list) for each in ALL_LOADS}
     for number in range(args.rounds):
         for title, target, figures in run_round(args, chosen, directory, number):
             runs[title][target].append(figures)
@@ -162,11 +166,14 @@ def measure_threads(args: Any) -> Results:
     makers = {"lockstep": (systems.Lockstep, args.flag)}
     if args.valkey:
         makers["valkey"] = (partial(systems.Redis, binary=args.valkey, durable=True), [])
-    return run_rounds(args, {
-        name + secured + threaded: Contender(partial(make, flags=[*flags, "--io-threads", threads], certificates=keys),
-                                             [PLAIN_GET, PLAIN_SET])
-        for name, (make, flags) in makers.items() for secured, keys in (("", None), ("-tls", tls))
-        for threaded, threads in (("", 1), ("-threads", report.IO_THREADS))}, args.dir)
+    loads, threads = [PLAIN_GET, PLAIN_SET, MANY_GET, MANY_SET], ["--io-threads", report.IO_THREADS]
+    known = {name + secured + threaded: Contender(partial(make, flags=[*flags, *more], certificates=keys),
+                                                  loads if keys is None else loads[:2])
+             for name, (make, flags) in makers.items() for secured, keys in (("", None), ("-tls", tls))
+             for threaded, more in (("", ["--io-threads", 1]), ("-threads", threads))}
+    forced = [*args.flag, *threads, "--io-threads-always-active", "yes"]
+    known["lockstep-forced-threads"] = Contender(partial(systems.Lockstep, flags=forced), loads)
+    return run_rounds(args, known, args.dir)
 
 
 def measure_tail(args: Any) -> Results:

@@ -167,14 +167,17 @@ def threads(data: Data) -> str:
     def row(title: str, runs: Runs, tls: str) -> list[str]:
         executing = [run["cpu_main"] for run in runs.get(f"lockstep{tls}-threads", [])]
         ours, theirs = (ratios(runs, f"{system}{tls}-threads", system + tls, "cpu") for system in ("lockstep", "valkey"))
-        return [title + " with TLS" * bool(tls), judged(executing, EXECUTING_US_GOALS[title]),
-                judged(ours, ALL_THREADS_GOAL), figure(runs, f"valkey{tls}-threads", "cpu_main"),
+        forced = ratios(runs, f"lockstep{tls}-forced-threads", "lockstep", "cpu")
+        return [title + " with TLS" * bool(tls), judged(executing, EXECUTING_US_GOALS[title.split(",")[0]]),
+                judged(ours, ALL_THREADS_GOAL), figure(runs, f"lockstep{tls}-forced-threads", "cpu_main"),
+                number(median(forced)) if forced else "", figure(runs, f"valkey{tls}-threads", "cpu_main"),
                 number(median(theirs)) if theirs else ""]
 
     valkey = name_of(data, "valkey")
-    return table([f"`io-threads {IO_THREADS}`", "executing thread, µs", "all threads ÷ one", valkey + ": executing, µs",
-                  valkey + ": all ÷ one"],
-                 [row(title, runs, tls) for title, runs in data.get("threads", {}).items() for tls in ("", "-tls")])
+    return table([f"`io-threads {IO_THREADS}`", "executing thread, µs", "all threads ÷ one", "forced: executing, µs",
+                  "forced: all ÷ one", valkey + ": executing, µs", valkey + ": all ÷ one"],
+                 [row(title, runs, tls) for title, runs in data.get("threads", {}).items() for tls in ("", "-tls")
+                  if "lockstep" + tls in runs])
 
 
 def latency(data: Data) -> str:
