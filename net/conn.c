@@ -192,7 +192,7 @@ int conn_fd(const struct conn *conn)
 bool conn_has_hung_up(const struct conn *conn)
 {
     struct pollfd socket = {.fd = conn_fd(conn), .events = POLLRDHUP};
-    return poll(&socket, 1, 0) > 0;
+    return conn->state == CONN_CLOSING || poll(&socket, 1, 0) > 0;
 }
 
 size_t conn_query_bytes(const struct conn *conn)

@@ -124,7 +124,8 @@ void conn_close(struct conn *conn, const char *why);
 uint64_t conn_id(const struct conn *conn);
 const char *conn_peer_name(const struct conn *conn); /* "127.0.0.1:40412" */
 const char *conn_local_name(const struct conn *conn);
-/* Has the client closed its side? Asks the socket, so it is true before all requests have been read. */
+/* Has the client closed its side, or was conn_close called? Asks the socket, so it may be true before all requests have
+ * been read. */
 bool conn_has_hung_up(const struct conn *conn);
 int conn_fd(const struct conn *conn);
 size_t conn_query_bytes(const struct conn *conn);
