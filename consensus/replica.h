@@ -83,6 +83,8 @@ struct replica_fsm_snapshots {
     void (*cut_end)(void *cut);
     /* The size of the live content, in bytes. Optional. */
     uint64_t (*content_bytes)(void *ctx);
+    /* The work of all entries so far, as the bytes of an ordinary log that take as long to replay. Optional. */
+    uint64_t (*replay_bytes)(void *ctx);
 
     /* Begin to load a stream of at most `stream_bytes`, and leave the live content alone. Gives a handle,
      * which load_install or load_abort takes; NULL: out of memory. */

@@ -243,6 +243,9 @@ void store_set_pause(struct store *store, const struct store_pause *pause);
 void store_read_given_up(struct store *store);
 /* An observer has done as much as to touch `bytes`: `ask` comes that much sooner. May be called from an observer. */
 void store_add_work(struct store *store, uint64_t bytes);
+/* An estimate of the work of all entries that were applied, as the bytes of an ordinary log that take at least as long
+ * to replay. Only grows; not content. */
+uint64_t store_replay_bytes(const struct store *store);
 
 /* --- Observers ---------------------------------------------------------------------------------------------------- */
 

@@ -36,7 +36,7 @@ static void note_applied(struct replica *r, const struct wal_entry *entry)
     move_to(r, entry->index, entry->term);
     replica_digests_applied(r);
     replica_compaction_applied(r, entry->len);
-    replica_schedule_measure(r, false);
+    replica_schedule_applied(r);
     replica_take_applied(r);
     replica_replay_applied(r, entry->len);
 }

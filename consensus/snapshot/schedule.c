@@ -3,8 +3,10 @@
  * - The amount of log that was applied since the last snapshot has reached a threshold. This bounds what a restart has
  *   to replay. The threshold is at least the size of the last snapshot's file, so that large contents are not written
  *   again and again for little change.
+ * - The entries since then were small, but as much work as a log of that size, and as loading the content: SUNIONSTORE,
+ *   for example.
  * - The content has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
- * little to the log. A restart would build all of it, only to delete it again.
+ *   little to the log. A restart would build all of it, only to delete it again.
  * - The last snapshot is old enough.
  * - Disk space runs low. Only after a snapshot can a part of the log be dropped.
  *
@@ -56,14 +58,21 @@ static uint64_t log_bytes_bearable(const struct replica *r)
     return larger(space > file_bytes ? space - file_bytes : 0, larger(r->config.segment_bytes, file_bytes / 4));
 }
 
+/* Would a restart take much longer than the size of the log suggests, and than a new snapshot takes to load? */
+static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes_max)
+{
+    return s->newest.content_peak > s->content * SHRUNK_TIMES + SHRUNK_BYTES ||
+           s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
+}
+
 static uint64_t log_bytes_due(const struct replica *r)
 {
     const uint64_t configured = r->config.snapshots.log_bytes;
     const uint64_t due =
         smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
-    const bool has_shrunk = r->schedule.content_peak > r->schedule.content * SHRUNK_TIMES + SHRUNK_BYTES;
+    const bool is_slow = configured != 0 && restart_is_slow(&r->schedule, configured);
 
-    return has_shrunk && configured != 0 ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
+    return is_slow ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
 }
 
 /* A full disk takes only commands that free memory. They make the next snapshot smaller, but hardly add to the log. */
@@ -193,13 +202,32 @@ static void note_due(struct replica_schedule *s, bool due, uint64_t now_us)
     s->due = due;
 }
 
-void replica_schedule_measure(struct replica *r, bool is_cut)
+void replica_schedule_applied(struct replica *r)
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
     struct replica_schedule *s = &r->schedule;
 
     s->content = fsm != NULL && fsm->content_bytes != NULL ? fsm->content_bytes(fsm->ctx) : 0;
-    s->content_peak = is_cut ? s->content : larger(s->content_peak, s->content);
+    s->replay = fsm != NULL && fsm->replay_bytes != NULL ? fsm->replay_bytes(fsm->ctx) : 0;
+    s->newest.content_peak = larger(s->newest.content_peak, s->content);
+    s->next.content_peak = larger(s->next.content_peak, s->content);
+}
+
+static void note_cut(struct replica *r)
+{
+    replica_schedule_applied(r);
+    r->schedule.next = (struct restart_cost){.content_peak = r->schedule.content, .replay_from = r->schedule.replay};
+}
+
+void replica_schedule_taken(struct replica *r)
+{
+    r->schedule.newest = r->schedule.next;
+}
+
+void replica_schedule_loaded(struct replica *r)
+{
+    note_cut(r);
+    replica_schedule_taken(r);
 }
 
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
@@ -226,7 +254,7 @@ bool replica_schedule_may_begin(struct replica *r, uint64_t now_us)
     s->due = false;
     s->permit = s->permit == SNAPSHOT_PERMIT_OWN ? SNAPSHOT_PERMIT_FREE : s->permit;
     s->begun = true;
-    replica_schedule_measure(r, true);
+    note_cut(r);
     s->own_served = ++s->served;
     return true;
 }

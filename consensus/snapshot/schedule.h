@@ -13,23 +13,34 @@ struct peer_schedule {
     struct snapshot_claim claim; /* without the id */
 };
 
+/* What a restart from some snapshot would have to do. */
+struct restart_cost {
+    uint64_t content_peak; /* the most bytes of content since its cut */
+    uint64_t replay_from;  /* the state machine's replay_bytes at its cut */
+};
+
 struct replica_schedule {
     /* private */
-    enum snapshot_permit permit;    /* as the leader said, or this node as leader */
-    bool due;                       /* a snapshot is due, by the log's size or by age, and is not begun yet ... */
-    uint64_t due_us;                /* ... since this instant */
-    bool was_put_off;               /* ... and waits for another member's */
-    bool begun;                     /* one was begun, and no echo has said so yet */
-    uint64_t put_off, overdue;      /* how often, since the start */
-    uint64_t content, content_peak; /* bytes now, and the most since the last snapshot's cut */
+    enum snapshot_permit permit;      /* as the leader said, or this node as leader */
+    bool due;                         /* a snapshot is due, by the log's size or by age, and is not begun yet ... */
+    uint64_t due_us;                  /* ... since this instant */
+    bool was_put_off;                 /* ... and waits for another member's */
+    bool begun;                       /* one was begun, and no echo has said so yet */
+    uint64_t put_off, overdue;        /* how often, since the start */
+    uint64_t content, replay;         /* the state machine's content_bytes and replay_bytes */
+    struct restart_cost newest, next; /* from the newest snapshot, and from the one that was begun last */
     /* Leader. */
     uint64_t holder; /* of the permit, 0: nobody */
     uint64_t served, own_served;
     uint64_t lead_us; /* when it began to lead */
 };
 
-/* An entry was applied; or with `is_cut`, the content is that of the newest snapshot. */
-void replica_schedule_measure(struct replica *r, bool is_cut);
+/* An entry was applied. */
+void replica_schedule_applied(struct replica *r);
+/* The snapshot that was begun last is the newest now. */
+void replica_schedule_taken(struct replica *r);
+/* The content is that of the newest snapshot. */
+void replica_schedule_loaded(struct replica *r);
 /* Once per loop turn: shall a snapshot be begun? */
 bool replica_schedule_may_begin(struct replica *r, uint64_t now_us);
 void replica_schedule_info(const struct replica *r, struct replica_info *info);

@@ -300,6 +300,7 @@ static void conclude(struct replica *r, uint64_t now_us)
         return;
     }
     snapshot_dir_prune(r->snapshots.dir);
+    replica_schedule_taken(r);
     t->taken++;
     t->took_us = now_us - t->start_us;
     t->last_us = now_us;
@@ -352,7 +353,7 @@ void replica_take_turn_end(struct replica *r, uint64_t now_us)
 void replica_take_loaded(struct replica *r)
 {
     r->take.last_us = replica_now_us(r);
-    replica_schedule_measure(r, true);
+    replica_schedule_loaded(r);
 }
 
 bool replica_take_init(struct replica *r)

@@ -2,6 +2,8 @@
 
 /* So much is done between two looks at the work. */
 #define PIECE ((size_t)256 * 1024)
+/* Several times what ordinary writes cause: their cost shows in the size of the log already. */
+#define WORK_PER_LOG_BYTE 128u
 
 struct figures pause_figures(const struct store *store)
 {
@@ -51,6 +53,7 @@ bool pause_ask(struct store *store)
         store->work = PAUSE_EVERY;
         return false;
     }
+    store->applied_work += store->applying ? store->work : 0;
     store->work = 0;
     if (store->pause.ask == NULL) {
         return true;
@@ -66,6 +69,11 @@ bool pause_ask(struct store *store)
 void store_add_work(struct store *store, uint64_t bytes)
 {
     store->work += bytes;
+}
+
+uint64_t store_replay_bytes(const struct store *store)
+{
+    return store->applied_work / WORK_PER_LOG_BYTE;
 }
 
 void pause_copy_long(struct store *store, void *to, const void *from, size_t len)

@@ -89,6 +89,7 @@ struct store {
     /* Long work: see pause.h */
     struct store_pause pause;
     uint64_t work;         /* since the owner was last asked */
+    uint64_t applied_work; /* of all entries, up to then */
     bool applying;         /* an entry: nothing else may change the content, nor read it */
     struct figures before; /* that entry */
     /* The key whose large value is being changed, and its bytes before: see keyspace_value_bytes. */

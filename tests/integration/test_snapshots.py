@@ -54,6 +54,19 @@ def a_mass_expiry_makes_a_snapshot_due():
         expect_equal(node.call("GET", "stays"), b"v", "the key that is left")
 
 
+@test
+def short_commands_that_are_costly_to_replay_make_a_snapshot_due():
+    with Cluster(1, flags=["--snapshot-log-size", "1mb"]) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            client.write_all([("SET", "k%d" % i, "x" * 50) for i in range(5000)])
+            client.call("SADD", "set", *range(10000))
+            expect_equal((node.info()["snapshot_in_progress"], snapshots(node)), ("0", []), "snapshots of ordinary writes")
+            for _ in range(60):
+                client.call("SUNIONSTORE", "copy", "set")
+        wait_for(lambda: snapshots(node), what="a snapshot")
+
+
 def take(node):
     index, term, size = node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
     expect(size > 0 and term > 0, "a snapshot of %d bytes in term %d", size, term)

@@ -136,6 +136,58 @@ START_TEST(the_size_of_the_log_asks_for_one)
 }
 END_TEST
 
+static uint64_t content, replay;
+
+static uint64_t content_cb(void *ctx)
+{
+    (void)ctx;
+    return content;
+}
+
+static uint64_t replay_cb(void *ctx)
+{
+    (void)ctx;
+    return replay;
+}
+
+/* One more entry leads to these figures. Gives the number of snapshots so far. */
+static uint64_t snapshots_at(uint64_t content_mb, uint64_t replay_mb)
+{
+    snapshots.content_bytes = content_cb;
+    snapshots.replay_bytes = replay_cb;
+    config.snapshots.log_bytes = 10u << 20;
+    replica_snapshot_configure(replica, &config.snapshots);
+    content = content_mb << 20;
+    replay = replay_mb << 20;
+    write_entries(1);
+    turns(50);
+    return look().snapshots_taken;
+}
+
+START_TEST(work_above_the_log_size_and_the_content_asks_for_one)
+{
+    ck_assert_uint_eq(snapshots_at(1, 9), 0);
+    ck_assert_uint_eq(snapshots_at(1, 11), 1);
+    ck_assert_uint_eq(snapshots_at(100, 110), 1);
+    ck_assert_uint_eq(snapshots_at(100, 112), 2);
+    ck_assert_uint_eq(snapshots_at(100, 112), 2);
+}
+END_TEST
+
+START_TEST(shrunk_content_asks_for_one_until_one_succeeds)
+{
+    ck_assert_uint_eq(snapshots_at(100, 0), 0);
+    ck_assert_uint_eq(snapshots_at(25, 0), 0);
+    toy.overflow = true;
+    ck_assert_uint_eq(snapshots_at(1, 0), 0);
+    ck_assert_uint_eq(look().snapshots_failed, 1);
+    toy.overflow = false;
+    turns(6000);
+    ck_assert_uint_eq(look().snapshots_taken, 1);
+    ck_assert_uint_eq(snapshots_at(0, 0), 1);
+}
+END_TEST
+
 START_TEST(age_asks_for_one_if_anything_changed)
 {
     config.snapshots.age_s = 1;
@@ -556,6 +608,8 @@ int main(void)
     tcase_add_test(tcase, the_writer_holds_it_back);
     tcase_add_test(tcase, its_rate_is_kept);
     tcase_add_test(tcase, the_size_of_the_log_asks_for_one);
+    tcase_add_test(tcase, work_above_the_log_size_and_the_content_asks_for_one);
+    tcase_add_test(tcase, shrunk_content_asks_for_one_until_one_succeeds);
     tcase_add_test(tcase, age_asks_for_one_if_anything_changed);
     tcase_add_test(tcase, the_log_before_it_goes);
     tcase_add_test(tcase, what_is_kept_for_followers_stays);

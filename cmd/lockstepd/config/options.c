@@ -140,7 +140,8 @@ static const struct config_option options[] = {
      "larger entry comes."},
     {"snapshot-log-size", CONFIG_SIZE64, FIELD(snapshot_log_bytes), 0, 1024 * TIB, "256mb", CONFIG_NODE,
      "Take a snapshot when the log since the last one is larger than this, and larger than the last snapshot. Also "
-     "when the data has shrunk to a quarter, and by 16 MB. 0: sizes do not matter."},
+     "when a shorter log takes as long to replay, and when the data has shrunk to a quarter, and by 16 MB. 0: sizes do "
+     "not matter."},
     {"snapshot-age", CONFIG_NUMBER32, FIELD(snapshot_age_s), 0, YEAR_S, "3600", CONFIG_NODE,
      "Take a snapshot when the last one is this many seconds old and data has changed. 0: its age does not matter."},
     {"snapshot-rate", CONFIG_SIZE64, FIELD(snapshot_rate), 0, TIB, "48mb", CONFIG_NODE,

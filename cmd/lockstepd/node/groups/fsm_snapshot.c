@@ -188,6 +188,11 @@ static uint64_t content_bytes(void *ctx)
     return store_memory(((const struct fsm_snapshot *)ctx)->store);
 }
 
+static uint64_t replay_bytes(void *ctx)
+{
+    return store_replay_bytes(((const struct fsm_snapshot *)ctx)->store);
+}
+
 struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
 {
     return (struct replica_fsm_snapshots){.ctx = fsm,
@@ -196,6 +201,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .cut_pending = cut_pending,
                                           .cut_end = cut_end,
                                           .content_bytes = content_bytes,
+                                          .replay_bytes = replay_bytes,
                                           .load_begin = load_begin,
                                           .load_displace = load_displace,
                                           .load_feed = load_feed,
