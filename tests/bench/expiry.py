@@ -4,7 +4,7 @@ Redis's; the longest wait of another client meanwhile; and the time of a restart
 Parts: in "ttl" all keys have the same TTL, so they expire as fast as they were written. In "instant" they have the same
 deadline, as after EXPIREAT, and their names are numbers that count up. "shuffled" is the same with random names, which is
 Lockstep's worst case: keys of one deadline expire in the order of their names.
-The other client's commands count in the CPU time of all systems."""
+The other client's commands count in the CPU time of all systems, and Lockstep's snapshots in its own."""
 
 import json
 import os
@@ -60,6 +60,17 @@ def probe(client: Client) -> dict[str, float]:
     return longest
 
 
+def snapshots_s(system: Lockstep) -> float:
+    """Until the snapshots that the expiry has made due are written. A restart before that builds the old keys again."""
+    def are_idle() -> bool:
+        infos = [node.info("lockstep") for node in system.cluster.nodes]
+        return all(info["snapshot_in_progress"] == info["snapshot_put_off"] == "0" for info in infos)
+
+    began = time.monotonic()
+    wait_for(lambda: are_idle() and are_idle(), EXPIRY_S_MAX, "snapshots to end")  # the next begins one iteration later
+    return time.monotonic() - began
+
+
 def restart_s(system: Lockstep) -> float:
     """From the start of the killed nodes until a read is answered."""
     system.cluster.kill_all()
@@ -78,7 +89,10 @@ def measure(args: Any, system: System, part: str) -> dict[str, float]:
         client.call("CONFIG", "RESETSTAT")
         before_us = cpu_us(process)
         figures = probe(client)
-        figures.update(cpu_s=(cpu_us(process) - before_us) / 1e6, took_s=time.time() - first)
+        figures["took_s"] = time.time() - first
+    if isinstance(system, Lockstep):
+        figures["snapshot_s"] = snapshots_s(system)
+    figures["cpu_s"] = (cpu_us(process) - before_us) / 1e6
     if isinstance(system, Lockstep):
         figures["turn_cpu_ms"] = float(system.cluster.leader().info()["loop_stall_max_cpu_us"]) / 1000
         figures["restart_s"] = restart_s(system)
@@ -120,7 +134,8 @@ def run(args: Any, say: Callable[[str], None]) -> int:
     if args.expiry_keys <= 0 or args.expiry_nodes <= 0:
         raise RuntimeError("--expiry-keys and --expiry-nodes must be positive")
     columns = {"cpu_s": "CPU time, s", "took_s": "all gone, s", "read_ms": "longest read, ms",
-               "write_ms": "longest write, ms", "turn_cpu_ms": "longest iteration, CPU ms", "restart_s": "restart, s"}
+               "write_ms": "longest write, ms", "turn_cpu_ms": "longest iteration, CPU ms",
+               "snapshot_s": "then snapshots, s", "restart_s": "restart, s"}
     parts, systems = chosen(args.parts, list(PARTS), "--parts"), systems_of(args)
     if "valkey" not in systems:
         say("Valkey is left out, so the CPU time has no goal")
