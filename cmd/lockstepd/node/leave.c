@@ -1,6 +1,5 @@
 #include "cmd/lockstepd/node/leave.h"
 
-#define LEAVE_POLL_MS 2u
 /* Commands under way get at least this long to end, also with a short election timeout. */
 #define LEAVE_DRAIN_MS 1000u
 /* The longest time without commands that is waited for. A client that sends one meanwhile gets a refusal, which it can
@@ -63,11 +62,17 @@ static void transfer_all(struct leave *l)
     }
 }
 
+/* If no further command comes. */
+static uint64_t quiet_at_ms(const struct leave *l)
+{
+    const uint64_t heartbeat_ms = node_config(l->node)->heartbeat_ms;
+
+    return l->quiet_since_ms + (heartbeat_ms < LEAVE_QUIET_MS_MAX ? heartbeat_ms : LEAVE_QUIET_MS_MAX);
+}
+
 /* No command is under way, and none has come from clients or other nodes for a while. */
 static bool is_quiet(struct leave *l, uint64_t now_ms)
 {
-    const uint64_t heartbeat_ms = node_config(l->node)->heartbeat_ms;
-    const uint64_t quiet_ms = heartbeat_ms < LEAVE_QUIET_MS_MAX ? heartbeat_ms : LEAVE_QUIET_MS_MAX;
     uint64_t commands = 0, outstanding = 0;
 
     for (unsigned i = 0; i < node_groups(l->node); i++) {
@@ -81,17 +86,15 @@ static bool is_quiet(struct leave *l, uint64_t now_ms)
         l->seen = commands;
         l->quiet_since_ms = now_ms;
     }
-    return now_ms - l->quiet_since_ms >= quiet_ms && outstanding == 0;
+    return now_ms >= quiet_at_ms(l) && outstanding == 0;
 }
 
-static void timer_cb(uv_timer_t *timer)
+/* True: both stages are over. */
+static bool advance(struct leave *l, uint64_t now_ms)
 {
-    struct leave *l = timer->data;
-    const uint64_t now_ms = uv_now(timer->loop);
-
     if (!l->draining) {
         if (transfers_pending(l, now_ms)) {
-            return;
+            return false;
         }
         l->draining = true;
         l->quiet_since_ms = now_ms;
@@ -101,11 +104,27 @@ static void timer_cb(uv_timer_t *timer)
         }
     }
     transfer_all(l);
-    if ((!is_quiet(l, now_ms) && now_ms < l->deadline_ms) || transfers_pending(l, now_ms)) {
+    return (is_quiet(l, now_ms) || now_ms >= l->deadline_ms) && !transfers_pending(l, now_ms);
+}
+
+static void timer_cb(uv_timer_t *timer)
+{
+    (void)timer; /* turn_cb follows */
+}
+
+static void turn_cb(uv_prepare_t *turn)
+{
+    struct leave *l = turn->data;
+    const uint64_t now_ms = uv_now(turn->loop);
+
+    if (advance(l, now_ms)) {
+        uv_close((uv_handle_t *)&l->turn, NULL);
+        uv_close((uv_handle_t *)&l->timer, NULL);
+        l->left(l->ctx);
         return;
     }
-    uv_close((uv_handle_t *)timer, NULL);
-    l->left(l->ctx);
+    const bool waits_for_quiet = l->draining && quiet_at_ms(l) > now_ms && quiet_at_ms(l) < l->deadline_ms;
+    (void)uv_timer_start(&l->timer, timer_cb, (waits_for_quiet ? quiet_at_ms(l) : l->deadline_ms) - now_ms, 0);
 }
 
 void leave_begin(struct leave *l, uv_loop_t *loop, struct node *node, void (*left)(void *ctx), void *ctx)
@@ -114,6 +133,7 @@ void leave_begin(struct leave *l, uv_loop_t *loop, struct node *node, void (*lef
     l->deadline_ms = uv_now(loop) + 2 * timeout_ms(l);
     transfer_all(l);
     (void)uv_timer_init(loop, &l->timer);
-    l->timer.data = l;
-    (void)uv_timer_start(&l->timer, timer_cb, 0, LEAVE_POLL_MS);
+    (void)uv_prepare_init(loop, &l->turn);
+    l->turn.data = l;
+    (void)uv_prepare_start(&l->turn, turn_cb);
 }

@@ -5,7 +5,8 @@
  *    have sent a command for the time of a heartbeat. By then the other nodes know the new leader, and the clients use
  *    other nodes. If this node becomes the leader of a group again, it transfers leadership again.
  *
- * Each stage takes a bounded time. Owns one timer. Loop thread only. */
+ * Each stage takes a bounded time. Progress is checked once in each loop iteration, and a timer wakes the loop at the
+ * next deadline. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_LEAVE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_LEAVE_H
 
@@ -17,6 +18,7 @@
 struct leave {
     /* private */
     struct node *node;
+    uv_prepare_t turn;
     uv_timer_t timer;
     uint64_t deadline_ms;    /* of this stage, uv_now scale */
     uint64_t to[GROUPS_MAX]; /* the nodes that become the leaders of the groups; 0: no transfer */
