@@ -58,11 +58,15 @@ static uint64_t log_bytes_bearable(const struct replica *r)
     return larger(space > file_bytes ? space - file_bytes : 0, larger(r->config.segment_bytes, file_bytes / 4));
 }
 
+static bool has_shrunk(const struct replica_schedule *s, const struct restart_cost *since)
+{
+    return since->content_peak > s->content * SHRUNK_TIMES + SHRUNK_BYTES;
+}
+
 /* Would a restart take much longer than the size of the log suggests, and than a new snapshot takes to load? */
 static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes_max)
 {
-    return s->newest.content_peak > s->content * SHRUNK_TIMES + SHRUNK_BYTES ||
-           s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
+    return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
 }
 
 static uint64_t log_bytes_due(const struct replica *r)
@@ -93,7 +97,8 @@ static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
         r->snapshots.configuration.index == 0 || replica_is_fenced(r) || replica_lacks_content(r)) {
         return (struct snapshot_need){0};
     }
-    if (now_us < replica_take_retry_us(r)) {
+    /* A mass expiry can outrun a snapshot. The next one is much smaller, and need not wait. */
+    if (now_us < replica_take_retry_us(r) && !has_shrunk(&r->schedule, &r->schedule.next)) {
         return (struct snapshot_need){.asked = replica_take_is_asked_for(r)};
     }
     return (struct snapshot_need){.asked = replica_take_is_asked_for(r),

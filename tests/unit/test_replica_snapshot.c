@@ -188,6 +188,17 @@ START_TEST(shrunk_content_asks_for_one_until_one_succeeds)
 }
 END_TEST
 
+START_TEST(content_that_shrinks_further_ends_the_pause_after_a_failure)
+{
+    ck_assert_uint_eq(snapshots_at(1000, 0), 0);
+    toy.overflow = true;
+    ck_assert_uint_eq(snapshots_at(200, 0), 0);
+    toy.overflow = false;
+    ck_assert_uint_eq(snapshots_at(100, 0), 0);
+    ck_assert_uint_eq(snapshots_at(40, 0), 1);
+}
+END_TEST
+
 START_TEST(age_asks_for_one_if_anything_changed)
 {
     config.snapshots.age_s = 1;
@@ -608,6 +619,7 @@ int main(void)
     tcase_add_test(tcase, the_writer_holds_it_back);
     tcase_add_test(tcase, its_rate_is_kept);
     tcase_add_test(tcase, the_size_of_the_log_asks_for_one);
+    tcase_add_test(tcase, content_that_shrinks_further_ends_the_pause_after_a_failure);
     tcase_add_test(tcase, work_above_the_log_size_and_the_content_asks_for_one);
     tcase_add_test(tcase, shrunk_content_asks_for_one_until_one_succeeds);
     tcase_add_test(tcase, age_asks_for_one_if_anything_changed);
