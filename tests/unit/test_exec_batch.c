@@ -85,7 +85,7 @@ static void teardown(void)
 {
     while (fake.first < fake.n) {
         fake_commit(ex);
-        mem_env_advance(mem, GATHER_US);
+        mem_env_advance(mem, GATHER_RETURN_US);
         executor_turn_end(ex);
     }
     executor_free(ex);
@@ -223,7 +223,7 @@ START_TEST(clients_that_stay_away_are_not_waited_for_long)
     set_many(5);
     ck_assert_uint_eq(fake.n, 1);
     ck_assert(ex->writes.gather_armed);
-    mem_env_advance(mem, GATHER_US);
+    mem_env_advance(mem, GATHER_RETURN_US);
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 2);
     set_many(11);
@@ -234,7 +234,7 @@ START_TEST(clients_that_stay_away_are_not_waited_for_long)
     fake_commit(ex);
     executor_turn_end(ex); /* it is tried again */
     ck_assert_uint_eq(fake.n, 3);
-    mem_env_advance(mem, GATHER_US);
+    mem_env_advance(mem, GATHER_RETURN_US);
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 4);
 }
@@ -249,12 +249,12 @@ START_TEST(a_varying_crowd_is_not_waited_for)
     fake_commit(ex); /* of eighteen now */
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 2);
-    mem_env_advance(mem, GATHER_US);
+    mem_env_advance(mem, GATHER_RETURN_US);
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 3);
     fake_commit(ex); /* of four */
     executor_turn_end(ex);
-    mem_env_advance(mem, GATHER_US);
+    mem_env_advance(mem, GATHER_RETURN_US);
     set_many(2);
     ck_assert_uint_eq(fake.n, 4);
     fake_commit(ex); /* of two */
@@ -268,9 +268,9 @@ END_TEST
 START_TEST(clients_are_waited_for_from_their_answer_on)
 {
     set_many(16);
-    mem_env_advance(mem, 2 * GATHER_US);
+    mem_env_advance(mem, 2 * GATHER_RETURN_US);
     fake_commit(ex);
-    mem_env_advance(mem, GATHER_US - 1);
+    mem_env_advance(mem, GATHER_RETURN_US - 1);
     set_many(5);
     ck_assert_uint_eq(fake.n, 1);
     set_many(11);
@@ -291,6 +291,22 @@ START_TEST(commands_that_do_not_depend_on_answers_are_not_waited_for)
 }
 END_TEST
 
+START_TEST(entries_that_are_slow_are_not_waited_for_again)
+{
+    struct gather gather;
+
+    gather_init(&gather);
+    gather_proposed(&gather, 10, 0);
+    gather_applied(&gather, 10, 10, 0);
+    gather_proposed(&gather, 10, 0);
+    ck_assert(!gather_is_over(&gather, 10, GATHER_RETURN_US - 1));
+    ck_assert(gather_is_over(&gather, 10, GATHER_RETURN_US));
+    gather_proposed(&gather, 10, GATHER_RETURN_US);
+    ck_assert(!gather_is_over(&gather, 10, GATHER_RETURN_US + GATHER_US - 1));
+    ck_assert(gather_is_over(&gather, 10, GATHER_RETURN_US + GATHER_US));
+}
+END_TEST
+
 START_TEST(a_large_batch_waits_for_nobody)
 {
     struct gather gather;
@@ -306,7 +322,7 @@ END_TEST
 START_TEST(after_a_pause_nobody_is_waited_for)
 {
     sixteen_answered();
-    mem_env_advance(mem, GATHER_US);
+    mem_env_advance(mem, GATHER_RETURN_US);
     set_many(1);
     ck_assert_uint_eq(fake.n, 2);
 }
@@ -380,6 +396,7 @@ int main(void)
     tcase_add_test(tcase, a_varying_crowd_is_not_waited_for);
     tcase_add_test(tcase, clients_are_waited_for_from_their_answer_on);
     tcase_add_test(tcase, commands_that_do_not_depend_on_answers_are_not_waited_for);
+    tcase_add_test(tcase, entries_that_are_slow_are_not_waited_for_again);
     tcase_add_test(tcase, a_large_batch_waits_for_nobody);
     tcase_add_test(tcase, after_a_pause_nobody_is_waited_for);
     tcase_add_test(tcase, few_clients_are_not_waited_for);

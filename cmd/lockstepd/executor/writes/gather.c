@@ -18,11 +18,11 @@ static bool is_enough(const struct gather *g, unsigned count)
     return most_are_back(g, count) || count >= GATHER_RETURN_MAX;
 }
 
-/* Nothing is in flight, but the clients that were just answered should be back soon. That holds where the number of
- * commands at once is steady; it varies where clients come and go, or send when they please. */
-static bool should_await_return(const struct gather *g, unsigned count)
+/* Will the clients that get an answer be back soon? That holds where the number of commands at once is steady; it
+ * varies where clients come and go, or send when they please. */
+static bool expects_return(const struct gather *g)
 {
-    return g->expected >= GATHER_RETURN_MIN && g->pause == 0 && most_are_back(g, g->at_once) && !is_enough(g, count);
+    return g->expected >= GATHER_RETURN_MIN && g->pause == 0 && most_are_back(g, g->at_once);
 }
 
 bool gather_is_over(struct gather *g, unsigned count, uint64_t now_us)
@@ -30,18 +30,17 @@ bool gather_is_over(struct gather *g, unsigned count, uint64_t now_us)
     if (g->entries == 1 && g->proposed_commands <= 1) {
         return true;
     }
-    if (g->entries == 0) {
-        if (count == 0 || !should_await_return(g, count)) {
-            return true;
-        }
-        g->awaits_return = g->awaits_return || now_us < gather_until_us(g);
+    if (count > 0 && expects_return(g) && !is_enough(g, count)) {
+        g->awaits_return = g->awaits_return || now_us < g->since_us + GATHER_RETURN_US;
+    } else if (g->entries == 0) {
+        return true;
     }
     return now_us >= gather_until_us(g);
 }
 
 uint64_t gather_until_us(const struct gather *g)
 {
-    return g->since_us + GATHER_US;
+    return g->since_us + (g->awaits_return ? GATHER_RETURN_US : GATHER_US);
 }
 
 static void back_off(struct gather *g)
@@ -88,7 +87,7 @@ void gather_applied(struct gather *g, unsigned count, unsigned open_count, uint6
     if (g->has_awaited && at_once > g->expected + g->expected / 8) {
         back_off(g);
     } else if (g->has_awaited) {
-        g->pause_next = 1;
+        g->pause_next -= g->pause_next / 2;
     }
     if (g->entries == 1) {
         g->since_us = now_us;

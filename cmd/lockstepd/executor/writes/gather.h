@@ -8,17 +8,18 @@
  *   waiting saves nothing.
  * - The entry in flight holds a single command. Then there are few clients, and enough processor time.
  *
- * Clients that wait for each answer tend to split into two groups, whose commands go into every other entry. After an
- * entry is applied, the next one therefore waits for the clients that were just answered, for at most GATHER_US. The
- * next entries don't wait if that was in vain: most of these clients have sent nothing in that time, or more commands
- * follow than there were clients, so that they don't depend on the answers. */
+ * Clients that wait for each answer tend to split into two groups, whose commands go into every other entry. So if the
+ * number of commands at once is steady, a batch waits for the other clients: up to GATHER_RETURN_US until their entry
+ * is applied, and as long again for their next commands. The next batches don't wait if that was in vain: the time ran
+ * out, or more commands followed than there were clients, so that they don't depend on the answers. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_GATHER_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define GATHER_US 1000u
+#define GATHER_US 500u
+#define GATHER_RETURN_US 1000u
 /* An entry waits for returning clients only if there were at least this many commands at once lately. */
 #define GATHER_RETURN_MIN 8u
 /* A batch of so many commands waits for no further clients: the entry's own cost is a small part of theirs. */
@@ -36,8 +37,8 @@ struct gather {
     unsigned proposed_commands; /* of that entry */
     unsigned at_once;           /* commands in flight and in the open batch when an entry was last applied ... */
     unsigned expected;          /* ... and the most of that lately */
-    bool awaits_return;         /* the open batch waits for clients that were just answered */
-    bool has_awaited;           /* the oldest entry in flight has waited, and they came */
+    bool awaits_return;         /* the open batch waits for the other clients */
+    bool has_awaited;           /* an entry in flight has waited, and they came */
     unsigned pause;             /* entries that don't wait for them */
     unsigned pause_next;        /* the same, after the next disappointment */
 };
