@@ -4,15 +4,21 @@ and measures memory and failover; report.py presents the results."""
 import collections
 import concurrent.futures
 import contextlib
+import copy
 import itertools
+import json
 import os
 import shutil
+import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
+import expiry
 import loads
+import memory_limit
 import report
 import systems
 import values
@@ -134,6 +140,28 @@ def measure_failover(args: Any) -> dict[str, list[dict[str, int]]]:
     return result
 
 
+# --- Scenarios that are parts, too ------------------------------------------------------------------------------------
+
+
+def figures_of(scenario: Any, args: Any) -> Any:
+    """What a scenario writes with --json. Its own tables count as progress."""
+    with tempfile.NamedTemporaryFile(dir=args.dir) as file, contextlib.redirect_stdout(sys.stderr):
+        own = copy.copy(args)
+        own.parts, own.baseline, own.json = "", None, file.name
+        scenario.run(own, say)
+        return json.load(file, parse_float=lambda text: float(f"{float(text):.4g}"))
+
+
+def measure_memory_limit(args: Any) -> dict[str, Any]:
+    return figures_of(memory_limit, args) | {"limit_mb": args.memory_mb}
+
+
+def measure_expiry(args: Any) -> dict[str, Any]:
+    cases = figures_of(expiry, args)
+    return {"keys": args.expiry_keys, "cases": cases,
+            "missed": {case: expiry.misses_of(by_system) for case, by_system in cases.items()}}
+
+
 # --- All parts --------------------------------------------------------------------------------------------------------
 
 
@@ -141,8 +169,9 @@ def peers(args: Any) -> dict[str, str]:
     return {name: path for name, path in (("valkey", args.valkey), ("redis", args.redis)) if path}
 
 
-PARTS = {"loads": loads.measure_loads, "threads": loads.measure_threads, "tail": loads.measure_tail,
-         "memory": measure_memory, "failover": measure_failover}
+MAIN_PARTS = {"loads": loads.measure_loads, "threads": loads.measure_threads, "tail": loads.measure_tail,
+              "memory": measure_memory, "failover": measure_failover}
+PARTS = MAIN_PARTS | {"memory-limit": measure_memory_limit, "expiry": measure_expiry}  # these take many minutes
 
 
 def conditions(args: Any) -> dict[str, Any]:
@@ -153,9 +182,10 @@ def conditions(args: Any) -> dict[str, Any]:
 
 
 def run(args: Any) -> int:
-    parts = args.parts.split(",") if args.parts else list(PARTS)
+    named = args.parts.split(",") if args.parts else PARTS if args.report else MAIN_PARTS
+    parts = [part for name in named for part in (MAIN_PARTS if name == "main" else [name])]
     if not set(parts) <= set(PARTS):
-        raise RuntimeError(f"--parts takes a list of: {', '.join(PARTS)}")
+        raise RuntimeError(f"--parts takes a list of: main, {', '.join(PARTS)}")
     args.valkey = systems.find_peer("valkey", args.valkey, required=args.report)
     args.redis = systems.find_peer("redis", args.redis, required=args.report)
     if file_system(args.dir) in ("tmpfs", "ramfs"):

@@ -175,5 +175,5 @@ def run(args: Any, say: Callable[[str], None]) -> int:
     print("\n" + "\n".join(f"{'met' if met else 'MISSED'}: {goal}" for goal, met in goals.items()))
     if args.json:
         with open(args.json, "w") as file:
-            json.dump({"limited_by": how, "maxmemory": limit, "steps": steps}, file, indent=1)
+            json.dump({"limited_by": how, "maxmemory": limit, "steps": steps, "goals": goals}, file, indent=1)
     return 0 if all(goals.values()) else 1

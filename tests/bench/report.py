@@ -9,6 +9,7 @@ between `<!-- measured: NAME -->` and `<!-- end -->`. --check changes nothing, a
 import json
 import re
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -22,6 +23,7 @@ PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
 GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
 PEERS = ("valkey", "redis")
 BUSY_MAX = 0.15
+LOAD_PARTS = ("loads", "threads", "tail")
 NOT_MEASURED = "Not measured yet.\n"
 
 # The goals. All are upper bounds.
@@ -111,20 +113,28 @@ def busy_warning(data: Data) -> str:
 
 def conditions(data: Data) -> str:
     """A line names its parts if it does not hold for all."""
-    lines: dict[str, list[str]] = {}
-    for part, each in data["conditions"].items():
-        machine, settings = each["machine"], each["settings"]
-        versions = ", ".join(f"{name_of(data, name).split()[0]} {version}" for name, version in each["versions"].items())
-        for line in (f"Machine: {machine['cores']} cores ({machine['cpu']}), Linux {machine['kernel']}, "
-                     f"{machine['file_system']}", f"Versions: {versions}",
-                     f"Rounds: {settings['rounds']}, with {settings['seconds']:g} s for each GET and SET load and half that "
-                     f"for the others, on {settings['keys']:,} keys"):
-            lines.setdefault(line, []).append(part)
-    sync_us = median(machine["sync_us"] for machine in of_parts(data, "machine"))
-    repeated = sum(run["attempts"] - 1 for part in ("loads", "threads", "tail") for runs in data.get(part, {}).values()
-                   for rounds in runs.values() for run in rounds)
-    return ("".join(f"- {line}" + f" ({', '.join(parts)})" * (len(parts) < len(data["conditions"])) + ".\n"
-                    for line, parts in lines.items())
+    def lines(template: Callable[[Data], str], parts: list[str]) -> str:
+        said: dict[str, list[str]] = {}
+        for part in parts:
+            said.setdefault(template(data["conditions"][part]), []).append(part)
+        return "".join(f"- {line}" + f" ({', '.join(some)})" * (len(said) > 1) + ".\n" for line, some in said.items())
+
+    def machine(each: Data) -> str:
+        return "Machine: {cores} cores ({cpu}), Linux {kernel}, {file_system}".format(**each["machine"])
+
+    def versions(each: Data) -> str:
+        return "Versions: " + ", ".join(f"{name_of(data, name).split()[0]} {version}"
+                                        for name, version in each["versions"].items())
+
+    def rounds(each: Data) -> str:
+        return ("Rounds: {rounds}, with {seconds:g} s for each GET and SET load and half that for the others, "
+                "on {keys:,} keys".format(**each["settings"]))
+
+    parts = list(data["conditions"])
+    sync_us = median(each["sync_us"] for each in of_parts(data, "machine"))
+    repeated = sum(run["attempts"] - 1 for part in LOAD_PARTS for runs in data.get(part, {}).values()
+                   for each in runs.values() for run in each)
+    return (lines(machine, parts) + lines(versions, parts) + lines(rounds, [part for part in parts if part in LOAD_PARTS])
             + f"- A synced write of 4 KiB takes {sync_us:.0f} µs.\n"
             + f"- Runs repeated after an election or an error: {repeated}.\n" * bool(repeated) + busy_warning(data))
 
@@ -209,6 +219,34 @@ def memory(data: Data) -> str:
                   for title, sizes in data["memory"].items()])
 
 
+def memory_limit(data: Data) -> str:
+    if "memory-limit" not in data:
+        return ""
+    run = data["memory-limit"]
+    return (f"The limit is {run['limit_mb']:,} MB, set by {run['limited_by']}. The default `maxmemory` is then "
+            f"{run['maxmemory'] >> 20:,} MB.\n\n"
+            + table(["after", "seconds", "data, MB", "RSS, MB", "peak RSS, MB"],
+                    [[step["step"], f"{step['seconds']:.0f}", *(f"{step[size] >> 20:,}" for size in ("data", "rss", "peak"))]
+                     for step in run["steps"]])
+            + "\n" + "".join(f"- {'Met' if is_met else '**Missed**'}: {goal}.\n" for goal, is_met in run["goals"].items()))
+
+
+def expiry(data: Data) -> str:
+    if "expiry" not in data:
+        return ""
+
+    def row(case: str, by_system: Data) -> list[str]:
+        ours, missed = by_system["lockstep"], data["expiry"]["missed"][case]
+        cpu_ratios = ([ours["cpu_s"] / by_system[peer]["cpu_s"]] if peer in by_system else [] for peer in PEERS)
+        return [case, *(cell(ratio, False) for ratio in cpu_ratios),
+                number(ours["cpu_s"]), number(max(ours["read_ms"], ours["write_ms"])), number(ours["restart_s"]),
+                f"**missed**: {', '.join(missed)}" if missed else "met"]
+
+    return table([f"{data['expiry']['keys']:,} keys", *beside_peers(data), "CPU time, s", "longest wait, ms", "restart, s",
+                  "goals"], [row(case, by_system) for case, by_system in data["expiry"]["cases"].items()
+                             if "lockstep" in by_system])
+
+
 def failover(data: Data) -> str:
     return table(["fault", "times", "median pause, ms", "longest, ms", "errors", "lost or doubled writes"],
                  [[title, str(len(runs)), f"{median(run['pause_ms'] for run in runs):.0f}",
@@ -249,7 +287,8 @@ SECTIONS = {conditions: "Conditions", throughput: "Throughput", durability: "Thr
             threads: f"I/O threads. Goals: {EXECUTING_US_GOALS[GET]:g} µs per GET, {EXECUTING_US_GOALS[SET]:g} µs per SET, "
                      f"{ALL_THREADS_GOAL:g} times one thread",
             latency: f"Latency in ms, median / p99. Goal with the logs in memory: {P99_GOAL:g} times Valkey's p99",
-            memory: "Memory", failover: "Failover", baseline: "Beside the baseline"}
+            memory: "Memory", memory_limit: "A full node", expiry: "Mass expiry", failover: "Failover",
+            baseline: "Beside the baseline"}
 
 
 def text(data: Data) -> str:

@@ -79,7 +79,8 @@ def arguments():
     parser.add_argument("--expiry-nodes", type=int, default=1, help="nodes of Lockstep there (default 1)")
     parser.add_argument("--memory-mb", type=int, default=2048, help="the node's limit in memory-limit (default 2048)")
     parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
-    parser.add_argument("--parts", default="", help="comma list; of compare: loads threads tail memory failover; "
+    parser.add_argument("--parts", default="", help="comma list; of compare: main (loads threads tail memory failover) "
+                        "memory-limit expiry (default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
@@ -102,8 +103,9 @@ def arguments():
             setattr(args, name, default)
         elif getattr(args, name) <= 0:
             parser.error("--%s must be positive" % name)
-    if args.report and (not comparing or args.only or args.systems or args.flag):
-        parser.error("--report is the comparison with default options: leave out --scenario, --only, --systems and --flag")
+    if args.report and (not comparing or args.only or args.systems or args.flag or args.expiry_nodes != 1):
+        parser.error("--report is the comparison with default options: leave out --scenario, --only, --systems, "
+                     "--flag and --expiry-nodes")
     args.dir = os.path.abspath(args.dir)
     return args
 
