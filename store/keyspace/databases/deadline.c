@@ -45,7 +45,7 @@ static inline unsigned winner_of(const struct deadline_group *group, unsigned no
 
 static inline bool sooner(const struct deadline *a, const struct deadline *b)
 {
-    if (a->at_ms != b->at_ms || a->key == NULL) {
+    if (a->at_ms != b->at_ms || a->key == NULL || b->key == NULL) {
         return a->at_ms < b->at_ms;
     }
     struct key_view x;
