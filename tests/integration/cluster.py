@@ -554,7 +554,10 @@ class Cluster:
         """ports: 2*size of them, clients' first; default: taken from the range. regions: of the nodes, one after the
         other, and from the first again."""
         self.binary = binary or lockstepd_path()
-        self.flags = ([] if binary else os.environ.get("LOCKSTEP_TEST_FLAGS", "").split()) + list(flags)
+        self.flags = list(flags)
+        more = os.environ.get("LOCKSTEP_TEST_FLAGS", "").split()
+        if not binary and not any(flag in self.flags for flag in more if flag.startswith("--")):
+            self.flags += more
         self.keep = keep
         self.ports = list(ports) if ports else free_ports(2 * size)
         self.own_ports = not ports

@@ -193,7 +193,7 @@ def clients_learn_the_topology_without_a_leader():
     clients read when they connect have a value."""
     with Cluster(3) as cluster:
         leader, survivor = cluster.leader(), cluster.followers()[0]
-        for node in cluster.nodes:
+        for node in [*cluster.followers(), leader]:  # the leader last, or the others could elect a new one
             if node is not survivor:
                 node.kill()
         wait_for(lambda: survivor.status()["leader"] == 0, what="the survivor to lose its leader")
