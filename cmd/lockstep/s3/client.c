@@ -16,7 +16,7 @@
 #define PAUSE_MS 200u /* before the second attempt; doubles each time */
 
 struct s3 {
-    const struct s3_name *name;
+    struct s3_name name;
     const char *endpoint; /* NULL: Amazon's */
     const char *region;
     const char *token; /* NULL: none */
@@ -60,7 +60,7 @@ struct s3 *s3_new(const struct s3_name *name, char error[S3_ERROR_MAX])
         free(s3);
         return NULL;
     }
-    s3->name = name;
+    s3->name = *name;
     s3->endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
     s3->region = variable("AWS_REGION", "AWS_DEFAULT_REGION");
     s3->region = s3->region != NULL ? s3->region : "us-east-1";
@@ -310,7 +310,7 @@ bool s3_try(struct s3 *s3, struct s3_request *r)
     r->etag[0] = r->region[0] = r->text[0] = '\0';
     r->text_len = 0;
     struct curl_slist *headers = headers_of(s3, r);
-    if (headers == NULL || !s3_url(s3->name, s3->endpoint, s3->region, r->query != NULL ? r->query : "", url)) {
+    if (headers == NULL || !s3_url(&s3->name, s3->endpoint, s3->region, r->query != NULL ? r->query : "", url)) {
         (void)snprintf(s3->error, sizeof s3->error, headers == NULL ? "out of memory" : "the name is too long");
         curl_slist_free_all(headers);
         return false;

@@ -37,7 +37,7 @@ struct s3_request {
     char region[64]; /* of the bucket; "": not told */
 };
 
-/* Reads the environment. NULL: `error` says what is missing. The name is borrowed. */
+/* Reads the environment. NULL: `error` says what is missing. The name is copied. */
 struct s3 *s3_new(const struct s3_name *name, char error[S3_ERROR_MAX]);
 void s3_free(struct s3 *s3); /* NULL is fine */
 
