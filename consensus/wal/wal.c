@@ -179,10 +179,10 @@ static void close_clean(struct wal *wal)
 
 void wal_close(struct wal *wal)
 {
-    wal_set_awaited(wal, true);
     if (wal == NULL) {
         return;
     }
+    wal_set_awaited(wal, true);
     close_clean(wal);
     wal->closing = true;
     wal->env->ops->timer_fini(wal->env, &wal->idle_timer);

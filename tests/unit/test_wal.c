@@ -498,6 +498,12 @@ START_TEST(a_failed_creation_is_reported)
 }
 END_TEST
 
+START_TEST(closing_null_does_nothing)
+{
+    wal_close(NULL);
+}
+END_TEST
+
 START_TEST(closing_with_requests_in_flight_frees_everything_once_they_are_cancelled)
 {
     struct fix fix;
@@ -592,6 +598,7 @@ int main(void)
     tcase_add_test(cases, opening_an_empty_directory_on_a_full_disk_says_so);
     tcase_add_test(cases, a_failed_write_is_reported_once_and_ends_the_log);
     tcase_add_test(cases, a_failed_creation_is_reported);
+    tcase_add_test(cases, closing_null_does_nothing);
     tcase_add_test(cases, closing_with_requests_in_flight_frees_everything_once_they_are_cancelled);
     tcase_add_test(cases, a_cancelled_write_is_no_failure);
     tcase_add_test(cases, an_idle_log_writes_one_mark_and_then_rests);
