@@ -133,6 +133,37 @@ START_TEST(the_key_that_expires_first_goes_first)
 }
 END_TEST
 
+/* With _i == 1, the hashes are enough to hide the other keys from a search. */
+START_TEST(deadlines_of_fields_do_not_make_a_hash_go_sooner)
+{
+    enum { STRINGS = 1000 };
+    const unsigned hashes = _i == 0 ? 1 : 500;
+    store_set_policy(one.store, STORE_VOLATILE_TTL);
+    for (unsigned i = STRINGS; i < STRINGS + hashes; i++) {
+        ck_assert_str_eq(ask("HSET h%u f v g w", i), ":2");
+        ck_assert_str_eq(ask("EXPIRE h%u 31536000", i), ":1");
+        ck_assert_ptr_nonnull(strstr(ask("HEXPIRE h%u 60 FIELDS 1 f", i), ":1"));
+    }
+    for (unsigned i = 0; i < STRINGS; i++) {
+        (void)ask("SET k%u v EX 300", i);
+    }
+    for (unsigned i = 0; i < 100; i++) {
+        ck_assert_uint_lt(evict(), STRINGS);
+    }
+}
+END_TEST
+
+START_TEST(a_hash_with_deadlines_of_fields_goes_by_its_own)
+{
+    store_set_policy(one.store, STORE_VOLATILE_TTL);
+    (void)probe_script(&one, "HSETEX h1 EX 5 FIELDS 1 f v; EXPIRE h1 10; SET k2 v EX 20; "
+                             "HSETEX h3 EX 1 FIELDS 1 f v; EXPIRE h3 30");
+    ck_assert_uint_eq(evict(), 1);
+    ck_assert_uint_eq(evict(), 2);
+    ck_assert_uint_eq(evict(), 3);
+}
+END_TEST
+
 /* Keys are written in the order of their deadlines, or scattered; with _i >= 2, every 20th is a lock that ends sooner.
  */
 START_TEST(victims_that_wait_together_are_among_those_that_expire_first)
@@ -247,6 +278,8 @@ int main(void)
     tcase_add_loop_test(tests, of_keys_with_a_deadline_those_that_are_used_stay, 0, 2);
     tcase_add_loop_test(tests, volatile_policies_leave_other_keys_alone, 0, 4);
     tcase_add_test(tests, the_key_that_expires_first_goes_first);
+    tcase_add_loop_test(tests, deadlines_of_fields_do_not_make_a_hash_go_sooner, 0, 2);
+    tcase_add_test(tests, a_hash_with_deadlines_of_fields_goes_by_its_own);
     tcase_add_loop_test(tests, victims_that_wait_together_are_among_those_that_expire_first, 0, 4);
     tcase_add_test(tests, object_freq_tells_how_often);
     tcase_add_test(tests, without_a_policy_nothing_goes);

@@ -190,13 +190,19 @@ static void consider_cb(void *ctx, struct key *key)
     consider(ctx, key);
 }
 
+/* Some keys lead the queue though others are better victims: those that stay, and hashes with a field that expires
+ * before they do. Many of them can hide the best ones from a search, so samples are taken as well. */
 static bool suits_cb(void *ctx, const struct key *key)
 {
     struct choice *choice = ctx;
-    const bool may_go = if_volatile(key) != NULL && !stays(key);
-    consider(choice, may_go ? key : NULL);
-    choice->wanted = may_go ? choice->wanted : SAMPLES; /* many keys that stay can hide the best ones from a search */
-    return may_go && !is_chosen(choice->store, key);
+    const unsigned found = choice->found;
+    consider(choice, if_volatile(key));
+    if (stays(key) || mutation_due_ms(key) != key_deadline_get(key)) {
+        choice->found = found;
+        choice->wanted = SAMPLES;
+        return false;
+    }
+    return !is_chosen(choice->store, key);
 }
 
 /* Consider keys that expire soon. */
