@@ -27,6 +27,8 @@
 struct group {
     uint8_t uuid[16];
     const char *name;
+    struct store *store; /* NULL: fake_store */
+    bool lacks_content;
 };
 static struct group fake_groups[FAKE_GROUPS_MAX];
 static unsigned fake_n_groups = 1;
@@ -465,8 +467,7 @@ struct env *group_env(struct group *group)
 }
 struct store *group_store(struct group *group)
 {
-    (void)group;
-    return fake_store;
+    return group->store != NULL ? group->store : fake_store;
 }
 const uint8_t *group_uuid(const struct group *group)
 {
@@ -622,14 +623,12 @@ static enum replica_status fake_snapshot_status;
 static unsigned fake_loading_group = UINT_MAX; /* this one is loading, too */
 bool replica_lacks_content(const struct replica *replica)
 {
-    (void)replica;
-    return false;
+    return ((const struct group *)replica)->lacks_content;
 }
 
 bool replica_reads_refused(struct replica *replica)
 {
-    (void)replica;
-    return false;
+    return replica_lacks_content(replica);
 }
 bool replica_is_loading(const struct replica *replica)
 {

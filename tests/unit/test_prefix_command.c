@@ -3,6 +3,7 @@
 #include "cmd/lockstepd/node/groups/inheritance.h"
 #include "cmd/lockstepd/node/groups/prefixes.h"
 #include "store/prefixes.h"
+#include "store/snapshot.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
 
@@ -244,6 +245,56 @@ START_TEST(settings_of_another_cluster_keep_no_prefixes)
 }
 END_TEST
 
+/* --- A node that installs a snapshot --- */
+
+static struct store *new_giver(void)
+{
+    struct store *own = fake_store, *giver = store_new(&(struct store_config){.hash_seed = 1});
+
+    fake_store = giver;
+    apply((const char *[]){"idmp", "shop", "1", "getdel", "p:a"}, 5);
+    apply((const char *[]){"lockstep.prefix", "first", "p:", "ap"}, 4);
+    fake_store = own;
+    return giver;
+}
+
+START_TEST(a_prefix_is_not_opened_from_a_copy_that_has_dropped_its_receipts)
+{
+    struct store *giver = new_giver(), *loaded = new_giver();
+
+    fake_n_groups = 2;
+    fake_groups[0].store = giver;
+    apply((const char *[]){"lockstep.prefix", "first", "", "eu"}, 4);
+    node_prefixes_init(&prefixes, NULL);
+    store_displace(giver, loaded);
+    fake_groups[0].lacks_content = true;
+    node_prefixes_turn_end(&prefixes);
+    ck_assert_str_eq(fake_change, "");
+    store_replace(giver, loaded);
+    fake_groups[0].lacks_content = false;
+    node_prefixes_turn_end(&prefixes);
+    ck_assert_mem_eq(fake_change, "lockstep.receipts ", 18);
+
+    prefixes.at[1].cursor = 7; /* as in a large table, while those receipts are on their way */
+    fake_groups[0].lacks_content = true;
+    node_prefixes_turn_end(&prefixes);
+    ck_assert_uint_eq(prefixes.at[1].cursor, 0);
+    fake_groups[0].lacks_content = false;
+    fake_groups[0].store = NULL;
+    store_free(giver);
+}
+END_TEST
+
+START_TEST(a_group_that_has_dropped_its_keys_is_not_new)
+{
+    fake_groups[0].lacks_content = true;
+    add_orders();
+    node_prefixes_tick(&prefixes);
+    ck_assert_str_eq(fake_change, "");
+    fake_groups[0].lacks_content = false;
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("prefix_command");
@@ -256,6 +307,7 @@ int main(void)
     tcase_add_test(tests, a_prefix_of_a_missing_group_is_taken_back);
     tcase_add_test(tests, only_a_leader_knows_who_has_a_prefix);
     tcase_add_test(tests, a_replaced_group_leaves_what_it_has_given_away);
+    tcase_add_test(tests, a_prefix_is_not_opened_from_a_copy_that_has_dropped_its_receipts);
     tcase_add_loop_test(tests, other_commands_are_answered_at_once, 0, sizeof refusals / sizeof refusals[0]);
     suite_add_tcase(suite, tests);
     TCase *lone = tcase_create("lone");
@@ -264,6 +316,7 @@ int main(void)
     tcase_add_test(lone, a_node_that_lacks_an_added_group_keeps_prefixes);
     tcase_add_test(lone, a_node_that_lacks_an_added_group_prepares_the_first_one);
     tcase_add_test(lone, settings_of_another_cluster_keep_no_prefixes);
+    tcase_add_test(lone, a_group_that_has_dropped_its_keys_is_not_new);
     suite_add_tcase(suite, lone);
     return suite_run(suite);
 }

@@ -105,6 +105,22 @@ static unsigned open_words(struct group_prefixes *p, unsigned giver, struct iove
     return argc > 0 && has_receipts(p, &opening, argv[2], gift) ? argc : 0;
 }
 
+/* A copy that was dropped still has its prefixes, but neither keys nor receipts. One that is disputed may be wrong. */
+static bool is_readable(struct group *group)
+{
+    return !replica_reads_refused(group_replica(group));
+}
+
+/* The copy of this group may be replaced: searches in it begin again. */
+static void forget_searches(struct node_prefixes *prefixes, unsigned giver)
+{
+    for (unsigned i = 0; i < GROUPS_MAX; i++) {
+        if (prefixes->at[i].receipts_of % GROUPS_MAX == giver) {
+            prefixes->at[i].cursor = 0;
+        }
+    }
+}
+
 static void look(struct group_prefixes *p)
 {
     static struct iovec argv[STORE_PREFIX_OPENING_MAX]; /* too large for the stack */
@@ -113,7 +129,7 @@ static void look(struct group_prefixes *p)
     static char names[GROUPS_MAX][32], numbers[2][STORE_PREFIX_NUMBER_BYTES];
     unsigned argc = 0;
 
-    if (p->changing || group_is_retired(group) || !replica_is_leader(group_replica(group))) {
+    if (p->changing || group_is_retired(group) || !replica_is_leader(group_replica(group)) || !is_readable(group)) {
         return;
     }
     if (node_groups(p->node) == 1) {
@@ -122,8 +138,9 @@ static void look(struct group_prefixes *p)
         argc = first_words(p, argv, names);
     }
     for (unsigned i = 0; i < node_groups(p->node) && argc == 0 && !p->changing; i++) {
+        struct group *giver = node_group(p->node, i);
         /* Nobody knows all that a lost group has given away. */
-        argc = i != p->group && !group_is_retired(node_group(p->node, i)) ? open_words(p, i, argv, numbers) : 0;
+        argc = i != p->group && !group_is_retired(giver) && is_readable(giver) ? open_words(p, i, argv, numbers) : 0;
     }
     if (argc > 0) {
         p->changing = executor_change_prefixes(group_executor(group), argv, argc, changed_cb, p);
@@ -151,6 +168,10 @@ void node_prefixes_turn_end(struct node_prefixes *prefixes)
     for (unsigned i = 0; i < n; i++) {
         struct group *group = node_group(node, i);
         seen = seen * 31 + store_prefixes_digest(group_store(group)) + replica_is_leader(group_replica(group));
+        if (!is_readable(group)) {
+            seen += 2;
+            forget_searches(prefixes, i);
+        }
         again = again || prefixes->at[i].again;
         prefixes->at[i].again = false;
     }
