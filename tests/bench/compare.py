@@ -143,11 +143,12 @@ def measure_failover(args: Any) -> dict[str, list[dict[str, int]]]:
 # --- Scenarios that are parts, too ------------------------------------------------------------------------------------
 
 
-def figures_of(scenario: Any, args: Any) -> Any:
+def figures_of(scenario: Any, args: Any, **options: str) -> Any:
     """What a scenario writes with --json. Its own tables count as progress."""
     with tempfile.NamedTemporaryFile(dir=args.dir) as file, contextlib.redirect_stdout(sys.stderr):
         own = copy.copy(args)
         own.parts, own.baseline, own.json = "", None, file.name
+        vars(own).update(options)
         scenario.run(own, say)
         return json.load(file, parse_float=lambda text: float(f"{float(text):.4g}"))
 
@@ -157,7 +158,7 @@ def measure_memory_limit(args: Any) -> dict[str, Any]:
 
 
 def measure_expiry(args: Any) -> dict[str, Any]:
-    cases = figures_of(expiry, args)
+    cases = figures_of(expiry, args, parts=args.expiry_parts, systems=args.expiry_systems or args.systems)
     return {"keys": args.expiry_keys, "cases": cases,
             "missed": {case: expiry.misses_of(by_system) for case, by_system in cases.items()}}
 

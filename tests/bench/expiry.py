@@ -3,7 +3,8 @@ Redis's; the longest wait of another client meanwhile; and the time of a restart
 
 Parts: in "ttl" all keys have the same TTL, so they expire as fast as they were written. In "instant" they have the same
 deadline, as after EXPIREAT, and their names are numbers that count up. "shuffled" is the same with random names, which is
-Lockstep's worst case: keys of one deadline expire in the order of their names.
+Lockstep's worst case: keys of one deadline expire in the order of their names. Valkey and Redis know only hashes of names,
+which have the same length in both parts, so they are measured once for both.
 The other client's commands count in the CPU time of all systems, and Lockstep's snapshots in its own."""
 
 import json
@@ -21,6 +22,10 @@ WAIT_MS_MAX = 20
 RESTART_S_MAX = 2
 PROBE_PAUSE_S = 0.005
 EXPIRY_S_MAX = 1800
+PEERS = ("valkey", "redis")
+# The time from the first write to the first deadline, as a multiple of a trial with a tenth of the keys. Valkey's writes take
+# about 11. Lockstep's take about 15, and the snapshot that they make due 5 more.
+LEAD_LOCKSTEP, LEAD_PEER = 22, 15
 
 
 def fill(args: Any, port: int, keys: int, part: str, *expiry: Any) -> float:
@@ -34,14 +39,17 @@ def fill(args: Any, port: int, keys: int, part: str, *expiry: Any) -> float:
     return time.monotonic() - began
 
 
-def prepare(args: Any, client: Client, port: int, part: str) -> float:
-    """Writes the keys. Returns the time at which the first one expires: a trial with a tenth shows how far ahead."""
-    ttl_ms = int(fill(args, port, args.expiry_keys // 10 + 1, part, "EX", 3600) * 25000) + 2000
+def prepare(args: Any, system: System, client: Client, part: str) -> float:
+    """Writes the keys. Returns the time at which the first one expires."""
+    port, lead = system.server()[0], LEAD_LOCKSTEP if isinstance(system, Lockstep) else LEAD_PEER
+    ttl_ms = int(fill(args, port, args.expiry_keys // 10 + 1, part, "EX", 3600) * lead * 1000) + 1000
     client.call("FLUSHALL")
     first_ms = int(time.time() * 1000) + ttl_ms
     fill(args, port, args.expiry_keys, part, *(("PX", ttl_ms) if part == "ttl" else ("PXAT", first_ms)))
     if client.call("DBSIZE") != args.expiry_keys or time.time() * 1000 >= first_ms:
         raise RuntimeError("keys expired before all were written: run this again when the machine is less busy")
+    if isinstance(system, Lockstep):
+        hurry_snapshots(system, first_ms / 1000 - 0.5)
     return first_ms / 1000
 
 
@@ -60,14 +68,25 @@ def probe(client: Client) -> dict[str, float]:
     return longest
 
 
+def has_no_snapshot_due(system: Lockstep) -> bool:
+    infos = [node.info("lockstep") for node in system.cluster.nodes * 2]  # twice: the next begins one iteration later
+    return all(info["snapshot_in_progress"] == info["snapshot_put_off"] == "0" for info in infos)
+
+
+def hurry_snapshots(system: Lockstep, until: float) -> None:
+    """Those that the writes have made due would last into the expiry at their usual rate, and count as its cost."""
+    rates = [(node, node.call("CONFIG", "GET", "snapshot-rate")[1]) for node in system.cluster.nodes]
+    for node, _ in rates:
+        node.call("CONFIG", "SET", "snapshot-rate", 0)
+    wait_for(lambda: time.time() >= until or has_no_snapshot_due(system), EXPIRY_S_MAX, "snapshots to end")
+    for node, rate in rates:
+        node.call("CONFIG", "SET", "snapshot-rate", rate)
+
+
 def snapshots_s(system: Lockstep) -> float:
     """Until the snapshots that the expiry has made due are written. A restart before that builds the old keys again."""
-    def are_idle() -> bool:
-        infos = [node.info("lockstep") for node in system.cluster.nodes]
-        return all(info["snapshot_in_progress"] == info["snapshot_put_off"] == "0" for info in infos)
-
     began = time.monotonic()
-    wait_for(lambda: are_idle() and are_idle(), EXPIRY_S_MAX, "snapshots to end")  # the next begins one iteration later
+    wait_for(lambda: has_no_snapshot_due(system), EXPIRY_S_MAX, "snapshots to end")
     return time.monotonic() - began
 
 
@@ -84,7 +103,7 @@ def restart_s(system: Lockstep) -> float:
 def measure(args: Any, system: System, part: str) -> dict[str, float]:
     port, process = system.server()
     with Client(port) as client:
-        first = prepare(args, client, port, part)
+        first = prepare(args, system, client, part)
         time.sleep(max(first - time.time() - 0.1, 0))
         client.call("CONFIG", "RESETSTAT")
         before_us = cpu_us(process)
@@ -140,11 +159,15 @@ def run(args: Any, say: Callable[[str], None]) -> int:
     if "valkey" not in systems:
         say("Valkey is left out, so the CPU time has no goal")
     results: dict[str, dict[str, dict[str, float]]] = {part: {} for part in parts}
+    measured: dict[tuple[str, str], dict[str, float]] = {}
     print(f"{args.expiry_keys} keys".ljust(18), *columns.values(), sep="  ")
     for part in parts:
         for name, make in systems.items():
-            with make() as system:
-                figures = results[part][name] = measure(args, system, part)
+            case = name, "instant" if part == "shuffled" and name in PEERS else part
+            if case not in measured:
+                with make() as system:
+                    measured[case] = measure(args, system, part)
+            figures = results[part][name] = measured[case]
             cells = [(f"{figures[key]:.2f}" if key in figures else "").rjust(len(title)) for key, title in columns.items()]
             print(f"{part:8} {name:9}", *cells, sep="  ", flush=True)
     misses = [f"{part}: {text}" for part in parts for text in misses_of(results[part])]

@@ -77,6 +77,8 @@ def arguments():
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")
     parser.add_argument("--expiry-keys", type=int, default=10000000, help="in the scenario expiry (default 10000000)")
     parser.add_argument("--expiry-nodes", type=int, default=1, help="nodes of Lockstep there (default 1)")
+    parser.add_argument("--expiry-parts", default="", help="its --parts where it is a part of compare (default all)")
+    parser.add_argument("--expiry-systems", default="", help="its --systems there, of: lockstep valkey redis (default all)")
     parser.add_argument("--memory-mb", type=int, default=2048, help="the node's limit in memory-limit (default 2048)")
     parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
     parser.add_argument("--parts", default="", help="comma list; of compare: main (loads threads tail memory failover) "
