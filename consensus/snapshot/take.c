@@ -12,7 +12,7 @@
  *
  * Old values that entries replace are kept in memory until they are emitted, within a limit. The slices follow the
  * configured rate and the disk. To stay below the limit, each applied entry also emits until few old values are left,
- * if the writer accepts more. */
+ * if the writer accepts more. After the limit was passed, the next attempts follow the disk alone. */
 #include "consensus/snapshot/take.h"
 
 #include <assert.h>
@@ -138,6 +138,7 @@ static bool step(struct replica *r, size_t bytes_max)
         r->take.state = TAKE_WRITING;
         break;
     case EMITTER_OVERFLOW:
+        r->take.was_outrun = true;
         fail(r, REPLICA_BUSY, RETRY_SOON_US, "writes changed the data faster than it could be written");
         break;
     case EMITTER_BROKEN:
@@ -172,7 +173,7 @@ static void emit_slice(struct replica *r, uint64_t now_us)
     if (t->state != TAKE_EMITTING || snapshot_emitter_is_full(&t->emitter)) {
         return; /* the writer calls when it takes more */
     }
-    const uint64_t rate = r->config.snapshots.rate;
+    const uint64_t rate = t->was_outrun ? 0 : r->config.snapshots.rate;
     t->slice_next_us = now_us + (t->waits ? WAIT_US : rate > 0 ? (t->emitter.bytes - before) * 1000000 / rate : 0);
     r->env->ops->timer_set(r->env, &t->timer, t->slice_next_us);
 }
@@ -302,6 +303,7 @@ static void conclude(struct replica *r, uint64_t now_us)
     snapshot_dir_prune(r->snapshots.dir);
     replica_schedule_taken(r);
     t->taken++;
+    t->was_outrun = false;
     t->took_us = now_us - t->start_us;
     t->last_us = now_us;
     replica_print(r, 2, "snapshot at entry %llu: %llu bytes of data in %llu bytes, %llu ms; the log begins at %llu",

@@ -21,7 +21,8 @@ struct replica_take {
     struct configuration_entry configuration;
     uint64_t log_bytes; /* replica_compaction.bytes at the cut */
     uint64_t start_us, slice_next_us;
-    bool waits; /* for the state machine */
+    bool waits;      /* for the state machine */
+    bool was_outrun; /* by writes, since the last one that was finished: the rate does not hold */
     struct env_timer timer;
 
     struct replica_snapshot_request *requests; /* that this snapshot serves */

@@ -178,6 +178,58 @@ START_TEST(such_a_snapshot_is_given_up_when_memory_is_short)
 }
 END_TEST
 
+/* 40 MiB, all of which only the cut keeps. */
+static enum replica_cut_state flushed_attempt(struct fsm_snapshot *fsm)
+{
+    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(fsm);
+    enum replica_cut_state state = REPLICA_CUT_MORE;
+    struct bytes stream = {0};
+    struct replica_cut shown;
+
+    set_filled(fsm->store, "a", 40 * MIB, 1);
+    void *cut = table.cut_begin(fsm, &shown);
+    tell(fsm->store, "FLUSHALL");
+    while (state == REPLICA_CUT_MORE) {
+        state = table.cut_step(cut, MIB, bytes_add, &stream);
+    }
+    table.cut_end(cut);
+    bytes_fini(&stream);
+    return state;
+}
+
+START_TEST(each_retry_may_keep_twice_as_much)
+{
+    struct fsm_snapshot fsm = {.store = probe_store(PROBE_SEED), .is_short = true};
+
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_DONE);
+    ck_assert_int_eq(flushed_attempt(&fsm), REPLICA_CUT_OVERFLOW);
+    store_free(fsm.store);
+}
+END_TEST
+
+START_TEST(copies_of_trees_hurry_a_snapshot_before_it_overflows)
+{
+    struct fsm_snapshot fsm = {.store = filled(adds[0], 1, 56000), .is_short = true};
+    const struct replica_fsm_snapshots table = fsm_snapshot_vtable(&fsm);
+    struct bytes stream = {0};
+    struct replica_cut shown;
+    void *cut = table.cut_begin(&fsm, &shown);
+
+    for (unsigned i = 0; i < 56000 && table.cut_pending(cut) < MIB; i++) {
+        char line[256];
+        (void)snprintf(line, sizeof line, "HSET k0 f%u %0200u", i + 1, i);
+        tell(fsm.store, line);
+    }
+    ck_assert_uint_ge(table.cut_pending(cut), MIB);
+    ck_assert_int_eq(table.cut_step(cut, 1000, bytes_add, &stream), REPLICA_CUT_MORE);
+    table.cut_end(cut);
+    bytes_fini(&stream);
+    store_free(fsm.store);
+}
+END_TEST
+
 START_TEST(displaced_content_leaves_revision_and_time)
 {
     struct store *store = filled(adds[0], KEYS, 30), *loading = probe_store(PROBE_SEED);
@@ -211,6 +263,8 @@ int main(void)
     tcase_add_loop_test(tests, writes_and_a_snapshot_go_on_during_a_pass, 0, n);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_is_given_up_when_memory_is_short);
+    tcase_add_test(tests, each_retry_may_keep_twice_as_much);
+    tcase_add_test(tests, copies_of_trees_hurry_a_snapshot_before_it_overflows);
     tcase_add_test(tests, displaced_content_leaves_revision_and_time);
     return suite_run(suite);
 }

@@ -267,6 +267,25 @@ START_TEST(outrun_by_writes_it_is_tried_again)
 }
 END_TEST
 
+START_TEST(once_outrun_the_rate_does_not_hold_until_one_succeeds)
+{
+    struct asked asked;
+
+    toy.filler = 4u << 20;
+    config.snapshots.rate = 1u << 20;
+    replica_snapshot_configure(replica, &config.snapshots);
+    for (unsigned i = 0; i < 3; i++) {
+        toy.overflow = i == 0;
+        write_entries(1);
+        ask(&asked);
+        turns(2000);
+        ck_assert_uint_eq(look().snapshots_taken, i > 0);
+        turns(4000);
+        ck_assert_int_eq(asked.status, i > 0 ? REPLICA_OK : REPLICA_BUSY);
+    }
+}
+END_TEST
+
 /* It is asked now and then, and the loop does other things meanwhile. */
 START_TEST(a_state_machine_may_take_its_time)
 {
@@ -618,6 +637,7 @@ int main(void)
     tcase_add_test(tcase, a_request_may_be_taken_back);
     tcase_add_test(tcase, the_writer_holds_it_back);
     tcase_add_test(tcase, its_rate_is_kept);
+    tcase_add_test(tcase, once_outrun_the_rate_does_not_hold_until_one_succeeds);
     tcase_add_test(tcase, the_size_of_the_log_asks_for_one);
     tcase_add_test(tcase, content_that_shrinks_further_ends_the_pause_after_a_failure);
     tcase_add_test(tcase, work_above_the_log_size_and_the_content_asks_for_one);

@@ -19,14 +19,16 @@ struct fsm_load {
 
 /* A snapshot that is being taken. */
 struct fsm_cut {
-    const struct fsm_snapshot *fsm;
+    struct fsm_snapshot *fsm;
     struct store_snapshot *snapshot;
     uint64_t revision;
     uint64_t overhead_bytes; /* of the store at the cut */
 };
 
-/* While memory is short, a snapshot may keep this part of it, or so many bytes, that writes have replaced. */
-#define KEPT_PART 32u
+/* While memory is short, a snapshot may keep this part of it, or so many bytes, that writes have replaced. Each
+ * retry may keep twice as much, in the end all: without a snapshot the log fills the disk. */
+#define KEPT_DOUBLINGS 5u
+#define KEPT_PART (1u << KEPT_DOUBLINGS)
 #define KEPT_BYTES ((uint64_t)16 * 1024 * 1024)
 
 static uint64_t overhead_bytes(const struct store *store)
@@ -39,7 +41,7 @@ static uint64_t overhead_bytes(const struct store *store)
 
 static void *cut_begin(void *ctx, struct replica_cut *cut)
 {
-    const struct fsm_snapshot *fsm = ctx;
+    struct fsm_snapshot *fsm = ctx;
     struct fsm_cut *taken = malloc(sizeof *taken);
     struct store_cut shown;
 
@@ -63,31 +65,50 @@ static void *cut_begin(void *ctx, struct replica_cut *cut)
 }
 
 /* The store bounds the strings that it keeps, but not shared trees, nor what FLUSHALL hands over. */
-static bool keeps_too_much(const struct fsm_cut *taken)
+static uint64_t kept_bytes(const struct fsm_cut *taken)
 {
-    const uint64_t part = taken->fsm->memory_bytes / KEPT_PART;
+    const uint64_t now = overhead_bytes(taken->fsm->store);
 
-    return overhead_bytes(taken->fsm->store) > taken->overhead_bytes + (part > KEPT_BYTES ? part : KEPT_BYTES);
+    return now > taken->overhead_bytes ? now - taken->overhead_bytes : 0;
+}
+
+/* Of a first attempt. */
+static uint64_t allowed_bytes(const struct fsm_snapshot *fsm)
+{
+    const uint64_t part = fsm->memory_bytes / KEPT_PART;
+
+    return part > KEPT_BYTES ? part : KEPT_BYTES;
 }
 
 static enum replica_cut_state cut_step(void *cut, size_t bytes_max,
                                        void (*emit)(void *emit_ctx, const void *data, size_t len), void *emit_ctx)
 {
     const struct fsm_cut *taken = cut;
+    struct fsm_snapshot *fsm = taken->fsm;
 
-    if (taken->fsm->is_short && keeps_too_much(taken)) {
+    if (fsm->is_short && fsm->given_up < KEPT_DOUBLINGS && kept_bytes(taken) > allowed_bytes(fsm) << fsm->given_up) {
+        fsm->given_up++;
         return REPLICA_CUT_OVERFLOW;
     }
     const enum store_snapshot_state state = store_snapshot_step(taken->snapshot, bytes_max, emit, emit_ctx);
-    const bool waits = state == STORE_SNAPSHOT_DONE && taken->fsm->is_durable != NULL &&
-                       !taken->fsm->is_durable(taken->fsm->ctx, taken->revision);
-
-    return waits ? REPLICA_CUT_WAITS : (enum replica_cut_state)state;
+    if (state != STORE_SNAPSHOT_DONE) {
+        return (enum replica_cut_state)state;
+    }
+    if (fsm->is_durable != NULL && !fsm->is_durable(fsm->ctx, taken->revision)) {
+        return REPLICA_CUT_WAITS;
+    }
+    fsm->given_up = 0;
+    return REPLICA_CUT_DONE;
 }
 
+/* Emitting does not free copies of trees at once, and data that grows looks the same. So they hurry a snapshot only
+ * beyond half of what is allowed. */
 static size_t cut_pending(const void *cut)
 {
-    return store_snapshot_pending(((const struct fsm_cut *)cut)->snapshot);
+    const struct fsm_cut *taken = cut;
+    const uint64_t kept = kept_bytes(taken), calm = allowed_bytes(taken->fsm) / 2;
+
+    return store_snapshot_pending(taken->snapshot) + (size_t)(kept > calm ? kept - calm : 0);
 }
 
 static void cut_end(void *cut)

@@ -23,6 +23,7 @@ struct fsm_snapshot {
      * is not finished before. With `taking`. */
     bool (*is_durable)(void *ctx, uint64_t revision);
     void *ctx;
+    unsigned given_up; /* private: snapshots in a row, because memory was short */
 };
 
 /* `fsm` is borrowed by the vtable. */
