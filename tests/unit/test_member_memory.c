@@ -20,7 +20,7 @@
 struct group {
     uint64_t voter;
     uint64_t bytes, overhead, limit;
-    bool is_silent;
+    bool is_silent, lacks_content;
 };
 
 static struct group groups[3];
@@ -94,8 +94,7 @@ void node_config_changed(struct node *node)
 }
 bool replica_lacks_content(const struct replica *replica)
 {
-    (void)replica;
-    return false;
+    return ((const struct group *)replica)->lacks_content;
 }
 bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
 {
@@ -271,6 +270,26 @@ START_TEST(overhead_lowers_the_default_limit)
 }
 END_TEST
 
+START_TEST(a_group_that_loads_a_snapshot_counts_as_before)
+{
+    share_at(8);
+    groups[1].bytes = 120 * MB;
+    groups[1].overhead = 100 * MB;
+    node_memory_tick(&shared, 0);
+    const uint64_t all = config_maxmemory(&config), limit = groups[0].limit, held = shared.held_bytes;
+    groups[1] = (struct group){.voter = 1, .lacks_content = true};
+    node_memory_turn_end(&shared);
+    ck_assert_uint_eq(groups[0].limit, limit);
+    node_memory_tick(&shared, 0);
+    ck_assert_uint_le(groups[0].limit, limit);
+    ck_assert_uint_eq(config_maxmemory(&config), all);
+    ck_assert_uint_eq(shared.held_bytes, held);
+    groups[1].lacks_content = false;
+    node_memory_tick(&shared, 0);
+    ck_assert_uint_eq(config_maxmemory(&config), 300 * MB);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("member_memory");
@@ -283,5 +302,6 @@ int main(void)
     tcase_add_test(tests, both_sides_of_a_partition_together_stay_within_the_budget);
     tcase_add_test(tests, old_versions_and_an_explicit_limit_keep_fixed_parts);
     tcase_add_test(tests, overhead_lowers_the_default_limit);
+    tcase_add_test(tests, a_group_that_loads_a_snapshot_counts_as_before);
     return suite_run(suite);
 }

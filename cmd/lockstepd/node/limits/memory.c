@@ -55,6 +55,22 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
 
 /* --- Limits in force ---------------------------------------------------------------------------------------------- */
 
+/* A group that has dropped its content will soon have as much again, so its last figures stay. */
+static bool is_measurable(struct group *group)
+{
+    return !replica_lacks_content(group_replica(group));
+}
+
+static uint64_t logical_bytes(struct node_memory *m, unsigned i)
+{
+    struct group *group = node_group(m->node, i);
+
+    if (is_measurable(group)) {
+        m->groups[i].logical_bytes = store_memory(group_store(group));
+    }
+    return m->groups[i].logical_bytes;
+}
+
 /* A group of which this node hears nothing may still be written elsewhere. Its leader then does not hear of the other
  * groups either. So on both sides the silent groups count with their last limits, and the sum stays within the budget.
  */
@@ -66,7 +82,7 @@ static void share(struct node_memory *m)
 
     for (unsigned i = 0; i < n; i++) {
         const struct group_memory *g = &m->groups[i];
-        own[i] = store_memory(group_store(node_group(m->node, i)));
+        own[i] = logical_bytes(m, i);
         counted[i] = g->is_known || own[i] > g->claim_bytes ? own[i] : g->claim_bytes;
         all += counted[i];
     }
@@ -124,12 +140,16 @@ static void measure(struct node_memory *m, unsigned i)
     struct group_memory *g = &m->groups[i];
     struct store_footprint footprint;
 
+    g->is_known = group_is_retired(group) || (group_is_current(group) && is_measurable(group));
+    if (!is_measurable(group)) {
+        return;
+    }
     store_footprint(group_store(group), &footprint);
-    m->held_bytes += footprint.bytes;
+    g->logical_bytes = store_memory(group_store(group));
+    g->held_bytes = footprint.bytes;
     if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
         g->overhead_bytes = footprint.overhead_bytes;
     }
-    g->is_known = group_is_retired(group) || (group_is_current(group) && !replica_lacks_content(group_replica(group)));
 }
 
 /* After a start, what the groups have loaded gives their first limits. */
@@ -153,6 +173,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
     m->held_bytes = 0;
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         measure(m, i);
+        m->held_bytes += m->groups[i].held_bytes;
     }
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         group_set_memory_short(node_group(m->node, i), memory_budget_is_short(&m->budget, m->held_bytes));

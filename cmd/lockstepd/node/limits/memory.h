@@ -19,8 +19,11 @@ struct node_memory {
     /* Feature level 8: no member keeps a second copy of the data, and all groups draw on one budget. */
     bool is_shared;
     struct group_memory {
-        bool is_known;           /* this node hears what the group writes */
-        uint64_t claim_bytes;    /* its limit when that was last so; 0: never */
+        bool is_known;        /* this node hears what the group writes */
+        uint64_t claim_bytes; /* its limit when that was last so; 0: never */
+        /* When it last had content: */
+        uint64_t logical_bytes;  /* store_memory */
+        uint64_t held_bytes;     /* store_footprint */
         uint64_t overhead_bytes; /* store_footprint, without garbage */
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
