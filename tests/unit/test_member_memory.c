@@ -261,12 +261,50 @@ END_TEST
 START_TEST(overhead_lowers_the_default_limit)
 {
     share_at(8);
+    groups[0].bytes = 100 * MB;
     groups[1].overhead = 20 * MB;
     node_memory_tick(&shared, 0);
     ck_assert_uint_eq(config_maxmemory(&config), 300 * MB);
     groups[2].overhead = 101 * MB;
     node_memory_tick(&shared, 0);
     ck_assert_uint_eq(config_maxmemory(&config) / MB, 200);
+}
+END_TEST
+
+/* A node with 10000 MB, whose data really takes `real_mb`, reaches level 8. Gives the limit before and after. */
+static uint64_t raised_mb(uint64_t logical_mb, uint64_t real_mb, uint64_t *before_mb)
+{
+    config = (struct config){.id = 3};
+    n_groups = 1;
+    groups[0] = (struct group){.voter = 3, .bytes = logical_mb * MB, .overhead = (real_mb - logical_mb) * MB};
+    node_memory_init(&shared, NULL, n_groups);
+    shared.budget = (struct memory_budget){.bytes = 10000 * MB, .n_groups = 1};
+    for (feature_level = 7; feature_level <= 8; feature_level++) {
+        *before_mb = config_maxmemory(&config) / MB;
+        node_memory_turn_end(&shared);
+        node_memory_tick(&shared, 0);
+    }
+    return (config_maxmemory(&config) + MB / 2) / MB;
+}
+
+START_TEST(an_upgrade_keeps_the_default_limit_as_far_as_it_fits)
+{
+    uint64_t before;
+
+    ck_assert_uint_eq(raised_mb(3400, 8160, &before), 3500);
+    ck_assert_uint_eq(before, 3500);
+    ck_assert_uint_eq(raised_mb(2800, 8400, &before), 3134); /* 3500 would take 10500; nothing is evicted */
+    ck_assert_uint_eq(raised_mb(3000, 9000, &before), 2911);
+}
+END_TEST
+
+START_TEST(data_that_is_too_large_gets_the_limit_at_which_it_fits)
+{
+    uint64_t before;
+
+    ck_assert_uint_eq(raised_mb(6000, 9000, &before), 5000);
+    ck_assert_uint_eq(raised_mb(5000, 7500, &before), 5000);
+    ck_assert_uint_eq(raised_mb(1, 10, &before), 7000); /* nearly empty: its ratio says nothing */
 }
 END_TEST
 
@@ -303,5 +341,7 @@ int main(void)
     tcase_add_test(tests, old_versions_and_an_explicit_limit_keep_fixed_parts);
     tcase_add_test(tests, overhead_lowers_the_default_limit);
     tcase_add_test(tests, a_group_that_loads_a_snapshot_counts_as_before);
+    tcase_add_test(tests, an_upgrade_keeps_the_default_limit_as_far_as_it_fits);
+    tcase_add_test(tests, data_that_is_too_large_gets_the_limit_at_which_it_fits);
     return suite_run(suite);
 }

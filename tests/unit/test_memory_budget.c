@@ -131,9 +131,10 @@ START_TEST(data_gets_70_percent_and_everything_fits)
     ck_assert_uint_eq(memory_budget_data(BUDGET(2000 * MIB)), 1400 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(600 * MIB)), 420 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(200 * MIB)), 125 * MIB);
-    ck_assert_uint_eq(memory_budget_less_overhead(1400, 100), 1400);
-    ck_assert_uint_eq(memory_budget_less_overhead(1400, 700), 800);
-    ck_assert_uint_eq(memory_budget_less_overhead(1400, 7000), 1);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 100, 100), 1400);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 700, 700), 800);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 1000, 2000), 500);
+    ck_assert_uint_eq(memory_budget_less_overhead(1400, 0, 7000), 1);
     ck_assert_uint_eq(memory_budget_grace(400, 1600), 100);
     ck_assert_uint_eq(memory_budget_grace(1600, 1600), 100);
     ck_assert_uint_eq(memory_budget_grace(2000, 1600), 500); /* the operator knows better */

@@ -20,19 +20,27 @@ static void find_own_bound(struct node_memory *m)
     const uint64_t once = m->is_shared ? memory_budget_data(&m->budget) : 0;
     const uint64_t data = once > twice ? once : twice; /* an upgrade never lowers the limit */
 
+    m->old_part = (double)twice / (double)data;
+    m->most_part = (double)memory_budget_most(&m->budget) / (double)data;
     member_memory_init(&m->members, c->id, (data + m->budget.n_groups - 1) / m->budget.n_groups);
 }
 
+/* Overhead lowers the default below that of older versions only if so much data would not fit into memory at all. */
 static void set_default(const struct node_memory *m)
 {
     struct config *c = node_config(m->node);
-    uint64_t overhead = 0;
+    const uint64_t data = c->maxmemory_safe * m->budget.n_groups;
+    uint64_t logical = 0, overhead = 0;
 
     for (unsigned i = 0; i < m->budget.n_groups; i++) {
+        logical += m->groups[i].logical_bytes;
         overhead += m->groups[i].overhead_bytes;
     }
-    c->maxmemory_default = m->is_shared ? memory_budget_less_overhead(c->maxmemory_safe * m->budget.n_groups, overhead)
-                                        : c->maxmemory_safe;
+    const uint64_t fits = memory_budget_less_overhead(data, logical, overhead);
+    const uint64_t most = memory_budget_fitting((uint64_t)((double)data * m->most_part), logical, overhead);
+    const uint64_t old = (uint64_t)((double)data * m->old_part), least = old < most ? old : most;
+
+    c->maxmemory_default = !m->is_shared ? c->maxmemory_safe : fits > least ? fits : least;
 }
 
 void node_memory_init(struct node_memory *m, struct node *node, unsigned n_groups)

@@ -18,6 +18,8 @@ struct node_memory {
     struct node *node;
     /* Feature level 8: no member keeps a second copy of the data, and all groups draw on one budget. */
     bool is_shared;
+    /* As parts of this node's bound: its bound below that level, and memory_budget_most. */
+    double old_part, most_part;
     struct group_memory {
         bool is_known;        /* this node hears what the group writes */
         uint64_t claim_bytes; /* its limit when that was last so; 0: never */

@@ -80,9 +80,14 @@ static uint64_t usable(const struct memory_budget *b)
     return bytes - smaller(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);
 }
 
+uint64_t memory_budget_most(const struct memory_budget *b)
+{
+    return usable(b) - b->bytes / 8;
+}
+
 uint64_t memory_budget_data(const struct memory_budget *b)
 {
-    return larger(smaller(b->bytes * DATA_PERCENT / 100, usable(b) - b->bytes / 8), 1);
+    return larger(smaller(b->bytes * DATA_PERCENT / 100, memory_budget_most(b)), 1);
 }
 
 uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
@@ -91,9 +96,17 @@ uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers)
     return larger((bytes - smaller(buffers, bytes / 4)) / 5 * 2, 1);
 }
 
-uint64_t memory_budget_less_overhead(uint64_t data, uint64_t overhead)
+/* Data that fits may take the room that is left. Data that does not loses overhead as it shrinks, in proportion. */
+uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead)
 {
-    return larger(smaller(data, less(data + data / 14, overhead)), 1);
+    const uint64_t real = logical + overhead;
+
+    return real <= room ? room - overhead : (uint64_t)((double)room * (double)logical / (double)real);
+}
+
+uint64_t memory_budget_less_overhead(uint64_t data, uint64_t logical, uint64_t overhead)
+{
+    return larger(smaller(data, memory_budget_fitting(data + data / 14, logical, overhead)), 1);
 }
 
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe)

@@ -31,8 +31,12 @@ uint64_t memory_budget_data(const struct memory_budget *budget);
 /* The same for versions before 0.3.0, which hold two copies while they install a snapshot. `buffers`: of all logs and
  * clients. */
 uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers);
-/* The limit that is left of `data` if the real memory of the data is `overhead` larger than store_memory says. */
-uint64_t memory_budget_less_overhead(uint64_t data, uint64_t overhead);
+/* The limit that is left of `data` if the real memory of the data is `overhead` larger than `logical`. */
+uint64_t memory_budget_less_overhead(uint64_t data, uint64_t logical, uint64_t overhead);
+/* The same for any `room` of real memory. May be 0. */
+uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead);
+/* The real memory that data can take at all, beside buffers and an eighth for clients and spare. */
+uint64_t memory_budget_most(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
 /* How much the requests and replies of all clients together may take, if those of one client may take `client_bytes`.
