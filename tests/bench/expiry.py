@@ -23,8 +23,8 @@ RESTART_S_MAX = 2
 PROBE_PAUSE_S = 0.005
 EXPIRY_S_MAX = 1800
 PEERS = ("valkey", "redis")
-# The time from the first write to the first deadline, as a multiple of a trial with a tenth of the keys. Valkey's writes take
-# about 11. Lockstep's take about 15, and the snapshot that they make due 5 more.
+# The time from the first write to the first deadline, as a multiple of a trial with a tenth of the keys. Valkey's writes
+# take about 11. Lockstep's take about 15, and the snapshot that they make due 5 more.
 LEAD_LOCKSTEP, LEAD_PEER = 22, 15
 
 
