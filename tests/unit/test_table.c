@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -10,6 +11,7 @@
 #include "keyspace_numbers.h"
 #include "tests/unit/bytes.h"
 #include "store/keyspace/keyspace.h"
+#include "store/keyspace/state.h"
 #include "tests/unit/suite.h"
 
 START_TEST(every_key_is_found_while_the_table_grows_and_shrinks)
@@ -319,6 +321,48 @@ START_TEST(random_picks_reach_every_key)
 }
 END_TEST
 
+static uint64_t mapped_mib(void)
+{
+    unsigned long long pages = 0;
+    FILE *file = fopen("/proc/self/statm", "r");
+    ck_assert_ptr_nonnull(file);
+    ck_assert_int_eq(fscanf(file, "%llu", &pages), 1);
+    ck_assert_int_eq(fclose(file), 0);
+    return pages * (uint64_t)sysconf(_SC_PAGESIZE) >> 20;
+}
+
+#define SCANNED 100000u
+static struct {
+    char names[SCANNED][16];
+    unsigned n;
+} scanned;
+
+static void note_name(void *ctx, struct key *key)
+{
+    (void)ctx;
+    memcpy(scanned.names[scanned.n++], key_name(key).iov_base, key_name(key).iov_len);
+}
+
+/* Segments that the scan has not reached are merged while they are full. Under ulimit, what is mapped counts. */
+START_TEST(deletes_in_the_order_of_a_scan_map_little_memory)
+{
+    struct store *store = store_new(&(struct store_config){.hash_seed = 5});
+    uint64_t cursor = 0;
+    for (unsigned i = 0; i < SCANNED; i++) {
+        set_number(store, "k", i);
+    }
+    do {
+        cursor = table_scan(&store->table, cursor, note_name, NULL);
+    } while (cursor != 0);
+    const uint64_t before = mapped_mib();
+    for (unsigned i = 0; i < SCANNED; i++) {
+        ck_assert(i % 10 == 0 || delete_number(store, "k", (unsigned)strtoul(scanned.names[i] + 1, NULL, 10)));
+    }
+    ck_assert_uint_le(mapped_mib(), before + 40);
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("table");
@@ -336,6 +380,7 @@ int main(void)
     tcase_add_test(tests, scan_of_an_empty_keyspace_ends);
     tcase_add_test(tests, walks_and_random_picks_skip_dead_keys);
     tcase_add_test(tests, random_picks_reach_every_key);
+    tcase_add_test(tests, deletes_in_the_order_of_a_scan_map_little_memory);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

@@ -114,7 +114,13 @@ static unsigned capacity_for(uint64_t n, unsigned fill)
 {
     uint64_t slots = (n * 256 + fill - 1) / fill;
     /* With the word before them they fill a multiple of the unit. */
-    uint64_t words = (slots + 1 + CAPACITY_UNIT - 1) / CAPACITY_UNIT * CAPACITY_UNIT;
+    uint64_t unit = CAPACITY_UNIT;
+    if (slots >= MEMORY_SMALL_MAX / sizeof(uint64_t)) {
+        /* Each size of larger blocks maps a span of its own, so there are only four per doubling. Deletes in the order
+         * of a scan make such segments: those ahead of it are merged while they are full. */
+        unit = UINT64_C(1) << (61 - __builtin_clzll(slots));
+    }
+    uint64_t words = (slots + 1 + unit - 1) / unit * unit;
     assert(words <= SEGMENT_CAPACITY_MAX);
     return words - 1 < SEGMENT_CAPACITY_MIN ? SEGMENT_CAPACITY_MIN : (unsigned)words - 1;
 }
