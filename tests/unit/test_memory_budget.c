@@ -128,6 +128,8 @@ START_TEST(data_gets_70_percent_and_everything_fits)
 
     mapped->counts_mappings = true;
     ck_assert_uint_eq(memory_budget_data(mapped), 166 * MIB); /* stacks count */
+    mapped->n_io_threads = 10;
+    ck_assert_uint_eq(memory_budget_data(mapped) / MIB, 154);
     ck_assert_uint_eq(memory_budget_data(BUDGET(2000 * MIB)), 1400 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(600 * MIB)), 420 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(200 * MIB)), 125 * MIB);

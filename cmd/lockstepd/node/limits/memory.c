@@ -50,6 +50,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     *m = (struct node_memory){.node = node, .is_shared = true, .least_id = c->id};
     memory_budget_find(&m->budget);
     m->budget.n_groups = n_groups;
+    m->budget.n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
     m->budget.buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
     if (m->budget.counts_mappings) {
         (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */

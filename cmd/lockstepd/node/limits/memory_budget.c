@@ -60,6 +60,8 @@ void memory_budget_find(struct memory_budget *budget)
 /* The stacks of threads and coroutines, 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
+/* The stack of an I/O thread, 1 MiB, and its buffers. */
+#define IO_THREAD_BYTES ((uint64_t)1638 * 1024)
 
 static uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -74,7 +76,8 @@ static uint64_t less(uint64_t bytes, uint64_t taken)
 /* What is left for data and clients. A small node never has all its buffers full at once. */
 static uint64_t usable(const struct memory_budget *b)
 {
-    const uint64_t stacks = b->counts_mappings ? STACKS_BYTES + b->n_groups * GROUP_STACKS_BYTES : 0;
+    const uint64_t stacks =
+        b->counts_mappings ? STACKS_BYTES + b->n_groups * GROUP_STACKS_BYTES + b->n_io_threads * IO_THREAD_BYTES : 0;
     const uint64_t bytes = b->bytes - smaller(stacks, b->bytes / 2);
 
     return bytes - smaller(BASE_BYTES + b->n_groups * b->buffer_bytes, bytes / 4);

@@ -11,6 +11,7 @@ struct memory_budget {
     bool counts_mappings; /* it is a resource limit: memory counts also if it was never touched */
     /* Set by the owner: */
     unsigned n_groups;
+    unsigned n_io_threads; /* without the executing one */
     uint64_t buffer_bytes; /* that the log of one group takes at most */
 };
 
