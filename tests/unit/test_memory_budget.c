@@ -130,6 +130,9 @@ START_TEST(data_gets_70_percent_and_everything_fits)
     ck_assert_uint_eq(memory_budget_data(mapped), 166 * MIB); /* stacks count */
     mapped->n_io_threads = 10;
     ck_assert_uint_eq(memory_budget_data(mapped) / MIB, 154);
+    struct memory_budget *large_writes = BUDGET(600 * MIB);
+    large_writes->entry_bytes = 16 * MIB;
+    ck_assert_uint_le(memory_budget_data(large_writes), (600 - 16 - 150) * MIB - large_writes->buffer_bytes);
     ck_assert_uint_eq(memory_budget_data(BUDGET(2000 * MIB)), 1400 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(600 * MIB)), 420 * MIB);
     ck_assert_uint_eq(memory_budget_data(BUDGET(200 * MIB)), 125 * MIB);

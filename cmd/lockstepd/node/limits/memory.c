@@ -52,6 +52,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     m->budget.n_groups = n_groups;
     m->budget.n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
     m->budget.buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
+    m->budget.entry_bytes = c->entry_bytes_max;
     if (m->budget.counts_mappings) {
         (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
     }

@@ -60,6 +60,9 @@ void memory_budget_find(struct memory_budget *budget)
 /* The stacks of threads and coroutines, 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
+/* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
+ * follower, the change feed, a snapshot. Some of these grow by doubling. */
+#define ENTRY_COPIES 10u
 /* The stack of an I/O thread, 1 MiB, and its buffers. */
 #define IO_THREAD_BYTES ((uint64_t)1638 * 1024)
 
@@ -85,7 +88,7 @@ static uint64_t usable(const struct memory_budget *b)
 
 uint64_t memory_budget_most(const struct memory_budget *b)
 {
-    return usable(b) - b->bytes / 8;
+    return usable(b) - larger(b->bytes / 8, smaller(ENTRY_COPIES * b->entry_bytes, b->bytes / 4));
 }
 
 uint64_t memory_budget_data(const struct memory_budget *b)

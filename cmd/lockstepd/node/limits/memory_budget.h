@@ -13,6 +13,7 @@ struct memory_budget {
     unsigned n_groups;
     unsigned n_io_threads; /* without the executing one */
     uint64_t buffer_bytes; /* that the log of one group takes at most */
+    uint64_t entry_bytes;  /* of the largest entry */
 };
 
 /* The smallest of the machine's memory, the limits of the process's cgroup and of those above it (versions 1 and 2),
@@ -36,7 +37,7 @@ uint64_t memory_budget_data_twice(uint64_t bytes, uint64_t buffers);
 uint64_t memory_budget_less_overhead(uint64_t data, uint64_t logical, uint64_t overhead);
 /* The same for any `room` of real memory. May be 0. */
 uint64_t memory_budget_fitting(uint64_t room, uint64_t logical, uint64_t overhead);
-/* The real memory that data can take at all, beside buffers and an eighth for clients and spare. */
+/* The real memory that data can take at all, beside buffers and room for clients and their largest writes. */
 uint64_t memory_budget_most(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
