@@ -47,8 +47,10 @@ static void conn_closed_cb(uv_handle_t *handle)
     struct conn *conn = handle->data;
     struct server *server = conn->server;
     assert(conn->state == CONN_CLOSING);
-    if (handle == (uv_handle_t *)&conn->farewell && conn->session != NULL)
+    if (handle == (uv_handle_t *)&conn->farewell && conn->session != NULL) {
         server->config.closed(conn->session, conn, conn->why);
+        conn->session = NULL; /* the connection outlives it until the transport has left */
+    }
     if (++conn->closed_handles < 2)
         return;
     list_remove(&conn->all);

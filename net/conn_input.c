@@ -209,8 +209,7 @@ void conn_resume(struct conn *conn)
     ready_add(conn);
 }
 
-/* --- Reports of the transport ----------------------------------------------------------------------------------------
- */
+/* --- Reports of the transport ------------------------------------------------------------------------------------- */
 
 static void input_arrived(struct conn *conn, struct transport_report *report)
 {

@@ -3,7 +3,7 @@
 # usage: ./dev bench [--report] [--valkey PATH] [--redis PATH] [OPTION]...
 #
 # Prints throughput, CPU time, latency, memory and failover times, and whether the goals are met. Takes
-# about seven minutes; --quick takes one. It needs Valkey 9.1 and Redis 8.8, and says how to get them.
+# about ten minutes; --quick takes one. It needs Valkey 9.1 and Redis 8.8, and says how to get them.
 #
 # --report adds the long parts memory-limit and expiry, and writes all tables into docs/BENCHMARKS.md
 # and README.md. With --parts, such as --parts main, it measures and rewrites only those parts.

@@ -202,7 +202,7 @@ bool store_apply_until(struct store *store, const void *data, size_t len, uint64
  * changes content. */
 bool store_tidy(struct store *store);
 /* Call it every 100 ms or so: if deletes have left many pages sparse, store_tidy begins to move their blocks together.
- * `is_short`: memory is, so a smaller gain is worth the work. */
+ * `is_short`: the node is short of memory, so a smaller gain is worth the work. */
 void store_plan_compaction(struct store *store, bool is_short);
 
 /* The real memory of the content. It may differ between replicas. */

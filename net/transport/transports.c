@@ -23,8 +23,7 @@ struct transports {
     struct transport_thread *threads[];
 };
 
-/* --- Where a transport is --------------------------------------------------------------------------------------------
- */
+/* --- Where a transport is ----------------------------------------------------------------------------------------- */
 
 static bool is_threaded(const struct transport *transport)
 {

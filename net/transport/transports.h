@@ -27,7 +27,7 @@
 #include "net/tls/keys.h"
 #include "net/transport/outgoing.h"
 
-/* So many bytes a new transport may report. With TLS it may exceed its credit by a record. */
+/* So many bytes a new transport may report. With TLS it may exceed its credit by one report. */
 #define TRANSPORT_CREDIT_BYTES (128u * 1024)
 /* Data that different threads write lie so far apart. */
 #define TRANSPORT_APART _Alignas(64)
@@ -64,22 +64,21 @@ static inline struct resp_batch *transport_report_batch(struct transport_report 
 
 /* Embedded by a connection. */
 struct transport {
-    /* Written by the owner, read by the transport's loop. */
-    TRANSPORT_APART struct outgoing
-        lent; /* public: set it before transport_send, and leave it until transport_unsent is 0 */
-    /* Everything below is private. Both write these. */
+    /* public: the owner sets it before transport_send, and leaves it alone until transport_unsent is 0 */
+    TRANSPORT_APART struct outgoing lent;
+    /* Everything below is private. Both threads write these. */
     _Atomic size_t unsent; /* twice the bytes of `lent`, plus 1 after transport_await_sent */
     _Atomic unsigned orders;
     _Atomic uint32_t new_credit, tls_bytes;
     struct transport *next_ordered;
-    /* The owner's. */
+    /* Only the owner's thread uses these. */
     TRANSPORT_APART struct transports *transports;
     struct transport_loop *place; /* where it is, or is leaving */
     unsigned held_orders;         /* while it leaves */
     bool is_leaving, is_moving;
     uint32_t ticket; /* says to which thread it belongs; 0: none yet */
     uint64_t period; /* for spread.h */
-    /* Its loop's. */
+    /* Only the thread of its loop uses these. */
     TRANSPORT_APART struct transport_loop *loop;
     struct tls *tls; /* NULL: none, or no longer */
     int fd;

@@ -58,7 +58,10 @@ START_TEST(a_large_value_comes_through_whole)
     }
     ck_assert_mem_eq(got, head, strlen(head));
     ck_assert(memcmp(got + strlen(head), value, len) == 0);
-    RUN_UNTIL(conn_output_bytes(sessions[0].conn) == 0 && conn_memory(sessions[0].conn) < 4096);
+    if (f.config.threads > 0) /* a thread gives the buffer back later */
+        RUN_UNTIL(conn_memory(sessions[0].conn) < 4096 && conn_output_bytes(sessions[0].conn) == 0);
+    RUN_UNTIL(conn_output_bytes(sessions[0].conn) == 0);
+    ck_assert_uint_lt(conn_memory(sessions[0].conn), 4096);
     free(value);
     free(got);
 }
@@ -70,7 +73,10 @@ START_TEST(an_idle_connection_holds_little_memory)
     int fd = client_new();
     client_send_text(fd, "*2\r\n$4\r\nECHO\r\n$3\r\nabc\r\n");
     client_expect(fd, "$3\r\nabc\r\n");
-    RUN_UNTIL(conn_output_bytes(sessions[0].conn) == 0 && conn_memory(sessions[0].conn) < 2048);
+    if (f.config.threads > 0) /* a thread gives the buffer back later */
+        RUN_UNTIL(conn_memory(sessions[0].conn) < 2048 && conn_output_bytes(sessions[0].conn) == 0);
+    ck_assert_uint_eq(conn_output_bytes(sessions[0].conn), 0);
+    ck_assert_uint_lt(conn_memory(sessions[0].conn), 2048);
     ck_assert_uint_eq(conn_query_bytes(sessions[0].conn), 0);
 }
 END_TEST

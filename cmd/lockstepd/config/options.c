@@ -111,8 +111,7 @@ static const struct config_option options[] = {
      "stay, and can be reached again when the number is raised."},
     {"maxmemory", CONFIG_SIZE64, FIELD(maxmemory), 0, 1024 * TIB, "0", CONFIG_CLUSTER,
      "Size of keys and values above which writes that add data get -OOM. With regions, the limit of each group. 0: "
-     "what is safe with the memory that each of "
-     "the nodes may use, up to 70 % of it, for all groups together."},
+     "what is safe with the memory that each of the nodes may use, up to 70 % of it, for all groups together."},
     {"requirepass", CONFIG_PASSWORD, FIELD(password), 0, 0, "", CONFIG_NODE,
      "Password of the user default (AUTH). CONFIG SET changes it on all nodes. In the configuration of a node it "
      "counts until the cluster has one. A node keeps only its SHA-256, with a # before it, and takes that, too. \"\": "
@@ -184,8 +183,7 @@ static const struct config_option options[] = {
      "Most client connections at a time. Fewer, if the process may not open enough files (ulimit -n)."},
     {"io-threads", CONFIG_NUMBER32, FIELD(io_threads), 0, 128, "0", CONFIG_FIXED,
      "Threads for clients. One executes commands; under load, the others read, decrypt, parse, encrypt and write. 0: "
-     "one "
-     "less than the cores that the process may use, at most 8, and 1 below four cores."},
+     "one less than the cores that the process may use, at most 8, and 1 below four cores."},
     {"io-threads-always-active", CONFIG_BOOL, FIELD(io_threads_always), 0, 0, "no", CONFIG_NODE,
      "yes: all I/O threads serve clients, also if the load needs fewer. That costs latency and CPU time. For tests."},
     {"client-output-limit", CONFIG_SIZE64, FIELD(client_output_bytes), 64 * KIB, 64 * GIB, "256mb", CONFIG_FIXED,

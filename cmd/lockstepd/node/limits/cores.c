@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/node/limits/cgroup.h"
 
-/* Seven threads read and write about as many requests as one can execute. */
+/* An estimate of how many threads keep the executing one busy: a socket's read and write cost several commands. */
 #define IO_THREADS_DEFAULT_MAX 8u
 
 uint64_t cores_available(void)

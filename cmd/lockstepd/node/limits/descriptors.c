@@ -40,8 +40,9 @@ static uint64_t raise_limit(void)
 bool descriptors_prepare(struct config *config, unsigned n_groups)
 {
     const uint64_t limit = raise_limit();
-    const uint32_t threads = config->io_threads > DESCRIPTORS_THREADS ? config->io_threads - DESCRIPTORS_THREADS : 0;
-    const uint32_t files = descriptors_own(n_groups) + threads * DESCRIPTORS_THREAD;
+    const uint32_t threads =
+        config->io_threads > DESCRIPTORS_INCLUDED_THREADS ? config->io_threads - DESCRIPTORS_INCLUDED_THREADS : 0;
+    const uint32_t files = descriptors_own(n_groups) + threads * DESCRIPTORS_PER_THREAD;
     /* The Sentinel port takes as many clients as the other ports together, but at most a quarter of the room. */
     config->sentinel_clients_max =
         config->sentinel_port != 0 ? descriptors_clients(limit, files, 4 * config->maxclients) / 4 : 0;

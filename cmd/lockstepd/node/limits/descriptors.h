@@ -7,13 +7,13 @@
 
 /* What a node opens besides clients: at most 192 connections of other nodes (net/peer.h) and 32 of load balancers
  * (net/http/http_server.h), and files: 16 old segments of the log, snapshots that are written, read and sent, and
- * those of the event loop and of DESCRIPTORS_THREADS threads for clients. */
+ * those of the event loop and of DESCRIPTORS_INCLUDED_THREADS threads for clients. */
 #define DESCRIPTORS_OWN 320u
 /* The same for each group but the first: a connection to and one from at most 30 nodes (node/linked.h), and files.
  * Strangers on the port for nodes count for the first group only. */
 #define DESCRIPTORS_GROUP 96u
-#define DESCRIPTORS_THREADS 8u
-#define DESCRIPTORS_THREAD 5u /* for each further one */
+#define DESCRIPTORS_INCLUDED_THREADS 8u
+#define DESCRIPTORS_PER_THREAD 5u /* for each further one */
 #define DESCRIPTORS_CLIENTS_MIN 32u
 
 /* What a node with this number of groups needs for itself. */

@@ -420,7 +420,8 @@ static bool is_for_others(const struct blocked *b)
            !waiter_may_take(&b->waiter);
 }
 
-/* The client has just come. An element has come since, and others who have waited longer are about to try for it. */
+/* A push has arrived between this new client's command and its first try. Clients that were blocked before it have
+ * been called for the element, but their tries are queued after this one. */
 static bool lets_others_go_first(struct blocked *b)
 {
     const struct waiter *first = waiter_first(&b->waiter);

@@ -104,7 +104,7 @@ void wait_input_ended(struct wait *wait)
 }
 
 /* True: the connection closes when the client has read its earlier replies. Nothing must be taken for it. The socket is
- * asked, since the news may be slower than a later push, which another I/O thread has read. */
+ * polled, because one I/O thread may report a push before another reports an earlier hang-up. */
 static bool close_if_left(struct wait *wait)
 {
     const bool is_left = wait->session != NULL && waits_for_nobody(wait) &&
