@@ -57,7 +57,7 @@ void store_footprint(const struct store *store, struct store_footprint *footprin
     *footprint =
         (struct store_footprint){.bytes = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0),
                                  .overhead_bytes = used > logical ? used - logical : 0,
-                                 .has_garbage = store->cut != NULL || store->nodes.dead != NULL};
+                                 .has_garbage = store->cut != NULL || store->nodes.dead != NULL || store->applying};
 }
 
 void store_read(struct store *store, const struct store_command *command, const struct iovec *argv, unsigned argc,

@@ -209,7 +209,7 @@ void store_plan_compaction(struct store *store, bool is_short);
 struct store_footprint {
     uint64_t bytes;          /* held from the system, with holes */
     uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, room to grow */
-    bool has_garbage;        /* these may include deleted data, which a snapshot keeps or store_tidy will free */
+    bool has_garbage;        /* these may include deleted data that is not freed yet, or a half-applied entry */
 };
 /* Allowed at any time. Takes about a microsecond. */
 void store_footprint(const struct store *store, struct store_footprint *footprint);
