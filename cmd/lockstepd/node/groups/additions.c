@@ -220,19 +220,21 @@ static bool has_prefixes(struct node *node, const char *name)
     return false;
 }
 
-/* How long ago this node, which leads the first group, heard from another one, at least. If it never has, an election
- * has passed since then, or the other node was removed. */
+/* For how long another node has been lost, at least, as the leader of the first group sees it. The node may have run
+ * until its next heartbeat response was due, which is within half an election timeout of the last one. If it never
+ * responded, an election has passed since then, or it was removed. */
 static uint64_t silence_us(struct group *first, uint64_t id)
 {
+    const uint64_t timeout_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
     struct replica_info info;
 
     replica_info(group_replica(first), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
         if (info.servers[i].id == id && info.peers[i].echo_age_us != UINT64_MAX) {
-            return info.peers[i].echo_age_us;
+            return info.peers[i].echo_age_us > timeout_us / 2 ? info.peers[i].echo_age_us - timeout_us / 2 : 0;
         }
     }
-    return 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
+    return timeout_us;
 }
 
 /* A group may have given a prefix to the recorded one just before the node was lost on which that one runs. Does this
