@@ -94,7 +94,7 @@ groups:
           description: "Its CPU may be busy. Reads from its memory wait or are forwarded."
 
       - alert: LockstepMemoryNearlyFull
-        expr: redis_memory_used_bytes{job="lockstep"} / redis_memory_max_bytes{job="lockstep"} > 0.9
+        expr: lockstep_memory_logical_bytes{job="lockstep"} / redis_memory_max_bytes{job="lockstep"} > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:

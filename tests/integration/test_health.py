@@ -251,6 +251,7 @@ def figures_are_true(cluster):
         expect_equal([values["redis_up"], values['redis_db_keys{db="db0"}'], values['redis_db_keys_expiring{db="db0"}'],
                       values['lockstep_has_leader{group=""}'], values['lockstep_is_leader{group=""}']],
                      [1, 1, 1, 1, node is leader], "the figures of %r" % node)
+        expect_equal(values["lockstep_memory_logical_bytes"], int(node.info()["mem_logical"]), "what maxmemory limits")
     values = metrics(cluster.health_ports[leader.id])
     expect(values['redis_commands_total{cmd="set"}'] >= 1, "calls of SET")
     expect(values['redis_commands_duration_seconds_total{cmd="set"}'] > 0, "the time of SET")
