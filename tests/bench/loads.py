@@ -35,6 +35,7 @@ class Contender(NamedTuple):
     make: Callable[[str], systems.System]  # in a directory
     loads: list[Load]
     forwarded: list[Load] = []  # those that are also sent to a follower, under the name NAME-follower
+    warms_up: bool = False  # each run follows one that does not count, in which idle I/O threads take up their work
 
 
 Results = dict[str, dict[str, list[dict[str, float]]]]  # load -> system -> the figures of each round
@@ -119,6 +120,8 @@ def run_round(args: Any, chosen: dict[str, Contender], directory: str, number: i
             for i in range(len(targets)):
                 target = targets[(i + number) % len(targets)]
                 name = target.removesuffix("-follower")
+                if chosen[name].warms_up:
+                    send(args, started[name], started[name].server(name != target)[0], each, 0, lambda: None)
                 yield each.name, target, run_load(args, started[name], each, follower=name != target)
 
 
@@ -168,7 +171,7 @@ def measure_threads(args: Any) -> Results:
         makers["valkey"] = (partial(systems.Redis, binary=args.valkey, durable=True), [])
     loads, threads = [PLAIN_GET, PLAIN_SET, MANY_GET, MANY_SET], ["--io-threads", report.IO_THREADS]
     known = {name + secured + threaded: Contender(partial(make, flags=[*flags, *more], certificates=keys),
-                                                  loads if keys is None else loads[:2])
+                                                  loads if keys is None else loads[:2], warms_up=bool(threaded))
              for name, (make, flags) in makers.items() for secured, keys in (("", None), ("-tls", tls))
              for threaded, more in (("", ["--io-threads", 1]), ("-threads", threads))}
     forced = [*args.flag, *threads, "--io-threads-always-active", "yes"]
