@@ -74,28 +74,33 @@ static void run_source(struct call *call, const char *uuid)
     record(call, SUCCESSOR_SOURCE, uuid, value);
 }
 
-/* Would the new group take the place of one that has keys? True: answered. */
-static bool is_kept(struct call *call, const struct addition *a)
+static void record_addition(struct call *call, const struct addition *a)
 {
-    struct node *node = call->session->owner->node;
-    const uint64_t keeper = addition_keeper(node, a), suspect = addition_suspect(node, a);
+    uint64_t id = 0;
 
-    if (addition_is_unclear(node, a)) {
+    switch (addition_record(call->session->owner->node, a, &id)) {
+    case ADDITION_OK:
+        call_ok(call);
+        break;
+    case ADDITION_FAILED:
+        call_error(call, ERROR_NO_MEMORY);
+        break;
+    case ADDITION_UNCLEAR:
         call_error(call, ERROR_CHANGE_LATER, "this node does not know yet whether the group has keys");
-        return true;
-    }
-    if (keeper != 0) {
+        break;
+    case ADDITION_KEPT:
         call_error(call,
                    "ERR %s may have keys, and only on node %" PRIu64 ", which does not answer: start it. If it is lost "
                    "for good, so are these keys. Then add --without %" PRIu64,
-                   a->name, keeper, keeper);
-    } else if (suspect != 0) {
+                   a->name, id, id);
+        break;
+    case ADDITION_MAY_RUN:
         call_error(call,
                    "ERR %s may still run on node %" PRIu64 ", which does not answer: start it. If it is lost for good, "
                    "first run `lockstep member remove %" PRIu64 "`",
-                   a->name, suspect, suspect);
+                   a->name, id, id);
+        break;
     }
-    return keeper != 0 || suspect != 0;
 }
 
 /* ADD name new-uuid home node [lost-node]: a further group, which begins on that node. If it has begun on another node,
@@ -122,12 +127,8 @@ static void run_add(struct call *call)
         reply_change(call, node_first_group(node), REPLICA_NOT_LEADER, "");
     } else if (addition_is_first(node, a.name)) {
         call_error(call, "ERR the cluster began with the group %s, which can't be added again", a.name);
-    } else if (is_kept(call, &a)) {
-        return;
-    } else if (!addition_record(node, &a)) {
-        call_error(call, ERROR_NO_MEMORY);
     } else {
-        call_ok(call);
+        record_addition(call, &a);
     }
 }
 

@@ -248,70 +248,62 @@ static bool is_behind(struct node *node, struct group *group, const struct addit
            (fresh_us == 0 || now_us > fresh_us + silence_us(node_first_group(node), known->source));
 }
 
-/* The recorded group may have been given a prefix, as far as this node knows. */
-static bool may_have_prefixes(struct node *node, const struct addition *known)
-{
-    bool may = has_prefixes(node, known->name);
+/* Has the recorded group been given a prefix? */
+enum prefixes_given { GIVEN_NONE, GIVEN_UNCLEAR, GIVEN_PERHAPS };
 
-    for (unsigned i = 0; i < node_groups(node) && !may; i++) {
-        may = is_behind(node, node_group(node, i), known);
+static enum prefixes_given prefixes_given(struct node *node, const struct addition *known)
+{
+    enum prefixes_given given = GIVEN_NONE;
+
+    if (has_prefixes(node, known->name)) {
+        return GIVEN_PERHAPS;
     }
-    return may;
-}
-
-/* Does the recorded group stay as it is? */
-static bool stays(struct node *node, const struct addition *known)
-{
-    return (known->source != 0 && !is_silent(node_first_group(node), known->source)) || is_served(node, known->name);
-}
-
-/* Would addition_record replace a group that may have keys? */
-static bool replaces_keys(struct node *node, const char *name, struct addition *known)
-{
-    return find_known(node, name, known) && !stays(node, known) && may_have_prefixes(node, known);
-}
-
-uint64_t addition_keeper(struct node *node, const struct addition *a)
-{
-    struct addition known;
-
-    return replaces_keys(node, a->name, &known) && known.source != a->given_up ? known.source : 0;
-}
-
-bool addition_is_unclear(struct node *node, const struct addition *a)
-{
-    struct addition known;
-    bool is_unclear = false;
-
-    if (!replaces_keys(node, a->name, &known) || has_prefixes(node, a->name)) {
-        return false;
-    }
-    for (unsigned i = 0; i < node_groups(node); i++) {
+    for (unsigned i = 0; i < node_groups(node) && given != GIVEN_UNCLEAR; i++) {
         struct group *group = node_group(node, i);
-        is_unclear = is_unclear || (replica_leader(group_replica(group)) != 0 && is_behind(node, group, &known));
+        if (is_behind(node, group, known)) {
+            given = replica_leader(group_replica(group)) != 0 ? GIVEN_UNCLEAR : GIVEN_PERHAPS;
+        }
     }
-    return is_unclear;
+    return given;
 }
 
-uint64_t addition_suspect(struct node *node, const struct addition *a)
+/* Another node than the source that the first group's leader, this node, has not heard of late; 0: none. */
+static uint64_t find_suspect(struct group *first, const struct addition *known)
 {
-    struct group *first = node_first_group(node);
     /* Less than in is_silent: nodes that are cut off together must not look as if only one of them was lost. */
     const uint64_t patience_us = 1000 * (uint64_t)replica_election_timeout_ms(group_replica(first));
     struct replica_info info;
-    struct addition known;
 
-    if (!replaces_keys(node, a->name, &known) || !known.runs) {
-        return 0;
-    }
     replica_info(group_replica(first), &info);
     for (unsigned i = 0; i < info.n_servers; i++) {
         const uint64_t id = info.servers[i].id;
-        if (id != info.id && id != known.source && info.peers[i].echo_age_us > patience_us) {
+        if (id != info.id && id != known->source && info.peers[i].echo_age_us > patience_us) {
             return id;
         }
     }
     return 0;
+}
+
+/* The answers depend on the clock, so each question is asked once: a node may count as silent a moment later. */
+static enum addition_status replace_if_lost(struct node *node, const struct addition *known, const struct addition *a,
+                                            uint64_t *obstacle)
+{
+    if ((known->source != 0 && !is_silent(node_first_group(node), known->source)) || is_served(node, known->name)) {
+        return ADDITION_OK;
+    }
+    const enum prefixes_given given = prefixes_given(node, known);
+    if (given == GIVEN_UNCLEAR) {
+        return ADDITION_UNCLEAR;
+    }
+    if (given == GIVEN_PERHAPS && known->source != 0 && known->source != a->given_up) {
+        *obstacle = known->source;
+        return ADDITION_KEPT;
+    }
+    *obstacle = given == GIVEN_PERHAPS && known->runs ? find_suspect(node_first_group(node), known) : 0;
+    if (*obstacle != 0) {
+        return ADDITION_MAY_RUN;
+    }
+    return replace(node, known, a) ? ADDITION_OK : ADDITION_FAILED;
 }
 
 bool addition_is_first(struct node *node, const char *name)
@@ -354,7 +346,7 @@ bool addition_is_orphaned(struct node *node, unsigned i)
     return group_is_retired(node_first_group(node)) && replica_leader(group_replica(group)) == 0 && is_empty(group);
 }
 
-bool addition_record(struct node *node, const struct addition *a)
+enum addition_status addition_record(struct node *node, const struct addition *a, uint64_t *obstacle)
 {
     struct group *first = node_first_group(node);
     char name[TEXT_BYTES], value[TEXT_BYTES], uuid[UUID_TEXT_BYTES];
@@ -363,7 +355,7 @@ bool addition_record(struct node *node, const struct addition *a)
     if (find_known(node, a->name, &known)) {
         /* A group must not take its own place: the command line may ask again for one that is recorded. */
         const bool is_recorded = memcmp(known.uuid, a->uuid, sizeof known.uuid) == 0;
-        return is_recorded || stays(node, &known) || replace(node, &known, a);
+        return is_recorded ? ADDITION_OK : replace_if_lost(node, &known, a, obstacle);
     }
     uuid_format(a->uuid, uuid);
     (void)snprintf(name, sizeof name, "%s%s", prefix, a->name);
@@ -373,5 +365,5 @@ bool addition_record(struct node *node, const struct addition *a)
     for (unsigned i = 0; i < 5; i++) {
         argv[i] = (struct iovec){(void *)(uintptr_t)words[i], strlen(words[i])};
     }
-    return executor_command(group_executor(first), argv, 5, EXECUTOR_DROP);
+    return executor_command(group_executor(first), argv, 5, EXECUTOR_DROP) ? ADDITION_OK : ADDITION_FAILED;
 }

@@ -31,17 +31,17 @@ struct addition {
 bool addition_find(struct node *node, struct addition *addition);
 /* Does the first group's content say that groups were added to this cluster? */
 bool additions_exist(struct group *first);
+enum addition_status {
+    ADDITION_OK,
+    ADDITION_FAILED, /* this node is stopping, or out of memory */
+    /* The recorded group is not replaced, since it may have keys: */
+    ADDITION_UNCLEAR, /* this node will soon know. Its copy of a group that has a leader is still too old */
+    ADDITION_KEPT,    /* only the node `obstacle` has them, and was not given up */
+    ADDITION_MAY_RUN  /* the node `obstacle` is silent, too. With others that are cut off, it may have a majority */
+};
 /* Record a new group in the first group, which this node leads. One of the same name that is recorded already stays as
- * it is, unless the node on which it began does not answer, and there is no leader. False: this node is stopping, or
- * out of memory. */
-bool addition_record(struct node *node, const struct addition *addition);
-/* The node that addition_record would have to give up, with all keys that only it has; 0: none. */
-uint64_t addition_keeper(struct node *node, const struct addition *addition);
-/* Will this node soon know more about that? Its copy of a group that has a leader is still too old. */
-bool addition_is_unclear(struct node *node, const struct addition *addition);
-/* Another node that may run the group which addition_record would replace: the first group's leader, this node, has not
- * heard of it of late. With others that are cut off, too, it may have a majority. 0: there is none. */
-uint64_t addition_suspect(struct node *node, const struct addition *addition);
+ * it is, unless the node on which it began does not answer, and there is no leader. */
+enum addition_status addition_record(struct node *node, const struct addition *addition, uint64_t *obstacle);
 /* Is this one of the groups with which the cluster began? */
 bool addition_is_first(struct node *node, const char *name);
 /* Is a group of this name recorded already, or is there room for one more? */
