@@ -18,6 +18,25 @@ static unsigned next_to_expire(const struct store *store)
     return next;
 }
 
+/* Removes the keys that expire next, as far as they are dead and in the selected database, and at most `max`. Returns
+ * how many. */
+static unsigned expire_some(struct store *store, uint64_t max)
+{
+    struct key *keys[KEYSPACE_EXPIRE_MAX];
+    unsigned n = 0;
+    for (; n < max && n < KEYSPACE_EXPIRE_MAX; n++) {
+        const struct deadline *first = deadlines_first(&store->deadlines);
+        if (first == NULL || !keyspace_is_dead(store, first->key) ||
+            (store->others.n_deadlines > 0 && next_to_expire(store) != store->selected)) {
+            break;
+        }
+        keys[n] = first->key;
+        deadlines_remove(&store->deadlines, key_place_get(keys[n]));
+    }
+    keyspace_expire(store, keys, n);
+    return n;
+}
+
 void keyspace_advance(struct store *store, uint64_t time_ms, unsigned budget)
 {
     keyspace_advance_until(store, time_ms, budget, UINT64_MAX);
@@ -37,8 +56,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
             break;
         }
         if (keyspace_is_dead(store, first->key)) {
-            keyspace_expire(store, first->key);
-            spent = 1;
+            spent = expire_some(store, budget < last - store->revision ? budget : last - store->revision);
         } else {
             spent = value_expire(store, first->key, KEYSPACE_EXPIRED_FIELDS);
         }

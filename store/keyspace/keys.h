@@ -16,8 +16,9 @@ static inline bool keyspace_is_dead(const struct store *store, const struct key 
     return key_has_deadline(key) && key_deadline_get(key) <= store->time_ms;
 }
 
-/* Remove a dead key: one mutation. */
-void keyspace_expire(struct store *store, struct key *key);
+/* Remove dead keys that the caller has taken out of the queue of deadlines: one mutation for each, in this order. */
+#define KEYSPACE_EXPIRE_MAX 16u
+void keyspace_expire(struct store *store, struct key *const *keys, unsigned n);
 /* Give back the block of a key that is no longer in the table. */
 void keyspace_release(struct store *store, struct key *key);
 

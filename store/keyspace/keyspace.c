@@ -297,17 +297,26 @@ void keyspace_evict(struct store *store, struct key *key)
     keyspace_delete(store, key, STORE_EVENT_EVICTED);
 }
 
-void keyspace_expire(struct store *store, struct key *key)
+void keyspace_expire(struct store *store, struct key *const *keys, unsigned n)
 {
-    const uint64_t hash = keyspace_hash(store, key_name(key));
-    struct mutation m;
-    store->stats.expired++;
-    /* Nobody has looked the key up. These two cache misses pass while it leaves the queue of deadlines. */
-    table_prefetch_slots(&store->table, hash);
-    removals_prefetch(&store->removals, store->selected, key_name(key));
-    mutation_begin(&m, store, key);
-    mutation_leave(&m);
-    remove_key(&m, store, key, STORE_EVENT_EXPIRED);
+    uint64_t hashes[KEYSPACE_EXPIRE_MAX];
+    assert(n <= KEYSPACE_EXPIRE_MAX);
+    for (unsigned i = 0; i < n; i++) {
+        hashes[i] = keyspace_hash(store, key_name(keys[i]));
+        removals_prefetch(&store->removals, store->selected, key_name(keys[i]));
+    }
+    for (unsigned i = 0; i < n; i++) { /* side by side, so that their cache misses overlap */
+        table_prefetch_slots(&store->table, hashes[i]);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        struct mutation m;
+        store->stats.expired++;
+        mutation_begin(&m, store, keys[i]);
+        m.old_due_ms = KEYSPACE_NO_DEADLINE; /* it has left the queue */
+        table_remove(&store->table, hashes[i], keys[i]);
+        mutation_end_removed(&m, STORE_EVENT_EXPIRED);
+        keyspace_release(store, keys[i]);
+    }
 }
 
 /* Like table_find, but a dead key is removed first, as a mutation of its own. */
@@ -315,7 +324,8 @@ static struct key *find_to_write(struct store *store, uint64_t hash, struct iove
 {
     struct key *key = table_find(&store->table, hash, name.iov_base, name.iov_len);
     if (key != NULL && keyspace_is_dead(store, key)) {
-        keyspace_expire(store, key);
+        store->stats.expired++;
+        keyspace_delete(store, key, STORE_EVENT_EXPIRED);
         return NULL;
     }
     return key;

@@ -38,7 +38,7 @@ void mutation_join(struct mutation *mutation, const struct key *key);
 void mutation_end(struct mutation *mutation, struct key *key, uint64_t deadline_ms, enum store_event event);
 /* The key is not in the table any more. Its block is released after this. */
 void mutation_end_removed(struct mutation *mutation, enum store_event event);
-/* The key leaves the queue of deadlines: ahead of mutation_end_removed, or as one of all keys of a flush. */
+/* The key leaves the queue of deadlines, as one of all keys of a flush. */
 void mutation_leave(struct mutation *mutation);
 /* No key is left in a database; STORE_DATABASES: in any. */
 void mutation_end_flushed(struct mutation *mutation, unsigned database);

@@ -463,6 +463,35 @@ START_TEST(due_keys_go_in_the_order_of_deadline_and_name)
 }
 END_TEST
 
+static void expect_next_cb(void *ctx, const struct store_change *change)
+{
+    unsigned *next = ctx;
+    ck_assert_uint_eq(*(const uint8_t *)change->name.iov_base, (*next)++);
+}
+
+/* Runs of 20 keys lie in two databases in turn, so batches end at their size, at a database, and at each bound. */
+START_TEST(many_due_keys_go_in_order_and_within_the_bounds)
+{
+    struct store *store = store_new(&(struct store_config){.hash_seed = 7});
+    unsigned next = 0;
+    struct store_observer observer = {.ctx = &next, .changed = expect_next_cb};
+    for (uint8_t i = 0; i < 100; i++) {
+        database_select(store, i / 20 % 2);
+        keyspace_set_string(store, bytes((const char *)&i, 1), text("v"), 10u + i, STORE_EVENT_SET);
+    }
+    database_select(store, 0);
+    store_observe(store, &observer);
+    keyspace_advance(store, 99, 37);
+    ck_assert_uint_eq(next, 37);
+    keyspace_advance_until(store, 99, 1000, store_revision(store) + 18);
+    ck_assert_uint_eq(next, 55);
+    keyspace_advance(store, 99, 1000);
+    ck_assert_uint_eq(next, 90);
+    ck_assert_uint_eq(store_keys_with_deadline(store), 10);
+    store_free(store);
+}
+END_TEST
+
 START_TEST(write_to_a_dead_key_removes_it_first_as_a_mutation)
 {
     struct store *store = store_new(&(struct store_config){.hash_seed = 7});
@@ -617,6 +646,7 @@ static void add_tests(TCase *tests)
     tcase_add_test(tests, key_is_dead_at_its_deadline_and_not_before);
     tcase_add_test(tests, time_never_goes_back);
     tcase_add_test(tests, due_keys_go_in_the_order_of_deadline_and_name);
+    tcase_add_test(tests, many_due_keys_go_in_order_and_within_the_bounds);
     tcase_add_test(tests, write_to_a_dead_key_removes_it_first_as_a_mutation);
     tcase_add_test(tests, many_deadlines_come_and_go);
     tcase_add_test(tests, digest_is_the_same_for_equal_content_however_it_came_about);
