@@ -83,6 +83,8 @@ struct replica_fsm_snapshots {
     void (*cut_end)(void *cut);
     /* The size of the live content, in bytes. Optional. */
     uint64_t (*content_bytes)(void *ctx);
+    /* Will the next entries remove content, whatever they hold? Optional. */
+    bool (*is_shrinking)(void *ctx);
     /* The work of all entries so far, as the bytes of an ordinary log that take as long to replay. Optional. */
     uint64_t (*replay_bytes)(void *ctx);
 

@@ -6,7 +6,8 @@
  * - The entries since then were small, but as much work as a log of that size, and as loading the content: SUNIONSTORE,
  *   for example.
  * - The content has shrunk to a fraction of what it was since the last snapshot, as after a mass expiry, which adds
- *   little to the log. A restart would build all of it, only to delete it again.
+ *   little to the log. A restart would build all of it, only to delete it again. This case and the one before wait
+ *   until expiry has caught up: the snapshot would be full of dead keys.
  * - The last snapshot is old enough.
  * - Disk space runs low. Only after a snapshot can a part of the log be dropped.
  *
@@ -69,12 +70,19 @@ static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes
     return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
 }
 
+static bool is_shrinking(const struct replica *r)
+{
+    const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
+
+    return fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
+}
+
 static uint64_t log_bytes_due(const struct replica *r)
 {
     const uint64_t configured = r->config.snapshots.log_bytes;
     const uint64_t due =
         smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
-    const bool is_slow = configured != 0 && restart_is_slow(&r->schedule, configured);
+    const bool is_slow = configured != 0 && restart_is_slow(&r->schedule, configured) && !is_shrinking(r);
 
     return is_slow ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
 }

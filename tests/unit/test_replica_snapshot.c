@@ -188,6 +188,21 @@ START_TEST(shrunk_content_asks_for_one_until_one_succeeds)
 }
 END_TEST
 
+static bool is_shrinking_cb(void *ctx)
+{
+    (void)ctx;
+    return content > 1u << 20;
+}
+
+START_TEST(content_that_is_still_shrinking_asks_for_none)
+{
+    snapshots.is_shrinking = is_shrinking_cb;
+    ck_assert_uint_eq(snapshots_at(1000, 0), 0);
+    ck_assert_uint_eq(snapshots_at(100, 500), 0);
+    ck_assert_uint_eq(snapshots_at(1, 500), 1);
+}
+END_TEST
+
 START_TEST(content_that_shrinks_further_ends_the_pause_after_a_failure)
 {
     ck_assert_uint_eq(snapshots_at(1000, 0), 0);
@@ -642,6 +657,7 @@ int main(void)
     tcase_add_test(tcase, content_that_shrinks_further_ends_the_pause_after_a_failure);
     tcase_add_test(tcase, work_above_the_log_size_and_the_content_asks_for_one);
     tcase_add_test(tcase, shrunk_content_asks_for_one_until_one_succeeds);
+    tcase_add_test(tcase, content_that_is_still_shrinking_asks_for_none);
     tcase_add_test(tcase, age_asks_for_one_if_anything_changed);
     tcase_add_test(tcase, the_log_before_it_goes);
     tcase_add_test(tcase, what_is_kept_for_followers_stays);

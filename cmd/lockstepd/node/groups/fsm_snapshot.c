@@ -209,6 +209,13 @@ static uint64_t content_bytes(void *ctx)
     return store_memory(((const struct fsm_snapshot *)ctx)->store);
 }
 
+static bool is_shrinking(void *ctx)
+{
+    const struct store *store = ((const struct fsm_snapshot *)ctx)->store;
+
+    return store_next_deadline_ms(store) <= store_time_ms(store);
+}
+
 static uint64_t replay_bytes(void *ctx)
 {
     return store_replay_bytes(((const struct fsm_snapshot *)ctx)->store);
@@ -222,6 +229,7 @@ struct replica_fsm_snapshots fsm_snapshot_vtable(struct fsm_snapshot *fsm)
                                           .cut_pending = cut_pending,
                                           .cut_end = cut_end,
                                           .content_bytes = content_bytes,
+                                          .is_shrinking = is_shrinking,
                                           .replay_bytes = replay_bytes,
                                           .load_begin = load_begin,
                                           .load_displace = load_displace,
