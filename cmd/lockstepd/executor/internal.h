@@ -138,16 +138,6 @@ __attribute__((always_inline)) static inline void exec_prefetch_request(const st
     __builtin_prefetch((const void *)(at + 240));
 }
 
-/* Was the read given up that has just been executed? Then its reply is incomplete. */
-static inline bool exec_gave_up(struct executor *ex)
-{
-    if (!ex->work.gave_up) {
-        return false;
-    }
-    work_forget_read(ex);
-    return true;
-}
-
 /* After a change of one of these. */
 static inline void exec_update_reads_wait(struct executor *ex)
 {
@@ -169,8 +159,6 @@ static inline uint64_t exec_now_us(const struct executor *ex)
 void exec_content_changed(struct executor *ex);
 /* Let the loop turn at this time, or earlier. Holds for one wake-up: ask again in each loop iteration. */
 void exec_wake_at(struct executor *ex, uint64_t at_us);
-/* Does the session's client have so many unread replies that its reads should wait? */
-bool exec_session_is_full(const struct exec_session *session);
 /* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
 bool exec_new_record(struct exec_request *request, size_t len);
 /* Keep a copy of what was handed in, unless there is one. False: out of memory. */

@@ -25,11 +25,6 @@ void exec_session_detach(struct executor *ex, struct exec_session *s)
     }
 }
 
-bool exec_session_is_full(const struct exec_session *s)
-{
-    return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
-}
-
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
 bool exec_new_record(struct exec_request *request, size_t len)

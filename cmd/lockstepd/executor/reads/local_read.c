@@ -68,8 +68,7 @@ static bool is_touched(struct executor *ex, const struct local_read *read, uint6
         return true;
     }
     store_select(store, read->in->database);
-    const bool touched = pending_keys_touch(&ex->local_reads.pending, store, applied, received, read->in->command,
-                                            read->in->argv, read->in->argc);
+    const bool touched = pending_keys_touch(&ex->local_reads.pending, store, applied, received, read->in);
     store_select(store, 0);
     return touched;
 }
@@ -110,11 +109,7 @@ static inline bool answer_now(struct executor *ex, struct exec_session *s, const
     struct local_read read = {.session = s, .mode = s->mode, .stale_max_us = s->stale_max_us, .in = &in};
 
     if (!list_empty(&s->queue) || ex->reads_wait || (ex->ownership.judges && !ownership_allow_read(ex, &in)) ||
-        judge(ex, &read) != NOW) {
-        return false;
-    }
-    read_execute(ex, s, &in, reply, is_look);
-    if (exec_gave_up(ex)) {
+        judge(ex, &read) != NOW || !read_execute(ex, s, &in, reply, is_look)) {
         return false;
     }
     ++*read.counter;

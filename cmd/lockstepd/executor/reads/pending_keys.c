@@ -80,11 +80,11 @@ static void look_cb(void *ctx, struct iovec key, unsigned use)
 }
 
 bool pending_keys_touch(const struct pending_keys *p, const struct store *store, uint64_t applied, uint64_t received,
-                        const struct store_command *command, const struct iovec *argv, unsigned argc)
+                        const struct store_request *read)
 {
     const bool all_seen = p->checked_from <= applied + 1 && received <= p->checked_to;
     struct look look = {.pending = p, .store = store, .applied = applied};
 
-    return !all_seen || p->touched_all > applied || !store_command_keys(command, argv, argc, look_cb, &look) ||
-           look.touched;
+    return !all_seen || p->touched_all > applied ||
+           !store_command_keys(read->command, read->argv, read->argc, look_cb, &look) || look.touched;
 }

@@ -29,7 +29,6 @@ bool pending_keys_checked(const struct pending_keys *pending, uint64_t index);
  * that it names, and every key that expires by its time. Some entries were not seen here, because an earlier run of
  * this process received them or because this node proposed them as leader. They may touch anything. */
 bool pending_keys_touch(const struct pending_keys *pending, const struct store *store, uint64_t applied,
-                        uint64_t received, const struct store_command *command, const struct iovec *argv,
-                        unsigned argc);
+                        uint64_t received, const struct store_request *read);
 
 #endif

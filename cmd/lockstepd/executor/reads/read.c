@@ -109,6 +109,12 @@ void reads_confirm(struct executor *ex)
 
 /* --- Answering ---------------------------------------------------------------------------------------------------- */
 
+/* Does the session's client have so many unread replies that its reads should wait? */
+static bool is_full(const struct exec_session *s)
+{
+    return s->backlog != NULL && !s->detached && s->backlog(s) > EXEC_BACKLOG_BYTES;
+}
+
 enum step { STEP_WAIT, STEP_ANSWER, STEP_PARK, STEP_ASK_LEADER };
 
 /* What becomes of the oldest waiting read of the session now? */
@@ -123,7 +129,7 @@ static enum step next_step(const struct executor *ex, const struct exec_session 
     if (before != NULL) {
         return before->state == EXEC_PARKED ? STEP_PARK : STEP_WAIT;
     }
-    if (is_ready && exec_session_is_full(s)) {
+    if (is_ready && is_full(s)) {
         return STEP_WAIT;
     }
     if (is_ready && !is_paused) {
@@ -202,7 +208,7 @@ __attribute__((noinline)) static void execute_with_clock(struct executor *ex, co
     store_set_read_time(store, 0);
 }
 
-void read_execute(struct executor *ex, struct exec_session *s, const struct store_request *in,
+bool read_execute(struct executor *ex, struct exec_session *s, const struct store_request *in,
                   struct store_reply *reply, bool is_look)
 {
     struct store *store = ex->config.store;
@@ -222,13 +228,19 @@ void read_execute(struct executor *ex, struct exec_session *s, const struct stor
     if (in->database != 0) {
         store_select(store, 0);
     }
-    if (meter != NULL && ex->work.gave_up) {
+    const bool gave_up = ex->work.gave_up;
+    if (meter != NULL && gave_up) {
         meter_undo(meter);
     } else if (meter != NULL) {
         const struct meter_call call = {.session = s, .command = in->command, .argv = in->argv, .argc = in->argc};
         exec_meter_end(ex, ex->work.request, call, reply);
     }
     exec_session_saw(s, store_revision(store));
+    if (gave_up) {
+        store_read_given_up(store);
+        ex->work.gave_up = false;
+    }
+    return !gave_up;
 }
 
 void read_answer(struct executor *ex, struct exec_request *request)
@@ -261,8 +273,7 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     }
     struct store_reply *reply = queue_reply(request);
     ex->work.request = request;
-    read_execute(ex, request->session, in, reply, request->is_look);
-    (void)exec_gave_up(ex); /* then the client takes no more */
+    (void)read_execute(ex, request->session, in, reply, request->is_look); /* if given up, the client takes no more */
     ex->work.request = NULL;
     queue_answered(request, EXEC_EXECUTED);
 }

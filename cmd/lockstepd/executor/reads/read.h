@@ -34,8 +34,9 @@ void reads_confirm(struct executor *ex);
 /* The reads that wait in this state are not executed. Confirmed ones of this node's clients stay, unless it stops. */
 void reads_give_back(struct executor *ex, enum exec_state state, enum exec_outcome outcome);
 
-/* Execute a read on the store as it is now. Then ask exec_gave_up. `is_look`: exec_request.is_look. */
-void read_execute(struct executor *ex, struct exec_session *session, const struct store_request *in,
+/* Execute a read on the store as it is now. `is_look`: exec_request.is_look. False: the read was given up, and its
+ * reply is incomplete. */
+bool read_execute(struct executor *ex, struct exec_session *session, const struct store_request *in,
                   struct store_reply *reply, bool is_look);
 /* Answer a read that has waited. */
 void read_answer(struct executor *ex, struct exec_request *request);

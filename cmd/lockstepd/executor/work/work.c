@@ -80,12 +80,6 @@ static bool ask_cb(void *ctx)
     return !w->gave_up;
 }
 
-void work_forget_read(struct executor *ex)
-{
-    store_read_given_up(ex->config.store);
-    ex->work.gave_up = false;
-}
-
 /* --- Running ------------------------------------------------------------------------------------------------------ */
 
 /* Begin a piece of work, or with NULL go on with the one that is paused. True: it is done. */

@@ -32,6 +32,7 @@ struct work {
     enum work_kind kind;
     /* public */
     struct exec_request *request; /* its reply is being given; NULL: none is */
+    bool gave_up;                 /* the read that is being executed; read_execute clears it */
     /* private */
     struct coroutine *coroutine;
     uint64_t turn_us;  /* for how long the store may take in one loop turn */
@@ -39,7 +40,6 @@ struct work {
     struct work_entry entry;
     bool entry_waits; /* for a read to end */
     bool hurries;     /* the node stops: no more pauses */
-    bool gave_up;     /* the read that is being executed */
 };
 
 bool work_init(struct executor *ex);
@@ -47,8 +47,6 @@ void work_fini(struct executor *ex);
 
 /* Nothing is paused. May return before the read is done. */
 void work_read(struct executor *ex, struct exec_request *request);
-/* For exec_gave_up. */
-void work_forget_read(struct executor *ex);
 /* Is work paused? Then requests that wait must go on waiting. */
 static inline bool work_is_paused(const struct work *work)
 {
