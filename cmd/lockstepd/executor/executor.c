@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/executor/admission/uses.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
 
@@ -12,14 +11,6 @@
 #define FORWARD_SHARE 8u
 
 /* --- Load --------------------------------------------------------------------------------------------------------- */
-
-bool executor_is_full_for(struct executor *ex, const struct store_command *command, const struct iovec *argv,
-                          unsigned argc)
-{
-    const struct store_request in = {.command = command, .argv = argv, .argc = argc};
-
-    return admission_exceeds(ex, &in);
-}
 
 bool executor_congested(struct executor *ex)
 {
@@ -74,7 +65,7 @@ void executor_turn_end(struct executor *ex)
         forward_turn_end(ex);
     } while (!list_empty(&ex->queues.due));
     proxies_flush(ex);
-    uses_turn_end(ex);
+    eviction_report_uses(ex);
     relieve(ex);
 }
 
@@ -308,12 +299,6 @@ void executor_free(struct executor *ex)
 }
 
 /* --- Settings and figures ----------------------------------------------------------------------------------------- */
-
-void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy)
-{
-    admission_set_limit(ex, bytes, grace_bytes);
-    eviction_set_policy(ex, policy);
-}
 
 void executor_set_timeouts(struct executor *ex, uint32_t election_timeout_ms, uint32_t forward_timeout_ms)
 {

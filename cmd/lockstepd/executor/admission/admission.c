@@ -132,14 +132,16 @@ static bool needs_memory(const struct store_request *in)
     return needs;
 }
 
-bool admission_exceeds(struct executor *ex, const struct store_request *in)
+bool executor_is_full_for(struct executor *ex, const struct store_command *command, const struct iovec *argv,
+                          unsigned argc)
 {
+    const struct store_request in = {.command = command, .argv = argv, .argc = argc};
     struct admission *a = &ex->writes.admission;
 
-    if (a->limit_bytes == 0 || ex->eviction.policy != STORE_NOEVICTION || !needs_memory(in)) {
+    if (a->limit_bytes == 0 || ex->eviction.policy != STORE_NOEVICTION || !needs_memory(&in)) {
         return false;
     }
-    const uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1);
+    const uint64_t bound = store_growth_bound(a->growth, &in, a->batches + 1);
     store_growth_refused(a->growth);
     return expected(ex) + bound > a->limit_bytes;
 }
@@ -226,11 +228,9 @@ void admission_taken(struct executor *ex, const struct store_request *in, uint64
 
     if (growth == 0) {
         (void)store_growth_bound(a->growth, in, a->batches); /* remembers how large the value is */
-        return;
+    } else {
+        admission_grows(ex, ex->writes.open, growth);
     }
-    ex->writes.open->growth += growth;
-    a->expected_bytes += growth;
-    update(ex);
 }
 
 void admission_not_taken(struct executor *ex)
@@ -270,7 +270,7 @@ void admission_effect(struct executor *ex, const struct exec_batch *batch, const
     }
 }
 
-void admission_effects(struct executor *ex, struct exec_batch *batch, uint64_t growth)
+void admission_grows(struct executor *ex, struct exec_batch *batch, uint64_t growth)
 {
     batch->growth += growth;
     ex->writes.admission.expected_bytes += growth;
@@ -329,11 +329,12 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-void admission_set_limit(struct executor *ex, uint64_t bytes, uint64_t grace_bytes)
+void executor_set_maxmemory(struct executor *ex, uint64_t bytes, uint64_t grace_bytes, enum store_policy policy)
 {
     ex->writes.admission.limit_bytes = bytes;
     ex->writes.admission.grace_bytes = grace_bytes;
     update(ex);
+    eviction_set_policy(ex, policy);
 }
 
 bool admission_init(struct executor *ex)

@@ -38,15 +38,12 @@ struct admission {
 
 bool admission_init(struct executor *ex);
 void admission_fini(struct executor *ex);
-void admission_set_limit(struct executor *ex, uint64_t bytes, uint64_t grace_bytes);
 
 /* Does the row of the command say how much it adds (store_command.growth)? Then it is not a plain one. */
 static inline bool admission_is_special(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
-/* Would the command, one of a transaction that is still being queued, exceed the memory limit now? */
-bool admission_exceeds(struct executor *ex, const struct store_request *input);
 /* NULL: the write may go into the log; `*growth` is for admission_taken. ERROR_TRYAGAIN: it may when entries are
  * applied. Else the error for the client. */
 const char *admission_check(struct executor *ex, const struct store_request *input, uint64_t *growth);
@@ -58,9 +55,9 @@ void admission_not_taken(struct executor *ex);
 /* Bytes that scripts may add to the data now: store_trial.memory_left and memory_max. UINT64_MAX: there is no limit. */
 uint64_t admission_left(const struct executor *ex);
 uint64_t admission_left_max(const struct executor *ex);
-/* The scripts of a batch have run: the batch adds `growth` beyond its bytes. */
-void admission_effects(struct executor *ex, struct exec_batch *batch, uint64_t growth);
-/* Before that, for each command of the effects: remember how large its value is. */
+/* The batch adds `growth` more beyond its bytes, for example because its scripts have run. */
+void admission_grows(struct executor *ex, struct exec_batch *batch, uint64_t growth);
+/* For each command of their effects, before that: remember how large its value is. */
 void admission_effect(struct executor *ex, const struct exec_batch *batch, const struct store_entry_reader *effect);
 
 /* By how much the data would pass the limit with so many bytes more. */

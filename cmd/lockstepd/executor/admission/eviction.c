@@ -15,6 +15,9 @@
 /* So many times as much work is done while eviction lags far behind the writes. */
 #define HURRY 8u
 
+#define REPORT_LEVEL 8u /* the feature level from which on all nodes know the frame */
+#define REPORT_INTERVAL_US 100000u
+
 void eviction_set_policy(struct executor *ex, enum store_policy policy)
 {
     if (ex->eviction.policy != policy) {
@@ -98,5 +101,21 @@ void eviction_look_ahead(struct executor *ex)
         ex->eviction.is_exhausted = false;
     } else {
         (void)make_room(ex, missing, hurries ? HURRY : 1);
+    }
+}
+
+void eviction_report_uses(struct executor *ex)
+{
+    if (ex->eviction.policy == STORE_NOEVICTION || exec_now_us(ex) < ex->eviction.report_us) {
+        return;
+    }
+    const struct iovec uses = store_take_uses(ex->config.store);
+    const uint64_t leader = route_leader(ex);
+
+    ex->eviction.report_us = exec_now_us(ex) + REPORT_INTERVAL_US;
+    if (uses.iov_len > 0 && leader != 0 && leader != ex->config.id &&
+        replica_feature_level(ex->replica) >= REPORT_LEVEL) {
+        const struct resp_buffer items = {.data = uses.iov_base, .len = uses.iov_len};
+        (void)wire_send(ex->config.env, leader, WIRE_USES, 0, 0, &items);
     }
 }

@@ -15,7 +15,7 @@ struct eviction {
     /* private */
     enum store_policy policy;
     bool is_exhausted;  /* room is missing, and the last search found no key that may go */
-    uint64_t report_us; /* when the next report is due (uses.h) */
+    uint64_t report_us; /* when the next report is due */
 };
 
 enum eviction_result {
@@ -34,5 +34,8 @@ enum eviction_result eviction_make_room(struct executor *ex, uint64_t bytes);
 /* Call it before the leader proposes: keeps a little room, so that few writes have to wait for a choice, and scripts
  * find some. */
 void eviction_look_ahead(struct executor *ex);
+/* Send the report that is due: a follower reports a sample of the keys that its clients read, since the leader chooses
+ * what is evicted. A report that is lost does no harm. */
+void eviction_report_uses(struct executor *ex);
 
 #endif

@@ -335,7 +335,7 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     }
     s->batch = NULL;
     if (batch->effects != NULL) {
-        admission_effects(ex, batch, s->growth);
+        admission_grows(ex, batch, s->growth);
     }
     if (batch->effects != NULL && s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);
