@@ -77,9 +77,7 @@ bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_lev
         return true;
     }
     batch->count = store_batch_count(&batch->commands);
-    /* A version may raise the level without new commands. */
-    const unsigned level = feature_level < STORE_LEVEL_MAX ? feature_level : STORE_LEVEL_MAX;
-    return store_batch_seal(&batch->commands, time_ms, level, &batch->data, &batch->len) == STORE_OK;
+    return store_batch_seal(&batch->commands, time_ms, feature_level, &batch->data, &batch->len) == STORE_OK;
 }
 
 void batch_forget_effects(struct exec_batch *batch)
@@ -128,11 +126,6 @@ void batch_move_rest(struct exec_batch *batch, unsigned n, struct exec_batch *to
 
 /* --- Commands with IDMP that have waited too long ----------------------------------------------------------------- */
 
-bool batch_has_expired(const struct exec_batch *batch)
-{
-    return batch->expires_us != 0 && exec_now_us(batch->executor) >= batch->expires_us;
-}
-
 /* The entry that takes the place of the batch's own. */
 struct rewritten {
     struct store_batch commands;
@@ -177,16 +170,22 @@ static void rewrite(const struct exec_batch *batch, struct rewritten *to)
     store_entry_reader_fini(&reader);
 }
 
-bool batch_recall_expired(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level)
+bool batch_recall_expired(struct exec_batch *batch)
 {
+    struct executor *ex = batch->executor;
     struct rewritten to = {.scripts = 0};
     void *data;
     size_t len;
 
+    if (batch->expires_us == 0 || exec_now_us(ex) < batch->expires_us) {
+        return true;
+    }
+    const uint64_t time_ms = replica_cluster_time(ex->replica);
+    const unsigned feature_level = replica_feature_level(ex->replica);
     if (!batch_seal(batch, time_ms, feature_level)) {
         return false;
     }
-    store_batch_init(&to.commands, batch->executor->config.entry_bytes_max);
+    store_batch_init(&to.commands, ex->config.entry_bytes_max);
     rewrite(batch, &to);
     const unsigned n = store_batch_count(&to.commands);
     if (n == 0 || store_batch_seal(&to.commands, time_ms, feature_level, &data, &len) != STORE_OK) {
@@ -194,7 +193,7 @@ bool batch_recall_expired(struct exec_batch *batch, uint64_t time_ms, unsigned f
         return false;
     }
     if (n < batch->count) { /* a question may be longer than the command */
-        writes_split(batch->executor, batch, n);
+        writes_split(ex, batch, n);
     }
     if (n < batch->count) {
         free(data);
@@ -210,10 +209,37 @@ bool batch_recall_expired(struct exec_batch *batch, uint64_t time_ms, unsigned f
 
 /* --- Ends without being applied ----------------------------------------------------------------------------------- */
 
-/* Calls `end` for each write of a sealed batch, with its record or, for want of memory, NULL. Riders are routed again,
- * for the reason `of_riders`. Frees the batch. */
-static void end_all(struct exec_batch *batch, const char *error, enum exec_outcome of_riders,
-                    void (*end)(struct exec_request *write, const struct store_entry_reader *record, const char *error))
+/* The entry has the only copy of the request. `record` NULL: it could not be read, for want of memory. */
+static bool copy_record(struct exec_request *write, const struct store_entry_reader *record)
+{
+    assert(write->record == NULL);
+    if (record != NULL && !write->session->is_proxy && exec_new_record(write, record->len)) {
+        memcpy(write->record->bytes, record->bytes, record->len);
+    }
+    return write->record != NULL;
+}
+
+static void end_write(struct exec_request *write, const struct store_entry_reader *record, enum exec_outcome outcome,
+                      const char *error)
+{
+    struct executor *ex = write->session->executor;
+
+    if (outcome == EXEC_REFUSED) {
+        /* If the log takes nothing, nobody can check whether an earlier try of a request with an id was executed. */
+        const bool is_open =
+            strcmp(error, ERROR_NOSPACE) == 0 && (record == NULL || store_request_has_id(&record->request));
+        queue_refuse(write, is_open ? ERROR_UNKNOWN : error);
+    } else if (outcome == EXEC_NOT_LEADER) {
+        (void)copy_record(write, record);
+        write->clears = 0;
+        queue_report(write, EXEC_NOT_LEADER);
+    } else if (ex->stopping || write->number == 0 || !copy_record(write, record) || !recovery_open(ex, write)) {
+        queue_report(write, EXEC_NOT_KNOWN); /* else this node's log will show what became of it */
+    }
+}
+
+/* The writes of the batch have this outcome; EXEC_REFUSED comes with an error. Riders are routed again. */
+static void end_all(struct exec_batch *batch, enum exec_outcome outcome, const char *error)
 {
     struct store_entry_reader reader = {.left = 0};
     struct exec_request *request;
@@ -224,68 +250,31 @@ static void end_all(struct exec_batch *batch, const char *error, enum exec_outco
     while ((request = exec_first(&batch->requests)) != NULL) {
         list_remove(&request->link);
         if (request->state == EXEC_WRITE) {
-            end(request, store_entry_next(&reader) ? &reader : NULL, error);
+            end_write(request, store_entry_next(&reader) ? &reader : NULL, outcome, error);
         } else {
-            queue_report(request, of_riders);
+            queue_report(request, outcome == EXEC_REFUSED ? EXEC_BEHIND : EXEC_NOT_LEADER);
         }
     }
     store_entry_reader_fini(&reader);
     batch_free(batch);
 }
 
-/* If the log takes nothing, nobody can check whether an earlier try of a request with an id was executed. */
-static void refuse_write(struct exec_request *write, const struct store_entry_reader *record, const char *error)
-{
-    const bool is_open =
-        strcmp(error, ERROR_NOSPACE) == 0 && (record == NULL || store_request_has_id(&record->request));
-
-    queue_refuse(write, is_open ? ERROR_UNKNOWN : error);
-}
-
 void batch_fail(struct exec_batch *batch, const char *error)
 {
-    end_all(batch, error, EXEC_BEHIND, refuse_write);
-}
-
-/* The entry has the only copy of the request. */
-static bool copy_record(struct exec_request *write, const struct store_entry_reader *record)
-{
-    assert(write->record == NULL);
-    if (record != NULL && !write->session->is_proxy && exec_new_record(write, record->len)) {
-        memcpy(write->record->bytes, record->bytes, record->len);
-    }
-    return write->record != NULL;
-}
-
-static void return_write(struct exec_request *write, const struct store_entry_reader *record, const char *error)
-{
-    (void)error;
-    (void)copy_record(write, record);
-    write->clears = 0;
-    queue_report(write, EXEC_NOT_LEADER);
+    end_all(batch, EXEC_REFUSED, error);
 }
 
 void batch_route_again(struct exec_batch *batch)
 {
     (void)batch_seal(batch, 0, STORE_LEVEL_MAX); /* to be read back here, and by nobody else */
-    end_all(batch, NULL, EXEC_NOT_LEADER, return_write);
-}
-
-static void doubt_write(struct exec_request *write, const struct store_entry_reader *record, const char *error)
-{
-    struct executor *ex = write->session->executor;
-
-    (void)error;
-    if (ex->stopping || write->number == 0 || !copy_record(write, record) || !recovery_open(ex, write)) {
-        queue_report(write, EXEC_NOT_KNOWN);
-    }
+    end_all(batch, EXEC_NOT_LEADER, NULL);
 }
 
 void batch_lose(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
 
-    end_all(batch, NULL, EXEC_NOT_LEADER, doubt_write);
+    end_all(batch, EXEC_NOT_KNOWN, NULL);
     if (!ex->stopping) {
         recovery_doubt(ex);
     }

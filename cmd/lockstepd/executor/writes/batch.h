@@ -59,11 +59,10 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
     __attribute__((warn_unused_result));
 /* Finish the entry, unless that has been done. False: out of memory. */
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
-/* Has a command waited for so long that the reply of its first run may be gone? Then it could run a second time. */
-bool batch_has_expired(const struct exec_batch *batch);
-/* Have these commands ask for the reply of the first run instead. If there is none, they reply -UNKNOWN. The batch has
+/* A command may have waited for so long that the reply of its first run may be gone, and it could run a second time.
+ * Have such commands ask for the reply of the first run instead. If there is none, they reply -UNKNOWN. The batch has
  * left the queue, and its scripts have not begun. False: out of memory, and nothing has changed. */
-bool batch_recall_expired(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
+bool batch_recall_expired(struct exec_batch *batch);
 /* Its scripts are to run again. */
 void batch_forget_effects(struct exec_batch *batch);
 /* Move all commands but the first `n`, and the riders behind those, to the empty batch `to`. The batch is sealed. */

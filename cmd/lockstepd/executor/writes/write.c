@@ -202,8 +202,7 @@ static bool run_and_propose(struct executor *ex, struct exec_batch *batch)
 {
     const bool has_begun = batch->effects != NULL || ex->scripts.batch == batch;
 
-    if (!has_begun && batch_has_expired(batch) &&
-        !batch_recall_expired(batch, replica_cluster_time(ex->replica), replica_feature_level(ex->replica))) {
+    if (!has_begun && !batch_recall_expired(batch)) {
         return false;
     }
     return (batch->scripts == 0 || scripts_run(ex, batch)) && propose_one(ex, batch);
@@ -261,11 +260,10 @@ void writes_propose(struct executor *ex)
 {
     struct writes *w = &ex->writes;
 
-    if (w->proposing || ex->replica == NULL || !replica_is_leader(ex->replica)) {
+    if (ex->replica == NULL || !replica_is_leader(ex->replica)) {
         return;
     }
     eviction_look_ahead(ex);
-    w->proposing = true;
     while (w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
         if (list_empty(&w->queue)) {
             close_open(w);
@@ -277,7 +275,6 @@ void writes_propose(struct executor *ex)
         }
     }
     arm_gather_timer(ex);
-    w->proposing = false;
 }
 
 void writes_route_again(struct executor *ex)
@@ -296,7 +293,6 @@ void writes_route_again(struct executor *ex)
 
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
 {
-    struct writes *w = &ex->writes;
     struct exec_batch *rest = batch_new(ex);
 
     if (rest == NULL) {
@@ -304,8 +300,7 @@ void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
         return;
     }
     batch_move_rest(batch, n, rest);
-    list_push(w->queue.next, &rest->link);
-    w->queue_bytes += rest->bytes;
+    queue_put_back(&ex->writes, rest);
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */

@@ -23,7 +23,6 @@ struct writes {
     struct env_timer gather_timer;
     unsigned user_changes; /* proposed batches that change users */
     bool gather_armed;
-    bool proposing; /* replica_propose may apply entries, whose replies may lead here again */
 };
 
 bool writes_init(struct executor *ex);
