@@ -78,6 +78,12 @@ struct executor {
 
 /* --- Figures ------------------------------------------------------------------------------------------------------ */
 
+/* Does the request count as a command of a client? Those of the node itself don't. */
+static inline bool exec_is_metered(const struct executor *ex, const struct exec_request *request)
+{
+    return ex->config.meter != NULL && !request->is_look && request->session != &ex->own;
+}
+
 /* Around the execution of a command of a client. `reply` may be NULL. */
 static inline void exec_meter_begin(struct executor *ex, const struct exec_session *session,
                                     const struct store_command *command, struct store_reply *reply)

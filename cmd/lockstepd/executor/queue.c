@@ -211,7 +211,7 @@ static void count_rejected(struct executor *ex, const struct exec_request *reque
     const bool goes_on = request->session->reports ||
                          (request->session->is_proxy && exec_outcome_declines((enum exec_outcome)request->outcome));
 
-    if (meter != NULL && request->command != NULL && !request->is_look && !goes_on && request->session != &ex->own) {
+    if (exec_is_metered(ex, request) && request->command != NULL && !goes_on) {
         meter->rows[meter_row_of(meter, request->command)].rejected++;
     }
 }

@@ -65,11 +65,6 @@ unsigned calls_wanted(const struct executor *ex, const struct store_request *in)
     return (timed ? WIRE_WANTS_TIMES : 0u) | (shown ? WIRE_WANTS_WORDS : 0u);
 }
 
-static bool is_of_client(const struct executor *ex, const struct exec_request *request)
-{
-    return ex->config.meter != NULL && !request->is_look && request->session != &ex->own;
-}
-
 static void count(struct executor *ex, const struct exec_request *request, const struct store_request *in,
                   const struct wire_call *call)
 {
@@ -124,7 +119,7 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
 
     while (wire_next_call(reader, &call)) {
         struct exec_request *request = forward_find(ex, from, call.number);
-        if (request == NULL || !is_of_client(ex, request)) {
+        if (request == NULL || !exec_is_metered(ex, request)) {
             continue;
         }
         if (call.argc > 0) {
@@ -157,7 +152,7 @@ void calls_answered(struct executor *ex, const struct exec_request *request, con
 {
     struct meter *meter = ex->config.meter;
 
-    if (!is_of_client(ex, request) || request->command == NULL) {
+    if (!exec_is_metered(ex, request) || request->command == NULL) {
         return;
     }
     weigh_single(ex, request, reply->len);

@@ -53,10 +53,9 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
     assert(request->state == EXEC_WRITE);
     exec_prefetch_request(LIST_OWNER(request->link.next, struct exec_request, link));
     a->revision = store_revision(ex->config.store);
-    /* The effects of scripts are not what clients have sent, and neither are commands of the node itself. A follower
-     * may apply a request of its own before the leader has reported it. */
-    a->is_metered = (a->batch != NULL || !request->is_counted) && ex->config.meter != NULL && !request->is_answered &&
-                    !request->is_look && request->session != &ex->own;
+    /* The effects of scripts are not what clients have sent. A follower may apply a request of its own before the
+     * leader has reported it. */
+    a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
     a->sink = request->is_answered ? NULL : queue_reply(request);
     ex->work.request = request;
     return a->sink;

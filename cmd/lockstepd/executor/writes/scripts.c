@@ -122,14 +122,14 @@ static void count_transaction(struct meter *meter, const struct exec_request *ow
 
 /* The same, counted and timed if the command is executed for good. (Else it will be when the entry is applied, or when
  * the batch runs again.) */
-static enum store_trial_result run_metered(struct executor *ex, const struct exec_session *session,
-                                           const struct store_request *request, unsigned scripts_left,
-                                           struct store_batch *effects)
+static enum store_trial_result run_metered(struct executor *ex, const struct store_request *request,
+                                           unsigned scripts_left, struct store_batch *effects)
 {
     struct scripts *s = &ex->scripts;
-    struct meter *meter = session != &ex->own && !s->request->is_look ? ex->config.meter : NULL;
+    const struct exec_session *session = s->request->session;
+    struct meter *meter = ex->config.meter;
 
-    if (meter == NULL) {
+    if (!exec_is_metered(ex, s->request)) {
         return run_one(s, request, scripts_left, effects);
     }
     if (request->command != NULL) {
@@ -197,8 +197,7 @@ static void run_main(void *ctx)
         if (reader.request.command != NULL && (reader.request.command->flags & COMMAND_SCRIPT) != 0) {
             request->clears |= EXEC_NO_READS;
         }
-        const enum store_trial_result result =
-            run_metered(ex, request->session, &reader.request, scripts_left, &effects);
+        const enum store_trial_result result = run_metered(ex, &reader.request, scripts_left, &effects);
         if (result == STORE_TRIAL_LATER) {
             break;
         }
@@ -269,29 +268,26 @@ enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us)
     return !runs ? EXEC_NO_SCRIPT : store_scripts_run_function(s->engine) ? EXEC_FUNCTION : EXEC_SCRIPT;
 }
 
-bool scripts_describe(struct executor *ex, struct exec_request *request, const struct store_request *in)
+bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
+    struct scripts *s = &ex->scripts;
     uint64_t since_us;
 
+    if (in->argc == 2 && arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few words */
+        s->killed = scripts_are_running(ex) && s->batch->effects == NULL; /* else they have ended */
+        queue_refuse(request, s->killed ? exec_ok : ERROR_NOTBUSY);
+        return true;
+    }
     if (in->argc != 2 || !arg_is(in->argv[0], "function") || !arg_is(in->argv[1], "stats") ||
         scripts_running(ex, &since_us) != EXEC_FUNCTION) {
         return false;
     }
     struct store_reply *reply = queue_keep_reply(request);
     if (reply != NULL) {
-        store_scripts_describe(ex->scripts.engine, (exec_now_us(ex) - since_us) / 1000, reply);
+        store_scripts_describe(s->engine, (exec_now_us(ex) - since_us) / 1000, reply);
     }
     queue_answered_at_once(request);
     return true;
-}
-
-const char *scripts_kill(struct executor *ex, const struct store_request *in)
-{
-    if (in->argc != 2 || !arg_is(in->argv[1], "kill")) { /* no other command of scripts has so few words */
-        return NULL;
-    }
-    ex->scripts.killed = scripts_are_running(ex) && ex->scripts.batch->effects == NULL; /* else they have ended */
-    return ex->scripts.killed ? exec_ok : ERROR_NOTBUSY;
 }
 
 bool scripts_may_run(const struct executor *ex)
@@ -334,13 +330,14 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
         return false;
     }
     s->batch = NULL;
-    if (batch->effects != NULL) {
-        admission_grows(ex, batch, s->growth);
+    if (batch->effects == NULL) {
+        return false;
     }
-    if (batch->effects != NULL && s->n_run < batch->count) {
+    admission_grows(ex, batch, s->growth);
+    if (s->n_run < batch->count) {
         writes_split(ex, batch, s->n_run);
     }
-    return batch->effects != NULL;
+    return batch->effects != NULL; /* a split that fails forgets them */
 }
 
 static void part_unknown_cb(struct proposal *proposal)

@@ -49,11 +49,9 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
 void scripts_go_on(struct executor *ex);
 /* End running scripts: they have not been executed. */
 void scripts_give_up(struct executor *ex);
-/* SCRIPT KILL and FUNCTION KILL don't wait for their turn behind the script that they are to end. NULL: the request is
- * something else. Otherwise its reply: an error, or exec_ok. */
-const char *scripts_kill(struct executor *ex, const struct store_request *input);
-/* Nor does FUNCTION STATS wait for the function that it is to show. True: the request is that, and is answered. */
-bool scripts_describe(struct executor *ex, struct exec_request *request, const struct store_request *input);
+/* SCRIPT KILL and FUNCTION KILL don't wait for their turn behind the script that they are to end, nor does FUNCTION
+ * STATS wait for the function that it is to show. True: the request is one of these, and is answered. */
+bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* What runs, and has not been killed. `*since_us`: when its request began, or 0. */
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us);
 /* Do running scripts use the store? */

@@ -90,14 +90,8 @@ bool write_submit(struct executor *ex, struct exec_request *request, const struc
     struct store_recall recall;
     uint64_t growth = 0;
 
-    if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
-        const char *killed = scripts_kill(ex, in);
-        if (killed != NULL) {
-            queue_refuse(request, killed);
-        }
-        if (killed != NULL || scripts_describe(ex, request, in)) {
-            return true;
-        }
+    if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0 && scripts_answer_at_once(ex, request, in)) {
+        return true;
     }
     const char *error = admit(ex, &in, &recall, &growth);
     if (error != NULL && strcmp(error, ERROR_TRYAGAIN) == 0 && request->session != &ex->own) {
