@@ -14,61 +14,54 @@
 #define REPLIES_BYTES_DEFAULT ((uint64_t)256 * 1024 * 1024)
 
 struct reply_frame {
-    struct reply_frame *next;
+    struct list link; /* in reply_queue.waiting */
     struct resp_buffer bytes;
     uint32_t count;
 };
 
-static void frame_free(struct reply_frame *frame)
+static struct reply_frame *oldest(const struct reply_queue *q)
 {
-    resp_buffer_fini(&frame->bytes);
-    free(frame);
+    assert(reply_queue_waits(q));
+    return LIST_OWNER(q->waiting.next, struct reply_frame, link);
 }
 
-static struct reply_frame *frame_take(struct reply_queue *q)
+static void oldest_free(struct reply_queue *q)
 {
-    struct reply_frame *frame = q->first;
+    struct reply_frame *frame = oldest(q);
 
-    assert(frame != NULL);
-    q->first = frame->next;
-    if (q->first == NULL) {
-        q->last = NULL;
-    }
     assert(q->waiting_bytes >= frame->bytes.len);
     q->waiting_bytes -= frame->bytes.len;
-    return frame;
+    list_remove(&frame->link);
+    resp_buffer_fini(&frame->bytes);
+    free(frame);
 }
 
 void reply_queue_init(struct reply_queue *q)
 {
     *q = (struct reply_queue){.peer = 0};
+    list_init(&q->waiting);
     resp_buffer_init(&q->frame);
     resp_buffer_init(&q->calls);
 }
 
-static void waiting_free(struct reply_queue *q)
-{
-    while (q->first != NULL) {
-        frame_free(frame_take(q));
-    }
-}
-
 void reply_queue_fini(struct reply_queue *q)
 {
-    waiting_free(q);
+    reply_queue_drop(q);
     resp_buffer_fini(&q->frame);
     resp_buffer_fini(&q->calls);
 }
 
 void reply_queue_drop(struct reply_queue *q)
 {
-    waiting_free(q);
+    while (reply_queue_waits(q)) {
+        oldest_free(q);
+    }
     q->lost = false;
 }
 
 bool reply_queue_waits(const struct reply_queue *q)
 {
-    return q->first != NULL;
+    return !list_empty(&q->waiting);
 }
 
 bool reply_queue_is_full(const struct reply_queue *q)
@@ -85,7 +78,7 @@ static bool link_takes(const struct executor_config *config, const struct reply_
 
 bool reply_queue_has_room(const struct reply_queue *q, const struct executor_config *config)
 {
-    return q->first != NULL && link_takes(config, q, q->first->bytes.len);
+    return reply_queue_waits(q) && link_takes(config, q, oldest(q)->bytes.len);
 }
 
 /* The frame that was filled waits behind the others; the first one always may. False: it is dropped. */
@@ -94,7 +87,7 @@ static bool waiting_add(const struct executor_config *config, struct reply_queue
     const uint64_t max = config->replies_bytes_max != 0 ? config->replies_bytes_max : REPLIES_BYTES_DEFAULT;
     struct reply_frame *frame = NULL;
 
-    if (q->first == NULL || q->waiting_bytes + q->frame.len <= max) {
+    if (!reply_queue_waits(q) || q->waiting_bytes + q->frame.len <= max) {
         frame = malloc(sizeof *frame);
     }
     if (frame == NULL) {
@@ -102,23 +95,8 @@ static bool waiting_add(const struct executor_config *config, struct reply_queue
     }
     *frame = (struct reply_frame){.bytes = q->frame, .count = q->frame_count};
     resp_buffer_init(&q->frame);
-    *(q->last == NULL ? &q->first : &q->last->next) = frame;
-    q->last = frame;
+    list_push(&q->waiting, &frame->link);
     q->waiting_bytes += frame->bytes.len;
-    return true;
-}
-
-/* False: the link refused a frame. */
-static bool waiting_send(const struct executor_config *config, struct reply_queue *q)
-{
-    while (q->first != NULL && link_takes(config, q, q->first->bytes.len)) {
-        struct reply_frame *frame = frame_take(q);
-        const bool sent = wire_send(config->env, q->peer, WIRE_REPLY, 0, frame->count, &frame->bytes);
-        frame_free(frame);
-        if (!sent) {
-            return false;
-        }
-    }
     return true;
 }
 
@@ -128,7 +106,7 @@ static bool frame_send(const struct executor_config *config, struct reply_queue 
     if (q->frame.failed) {
         return false;
     }
-    if (q->first == NULL && link_takes(config, q, q->frame.len)) {
+    if (!reply_queue_waits(q) && link_takes(config, q, q->frame.len)) {
         return wire_send(config->env, q->peer, WIRE_REPLY, 0, q->frame_count, &q->frame);
     }
     return waiting_add(config, q);
@@ -149,11 +127,15 @@ void reply_queue_send_calls(struct reply_queue *q, const struct executor_config 
 void reply_queue_flush(struct reply_queue *q, const struct executor_config *config)
 {
     reply_queue_send_calls(q, config);
-    if (!waiting_send(config, q)) {
-        waiting_free(q);
-        q->lost = true;
+    while (reply_queue_has_room(q, config)) {
+        if (wire_send(config->env, q->peer, WIRE_REPLY, 0, oldest(q)->count, &oldest(q)->bytes)) {
+            oldest_free(q);
+        } else {
+            reply_queue_drop(q);
+            q->lost = true;
+        }
     }
-    if (q->lost && q->first == NULL) {
+    if (q->lost && !reply_queue_waits(q)) {
         q->lost = !wire_send(config->env, q->peer, WIRE_RESET, 0, 0, NULL);
     }
     if (q->frame_count > 0) {

@@ -18,9 +18,9 @@ struct reply_queue {
     unsigned sessions;            /* the owner's: those that will write here */
     uint64_t node_session, floor; /* the owner's: as the peer has named them last (recovery.h) */
     /* private */
-    struct reply_frame *first, *last; /* complete, and not given to the link */
-    uint64_t waiting_bytes;           /* in them */
-    bool lost;                        /* replies were dropped, and the peer has not been told */
+    struct list waiting;    /* frames that are complete, and not given to the link */
+    uint64_t waiting_bytes; /* in them */
+    bool lost;              /* replies were dropped, and the peer has not been told */
 };
 
 void reply_queue_init(struct reply_queue *queue);
