@@ -180,11 +180,9 @@ void executor_peer_state(struct executor *ex, uint64_t peer, bool connected)
     if (connected) { /* what this node sent before may be lost */
         (void)wire_send(ex->config.env, peer, WIRE_RESET, 0, 0, NULL);
     }
-    if (ex->replica != NULL) {
-        route_leader_changed(ex);
-    }
     stops_forget(ex, peer);
     if (ex->replica != NULL) {
+        route_leader_changed(ex);
         forward_replies_lost(ex, peer);
     }
 }

@@ -288,7 +288,7 @@ static bool is_late(const struct executor *ex, const struct exec_request *reques
         (ex->forward.busy_peer == awaited && now_us < ex->forward.busy_us + patience_us)) {
         return false;
     }
-    return !is_at_leader(ex, request) || (!stops_apply_to(s, s->route.node) && now_us >= s->alive_us + patience_us);
+    return !is_at_leader(ex, request) || (!stops_apply_to(s) && now_us >= s->alive_us + patience_us);
 }
 
 static void check_deadlines(struct executor *ex, const struct ring *ring, uint64_t now_us)

@@ -184,7 +184,7 @@ static void replace_reply(struct proxy *p, struct exec_request *request)
     request->outcome = exec_is_write(request->command) ? EXEC_NOT_KNOWN : EXEC_REFUSED;
     frame->failed = frame->full = false;
     frame->max = 0;
-    wire_reply_cut(frame, p->item, 0);
+    wire_reply_clear(frame, p->item);
     if (request->reads_reply) {
         reply_record_clear(&p->record);
         p->record.reply.ops->error(&p->record.reply, text, strlen(text));
@@ -487,15 +487,9 @@ bool proxies_have_room(const struct executor *ex)
     return has_room;
 }
 
-static void free_cb(void *ctx, struct hashed *place)
-{
-    (void)ctx;
-    proxy_free(LIST_OWNER(place, struct proxy, place));
-}
-
 void proxies_fini(struct executor *ex)
 {
-    buckets_each(&ex->proxies.sessions, free_cb, NULL);
+    assert(ex->queues.outstanding == 0); /* and a proxy ends with its last request */
     buckets_fini(&ex->proxies.sessions);
     for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
         reply_queue_fini(&ex->proxies.replies[i]);

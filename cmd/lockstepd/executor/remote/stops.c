@@ -41,9 +41,9 @@ void stops_look_at(struct executor *ex, struct exec_session *s)
     s->stop = stop;
 }
 
-bool stops_apply_to(const struct exec_session *s, uint64_t peer)
+bool stops_apply_to(const struct exec_session *s)
 {
-    return s->stop != NULL && s->stop->peer == peer;
+    return s->stop != NULL && s->stop->peer == s->route.node;
 }
 
 /* Is the session still at the leader that was told? */

@@ -8,8 +8,6 @@
 
 #include "cmd/lockstepd/executor/request.h"
 
-struct stop;
-
 struct stops {
     struct list all; /* without a GO */
 };
@@ -19,8 +17,8 @@ void stops_fini(struct executor *ex);
 
 /* The session has got a reply of the leader: send a STOP if its client has too much to take. */
 void stops_look_at(struct executor *ex, struct exec_session *session);
-/* Has that node been told to STOP? Then no answer comes from there. */
-bool stops_apply_to(const struct exec_session *session, uint64_t peer);
+/* Has the node that has the requests of the session been told to STOP? Then no answer comes from there. */
+bool stops_apply_to(const struct exec_session *session);
 /* Send each GO that is due. */
 void stops_turn_end(struct executor *ex);
 bool stops_are_due(const struct executor *ex);

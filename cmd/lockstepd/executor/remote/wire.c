@@ -133,10 +133,10 @@ size_t wire_reply_len(const struct resp_buffer *items, size_t item)
     return items->len - item - sizeof(struct reply_item);
 }
 
-void wire_reply_cut(struct resp_buffer *items, size_t item, size_t len)
+void wire_reply_clear(struct resp_buffer *items, size_t item)
 {
-    assert(len <= wire_reply_len(items, item));
-    items->len = item + sizeof(struct reply_item) + len;
+    assert(items->len >= item + sizeof(struct reply_item));
+    items->len = item + sizeof(struct reply_item);
 }
 
 void wire_reply_end(struct resp_buffer *items, size_t at, const struct wire_reply *reply)
@@ -238,21 +238,22 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
 }
 
 /* The fixed part of an item, which ends with the length of what follows and 4 more bytes. */
-static inline const uint8_t *next_item(struct wire_reader *reader, void *item, uint32_t *len)
+static inline const uint8_t *next_item(struct wire_reader *reader, void *item)
 {
     const size_t fixed = sizeof(struct request_item);
+    uint32_t len;
 
     if (reader->count == 0 || reader->left < fixed) {
         return NULL;
     }
     memcpy(item, reader->at, fixed);
-    memcpy(len, reader->at + offsetof(struct request_item, len), sizeof *len);
-    if (reader->left - fixed < padded(*len)) {
+    memcpy(&len, reader->at + offsetof(struct request_item, len), sizeof len);
+    if (reader->left - fixed < padded(len)) {
         return NULL;
     }
     const uint8_t *bytes = reader->at + fixed;
-    reader->at += fixed + padded(*len);
-    reader->left -= fixed + padded(*len);
+    reader->at += fixed + padded(len);
+    reader->left -= fixed + padded(len);
     reader->count--;
     return bytes;
 }
@@ -263,8 +264,7 @@ static_assert(offsetof(struct request_item, len) == offsetof(struct reply_item, 
 bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
 {
     struct request_item item;
-    uint32_t len;
-    const uint8_t *bytes = next_item(reader, &item, &len);
+    const uint8_t *bytes = next_item(reader, &item);
 
     if (bytes == NULL) {
         return false;
@@ -272,14 +272,14 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
     uint64_t user = 0;
     const bool has_user = item.form == WIRE_USER_RECORD;
     if ((item.proto != 2 && item.proto != 3) || (reader->route.node_session != 0 && item.number == UINT64_MAX) ||
-        item.form > WIRE_USER_RECORD || (has_user && len < sizeof user)) {
+        item.form > WIRE_USER_RECORD || (has_user && item.len < sizeof user)) {
         reader->malformed = true;
         return false;
     }
     if (has_user) {
         memcpy(&user, bytes, sizeof user);
         bytes += sizeof user;
-        len -= (uint32_t)sizeof user;
+        item.len -= (uint32_t)sizeof user;
     }
     *request = (struct wire_request){.number = item.number,
                                      .session = item.session,
@@ -288,15 +288,14 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
                                      .form = has_user ? WIRE_RECORD : (enum wire_form)item.form,
                                      .user = {user, (uint16_t)(item.flags >> USER_MARK_SHIFT), user != 0},
                                      .bytes = bytes,
-                                     .len = len};
+                                     .len = item.len};
     return true;
 }
 
 bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply)
 {
     struct reply_item item;
-    uint32_t len;
-    const uint8_t *bytes = next_item(reader, &item, &len);
+    const uint8_t *bytes = next_item(reader, &item);
 
     if (bytes == NULL) {
         return false;
@@ -308,8 +307,8 @@ bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply)
                                  .clears = (uint8_t)(item.flags >> CLEARS_SHIFT & CLEARS_MASK),
                                  .recorded = (item.flags & RECORDED) != 0,
                                  .bytes = bytes,
-                                 .len = len};
-    reader->malformed = reply->recorded && !reply_check(bytes, len);
+                                 .len = item.len};
+    reader->malformed = reply->recorded && !reply_check(bytes, item.len);
     return !reader->malformed;
 }
 
@@ -318,8 +317,7 @@ static_assert(offsetof(struct request_item, len) == offsetof(struct call_item, l
 bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
 {
     struct call_item item;
-    uint32_t left, len;
-    const uint8_t *at = next_item(reader, &item, &left);
+    const uint8_t *at = next_item(reader, &item);
 
     if (at == NULL) {
         return false;
@@ -332,6 +330,7 @@ bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
                                .is_cut = (item.flags & CALL_CUT) != 0,
                                .database = item.database,
                                .words = at};
+    uint32_t left = item.len, len;
     while (left >= sizeof len) {
         memcpy(&len, at, sizeof len);
         if (len > left - sizeof len) {

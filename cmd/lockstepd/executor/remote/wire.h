@@ -97,8 +97,8 @@ size_t wire_reply_begin(struct resp_buffer *items);
 void wire_reply_end(struct resp_buffer *items, size_t item, const struct wire_reply *reply);
 /* The bytes of the reply that began there, so far. */
 size_t wire_reply_len(const struct resp_buffer *items, size_t item);
-/* Keep only the first `len` bytes of that reply. */
-void wire_reply_cut(struct resp_buffer *items, size_t item, size_t len);
+/* Drop these bytes. */
+void wire_reply_clear(struct resp_buffer *items, size_t item);
 
 void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc);
 
