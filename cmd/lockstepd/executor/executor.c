@@ -205,7 +205,7 @@ struct executor *executor_new(const struct executor_config *config)
     exec_update_reads_wait(ex);
     exec_session_init(ex, &ex->own);
     route_init(ex);
-    ownership_init(ex);
+    ownership_update(ex, 0);
     list_init(&ex->reads.sessions);
     stops_init(ex);
     recovery_init(ex);

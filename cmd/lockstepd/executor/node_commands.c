@@ -36,7 +36,7 @@ static void end_cb(struct exec_request *request)
         reply_next(&reader, &reply);
     }
     if (c->done != NULL) {
-        ownership_changes(request->session->executor, c->changes_prefixes ? -1 : 0);
+        ownership_update(request->session->executor, c->changes_prefixes ? -1 : 0);
         c->done(c->ctx, &reply);
     }
     reply_record_fini(&c->reply);
@@ -57,7 +57,7 @@ static bool submit(struct executor *ex, const struct iovec *argv, unsigned argc,
     c->request.only_here = if_moved == EXECUTOR_DROP;
     reply_record_init(&c->reply);
     if (c->changes_prefixes) {
-        ownership_changes(ex, 1);
+        ownership_update(ex, 1);
     }
     executor_submit(ex, &ex->own, &c->request, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, argc);
     return true;

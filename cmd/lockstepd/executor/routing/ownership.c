@@ -5,28 +5,21 @@
 
 /* --- The prefixes ------------------------------------------------------------------------------------------------- */
 
-static void update(struct executor *ex)
+void ownership_update(struct executor *ex, int changes)
 {
     struct ownership *o = &ex->ownership;
 
+    o->changes += (unsigned)changes;
+    o->digest = store_prefixes_digest(ex->config.store);
     o->judges = o->digest != 0 || o->changes > 0 || ex->config.find_key != NULL;
     queues_wake(&ex->queues);
 }
 
 void ownership_applied(struct executor *ex)
 {
-    const uint64_t digest = store_prefixes_digest(ex->config.store);
-
-    if (digest != ex->ownership.digest) {
-        ex->ownership.digest = digest;
-        update(ex);
+    if (store_prefixes_digest(ex->config.store) != ex->ownership.digest) {
+        ownership_update(ex, 0);
     }
-}
-
-void ownership_init(struct executor *ex)
-{
-    ex->ownership.digest = store_prefixes_digest(ex->config.store);
-    update(ex);
 }
 
 /* A new group on a node with several. Its leader is about to store the first prefixes. */
@@ -70,11 +63,4 @@ bool ownership_allow_read(const struct executor *ex, const struct store_request 
     struct iovec key;
 
     return !is_unprepared(ex) && store_is_here(ex->config.store, read, &row, &key);
-}
-
-void ownership_changes(struct executor *ex, int more)
-{
-    ex->ownership.changes += (unsigned)more;
-    ownership_applied(ex);
-    update(ex);
 }

@@ -21,7 +21,9 @@ struct ownership {
     unsigned changes; /* submitted here, and not ended */
 };
 
-void ownership_init(struct executor *ex);
+/* Read the prefixes of the store, and wake parked requests. `changes` is 1 when a change of prefixes is submitted, -1
+ * when it has ended, and else 0. Requests of clients wait in between. */
+void ownership_update(struct executor *ex, int changes);
 /* An entry was applied, or a snapshot installed. */
 void ownership_applied(struct executor *ex);
 
@@ -32,7 +34,5 @@ enum exec_outcome ownership_judge(const struct executor *ex, const struct exec_s
 bool ownership_is_frozen(const struct executor *ex);
 /* May a read be executed now? Call this only if `judges`. */
 bool ownership_allow_read(const struct executor *ex, const struct store_request *read);
-/* `more` is 1 when a change of prefixes is submitted, and -1 when it has ended. Requests of clients wait in between. */
-void ownership_changes(struct executor *ex, int more);
 
 #endif
