@@ -144,9 +144,9 @@ START_TEST(a_slow_entry_is_followed_in_time)
     mem_env_advance(mem, GATHER_US / 2 - 1);
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 1);
-    ck_assert(ex->writes.gather_armed);
+    ck_assert_uint_eq(ex->timer_us, exec_now_us(ex) + 1);
     mem_env_advance(mem, 1);
-    ck_assert(!ex->writes.gather_armed); /* the timer fired: that ends a turn if nothing else does */
+    ck_assert_uint_eq(ex->timer_us, UINT64_MAX); /* the timer fired: that ends a turn if nothing else does */
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 2);
     set(1);
@@ -222,7 +222,7 @@ START_TEST(clients_that_stay_away_are_not_waited_for_long)
     sixteen_answered();
     set_many(5);
     ck_assert_uint_eq(fake.n, 1);
-    ck_assert(ex->writes.gather_armed);
+    ck_assert_uint_eq(ex->timer_us, exec_now_us(ex) + GATHER_RETURN_US);
     mem_env_advance(mem, GATHER_RETURN_US);
     executor_turn_end(ex);
     ck_assert_uint_eq(fake.n, 2);

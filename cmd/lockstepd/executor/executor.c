@@ -33,9 +33,13 @@ static void relieve(struct executor *ex)
 
 /* --- The end of a turn -------------------------------------------------------------------------------------------- */
 
+/* The end of this turn checks all deadlines, and sets the timer again. */
 static void timer_cb(struct env_timer *timer)
 {
-    ((struct executor *)timer->data)->timer_us = UINT64_MAX; /* the end of this turn checks the deadlines */
+    struct executor *ex = timer->data;
+
+    ex->timer_us = UINT64_MAX;
+    ex->writes.tick_ms = 0;
 }
 
 void exec_wake_at(struct executor *ex, uint64_t at_us)
@@ -60,7 +64,6 @@ void executor_turn_end(struct executor *ex)
         route_settle(ex);
         reads_answer(ex);
         reads_confirm(ex);
-        tick_turn_end(ex);
         writes_propose(ex);
         forward_turn_end(ex);
     } while (!list_empty(&ex->queues.due));
@@ -222,13 +225,8 @@ struct executor *executor_new(const struct executor_config *config)
     if (!scripts_init(ex)) {
         goto err_after_work;
     }
-    if (!tick_init(ex)) {
-        goto err_after_scripts;
-    }
     return ex;
 
-err_after_scripts:
-    scripts_fini(ex);
 err_after_work:
     work_fini(ex);
 err_after_writes:
@@ -284,7 +282,6 @@ void executor_free(struct executor *ex)
     forward_fini(ex);
     recovery_fini(ex);
     stops_fini(ex);
-    tick_fini(ex);
     scripts_fini(ex);
     work_fini(ex);
     writes_fini(ex);

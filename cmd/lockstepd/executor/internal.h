@@ -29,7 +29,6 @@
 #include "cmd/lockstepd/executor/reads/read.h"
 #include "cmd/lockstepd/executor/routing/route.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
-#include "cmd/lockstepd/executor/writes/tick.h"
 #include "cmd/lockstepd/executor/work/work.h"
 #include "cmd/lockstepd/executor/writes/write.h"
 #include "cmd/lockstepd/observe/meter.h"
@@ -47,7 +46,6 @@ struct executor {
     struct eviction eviction;
     struct scripts scripts;
     struct work work;
-    struct tick tick;
     struct reads reads;
     struct local_reads local_reads;
     struct ownership ownership;

@@ -29,7 +29,7 @@ void executor_installed(struct executor *ex, uint64_t index)
     pending_keys_reset(&ex->local_reads.pending);
     recovery_installed(ex);
     exec_content_changed(ex);
-    tick_reset(ex);
+    ex->writes.tick_ms = 0;
 }
 
 /* --- Which reads can be answered here ----------------------------------------------------------------------------- */

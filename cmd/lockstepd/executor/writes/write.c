@@ -9,6 +9,10 @@
 #include "store/once.h"
 #include "store/script.h"
 
+/* Deadlines of keys are compared with the cluster time, which may run a little faster or slower than the timer: so the
+ * timer is never set further ahead than this. */
+#define TICK_WAIT_MS_MAX 60000u
+
 /* --- Filling ------------------------------------------------------------------------------------------------------ */
 
 /* The open batch is full, or waits no longer: it goes to the queue. */
@@ -19,7 +23,8 @@ static void close_open(struct writes *w)
     w->open = NULL;
 }
 
-bool writes_open(struct executor *ex)
+/* False: out of memory. */
+static bool open_batch(struct executor *ex)
 {
     if (ex->writes.open == NULL) {
         ex->writes.open = batch_new(ex);
@@ -36,7 +41,7 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
     size_t bytes = 0;
 
     while (status == STORE_FULL) { /* an empty batch never is */
-        if (!writes_open(ex)) {
+        if (!open_batch(ex)) {
             return STORE_NO_MEMORY;
         }
         struct exec_batch *batch = w->open;
@@ -226,21 +231,23 @@ static bool may_close(const struct executor *ex)
     return ex->writes.open->scripts == 0 || scripts_may_run(ex);
 }
 
-/* Look again in time, should nothing else happen until then. */
-static void arm_gather_timer(struct executor *ex)
+/* Keys expire when an entry is applied whose time has reached their deadline. If one is due and no command is on its
+ * way, open a batch for a *tick*: an empty entry, which only moves the cluster time. */
+static void tick_if_due(struct executor *ex)
 {
-    struct writes *w = &ex->writes;
+    const uint64_t deadline_ms = store_next_deadline_ms(ex->config.store);
 
-    if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && !w->gather_armed &&
-        may_close(ex)) {
-        w->gather_armed = true;
-        ex->config.env->ops->timer_set(ex->config.env, &w->gather_timer, gather_until_us(&w->gather));
+    if (deadline_ms == UINT64_MAX || deadline_ms == ex->writes.tick_ms || !writes_are_idle(ex)) {
+        return;
     }
-}
-
-static void gather_timer_cb(struct env_timer *timer)
-{
-    ((struct writes *)timer->data)->gather_armed = false; /* the end of this turn proposes */
+    const uint64_t time_ms = replica_cluster_time(ex->replica);
+    if (deadline_ms > time_ms) {
+        const uint64_t wait_ms = deadline_ms - time_ms < TICK_WAIT_MS_MAX ? deadline_ms - time_ms : TICK_WAIT_MS_MAX;
+        exec_wake_at(ex, exec_now_us(ex) + wait_ms * 1000);
+        ex->writes.tick_ms = deadline_ms;
+    } else if (open_batch(ex)) {
+        ex->stats.ticks++;
+    }
 }
 
 static bool open_waits_no_longer(struct executor *ex)
@@ -257,6 +264,7 @@ void writes_propose(struct executor *ex)
     if (ex->replica == NULL || !replica_is_leader(ex->replica)) {
         return;
     }
+    tick_if_due(ex);
     eviction_look_ahead(ex);
     while (w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
         if (list_empty(&w->queue)) {
@@ -268,7 +276,9 @@ void writes_propose(struct executor *ex)
             break;
         }
     }
-    arm_gather_timer(ex);
+    if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && may_close(ex)) {
+        exec_wake_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
+    }
 }
 
 void writes_route_again(struct executor *ex)
@@ -312,23 +322,13 @@ bool writes_init(struct executor *ex)
 
     list_init(&w->queue);
     gather_init(&w->gather);
-    w->gather_timer.data = w;
-    w->gather_timer.cb = gather_timer_cb;
-    if (!admission_init(ex)) {
-        return false;
-    }
-    if (ex->config.env->ops->timer_init(ex->config.env, &w->gather_timer) != ENV_OK) {
-        admission_fini(ex);
-        return false;
-    }
-    return true;
+    return admission_init(ex);
 }
 
 void writes_fini(struct executor *ex)
 {
     assert(ex->writes.open == NULL);
     assert(list_empty(&ex->writes.queue));
-    ex->config.env->ops->timer_fini(ex->config.env, &ex->writes.gather_timer);
     store_stamps_fini(&ex->writes.stamps);
     admission_fini(ex);
 }

@@ -7,7 +7,6 @@
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "cmd/lockstepd/executor/writes/gather.h"
 #include "cmd/lockstepd/executor/work/work.h"
-#include "consensus/env.h"
 #include "store/stamps.h"
 
 /* Entries proposed and not applied yet, at most. */
@@ -20,9 +19,8 @@ struct writes {
     struct admission admission; /* what may go into the log */
     struct gather gather;       /* when the open batch is to be proposed */
     struct store_stamps stamps; /* scratch for stamp.c */
-    struct env_timer gather_timer;
-    unsigned user_changes; /* proposed batches that change users */
-    bool gather_armed;
+    uint64_t tick_ms;           /* the deadline of a key, by which the executor's timer will fire; 0: there is none */
+    unsigned user_changes;      /* proposed batches that change users */
 };
 
 bool writes_init(struct executor *ex);
@@ -31,12 +29,10 @@ void writes_fini(struct executor *ex);
 /* Add a request to the log: a command that writes, or a transaction. False: the request is untouched, and has to
  * wait until entries are applied, since eviction lags or the queue is full. */
 bool write_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
-/* Propose what should wait no longer. */
+/* Propose what should wait no longer, or an empty entry if keys are due to expire. */
 void writes_propose(struct executor *ex);
 /* This node does not lead any more: what was not proposed is for the next leader to execute. */
 void writes_route_again(struct executor *ex);
-/* Open a batch, so that an entry is proposed even if no command comes. False: out of memory. */
-bool writes_open(struct executor *ex);
 /* Only the first `n` commands of a batch, which has left the queue, go into this entry: the others become the next
  * batch. */
 void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n);
