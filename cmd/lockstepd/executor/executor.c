@@ -214,28 +214,14 @@ struct executor *executor_new(const struct executor_config *config)
     recovery_init(ex);
     forward_init(ex);
     if (env->ops->timer_init(env, &ex->timer) != ENV_OK) {
-        goto err_after_alloc;
+        free(ex);
+        return NULL;
     }
-    if (!writes_init(ex)) {
-        goto err_after_timer;
-    }
-    if (!work_init(ex)) {
-        goto err_after_writes;
-    }
-    if (!scripts_init(ex)) {
-        goto err_after_work;
+    if (!writes_init(ex) || !work_init(ex) || !scripts_init(ex)) {
+        executor_free(ex); /* each part can be freed as it is */
+        return NULL;
     }
     return ex;
-
-err_after_work:
-    work_fini(ex);
-err_after_writes:
-    writes_fini(ex);
-err_after_timer:
-    env->ops->timer_fini(env, &ex->timer);
-err_after_alloc:
-    free(ex);
-    return NULL;
 }
 
 void executor_attach(struct executor *ex, struct replica *replica)

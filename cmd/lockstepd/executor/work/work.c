@@ -184,11 +184,8 @@ bool work_init(struct executor *ex)
 
     w->turn_us = TURN_US_DEFAULT;
     w->coroutine = coroutine_new();
-    if (w->coroutine == NULL) {
-        return false;
-    }
     store_set_pause(ex->config.store, &pause);
-    return true;
+    return w->coroutine != NULL;
 }
 
 void work_fini(struct executor *ex)

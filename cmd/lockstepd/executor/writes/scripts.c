@@ -382,12 +382,8 @@ bool scripts_init(struct executor *ex)
     struct scripts *s = &ex->scripts;
 
     s->engine = store_scripts_new(ex->config.store, &host);
-    s->coroutine = s->engine != NULL ? coroutine_new() : NULL;
-    if (s->coroutine == NULL) {
-        store_scripts_free(s->engine);
-        return false;
-    }
-    return true;
+    s->coroutine = coroutine_new();
+    return s->engine != NULL && s->coroutine != NULL;
 }
 
 void scripts_fini(struct executor *ex)
