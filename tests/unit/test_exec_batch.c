@@ -380,6 +380,25 @@ START_TEST(a_listener_hears_of_commands_before_they_are_proposed)
 }
 END_TEST
 
+/* All deadlines share one timer. */
+START_TEST(an_earlier_wake_up_does_not_hide_the_deadline_of_a_key)
+{
+    const struct iovec argv[] = {{"SET", 3}, {"k", 1}, {"v", 1}, {"PX", 2}, {"50", 2}};
+
+    ck_assert(executor_command(ex, argv, 5, EXECUTOR_DROP));
+    executor_turn_end(ex);
+    fake_commit(ex);
+    executor_turn_end(ex);
+    const uint64_t due_us = ex->timer_us;
+    ck_assert_uint_le(due_us, exec_now_us(ex) + 51000);
+    executor_turn_again(ex);
+    mem_env_advance(mem, 0);
+    ck_assert_uint_eq(ex->timer_us, UINT64_MAX);
+    executor_turn_end(ex);
+    ck_assert_uint_eq(ex->timer_us, due_us);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("exec_batch");
@@ -402,6 +421,7 @@ int main(void)
     tcase_add_test(tcase, few_clients_are_not_waited_for);
     tcase_add_test(tcase, a_listener_hears_of_commands_before_they_are_proposed);
     tcase_add_test(tcase, who_has_waited_is_not_expected_back);
+    tcase_add_test(tcase, an_earlier_wake_up_does_not_hide_the_deadline_of_a_key);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }
