@@ -67,7 +67,6 @@ struct executor_stats {
     uint64_t forwarded_out, forwarded_in;
     uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
     uint64_t unknown, tryagain; /* errors that a client was told */
-    uint64_t ticks;             /* log entries that only move time */
 };
 
 /* NULL: out of memory. */

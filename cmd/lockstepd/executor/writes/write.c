@@ -245,8 +245,8 @@ static void tick_if_due(struct executor *ex)
         const uint64_t wait_ms = deadline_ms - time_ms < TICK_WAIT_MS_MAX ? deadline_ms - time_ms : TICK_WAIT_MS_MAX;
         exec_wake_at(ex, exec_now_us(ex) + wait_ms * 1000);
         ex->writes.tick_ms = deadline_ms;
-    } else if (open_batch(ex)) {
-        ex->stats.ticks++;
+    } else {
+        (void)open_batch(ex); /* without memory, the next turn tries again */
     }
 }
 
