@@ -315,14 +315,11 @@ static unsigned receivers_of(const struct session *s, const struct queued *q)
 static void write_stored(const struct session *s, struct reply_reader *stored, unsigned receivers,
                          struct resp_buffer *out)
 {
-    struct render render;
-
     if (receivers > 0) {
         reply_skip(stored);
         resp_write_integer(out, receivers);
     } else {
-        render_init(&render, out, s->proto);
-        reply_play(stored, &render.reply);
+        replies_render(stored, out, s->proto);
     }
 }
 
@@ -434,33 +431,38 @@ void run_multi(struct call *call)
     call_ok(call);
 }
 
-/* The store's commands have been executed, or were not. */
-static void read_reply(struct session *s, const struct reply_record *reply, struct resp_buffer *out)
+/* Has the store executed the `n` commands of a transaction? If not, or if their replies are lost, the reply to EXEC is
+ * written. */
+static bool has_replies(const struct session *s, struct reply_view *reply, unsigned n, struct resp_buffer *out)
+{
+    if (reply == NULL) {
+        resp_write_error(out, ERROR_REPLIES_LOST, sizeof ERROR_REPLIES_LOST - 1);
+        return false;
+    }
+    if (reply->first.kind != REPLY_ARRAY ||
+        reply->first.n != n) { /* an error, or null since a watched key has changed */
+        replies_render(&reply->whole, out, s->proto);
+        return false;
+    }
+    return true;
+}
+
+static void read_reply(struct session *s, struct reply_view *reply, void *data, struct resp_buffer *out)
 {
     struct multi *m = s->multi;
-    struct reply_reader reader, elements;
-    struct reply_element head;
 
-    if (reply->failed) {
-        resp_write_error(out, ERROR_REPLIES_LOST, sizeof ERROR_REPLIES_LOST - 1);
-    } else {
-        reply_reader_init(&reader, reply->data, reply->len);
-        elements = reader;
-        reply_next(&elements, &head);
-        if (head.kind == REPLY_ARRAY && head.n == m->n_stored) {
-            m->stored = elements;
-            if (!write_replies(s)) {
-                m->record = s->replies.record;
-                reply_record_init(&s->replies.record);
-                replies_wait(s, &m->behind);
-                m->wait.run = go_on_cb;
-                wait_go(&m->wait);
-                return;
-            }
-            give_reply(m, out);
-        } else { /* an error, or null since a watched key has changed */
-            write_stored(s, &reader, 0, out);
+    (void)data;
+    if (has_replies(s, reply, m->n_stored, out)) {
+        m->stored = reply->rest;
+        if (!write_replies(s)) {
+            m->record = s->replies.record;
+            reply_record_init(&s->replies.record);
+            replies_wait(s, &m->behind);
+            m->wait.run = go_on_cb;
+            wait_go(&m->wait);
+            return;
         }
+        give_reply(m, out);
     }
     clear(m);
     wait_end(&m->wait);
@@ -495,26 +497,15 @@ static bool count_receivers(const struct session *s, struct receivers **counts)
     return true;
 }
 
-static void read_with_receivers(struct session *s, const struct reply_record *reply, struct resp_buffer *out)
+static void read_with_receivers(struct session *s, struct reply_view *reply, void *data, struct resp_buffer *out)
 {
-    const struct receivers *counts = s->replies.read_data;
-    struct reply_reader reader, elements;
-    struct reply_element head;
+    const struct receivers *counts = data;
 
-    if (reply->failed) {
-        resp_write_error(out, ERROR_REPLIES_LOST, sizeof ERROR_REPLIES_LOST - 1);
-        return;
-    }
-    reply_reader_init(&reader, reply->data, reply->len);
-    elements = reader;
-    reply_next(&elements, &head);
-    if (head.kind != REPLY_ARRAY || head.n != counts->n) {
-        write_stored(s, &reader, 0, out);
-        return;
-    }
-    resp_write_array(out, counts->n);
-    for (unsigned i = 0; i < counts->n; i++) {
-        write_stored(s, &elements, counts->of[i], out);
+    if (has_replies(s, reply, counts->n, out)) {
+        resp_write_array(out, counts->n);
+        for (unsigned i = 0; i < counts->n; i++) {
+            write_stored(s, &reply->rest, counts->of[i], out);
+        }
     }
 }
 

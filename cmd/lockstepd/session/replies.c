@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/audit.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
@@ -20,6 +19,25 @@ struct pending {
     bool owns_data;    /* request.data */
     bool mute;         /* CLIENT REPLY OFF or SKIP */
 };
+
+struct reply_view reply_view_of(const struct reply_record *record)
+{
+    struct reply_view view;
+
+    assert(!record->failed);
+    reply_reader_init(&view.whole, record->data, record->len);
+    view.rest = view.whole;
+    reply_next(&view.rest, &view.first);
+    return view;
+}
+
+void replies_render(struct reply_reader *reader, struct resp_buffer *out, int proto)
+{
+    struct render render;
+
+    render_init(&render, out, proto);
+    reply_play(reader, &render.reply);
+}
 
 /* --- What the executor calls -------------------------------------------------------------------------------------- */
 
@@ -102,8 +120,12 @@ static void read_reply(struct session *s, const struct pending *p)
     const uint64_t errors_before = owner->errors.total;
     const size_t begin = out->len;
 
-    s->replies.read_data = p->request.data;
-    p->reader(s, &s->replies.record, out);
+    if (s->replies.record.failed) {
+        p->reader(s, NULL, p->request.data, out);
+    } else {
+        struct reply_view reply = reply_view_of(&s->replies.record);
+        p->reader(s, &reply, p->request.data, out);
+    }
     if (out->len > begin) {
         error_counts_reply(&owner->errors, errors_before, out->data + begin, out->len - begin);
     }
@@ -260,19 +282,6 @@ void replies_written(struct session *s, const struct reply_place *place)
             conn_close(s->conn, "output buffer limit reached");
         }
     }
-}
-
-struct iovec replies_refusal(const struct reply_record *reply)
-{
-    struct reply_reader reader;
-    struct reply_element first;
-
-    if (reply->failed) {
-        return (struct iovec){(void *)(uintptr_t)ERROR_NO_MEMORY, sizeof ERROR_NO_MEMORY - 1};
-    }
-    reply_reader_init(&reader, reply->data, reply->len);
-    reply_next(&reader, &first);
-    return first.kind == REPLY_ERROR ? first.text : (struct iovec){.iov_len = 0};
 }
 
 void replies_error(struct session *s, const char *text)

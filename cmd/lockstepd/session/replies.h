@@ -23,20 +23,27 @@ struct replies {
     size_t waiting_bytes;
     struct resp_buffer *behind; /* what comes behind a reply that is half written: replies_wait. NULL: there is none */
     struct reply_record record; /* the reply for a replies_reader */
-    void *read_data;            /* exec_request.data of the request whose reply is being read by a replies_reader */
     bool held; /* the reply to the oldest request is half written, and the connection's output waits for the rest */
 };
 
-/* Reads the reply to a request, instead of the client, and writes what the client is told. The request has ended. */
-typedef void replies_reader(struct session *session, const struct reply_record *reply, struct resp_buffer *out);
+/* A recorded reply whose first element has been read. Borrows the record. */
+struct reply_view {
+    struct reply_element first;
+    struct reply_reader whole, rest; /* `rest` stands behind `first` */
+};
+/* The record has not failed. */
+struct reply_view reply_view_of(const struct reply_record *record);
+/* Write the reader's next reply, with all elements inside it, as RESP. */
+void replies_render(struct reply_reader *reader, struct resp_buffer *out, int proto);
 
-/* The text of the error that the store replied, or that there was no memory for the reply. Empty: it is no error. */
-struct iovec replies_refusal(const struct reply_record *reply);
+/* Reads the reply to a request, instead of the client, and writes what the client is told. The request has ended.
+ * `reply` NULL: there was no memory for it. `data` is exec_request.data. */
+typedef void replies_reader(struct session *session, struct reply_view *reply, void *data, struct resp_buffer *out);
 
 /* A request for the executor, whose reply takes the next place. `reader` NULL: the client gets the reply. NULL: out of
  * memory. */
 struct exec_request *replies_expect(struct session *session, replies_reader *reader);
-/* Takes `data`, which is freed when the request has ended. Its reader finds it in `read_data`. */
+/* Takes `data`, which is freed when the request has ended. */
 void replies_give_data(struct exec_request *request, void *data);
 
 /* The connection closes. */

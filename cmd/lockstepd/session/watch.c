@@ -154,7 +154,7 @@ static const char *add(struct watch *w, unsigned database, struct iovec key, siz
 /* --- Reading revisions -------------------------------------------------------------------------------------------- */
 
 /* Take the revisions from an array of integers. False: the reply is something else. */
-static bool take_revisions(struct watch *w, struct wait_reply *reply)
+static bool take_revisions(struct watch *w, struct reply_view *reply)
 {
     bool fits = reply->first.kind == REPLY_ARRAY && reply->first.n == w->n - w->n_read;
 
@@ -167,7 +167,7 @@ static bool take_revisions(struct watch *w, struct wait_reply *reply)
     return fits;
 }
 
-static void read_reply(struct wait *wait, struct wait_reply *reply)
+static void read_reply(struct wait *wait, struct reply_view *reply)
 {
     struct session *s = wait->session;
     struct watch *w = s->watch;

@@ -248,14 +248,15 @@ static void set_own(struct sessions *owner, const struct config_set *set)
 
 /* --- Options of the whole cluster --------------------------------------------------------------------------------- */
 
-static void read_reply(struct session *s, const struct reply_record *reply, struct resp_buffer *out)
+static void read_reply(struct session *s, struct reply_view *reply, void *data, struct resp_buffer *out)
 {
     struct config_set *set = (struct config_set *)s->wait;
-    const struct iovec error = replies_refusal(reply);
 
-    (void)out; /* the answer follows when this node has applied the change */
-    if (error.iov_len > 0) {
-        (void)arg_text(error, set->error, sizeof set->error);
+    (void)data, (void)out; /* the answer follows when this node has applied the change */
+    if (reply == NULL) {
+        (void)snprintf(set->error, sizeof set->error, "%s", ERROR_NO_MEMORY);
+    } else if (reply->first.kind == REPLY_ERROR) {
+        (void)arg_text(reply->first.text, set->error, sizeof set->error);
     }
     set->done_ms = uv_now(s->owner->loop);
 }

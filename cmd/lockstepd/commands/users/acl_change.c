@@ -27,7 +27,7 @@ struct acl_change {
 /* --- Replication -------------------------------------------------------------------------------------------------- */
 
 /* The answer follows when this node has applied the change. */
-static void read_reply(struct wait *wait, struct wait_reply *reply)
+static void read_reply(struct wait *wait, struct reply_view *reply)
 {
     struct acl_change *change = (struct acl_change *)wait;
 

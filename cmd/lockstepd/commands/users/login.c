@@ -29,7 +29,7 @@ bool login_waits(struct call *call)
 }
 
 /* A leader with node sessions answers a read only if it has the same rules of the user. */
-static void leader_answered(struct wait *wait, struct wait_reply *reply)
+static void leader_answered(struct wait *wait, struct reply_view *reply)
 {
     struct session *s = wait->session;
     const uint32_t logins = s->logins;

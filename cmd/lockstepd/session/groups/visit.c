@@ -33,7 +33,7 @@ struct visit_kind {
     void (*finish)(const struct visit *visit, struct resp_buffer *out);
     /* A group has replied with an error: are the others to be asked all the same? If all groups reply with errors, the
      * client gets the one that visit->excuse keeps. NULL: never. */
-    bool (*excuses)(struct visit *visit, const struct wait_reply *error);
+    bool (*excuses)(struct visit *visit, const struct reply_view *error);
 };
 
 struct visit {
@@ -283,7 +283,7 @@ static bool is_sub(const struct visit *v, const char *name)
 
 /* KILL ends the scripts of all groups. FUNCTION LOAD and DELETE may have ended half-way before: then some groups have
  * done what the others still have to do. */
-static bool excuse_script(struct visit *v, const struct wait_reply *error)
+static bool excuse_script(struct visit *v, const struct reply_view *error)
 {
     static const char exists[] = "ERR Library '", missing[] = "ERR Library not found";
     const struct store *store = group_store(group_at(v->wait.session->owner->node, v->group));
@@ -386,7 +386,7 @@ static void write_own_error(const struct visit *v, const char *text, struct resp
 }
 
 /* Take the reply of a group. Returns true if the command has ended: `out` has the reply. */
-static bool take_reply(struct visit *v, struct wait_reply *reply, struct resp_buffer *out)
+static bool take_reply(struct visit *v, struct reply_view *reply, struct resp_buffer *out)
 {
     const bool is_error = reply->first.kind == REPLY_ERROR;
     const bool excused = is_error && v->kind->excuses != NULL && v->kind->excuses(v, reply);
@@ -416,7 +416,7 @@ static bool take_reply(struct visit *v, struct wait_reply *reply, struct resp_bu
     return true;
 }
 
-static void read_reply(struct wait *wait, struct wait_reply *reply)
+static void read_reply(struct wait *wait, struct reply_view *reply)
 {
     struct visit *v = (struct visit *)wait;
 
@@ -438,7 +438,7 @@ static void ask_cb(struct wait *wait)
 
     if (part == NULL) { /* as if the group had replied so: others may still run the script that KILL should end */
         const char *error = is_loading ? ERROR_LOADING : ERROR_NO_MEMORY;
-        read_reply(wait, &(struct wait_reply){
+        read_reply(wait, &(struct reply_view){
                              .first = {.kind = REPLY_ERROR, .text = {(void *)(uintptr_t)error, strlen(error)}}});
         return;
     }

@@ -113,18 +113,16 @@ bool catch_up_takes(struct session *s, struct client_request *request)
     return true;
 }
 
-void catch_up_pass_on(struct wait *wait, struct wait_reply *reply)
+void catch_up_pass_on(struct wait *wait, struct reply_view *reply)
 {
     struct session *s = wait->session;
-    struct wait_reply copy = *reply;
+    struct reply_reader copy = reply->whole;
     struct resp_buffer bytes;
-    struct render render;
     struct wait *held = NULL;
 
     if (listens(s) && s->read_mode == EXEC_LINEARIZABLE && !wait->mute && !s->closes) {
         resp_buffer_init(&bytes);
-        render_init(&render, &bytes, s->proto);
-        reply_play(&copy.whole, &render.reply);
+        replies_render(&copy, &bytes, s->proto);
         held = bytes.failed ? NULL : wait_new(s, sizeof *held, &(struct iovec){bytes.data, bytes.len}, 1);
         resp_buffer_fini(&bytes);
     }

@@ -11,7 +11,7 @@ struct client_request;
 struct group;
 struct session;
 struct wait;
-struct wait_reply;
+struct reply_view;
 
 /* Of one session. */
 struct catch_up {
@@ -25,6 +25,6 @@ struct catch_up {
 bool catch_up_takes(struct session *session, struct client_request *request);
 /* As wait_pass_on, for a command that has blocked: the client is first told of the changes up to the one that woke it.
  */
-void catch_up_pass_on(struct wait *wait, struct wait_reply *reply);
+void catch_up_pass_on(struct wait *wait, struct reply_view *reply);
 
 #endif

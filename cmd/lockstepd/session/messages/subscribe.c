@@ -227,21 +227,14 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
 }
 
 /* The reply is the number of clients that listened when the command came. */
-static void read_published(struct session *s, const struct reply_record *record, struct resp_buffer *out)
+static void read_published(struct session *s, struct reply_view *reply, void *receivers, struct resp_buffer *out)
 {
-    struct reply_reader reader;
-    struct reply_element e;
-
-    if (record->failed) {
+    if (reply == NULL) {
         resp_write_error(out, ERROR_UNKNOWN, sizeof ERROR_UNKNOWN - 1);
-        return;
-    }
-    reply_reader_init(&reader, record->data, record->len);
-    reply_next(&reader, &e);
-    if (e.kind == REPLY_ERROR) {
-        resp_write_error(out, e.text.iov_base, e.text.iov_len);
+    } else if (reply->first.kind == REPLY_ERROR) {
+        replies_render(&reply->whole, out, s->proto);
     } else {
-        resp_write_integer(out, (int64_t)(uintptr_t)s->replies.read_data);
+        resp_write_integer(out, (int64_t)(uintptr_t)receivers);
     }
 }
 

@@ -131,7 +131,7 @@ static void wait_on(struct blocked *b, bool was_told)
 /* --- Asking ------------------------------------------------------------------------------------------------------- */
 
 /* True: the request was not executed, and will be sent again. */
-static bool is_refused(struct blocked *b, const struct wait_reply *reply)
+static bool is_refused(struct blocked *b, const struct reply_view *reply)
 {
     const char *refusal = wait_refusal(reply);
 
@@ -169,7 +169,7 @@ static void ask_about_keys(struct blocked *b, const char *command, struct wait_q
 }
 
 /* XREADGROUP has found no group. Is the stream there? */
-static void read_exists(struct wait *wait, struct wait_reply *reply)
+static void read_exists(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
     const bool lacks_stream = reply->first.kind == REPLY_INTEGER && reply->first.integer < b->waiter.n_keys;
@@ -179,7 +179,7 @@ static void read_exists(struct wait *wait, struct wait_reply *reply)
 
 /* Did a key go, or become another type, while the client waited for it? Who reads for a group gets an error. Others
  * wait for the next value of the right type, and get what the other keys have. */
-static bool has_gone(struct blocked *b, const struct wait_reply *error)
+static bool has_gone(struct blocked *b, const struct reply_view *error)
 {
     const bool is_other_type = wait_reply_is(error, "WRONGTYPE ");
 
@@ -235,7 +235,7 @@ static bool pick(struct blocked *b, struct reply_reader *types)
     return n > 0;
 }
 
-static void read_types(struct wait *wait, struct wait_reply *reply)
+static void read_types(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
     const bool is_answer = reply->first.kind == REPLY_ARRAY; /* else no leader is ready */
@@ -267,22 +267,19 @@ static bool look_at_once(struct blocked *b)
     const struct store_command *command = store_command_find(b->look->iov_base, b->look->iov_len);
     const struct session *s = b->wait.session;
     struct reply_record *record = &b->waiter.blocks->looked;
-    struct reply_reader reader;
-    struct reply_element first;
 
     reply_record_clear(record);
     if (!executor_look(s->at->executor, &s->at->exec, command, b->look, b->waiter.n_keys + 1, &record->reply) ||
         record->failed) {
         return false;
     }
-    reply_reader_init(&reader, record->data, record->len);
-    reply_next(&reader, &first);
+    const struct reply_view reply = reply_view_of(record);
     b->wait.changed = false;
-    b->waiter.found = finds(b, &first);
+    b->waiter.found = finds(b, &reply.first);
     return true;
 }
 
-static void read_reply(struct wait *wait, struct wait_reply *reply)
+static void read_reply(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
     const enum reply_kind kind = reply->first.kind;
@@ -323,7 +320,7 @@ static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 }
 
 /* The last id in the reply of XINFO STREAM. An error says that there is no such stream. */
-static struct iovec last_id(struct wait_reply *reply)
+static struct iovec last_id(struct reply_view *reply)
 {
     struct reply_element e;
 
@@ -338,7 +335,7 @@ static struct iovec last_id(struct wait_reply *reply)
     return (struct iovec){(void *)(uintptr_t) "0-0", 3};
 }
 
-static void read_last_id(struct wait *wait, struct wait_reply *reply)
+static void read_last_id(struct wait *wait, struct reply_view *reply)
 {
     struct blocked *b = (struct blocked *)wait;
     unsigned key = 0;

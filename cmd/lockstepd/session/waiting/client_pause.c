@@ -80,7 +80,7 @@ static void pass_cb(struct wait *wait)
     pause->passes = NULL;
 }
 
-static void read_flags_cb(struct wait *wait, struct wait_reply *reply)
+static void read_flags_cb(struct wait *wait, struct reply_view *reply)
 {
     wait->run = reply->first.kind == REPLY_INTEGER && reply->first.integer == 0 ? pass_cb : try_cb;
     wait_go(wait);

@@ -180,15 +180,14 @@ struct outcome {
     int64_t number;             /* the token; of a look: see store/fill.h */
 };
 
-static struct outcome outcome_read(struct reply_reader reader)
+static struct outcome outcome_read(struct reply_view reply)
 {
-    struct outcome outcome = {.number = 0};
+    struct outcome outcome = {.value = reply.first};
     struct reply_element number;
 
-    reply_next(&reader, &outcome.value);
-    if (outcome.value.kind == REPLY_ARRAY) {
-        reply_next(&reader, &outcome.value);
-        reply_next(&reader, &number);
+    if (reply.first.kind == REPLY_ARRAY) {
+        reply_next(&reply.rest, &outcome.value);
+        reply_next(&reply.rest, &number);
         outcome.number = number.integer;
     }
     return outcome;
@@ -220,7 +219,7 @@ static void end_with(struct filler *f, const struct outcome *outcome, int64_t to
 }
 
 /* The request was not executed, and may be later. */
-static bool is_for_later(const struct wait *wait, const struct wait_reply *reply)
+static bool is_for_later(const struct wait *wait, const struct reply_view *reply)
 {
     return wait->is_blocking && !wait->late && wait_refusal(reply) != NULL;
 }
@@ -236,12 +235,12 @@ static bool is_final(const struct outcome *outcome)
            (has_value && outcome->number > 0);
 }
 
-static void looked(struct wait *wait, struct wait_reply *reply)
+static void looked(struct wait *wait, struct reply_view *reply)
 {
     struct filler *f = (struct filler *)wait;
     struct sessions *owner = wait->session->owner;
     struct missing *m = f->missing;
-    const struct outcome outcome = outcome_read(reply->whole);
+    const struct outcome outcome = outcome_read(*reply);
 
     if (is_for_later(wait, reply)) {
         wait_retry(wait, wait->changed);
@@ -271,10 +270,10 @@ static void looked(struct wait *wait, struct wait_reply *reply)
 }
 
 /* The lease may have ended a moment ago by this node's clock, but not yet by the cluster's. */
-static void asked(struct wait *wait, struct wait_reply *reply)
+static void asked(struct wait *wait, struct reply_view *reply)
 {
     struct filler *f = (struct filler *)wait;
-    const struct outcome outcome = outcome_read(reply->whole);
+    const struct outcome outcome = outcome_read(*reply);
     const bool has_lost = outcome.value.kind == REPLY_NULL && outcome.number == 0;
 
     if (is_for_later(wait, reply) || (has_lost && wait->is_blocking && !wait->late)) {
@@ -320,7 +319,6 @@ static bool answer_at_once(const struct call *call)
 {
     struct session *s = call->session;
     struct reply_record record;
-    struct reply_reader reader;
 
     if (s->replies.n_pending > 0 || s->reply_mode != SESSION_REPLY_ON) {
         return false;
@@ -330,8 +328,7 @@ static bool answer_at_once(const struct call *call)
                                         &record.reply) &&
                     !record.failed;
     if (answered) {
-        reply_reader_init(&reader, record.data, record.len);
-        const struct outcome outcome = outcome_read(reader);
+        const struct outcome outcome = outcome_read(reply_view_of(&record));
         answered = is_final(&outcome);
         if (answered) {
             answer(call, &outcome, 0);

@@ -51,9 +51,7 @@ void wait_end(struct wait *wait)
                                    : AUDIT_NO_REPLY;
 
     error_counts_reply(&s->owner->errors, s->owner->errors.total, reply.iov_base, reply.iov_len);
-    if (s->audited != NULL) {
-        audit_change_answered(s, reply);
-    }
+    audit_change_answered(s, reply);
     resp_buffer_clear(&s->owner->scratch);
     release(wait);
     session_unpause(s, SESSION_PAUSE_WAIT);
@@ -65,12 +63,9 @@ void wait_fail(struct wait *wait, const char *error)
     wait_end(wait);
 }
 
-void wait_pass_on(struct wait *wait, struct wait_reply *reply)
+void wait_pass_on(struct wait *wait, struct reply_view *reply)
 {
-    struct render render;
-
-    render_init(&render, wait_call(wait).out, wait->session->proto);
-    reply_play(&reply->whole, &render.reply);
+    replies_render(&reply->whole, wait_call(wait).out, wait->session->proto);
     wait_end(wait);
 }
 
@@ -249,19 +244,14 @@ static void fail_for_memory(struct wait *wait)
     wait_fail(wait, wait->has_written ? ERROR_UNKNOWN : ERROR_NO_MEMORY);
 }
 
-static void read_reply(struct session *s, const struct reply_record *record, struct resp_buffer *out)
+static void read_reply(struct session *s, struct reply_view *reply, void *data, struct resp_buffer *out)
 {
-    struct wait_reply reply;
-
-    (void)out; /* after CLIENT REPLY SKIP only the wait knows where the reply goes */
-    if (record->failed) {
+    (void)data, (void)out; /* after CLIENT REPLY SKIP only the wait knows where the reply goes */
+    if (reply == NULL) {
         fail_for_memory(s->wait);
-        return;
+    } else {
+        s->wait->reader(s->wait, reply);
     }
-    reply_reader_init(&reply.whole, record->data, record->len);
-    reply.rest = reply.whole;
-    reply_next(&reply.rest, &reply.first);
-    s->wait->reader(s->wait, &reply);
 }
 
 void wait_ask(struct wait *wait, const struct wait_question *q)
@@ -290,7 +280,7 @@ void wait_ask(struct wait *wait, const struct wait_question *q)
                            .command = command, .argv = q->argv, .argc = q->argc, .database = wait->session->database});
 }
 
-bool wait_reply_is(const struct wait_reply *reply, const char *error)
+bool wait_reply_is(const struct reply_view *reply, const char *error)
 {
     const struct reply_element *e = &reply->first;
 
@@ -298,7 +288,7 @@ bool wait_reply_is(const struct wait_reply *reply, const char *error)
            memcmp(e->text.iov_base, error, strlen(error)) == 0;
 }
 
-const char *wait_refusal(const struct wait_reply *reply)
+const char *wait_refusal(const struct reply_view *reply)
 {
     return wait_reply_is(reply, "TRYAGAIN ")      ? ERROR_TRYAGAIN
            : wait_reply_is(reply, "CLUSTERDOWN ") ? ERROR_CLUSTERDOWN

@@ -13,10 +13,9 @@
 #define LOCKSTEP_LOCKSTEPD_SESSION_WAITING_WAIT_H
 
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/executor/request.h"
+#include "cmd/lockstepd/session/replies.h"
 #include "cmd/lockstepd/util/timeout.h"
 #include "cmd/lockstepd/util/watchers.h"
-#include "store/reply_record.h"
 
 struct session;
 struct sessions;
@@ -26,12 +25,8 @@ struct wait;
 
 enum wait_state { WAIT_PARKED, WAIT_DUE, WAIT_BUSY };
 
-/* The reply to wait_ask. Borrowed until the reader returns. */
-struct wait_reply {
-    struct reply_element first;
-    struct reply_reader whole, rest; /* `rest` stands behind `first` */
-};
-typedef void wait_reader(struct wait *wait, struct wait_reply *reply);
+/* Gets the reply to wait_ask, borrowed until it returns. */
+typedef void wait_reader(struct wait *wait, struct reply_view *reply);
 
 struct wait {
     /* public: set before session_wait; the deadline may change until `begin` returns. Each callback is optional. A
@@ -121,9 +116,9 @@ struct wait_question {
 /* If memory is exhausted, now or for the reply, the wait ends with an error instead. */
 void wait_ask(struct wait *wait, const struct wait_question *question);
 /* Is the reply an error that begins so? */
-bool wait_reply_is(const struct wait_reply *reply, const char *error);
+bool wait_reply_is(const struct reply_view *reply, const char *error);
 /* NULL, or a static text if the reply says that the request was not executed, and may be later. */
-const char *wait_refusal(const struct wait_reply *reply);
+const char *wait_refusal(const struct reply_view *reply);
 
 /* --- Ends --------------------------------------------------------------------------------------------------------- */
 
@@ -133,7 +128,7 @@ struct call wait_call(struct wait *wait);
 void wait_end(struct wait *wait);
 /* The same with this answer. */
 void wait_fail(struct wait *wait, const char *error);
-void wait_pass_on(struct wait *wait, struct wait_reply *reply);
+void wait_pass_on(struct wait *wait, struct reply_view *reply);
 /* Have the node's command whose words the wait has write the answer, with call.is_last_try. */
 void wait_run_again(struct wait *wait);
 
