@@ -11,17 +11,22 @@
 #include "cmd/lockstepd/session/session.h"
 
 #define WATCHES_MAX 4096u
-#define INDEXED_MIN 16u /* fewer keys are looked through */
-#define INDEX_SIZE (2u * WATCHES_MAX)
 
 /* The command of the store that reads revisions. */
 static const char revision_command[] = "lockstep.revision";
 
+/* The memory of store_watch.key. */
+struct watched {
+    struct hashed place; /* in watch.by_name */
+    unsigned number;     /* in watch.keys */
+    char name[];
+};
+
 struct watch {
     struct group *group;      /* of all keys */
-    struct store_watch *keys; /* whose names are owned */
+    struct store_watch *keys; /* whose names are owned: struct watched */
     unsigned n, capacity;
-    uint16_t *index;  /* a hash table of numbers of keys, from 1 on; NULL: there is none yet */
+    struct buckets by_name;
     unsigned n_read;  /* revisions that are known; a WATCH is reading the others */
     size_t bytes;     /* of names: at most max-entry-size */
     struct wait wait; /* for that WATCH. Until it is answered the session takes no request, so that EXEC finds the
@@ -43,21 +48,22 @@ size_t watch_bytes(const struct session *s)
 {
     const struct watch *w = s->watch;
 
-    return w == NULL ? 0 : w->bytes + (w->index != NULL ? INDEX_SIZE * sizeof *w->index : 0);
+    return w == NULL ? 0 : w->bytes + w->by_name.size * sizeof *w->by_name.at;
 }
 
 /* Keep only the first `n` keys. */
 static void cut(struct watch *w, unsigned n)
 {
     for (unsigned i = n; i < w->n; i++) {
+        struct watched *watched = LIST_OWNER(w->keys[i].key.iov_base, struct watched, name);
         w->bytes -= w->keys[i].key.iov_len;
-        free(w->keys[i].key.iov_base);
+        buckets_remove(&w->by_name, &watched->place);
+        free(watched);
     }
     w->n = n;
     w->n_read = n;
-    free(w->index);
-    w->index = NULL;
     if (n == 0) {
+        buckets_fini(&w->by_name);
         free(w->keys);
         w->keys = NULL;
         w->capacity = 0;
@@ -82,40 +88,11 @@ void watch_free(struct watch *w)
 
 /* --- Adding keys -------------------------------------------------------------------------------------------------- */
 
-static bool is_key(const struct store_watch *watch, unsigned database, struct iovec key)
+static bool is_watched(const struct watch *w, unsigned database, struct iovec key, uint64_t hash)
 {
-    return watch->database == database && arg_equal(watch->key, key);
-}
-
-/* Where the number of the key is in the index, or would be. */
-static uint16_t *place_of(const struct watch *w, unsigned database, struct iovec key)
-{
-    size_t at = name_hash(key, database) % INDEX_SIZE;
-
-    while (w->index[at] != 0 && !is_key(&w->keys[w->index[at] - 1], database, key)) {
-        at = (at + 1) % INDEX_SIZE;
-    }
-    return &w->index[at];
-}
-
-static void index_key(const struct watch *w, unsigned i)
-{
-    *place_of(w, w->keys[i].database, w->keys[i].key) = (uint16_t)(i + 1);
-}
-
-static bool is_watched(struct watch *w, unsigned database, struct iovec key)
-{
-    if (w->index == NULL && w->n >= INDEXED_MIN) {
-        w->index = calloc(INDEX_SIZE, sizeof *w->index);
-        for (unsigned i = 0; w->index != NULL && i < w->n; i++) {
-            index_key(w, i);
-        }
-    }
-    if (w->index != NULL) {
-        return *place_of(w, database, key) != 0;
-    }
-    for (unsigned i = 0; i < w->n; i++) {
-        if (is_key(&w->keys[i], database, key)) {
+    for (struct hashed *at = buckets_first(&w->by_name, hash); at != NULL; at = buckets_next(&w->by_name, at)) {
+        const struct store_watch *other = &w->keys[LIST_OWNER(at, struct watched, place)->number];
+        if (other->database == database && arg_equal(other->key, key)) {
             return true;
         }
     }
@@ -125,7 +102,9 @@ static bool is_watched(struct watch *w, unsigned database, struct iovec key)
 /* Returns the text of an error, or NULL when the key is watched. If it was before, the older revision stands. */
 static const char *add(struct watch *w, unsigned database, struct iovec key, size_t bytes_max)
 {
-    if (is_watched(w, database, key)) {
+    const uint64_t hash = name_hash(key, database);
+
+    if (is_watched(w, database, key, hash)) {
         return NULL;
     }
     if (w->n == WATCHES_MAX || key.iov_len > bytes_max || w->bytes > bytes_max - key.iov_len) {
@@ -136,17 +115,16 @@ static const char *add(struct watch *w, unsigned database, struct iovec key, siz
         return ERROR_NO_MEMORY;
     }
     w->keys = keys;
-    const struct iovec copy = {.iov_base = malloc(key.iov_len + 1), .iov_len = key.iov_len};
-    if (copy.iov_base == NULL) {
+    struct watched *watched = malloc(sizeof *watched + key.iov_len);
+    if (watched == NULL) {
         return ERROR_NO_MEMORY;
     }
     if (key.iov_len > 0) {
-        memcpy(copy.iov_base, key.iov_base, key.iov_len);
+        memcpy(watched->name, key.iov_base, key.iov_len);
     }
-    w->keys[w->n++] = (struct store_watch){.key = copy, .database = database};
-    if (w->index != NULL) {
-        index_key(w, w->n - 1);
-    }
+    watched->number = w->n;
+    buckets_add(&w->by_name, &watched->place, hash);
+    w->keys[w->n++] = (struct store_watch){.key = {watched->name, key.iov_len}, .database = database};
     w->bytes += key.iov_len;
     return NULL;
 }

@@ -13,7 +13,7 @@ struct watch;
 const struct store_watch *watch_keys(const struct session *session, unsigned *n);
 /* The group of these keys; NULL: there are none. */
 struct group *watch_group(const struct session *session);
-size_t watch_bytes(const struct session *session); /* of the keys' names */
+size_t watch_bytes(const struct session *session); /* of the keys' names, and of the table that finds them */
 /* Forget all keys. */
 void watch_clear(struct session *session);
 void watch_free(struct watch *watch); /* NULL is fine */
