@@ -148,7 +148,7 @@ void audit_elsewhere(struct sessions *owner, struct iovec user, const char *from
 }
 
 void audit_refusal(struct sessions *owner, const struct session *s, const char *user,
-                   const struct acl_decision *decision, enum acl_context context)
+                   const struct acl_decision *decision)
 {
     static const char *const lacks[] = {
         [ACL_NO_COMMAND] = "command", [ACL_NO_KEY] = "key", [ACL_NO_CHANNEL] = "channel"};
@@ -163,7 +163,7 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
     if (decision->verdict == ACL_NO_COMMAND || (s != NULL && s->is_audited)) {
         audit_line_text(&line, lacks[decision->verdict], decision->object);
     }
-    if (context == ACL_IN_SCRIPT) {
+    if (s == NULL) {
         audit_line_text(&line, "in", text_of("script"));
     }
     end_line(owner, &line);

@@ -38,9 +38,9 @@ struct audit {
 void audit_login(struct session *session, struct iovec user, bool ok);
 /* An event of a client without a session (rights_admit), such as "login". NULL: its login has failed. */
 void audit_elsewhere(struct sessions *sessions, struct iovec user, const char *from, const char *at, const char *event);
-/* `session` is NULL if the client is connected to another node. */
+/* `session` is NULL for a command of a script. */
 void audit_refusal(struct sessions *sessions, const struct session *session, const char *user,
-                   const struct acl_decision *decision, enum acl_context context);
+                   const struct acl_decision *decision);
 
 /* The session has another user, or the option `audit-users` another value. */
 void audit_update_session(struct session *session);

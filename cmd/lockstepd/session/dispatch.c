@@ -255,13 +255,12 @@ static bool turn_down(struct session *s, const struct client_request *r, const c
 /* Does the user lack the right? Then the error is written. Either way the audit log is told. */
 static bool is_forbidden(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
-    struct rights_refusal refusal;
+    const char *error = rights_check(s, r->entry, r->argv, r->argc);
 
-    rights_check(s, s->in_multi ? ACL_IN_MULTI : ACL_TOPLEVEL, r->entry, r->argv, r->argc, &refusal);
-    if (refusal.error == NULL && (s->is_audited || audit_is_always_told(r->entry->row))) {
+    if (error == NULL && (s->is_audited || audit_is_always_told(r->entry->row))) {
         audit_command(s, r->entry, r->argv, r->argc);
     }
-    return turn_down(s, r, refusal.error, out);
+    return turn_down(s, r, error, out);
 }
 
 /* True: the reply is written. */

@@ -127,10 +127,10 @@ static void log_refusal(struct rights *rights, const struct acl_decision *decisi
     acl_log_add(&rights->log, &entry);
 }
 
-/* `s` is NULL if the client is connected to another node. */
-static void note(struct rights *rights, const struct acl_decision *decision, enum acl_context context, const char *user,
-                 struct session *s)
+/* `s` is NULL for a command of a script: its client may be connected to another node. */
+static void note(struct rights *rights, const struct acl_decision *decision, const char *user, struct session *s)
 {
+    const enum acl_context context = s == NULL ? ACL_IN_SCRIPT : s->in_multi ? ACL_IN_MULTI : ACL_TOPLEVEL;
     struct resp_buffer client;
 
     resp_buffer_init(&client);
@@ -140,7 +140,7 @@ static void note(struct rights *rights, const struct acl_decision *decision, enu
     log_refusal(rights, decision, context, (struct iovec){(void *)(uintptr_t)user, strlen(user)},
                 (struct iovec){client.len > 0 ? client.data : (void *)(uintptr_t) "", client.len});
     resp_buffer_fini(&client);
-    audit_refusal(rights->sessions, s, user, decision, context);
+    audit_refusal(rights->sessions, s, user, decision);
 }
 
 bool rights_login(struct session *s, struct iovec name, struct iovec password)
@@ -166,7 +166,7 @@ void rights_note_refusal(struct session *s, struct iovec name)
     char shown[ACL_LOG_TEXT_MAX];
 
     copy(shown, name);
-    note(s->owner->rights, &refused, s->in_multi ? ACL_IN_MULTI : ACL_TOPLEVEL, shown, s);
+    note(s->owner->rights, &refused, shown, s);
     audit_login(s, name, false);
 }
 
@@ -448,46 +448,35 @@ bool rights_allow(const struct session *s, const struct command_entry *entry, co
     return allows(s->user, s->owner->commands, entry, argv, argc);
 }
 
-void rights_check(struct session *s, enum acl_context context, const struct command_entry *entry,
-                  const struct iovec *argv, unsigned argc, struct rights_refusal *refusal)
+const char *rights_check(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    static const char *const what[] = {
-        [ACL_NO_KEY] = "access one of the keys used as arguments",
-        [ACL_NO_CHANNEL] = "access one of the channels used as arguments",
+    static const char *const errors[] = {
+        [ACL_NO_KEY] = "NOPERM this user has no permissions to access one of the keys used as arguments",
+        [ACL_NO_CHANNEL] = "NOPERM this user has no permissions to access one of the channels used as arguments",
     };
     struct rights *rights = s->owner->rights;
 
-    refusal->error = NULL;
     if (s->user->allows_all) {
-        return;
+        return NULL;
     }
     const struct acl_decision decision = acl_check(s->user, rights->users.table, entry, argv, argc);
     if (decision.verdict == ACL_ALLOWED) {
-        refusal->error = acl_check_patterns(s->user, rights->users.table, entry, argv, argc);
-        return;
+        return acl_check_patterns(s->user, rights->users.table, entry, argv, argc);
     }
-    note(rights, &decision, context, s->user->name, s);
-    if (decision.verdict == ACL_NO_COMMAND) {
-        (void)snprintf(refusal->text, sizeof refusal->text,
-                       "NOPERM this user has no permissions to run the '%.*s' command", (int)decision.object.iov_len,
-                       (const char *)decision.object.iov_base);
-    } else {
-        (void)snprintf(refusal->text, sizeof refusal->text, "NOPERM this user has no permissions to %s",
-                       what[decision.verdict]);
+    note(rights, &decision, s->user->name, s);
+    if (decision.verdict != ACL_NO_COMMAND) {
+        return errors[decision.verdict];
     }
-    refusal->error = refusal->text;
+    (void)snprintf(rights->error, sizeof rights->error, "NOPERM this user has no permissions to run the '%.*s' command",
+                   (int)decision.object.iov_len, (const char *)decision.object.iov_base);
+    return rights->error;
 }
 
-bool rights_were_lost(struct session *s, const struct iovec *argv, unsigned argc, struct rights_refusal *refusal)
+const char *rights_check_kept(struct session *s, const struct iovec *argv, unsigned argc)
 {
     const struct command_entry *entry = command_table_find(s->owner->commands, argv[0].iov_base, argv[0].iov_len);
 
-    if (!s->is_trusted) {
-        refusal->error = ERROR_NOAUTH;
-        return true;
-    }
-    rights_check(s, ACL_TOPLEVEL, entry, argv, argc, refusal);
-    return refusal->error != NULL;
+    return s->is_trusted ? rights_check(s, entry, argv, argc) : ERROR_NOAUTH;
 }
 
 const char *rights_check_again(struct session *s, const struct command_entry *entry, const struct iovec *argv,
@@ -508,7 +497,7 @@ const char *rights_check_again(struct session *s, const struct command_entry *en
     if (decision.verdict == ACL_ALLOWED) {
         return acl_check_patterns(s->user, rights->users.table, entry, argv, argc);
     }
-    note(rights, &decision, s->in_multi ? ACL_IN_MULTI : ACL_TOPLEVEL, s->user->name, s);
+    note(rights, &decision, s->user->name, s);
     return errors[decision.verdict];
 }
 
@@ -535,7 +524,7 @@ const char *rights_check_script(void *sessions, uint64_t id, const struct iovec 
         const char *error = acl_check_patterns(user, rights->users.table, entry, argv, argc);
         return error != NULL ? error + sizeof "ERR" : NULL; /* scripts get the word from the engine */
     }
-    note(rights, &decision, ACL_IN_SCRIPT, user->name, NULL);
+    note(rights, &decision, user->name, NULL);
     return errors[decision.verdict];
 }
 

@@ -35,6 +35,7 @@ struct rights {
     bool uses_file;         /* the users are those of the file: this node's copy may be older */
     bool is_ignorant;       /* this node has joined a cluster, and has never known its users: clients must wait */
     uint64_t doubtful_us;   /* when the newest doubtful client came, on the scale of env; 0: there is none */
+    char error[320];        /* of the last rights_check */
 };
 
 /* NULL: out of memory. */
@@ -92,20 +93,15 @@ bool rights_permit(const struct rights *rights, const struct acl_user *user, con
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* What a session may not do. `error` is NULL if it may. */
-struct rights_refusal {
-    const char *error;
-    char text[320];
-};
 /* May the session run this command? Its arity is right. */
 bool rights_allow(const struct session *session, const struct command_entry *entry, const struct iovec *argv,
                   unsigned argc);
-/* The same, but logs a refusal, and says why. */
-void rights_check(struct session *session, enum acl_context context, const struct command_entry *entry,
-                  const struct iovec *argv, unsigned argc, struct rights_refusal *refusal);
+/* The same, but logs a refusal. NULL, or the text of the error, which is borrowed until the next check. */
+const char *rights_check(struct session *session, const struct command_entry *entry, const struct iovec *argv,
+                         unsigned argc);
 /* The same for a command that has waited. The user may have changed since, or the client is trusted no longer. */
-bool rights_were_lost(struct session *session, const struct iovec *argv, unsigned argc, struct rights_refusal *refusal);
-/* The same for a command that stands in a transaction. NULL, or the text of the error. */
+const char *rights_check_kept(struct session *session, const struct iovec *argv, unsigned argc);
+/* The same for a command that stands in a transaction. The text is static. */
 const char *rights_check_again(struct session *session, const struct command_entry *entry, const struct iovec *argv,
                                unsigned argc);
 /* The text of Redis for a decision that is no permission. */

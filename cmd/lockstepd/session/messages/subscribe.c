@@ -322,7 +322,7 @@ static bool may_subscribe(struct call *call)
     static const struct again again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
     struct sessions *owner = call->session->owner;
     const unsigned behind = count_behind(owner->node);
-    struct rights_refusal refusal;
+    const char *error;
 
     if (cut_off_for_good(owner)) {
         call_error(call, ERROR_REMOVED);
@@ -330,8 +330,8 @@ static bool may_subscribe(struct call *call)
         return false;
     } else if (behind == node_groups(owner->node)) {
         call_error(call, ERROR_LOADING);
-    } else if (call->is_last_try && rights_were_lost(call->session, call->argv, call->argc, &refusal)) {
-        call_error(call, "%s", refusal.error);
+    } else if (call->is_last_try && (error = rights_check_kept(call->session, call->argv, call->argc)) != NULL) {
+        call_error(call, "%s", error);
     } else {
         owner->subscriptions->lacks_groups = behind > 0;
         return true;

@@ -429,10 +429,13 @@ static bool lets_others_go_first(struct blocked *b)
 static void try_cb(struct wait *wait)
 {
     struct blocked *b = (struct blocked *)wait;
-    struct rights_refusal refusal;
+    const char *error = wait->error;
 
-    if (wait->error != NULL || (b->waited && rights_were_lost(wait->session, wait->argv, wait->argc, &refusal))) {
-        end_with(b, wait->error != NULL ? wait->error : refusal.error);
+    if (error == NULL && b->waited) {
+        error = rights_check_kept(wait->session, wait->argv, wait->argc);
+    }
+    if (error != NULL) {
+        end_with(b, error);
         return;
     }
     if (is_over(b)) {

@@ -289,7 +289,7 @@ static void try_cb(struct wait *wait)
 {
     struct filler *f = (struct filler *)wait;
     struct session *s = wait->session;
-    struct rights_refusal refusal;
+    const char *error = wait->error != NULL ? wait->error : rights_check_kept(s, wait->argv, wait->argc);
     const struct wait_question question = {.reader = f->asks ? asked : looked,
                                            .command =
                                                f->asks ? store_command_find("GETFILL", 7) : s->owner->fillers->look,
@@ -297,8 +297,8 @@ static void try_cb(struct wait *wait)
                                            .argc = wait->argc,
                                            .is_look = !f->asks};
 
-    if (wait->error != NULL || rights_were_lost(s, wait->argv, wait->argc, &refusal)) {
-        wait_fail(wait, wait->error != NULL ? wait->error : refusal.error);
+    if (error != NULL) {
+        wait_fail(wait, error);
         return;
     }
     wait->tries = true;

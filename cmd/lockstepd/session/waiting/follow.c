@@ -158,16 +158,14 @@ static void wait_on(struct follower *f)
 }
 
 /* NULL, or why the client can't follow here. */
-static const char *find_refusal(struct follower *f, struct rights_refusal *refusal)
+static const char *find_refusal(struct follower *f)
 {
     struct session *s = f->wait.session;
+    const char *error = f->wait.error != NULL ? f->wait.error : rights_check_kept(s, f->wait.argv, f->wait.argc);
 
     f->group = node_group_of_key(s->owner->node, f->prefix);
-    if (f->wait.error != NULL) {
-        return f->wait.error;
-    }
-    if (rights_were_lost(s, f->wait.argv, f->wait.argc, refusal)) {
-        return refusal->error;
+    if (error != NULL) {
+        return error;
     }
     if (group_is_retired(f->group)) {
         return ERROR_RETIRED;
@@ -228,11 +226,10 @@ static void look(struct follower *f)
 static void try_cb(struct wait *wait)
 {
     struct follower *f = (struct follower *)wait;
-    struct rights_refusal refusal;
 
     list_remove(&f->listener.link);
     wait->state = WAIT_BUSY;
-    const char *error = find_refusal(f, &refusal);
+    const char *error = find_refusal(f);
     if (error != NULL) {
         wait_fail(&f->wait, error);
     } else {
