@@ -28,8 +28,8 @@ struct visit_kind {
     /* Choose the first group, and change the arguments if needed. NULL: begin with the first group. */
     void (*begin)(struct visit *visit);
     /* The reply of one group, which is no error. */
-    enum visit_next (*take)(struct visit *visit, struct reply_reader *reply);
-    /* Write the reply to the client. */
+    enum visit_next (*take)(struct visit *visit, struct reply_view *reply);
+    /* Write the reply to the client. NULL: it is in visit->names. */
     void (*finish)(const struct visit *visit, struct resp_buffer *out);
     /* A group has replied with an error: are the others to be asked all the same? If all groups reply with errors, the
      * client gets the one that visit->excuse keeps. NULL: never. */
@@ -87,17 +87,16 @@ static const struct store_command *flushable(void)
 /* --- KEYS, DBSIZE and FLUSHALL ------------------------------------------------------------------------------------ */
 
 /* Append the strings of an array. */
-static enum visit_next take_keys(struct visit *v, struct reply_reader *reply)
+static enum visit_next take_keys(struct visit *v, struct reply_view *reply)
 {
     struct reply_element e;
 
-    reply_next(reply, &e);
-    if (e.kind != REPLY_ARRAY) {
+    if (reply->first.kind != REPLY_ARRAY) {
         return VISIT_UNEXPECTED;
     }
-    v->n += e.n;
-    for (size_t left = e.n; left > 0; left--) {
-        reply_next(reply, &e);
+    v->n += reply->first.n;
+    for (size_t left = reply->first.n; left > 0; left--) {
+        reply_next(&reply->rest, &e);
         if (e.kind != REPLY_BULK) {
             return VISIT_UNEXPECTED;
         }
@@ -112,21 +111,28 @@ static void finish_keys(const struct visit *v, struct resp_buffer *out)
     resp_buffer_append(out, v->names.data, v->names.len);
 }
 
-static enum visit_next take_number(struct visit *v, struct reply_reader *reply)
+static enum visit_next take_number(struct visit *v, struct reply_view *reply)
 {
-    struct reply_element e;
-
-    reply_next(reply, &e);
-    if (e.kind != REPLY_INTEGER || e.integer < 0) {
+    if (reply->first.kind != REPLY_INTEGER || reply->first.integer < 0) {
         return VISIT_UNEXPECTED;
     }
-    v->n += (uint64_t)e.integer;
+    v->n += (uint64_t)reply->first.integer;
     return VISIT_ON;
 }
 
 static void finish_number(const struct visit *v, struct resp_buffer *out)
 {
     resp_write_integer(out, (int64_t)v->n);
+}
+
+/* All groups do the same, so what the first one replies is the reply. */
+static enum visit_next take_first(struct visit *v, struct reply_view *reply)
+{
+    if (v->n_taken == 0) {
+        resp_buffer_clear(&v->names); /* of the round with `asks_first` */
+        replies_render(&reply->whole, &v->names, v->wait.session->proto);
+    }
+    return VISIT_ON;
 }
 
 /* Groups without that feature level have no ledgers. A group that loads does not know its level yet. It refuses the
@@ -140,18 +146,6 @@ static void begin_flush(struct visit *v)
         v->asks_first =
             v->asks_first && replica_feature_level_may_be(group_replica(node_group(node, i)), flushable()->level);
     }
-}
-
-static enum visit_next take_ok(struct visit *v, struct reply_reader *reply)
-{
-    (void)v, (void)reply;
-    return VISIT_ON;
-}
-
-static void finish_ok(const struct visit *v, struct resp_buffer *out)
-{
-    (void)v;
-    resp_write_status(out, "OK");
 }
 
 /* --- RANDOMKEY ---------------------------------------------------------------------------------------------------- */
@@ -190,25 +184,11 @@ static void begin_random(struct visit *v)
 }
 
 /* A group without keys replies with null. */
-static enum visit_next take_random(struct visit *v, struct reply_reader *reply)
+static enum visit_next take_random(struct visit *v, struct reply_view *reply)
 {
-    struct reply_element e;
-
-    reply_next(reply, &e);
-    if (e.kind != REPLY_BULK) {
-        return VISIT_ON;
-    }
-    resp_write_bulk(&v->names, e.text.iov_base, e.text.iov_len);
-    return VISIT_DONE;
-}
-
-static void finish_random(const struct visit *v, struct resp_buffer *out)
-{
-    if (v->names.len > 0) {
-        resp_buffer_append(out, v->names.data, v->names.len);
-    } else {
-        resp_write_null(out, v->wait.session->proto);
-    }
+    resp_buffer_clear(&v->names);
+    replies_render(&reply->whole, &v->names, v->wait.session->proto);
+    return reply->first.kind == REPLY_BULK ? VISIT_DONE : VISIT_ON;
 }
 
 /* --- SCAN --------------------------------------------------------------------------------------------------------- */
@@ -226,16 +206,15 @@ static void begin_scan(struct visit *v)
     v->wait.argv[1] = (struct iovec){v->cursor_text, (size_t)len};
 }
 
-static enum visit_next take_scan(struct visit *v, struct reply_reader *reply)
+static enum visit_next take_scan(struct visit *v, struct reply_view *reply)
 {
-    struct reply_element pair, cursor;
+    struct reply_element cursor;
     int64_t inner;
 
-    reply_next(reply, &pair);
-    if (pair.kind != REPLY_ARRAY || pair.n != 2) {
+    if (reply->first.kind != REPLY_ARRAY || reply->first.n != 2) {
         return VISIT_UNEXPECTED;
     }
-    reply_next(reply, &cursor);
+    reply_next(&reply->rest, &cursor);
     if (cursor.kind != REPLY_BULK || !arg_integer(cursor.text, &inner)) {
         return VISIT_UNEXPECTED;
     }
@@ -244,6 +223,7 @@ static enum visit_next take_scan(struct visit *v, struct reply_reader *reply)
     } else if (v->group + 1 < groups_of(v)) {
         v->cursor = (uint64_t)(v->group + 1) << CURSOR_BITS;
     }
+    reply_next(&reply->rest, &reply->first); /* the array of keys */
     return take_keys(v, reply) == VISIT_ON ? VISIT_DONE : VISIT_UNEXPECTED;
 }
 
@@ -259,30 +239,13 @@ static void finish_scan(const struct visit *v, struct resp_buffer *out)
 
 /* --- SCRIPT and FUNCTION ------------------------------------------------------------------------------------------ */
 
-/* Every group has all scripts, since each may run them. What the first group replies is the reply. */
-static enum visit_next take_first(struct visit *v, struct reply_reader *reply)
-{
-    struct render render;
-
-    if (v->n_taken == 0) {
-        render_init(&render, &v->names, v->wait.session->proto);
-        reply_play(reply, &render.reply);
-    }
-    return VISIT_ON;
-}
-
-static void finish_first(const struct visit *v, struct resp_buffer *out)
-{
-    resp_buffer_append(out, v->names.data, v->names.len);
-}
-
 static bool is_sub(const struct visit *v, const char *name)
 {
     return v->wait.argc > 1 && arg_is(v->wait.argv[1], name);
 }
 
-/* KILL ends the scripts of all groups. FUNCTION LOAD and DELETE may have ended half-way before: then some groups have
- * done what the others still have to do. */
+/* Every group has all scripts, since each may run them. KILL ends the scripts of all groups. FUNCTION LOAD and DELETE
+ * may have ended half-way before: then some groups have done what the others still have to do. */
 static bool excuse_script(struct visit *v, const struct reply_view *error)
 {
     static const char exists[] = "ERR Library '", missing[] = "ERR Library not found";
@@ -300,17 +263,16 @@ static bool excuse_script(struct visit *v, const struct reply_view *error)
 }
 
 /* A script exists if all groups have it. `names` has a byte for each. */
-static enum visit_next take_exists(struct visit *v, struct reply_reader *reply)
+static enum visit_next take_exists(struct visit *v, struct reply_view *reply)
 {
     const size_t n = v->wait.argc - 2;
     struct reply_element e;
 
-    reply_next(reply, &e);
-    if (e.kind != REPLY_ARRAY || e.n != n) {
+    if (reply->first.kind != REPLY_ARRAY || reply->first.n != n) {
         return VISIT_UNEXPECTED;
     }
     for (size_t i = 0; i < n && !v->names.failed; i++) {
-        reply_next(reply, &e);
+        reply_next(&reply->rest, &e);
         if (v->n_taken == 0) {
             resp_buffer_append(&v->names, "\1", 1);
         }
@@ -345,11 +307,11 @@ static const struct visit_kind kinds[] = {
     {"keys", NULL, take_keys, finish_keys, NULL},
     {"scan", begin_scan, take_scan, finish_scan, NULL},
     {"dbsize", NULL, take_number, finish_number, NULL},
-    {"randomkey", begin_random, take_random, finish_random, NULL},
-    {"flushall", begin_flush, take_ok, finish_ok, NULL},
-    {"flushdb", begin_flush, take_ok, finish_ok, NULL},
-    {"script", begin_script, take_first, finish_first, excuse_script},
-    {"function", NULL, take_first, finish_first, excuse_script},
+    {"randomkey", begin_random, take_random, NULL, NULL},
+    {"flushall", begin_flush, take_first, NULL, NULL},
+    {"flushdb", begin_flush, take_first, NULL, NULL},
+    {"script", begin_script, take_first, NULL, excuse_script},
+    {"function", NULL, take_first, NULL, excuse_script},
 };
 
 static const struct visit_kind *kind_of(const struct store_command *command)
@@ -395,7 +357,7 @@ static bool take_reply(struct visit *v, struct reply_view *reply, struct resp_bu
         write_error(v, reply->first.text, out);
         return true;
     }
-    const enum visit_next next = excused ? VISIT_ON : v->kind->take(v, &reply->whole);
+    const enum visit_next next = excused ? VISIT_ON : v->kind->take(v, reply);
     v->n_asked++;
     v->n_taken += excused ? 0 : 1;
     if (next == VISIT_UNEXPECTED) {
@@ -410,6 +372,8 @@ static bool take_reply(struct visit *v, struct reply_view *reply, struct resp_bu
         return false;
     } else if (v->n_taken == 0) {
         resp_buffer_append(out, v->excuse.data, v->excuse.len);
+    } else if (v->kind->finish == NULL) {
+        resp_buffer_append(out, v->names.data, v->names.len);
     } else {
         v->kind->finish(v, out);
     }
@@ -489,8 +453,6 @@ void visit_start(struct session *s, const struct store_command *command, const s
     v->wait.release = release_cb;
     v->kind = kind_of(command);
     v->command = command;
-    resp_buffer_init(&v->names);
-    resp_buffer_init(&v->excuse);
     if (v->kind->begin != NULL) {
         v->kind->begin(v);
     }
