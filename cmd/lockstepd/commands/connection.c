@@ -43,7 +43,8 @@ void run_select(struct call *call)
         const bool unsure = replica_feature_level_may_be(replica, STORE_LEVEL_DATABASES);
         call_error(call, "%s", unsure ? ERROR_TRYAGAIN : ERROR_ONE_DATABASE);
     } else {
-        parts_select(call->session, database);
+        call->session->database = database;
+        parts_update(call->session);
         call_ok(call);
     }
 }

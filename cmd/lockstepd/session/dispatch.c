@@ -279,7 +279,7 @@ static bool execute(struct session *s, const struct client_request *r, struct re
         const bool adapted = parts_adapt_read_mode(s, entry->row, r->argv, r->argc);
         submit(s, entry->row, r->argv, r->argc);
         if (adapted) {
-            parts_restore_read_mode(s);
+            parts_update(s);
         }
         return false;
     }

@@ -34,7 +34,8 @@ struct exec_user rights_version(const struct rights *rights, const struct acl_us
 
 static void apply_user(struct session *s)
 {
-    parts_set_user(s, rights_version(s->owner->rights, s->user));
+    s->first.exec.user = rights_version(s->owner->rights, s->user);
+    parts_update(s);
     audit_update_session(s);
     session_update_slow(s);
 }

@@ -82,7 +82,7 @@ void session_reset(struct session *s)
     tracking_end(s);
     session_set_text(&s->name, nothing);
     s->proto = 2;
-    parts_select(s, 0);
+    s->database = 0;
     s->reply_mode = SESSION_REPLY_ON;
     s->no_evict = false;
     s->no_touch = false;

@@ -73,7 +73,7 @@ struct session {
     uint64_t password_mark;                       /* acl_password_mark of a doubtful login; 0: none */
     /* Settings */
     int proto;         /* 2 or 3 */
-    unsigned database; /* see parts_select */
+    unsigned database; /* see parts_update */
     enum session_reply_mode reply_mode;
     enum exec_read_mode read_mode;
     uint64_t stale_max_us;    /* for EXEC_STALE; 0: no bound */

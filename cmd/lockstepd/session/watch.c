@@ -74,7 +74,7 @@ void watch_clear(struct session *s)
 {
     if (s->watch != NULL && s->watch->n > 0) {
         cut(s->watch, 0);
-        parts_watch_changed(s);
+        parts_update(s);
     }
 }
 
@@ -171,7 +171,7 @@ static void release_cb(struct wait *wait)
     if (w->n_read < w->n) {
         cut(w, w->n_read);
     }
-    parts_watch_changed(wait->session);
+    parts_update(wait->session);
 }
 
 /* Does not wait for earlier requests. */

@@ -56,35 +56,30 @@ static enum exec_read_mode as_new_as_watched(const struct session *s, enum exec_
     return mode == EXEC_STALE && watch_group(s) != NULL ? EXEC_SESSION : mode;
 }
 
-static void part_set_mode(struct session_part *part)
+void parts_update(struct session *s)
 {
-    const struct session *s = part->session;
-
-    part->exec.mode = as_new_as_watched(s, s->read_mode);
-    part->exec.stale_max_us = s->stale_max_us;
+    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
+        part->exec.database = s->database;
+        part->exec.mode = part->is_unnamed ? EXEC_LINEARIZABLE : as_new_as_watched(s, s->read_mode);
+        part->exec.stale_max_us = part->is_unnamed ? 0 : s->stale_max_us;
+        part->exec.user = s->first.exec.user;
+        part->exec.answered = s->first.exec.answered;
+    }
 }
 
-static void part_init(struct session_part *part, struct session *s, struct group *group, struct executor *executor)
+static void part_init(struct session_part *part, struct session *s, struct group *group)
 {
-    part->session = s;
-    part->group = group;
-    part->executor = executor;
-    part->is_unnamed = false;
-    part->has_copies = false;
-    part->presented = 0;
-    part->next = NULL;
-    exec_session_init(executor, &part->exec);
+    *part = (struct session_part){.session = s, .group = group, .executor = group_executor(group)};
+    exec_session_init(part->executor, &part->exec);
     part->exec.owner = &owner;
     part->exec.backlog = backlog_cb;
-    part_set_mode(part);
-    part->exec.database = s->database;
-    part->exec.user = s->first.exec.user;
 }
 
 void parts_init(struct session *s)
 {
-    part_init(&s->first, s, s->owner->first_group, s->owner->executor);
+    part_init(&s->first, s, s->owner->first_group);
     s->at = &s->first;
+    parts_update(s);
 }
 
 struct session_part *parts_get(struct session *s, struct group *group)
@@ -99,9 +94,9 @@ struct session_part *parts_get(struct session *s, struct group *group)
     }
     struct session_part *new = malloc(sizeof *new);
     if (new != NULL) {
-        part_init(new, s, group, group_executor(group));
-        new->exec.answered = s->first.exec.answered;
+        part_init(new, s, group);
         part->next = new;
+        parts_update(s);
     }
     return new;
 }
@@ -119,21 +114,6 @@ void parts_free(struct session *s)
         struct session_part *part = s->first.next;
         s->first.next = part->next;
         free(part);
-    }
-}
-
-void parts_select(struct session *s, unsigned database)
-{
-    s->database = database;
-    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        part->exec.database = database;
-    }
-}
-
-void parts_set_user(struct session *s, struct exec_user user)
-{
-    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        part->exec.user = user;
     }
 }
 
@@ -191,11 +171,7 @@ static bool take_token(struct session *s, struct iovec token)
     }
     for (struct session_part *part = &s->first; part != NULL && unknown > 0; part = part->next) {
         uint64_t revision;
-        if (!token_find(token, part->group, &revision)) {
-            part->is_unnamed = true;
-            part->exec.mode = EXEC_LINEARIZABLE;
-            part->exec.stale_max_us = 0;
-        }
+        part->is_unnamed = !token_find(token, part->group, &revision);
     }
     return true;
 }
@@ -238,28 +214,15 @@ bool parts_adapt_read_mode(struct session *s, const struct store_command *comman
     return mode != &own;
 }
 
-void parts_restore_read_mode(struct session *s)
-{
-    part_set_mode(s->at);
-}
-
-void parts_watch_changed(struct session *s)
-{
-    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        if (!part->is_unnamed) {
-            part_set_mode(part);
-        }
-    }
-}
-
 bool parts_set_read_mode(struct session *s, const struct read_mode *mode)
 {
     s->read_mode = mode->mode;
     s->stale_max_us = mode->stale_max_us;
     for (struct session_part *part = &s->first; part != NULL; part = part->next) {
         part->is_unnamed = false;
-        part_set_mode(part);
     }
     present(&s->first, mode->revision);
-    return mode->token.iov_len == 0 || take_token(s, mode->token);
+    const bool ok = mode->token.iov_len == 0 || take_token(s, mode->token);
+    parts_update(s);
+    return ok;
 }

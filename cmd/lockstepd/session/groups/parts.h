@@ -30,24 +30,23 @@ void parts_detach(struct session *session);
 /* All requests have ended. */
 void parts_free(struct session *session);
 
-/* Commands that are submitted from now on concern this database, in all groups. */
-void parts_select(struct session *session, unsigned database);
-/* Set exec_session.user in all groups. */
-void parts_set_user(struct session *session, struct exec_user user);
+/* Commands that are submitted from now on follow the session's settings, in all groups. Call it after a change of:
+ *
+ *   - session.database
+ *   - `user` or `answered` in session.first.exec
+ *   - whether the client watches keys. While it does, its reads are as new as the revisions that WATCH has noted: the
+ *     mode `session` takes the place of `stale` */
+void parts_update(struct session *session);
 /* Reads that are submitted from now on have this mode, in all groups. False: out of memory. */
 bool parts_set_read_mode(struct session *session, const struct read_mode *mode);
-/* The client watches keys, or does not any more. While it does, its reads are as new as the revisions that WATCH has
- * noted: the mode `session` takes the place of `stale`. */
-void parts_watch_changed(struct session *session);
 /* A command is about to be submitted to the group of session.at. A read may need another mode than the session has:
  *
  *   - the one of its keys, with the option prefix-read-modes, if the client has chosen none
  *   - linearizable instead of session, while this node's copy of some group lacks what the client has seen there at
  *     another node. The keys may have been given to that group meanwhile, which the copies here don't say yet
  *
- * True: call parts_restore_read_mode when it is submitted. */
+ * True: call parts_update when it is submitted. */
 bool parts_adapt_read_mode(struct session *session, const struct store_command *command, const struct iovec *argv,
                            unsigned argc);
-void parts_restore_read_mode(struct session *session);
 
 #endif

@@ -200,13 +200,6 @@ static void answered_cb(struct exec_session *exec, uint64_t revision)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-static void set_answered(struct session *s, void (*answered)(struct exec_session *exec, uint64_t revision))
-{
-    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
-        part->exec.answered = answered;
-    }
-}
-
 struct own_changes *own_changes_new(struct session *s)
 {
     struct own_changes *own = calloc(1, sizeof *own);
@@ -214,7 +207,8 @@ struct own_changes *own_changes_new(struct session *s)
     if (own != NULL) {
         own->session = s;
         list_init(&own->messages);
-        set_answered(s, answered_cb);
+        s->first.exec.answered = answered_cb;
+        parts_update(s);
     }
     return own;
 }
@@ -228,7 +222,8 @@ void own_changes_drop(struct own_changes *own)
 
 void own_changes_free(struct own_changes *own)
 {
-    set_answered(own->session, NULL);
+    own->session->first.exec.answered = NULL;
+    parts_update(own->session);
     while (!list_empty(&own->messages)) {
         message_tell(LIST_OWNER(own->messages.next, struct message, link));
     }
