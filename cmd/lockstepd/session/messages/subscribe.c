@@ -255,6 +255,26 @@ void run_publish(struct call *call)
 
 /* --- Subscribing -------------------------------------------------------------------------------------------------- */
 
+/* What the command is about. */
+static enum subscription_kind kind_of(const struct call *call)
+{
+    static const struct {
+        const char *command;
+        enum subscription_kind kind;
+    } kinds[] = {
+        {"psubscribe", SUBSCRIBE_PATTERN},         {"punsubscribe", SUBSCRIBE_PATTERN},
+        {"ssubscribe", SUBSCRIBE_SHARD},           {"sunsubscribe", SUBSCRIBE_SHARD},
+        {"pubsub|shardchannels", SUBSCRIBE_SHARD}, {"pubsub|shardnumsub", SUBSCRIBE_SHARD},
+    };
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (strcmp(call->command->name, kinds[i].command) == 0) {
+            return kinds[i].kind;
+        }
+    }
+    return SUBSCRIBE_CHANNEL;
+}
+
 /* False: out of memory. */
 static bool enter(struct session *s, enum subscription_kind kind, struct iovec name)
 {
@@ -339,8 +359,10 @@ static bool may_subscribe(struct call *call)
     return false;
 }
 
-static void subscribe(struct call *call, enum subscription_kind kind)
+void run_subscribe(struct call *call)
 {
+    const enum subscription_kind kind = kind_of(call);
+
     if (!may_subscribe(call)) {
         return;
     }
@@ -355,8 +377,9 @@ static void subscribe(struct call *call, enum subscription_kind kind)
     session_update_slow(call->session);
 }
 
-static void unsubscribe(struct call *call, enum subscription_kind kind)
+void run_unsubscribe(struct call *call)
 {
+    const enum subscription_kind kind = kind_of(call);
     struct session *s = call->session;
     struct subscriptions *all = s->owner->subscriptions;
 
@@ -383,36 +406,6 @@ static void unsubscribe(struct call *call, enum subscription_kind kind)
     }
     report(all);
     session_update_slow(s);
-}
-
-void run_subscribe(struct call *call)
-{
-    subscribe(call, SUBSCRIBE_CHANNEL);
-}
-
-void run_psubscribe(struct call *call)
-{
-    subscribe(call, SUBSCRIBE_PATTERN);
-}
-
-void run_ssubscribe(struct call *call)
-{
-    subscribe(call, SUBSCRIBE_SHARD);
-}
-
-void run_unsubscribe(struct call *call)
-{
-    unsubscribe(call, SUBSCRIBE_CHANNEL);
-}
-
-void run_punsubscribe(struct call *call)
-{
-    unsubscribe(call, SUBSCRIBE_PATTERN);
-}
-
-void run_sunsubscribe(struct call *call)
-{
-    unsubscribe(call, SUBSCRIBE_SHARD);
 }
 
 void subscribe_reset(struct session *s)
@@ -490,8 +483,9 @@ static const struct interests *ask_all_nodes(struct call *call)
     return census_topics(census);
 }
 
-static void reply_channels(struct call *call, enum subscription_kind kind)
+void run_pubsub_channels(struct call *call)
 {
+    const enum subscription_kind kind = kind_of(call);
     const struct interests *all = ask_all_nodes(call);
     struct resp_buffer names;
     size_t n = 0, steps = GLOB_STEPS_OF_COMMAND;
@@ -522,8 +516,9 @@ static void reply_channels(struct call *call, enum subscription_kind kind)
     resp_buffer_fini(&names);
 }
 
-static void reply_numbers(struct call *call, enum subscription_kind kind)
+void run_pubsub_numsub(struct call *call)
 {
+    const enum subscription_kind kind = kind_of(call);
     const struct interests *all = ask_all_nodes(call);
 
     if (all == NULL) {
@@ -534,26 +529,6 @@ static void reply_numbers(struct call *call, enum subscription_kind kind)
         resp_write_bulk(call->out, call->argv[i].iov_base, call->argv[i].iov_len);
         resp_write_integer(call->out, (int64_t)census_count(topic_find(all, kind, call->argv[i])));
     }
-}
-
-void run_pubsub_channels(struct call *call)
-{
-    reply_channels(call, SUBSCRIBE_CHANNEL);
-}
-
-void run_pubsub_shardchannels(struct call *call)
-{
-    reply_channels(call, SUBSCRIBE_SHARD);
-}
-
-void run_pubsub_numsub(struct call *call)
-{
-    reply_numbers(call, SUBSCRIBE_CHANNEL);
-}
-
-void run_pubsub_shardnumsub(struct call *call)
-{
-    reply_numbers(call, SUBSCRIBE_SHARD);
 }
 
 void run_pubsub_numpat(struct call *call)
