@@ -8,45 +8,15 @@ static bool is_reached(const struct catch_up *c)
     return replica_applied(group_replica(c->group)) >= c->index && store_revision(group_store(c->group)) >= c->revision;
 }
 
-static void check_cb(struct watcher *watcher)
+static bool is_ready_cb(const struct wait *wait)
 {
-    const struct session *s = LIST_OWNER(watcher, struct session, catch_up.watcher);
-
-    if (is_reached(&s->catch_up)) {
-        wait_wake(s->wait);
-    }
-}
-
-/* False: it is parked again. */
-static bool is_over(struct wait *wait)
-{
-    if (wait->late || is_reached(&wait->session->catch_up)) {
-        return true;
-    }
-    wait_park(wait, false);
-    wait->looks = true; /* the client is not blocked */
-    return false;
-}
-
-static void route_cb(struct wait *wait)
-{
-    if (is_over(wait)) {
-        dispatch_again(wait);
-    }
+    return is_reached(&wait->session->catch_up);
 }
 
 static void reply_cb(struct wait *wait)
 {
-    if (is_over(wait)) {
-        resp_buffer_append(wait_call(wait).out, wait->argv[0].iov_base, wait->argv[0].iov_len);
-        wait_end(wait);
-    }
-}
-
-static void release_cb(struct wait *wait)
-{
-    list_remove(&wait->session->catch_up.watcher.link);
-    wait_free(wait);
+    resp_buffer_append(wait_call(wait).out, wait->argv[0].iov_base, wait->argv[0].iov_len);
+    wait_end(wait);
 }
 
 static void aim(struct session *s)
@@ -65,12 +35,9 @@ static void watch(struct session *s)
     struct catch_up *c = &s->catch_up;
     struct replica *replica = group_replica(c->group);
 
-    s->wait->release = release_cb;
-    s->wait->looks = true;
+    s->wait->is_ready = is_ready_cb;
+    s->wait->looks = true; /* the client is not blocked */
     s->wait->deadline_ms = uv_now(s->owner->loop) + replica_election_timeout_ms(replica) / 2; /* as for a read */
-    c->watcher.check = check_cb;
-    list_init(&c->watcher.link);
-    watchers_add(&s->owner->watchers, &c->watcher);
     if (!replica_is_leader(replica)) {
         replica_pull(replica, c->index);
     }
@@ -105,7 +72,7 @@ bool catch_up_takes(struct session *s, struct client_request *request)
         return false; /* a node that lags does not make each request wait */
     }
     aim(s);
-    if (is_reached(c) || !dispatch_later(s, request, route_cb)) {
+    if (is_reached(c) || !dispatch_later(s, request, dispatch_again)) {
         return false;
     }
     c->is_covered = true;

@@ -5,7 +5,8 @@
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_CATCH_UP_H
 
-#include "cmd/lockstepd/util/watchers.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 struct client_request;
 struct group;
@@ -17,7 +18,6 @@ struct reply_view;
 struct catch_up {
     struct group *group; /* for which the session waits, or has waited in vain; NULL: none */
     uint64_t index, revision;
-    struct watcher watcher;
     bool is_covered; /* the next request had arrived with the last one, and needs no wait of its own */
 };
 

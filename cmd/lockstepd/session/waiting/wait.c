@@ -189,7 +189,13 @@ static void try_answer(struct wait *wait)
 
 static void check_cb(struct watcher *watcher)
 {
-    try_answer(LIST_OWNER(watcher, struct wait, watcher));
+    struct wait *wait = LIST_OWNER(watcher, struct wait, watcher);
+
+    if (wait->answer != NULL) {
+        try_answer(wait);
+    } else if (wait->is_ready(wait)) {
+        wait_wake(wait);
+    }
 }
 
 static void step_cb(struct step *step)
@@ -198,6 +204,9 @@ static void step_cb(struct step *step)
 
     if (close_if_left(wait)) {
         wait_cancel(wait);
+    } else if (wait->is_ready != NULL && !wait->late && !wait->is_ready(wait)) {
+        watchers_add(&wait->sessions->watchers, &wait->watcher);
+        park_until(wait, wait->deadline_ms, false);
     } else {
         (wait->answer != NULL ? try_answer : wait->run)(wait);
     }

@@ -30,11 +30,13 @@ typedef void wait_reader(struct wait *wait, struct reply_view *reply);
 
 struct wait {
     /* public: set before session_wait; the deadline may change until `begin` returns. Each callback is optional. A
-     * command without the first three does not wait for earlier requests. */
+     * command without `begin`, `run` and `answer` does not wait for earlier requests. */
     /* All earlier requests of the session have been answered, perhaps just now inside their group. May end the wait. */
     void (*begin)(struct wait *wait);
     /* One try. It ends the wait, parks it, or starts something whose end does. */
     void (*run)(struct wait *wait);
+    /* Holds `run` back until it returns true or the time is over. Asked after any event (watchers.h). */
+    bool (*is_ready)(const struct wait *wait);
     /* Instead of `run`, if any event may bring the answer (watchers.h): write it and return true, or return false if
      * there is none yet. With `late` there must be one. */
     bool (*answer)(struct wait *wait, bool late);
