@@ -53,7 +53,7 @@ static void release_cb(struct wait *wait)
     struct blocked *b = (struct blocked *)wait;
 
     if (wait->begun) {
-        remote_waiters_leave(&b->waiter, b->waiter.took);
+        remote_waiters_leave(&b->waiter);
         waiter_leave(&b->waiter);
     }
     free(b->look);
@@ -84,7 +84,7 @@ static void stand(struct blocked *b)
     const struct session *s = b->wait.session;
 
     if (b->waiter.group != s->at->group) {
-        remote_waiters_leave(&b->waiter, false);
+        remote_waiters_leave(&b->waiter);
         b->waiter.group = s->at->group;
     }
     remote_waiters_tell(&b->waiter);

@@ -193,16 +193,15 @@ static struct outcome outcome_read(struct reply_view reply)
     return outcome;
 }
 
-/* `outcome` NULL: somebody else fills the key. */
 static void answer(const struct call *call, const struct outcome *outcome, int64_t token)
 {
-    if (outcome != NULL && outcome->value.kind == REPLY_ERROR) {
+    if (outcome->value.kind == REPLY_ERROR) {
         const struct iovec text = outcome->value.text;
         resp_write_error(call->out, text.iov_base, text.iov_len);
         return;
     }
     resp_write_array(call->out, 2);
-    if (outcome != NULL && outcome->value.kind == REPLY_BULK) {
+    if (outcome->value.kind == REPLY_BULK) {
         resp_write_bulk(call->out, outcome->value.text.iov_base, outcome->value.text.iov_len);
     } else {
         resp_write_null(call->out, call->proto);
@@ -259,7 +258,7 @@ static void looked(struct wait *wait, struct reply_view *reply)
     } else if (f->wait.error != NULL) {
         wait_fail(wait, wait->error);
     } else if (f->wait.late || !f->wait.is_blocking) {
-        end_with(f, NULL, 0);
+        end_with(f, &outcome, 0); /* no value: somebody else fills the key */
     } else {
         f->looks_for_all = false;
         if (outcome.number > 0) {

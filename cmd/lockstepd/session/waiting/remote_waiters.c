@@ -138,11 +138,11 @@ bool remote_waiters_expect_call(struct waiter *w)
     return w->is_told;
 }
 
-void remote_waiters_leave(struct waiter *w, bool took)
+void remote_waiters_leave(struct waiter *w)
 {
     if (w->is_told) {
         const struct waiter_message m = {
-            .type = WAITER_LEAVES, .term = replica_term(group_replica(w->group)), .ticket = w->came, .took = took};
+            .type = WAITER_LEAVES, .term = replica_term(group_replica(w->group)), .ticket = w->came, .took = w->took};
         (void)send_to(w->blocks, w->group, replica_leader(group_replica(w->group)), &m);
         w->is_told = false;
     }
@@ -207,8 +207,7 @@ static void forget(struct waiter *w)
 {
     waiter_leave(w);
     wait_stop(&w->wait);
-    timeout_clear(&w->blocks->sessions->timeouts, &w->patience);
-    buckets_remove(&w->blocks->remote.by_ticket, &w->by_ticket);
+    remote_waiters_leave(w);
     w->blocks->remote.bytes -= ((struct remote_waiter *)w)->bytes;
     free(w);
 }
@@ -425,11 +424,6 @@ void remote_waiters_leaders_changed(struct blocks *blocks)
             }
         }
     }
-}
-
-void remote_waiters_fini(struct remote_waiters *remote)
-{
-    buckets_fini(&remote->by_ticket);
 }
 
 void remote_waiters_stop(struct blocks *blocks)

@@ -19,7 +19,7 @@ struct group;
 struct waiter;
 
 struct remote_waiters {
-    /* private */
+    /* private, but released by blocks_free */
     struct buckets by_ticket; /* those of this node whom a leader knows, and those of other nodes whom this one calls */
     size_t bytes;             /* of the clients of other nodes */
     bool stopped;
@@ -28,7 +28,6 @@ struct remote_waiters {
     } groups[CONFIG_GROUPS_MAX]; /* as last seen */
 };
 
-void remote_waiters_fini(struct remote_waiters *remote);
 /* The node stops: forget the clients of other nodes. */
 void remote_waiters_stop(struct blocks *blocks);
 
@@ -38,8 +37,8 @@ void remote_waiters_stop(struct blocks *blocks);
 void remote_waiters_tell(struct waiter *waiter);
 /* A key has changed for which the client waits. True: the leader will say whose turn it is. */
 bool remote_waiters_expect_call(struct waiter *waiter);
-/* The client waits no longer. `took`: since it has got something. */
-void remote_waiters_leave(struct waiter *waiter, bool took);
+/* The client waits no longer. The leader is told whether it has got something (waiter.took). */
+void remote_waiters_leave(struct waiter *waiter);
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
 

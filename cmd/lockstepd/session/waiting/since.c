@@ -219,19 +219,14 @@ static bool answer_cb(struct wait *wait, bool late)
 
 /* --- Begin and end ------------------------------------------------------------------------------------------------ */
 
-static void since_free(struct since *s)
-{
-    resp_buffer_fini(&s->reader.search.entries);
-    wait_free(&s->wait);
-}
-
 static void release_cb(struct wait *wait)
 {
     struct since *s = (struct since *)wait;
 
     s->has_gone = true;
     if (feed_reader_stop(&s->reader)) {
-        since_free(s);
+        resp_buffer_fini(&s->reader.search.entries);
+        wait_free(wait);
     }
 }
 
@@ -240,8 +235,7 @@ static void ready_cb(struct feed_reader *reader)
     struct since *s = LIST_OWNER(reader, struct since, reader);
 
     if (s->has_gone) {
-        (void)feed_reader_stop(reader);
-        since_free(s);
+        release_cb(&s->wait);
     }
 }
 
@@ -272,7 +266,6 @@ void since_begin(struct call *call, const struct since_position *position, const
         call_error(call, ERROR_NO_MEMORY);
         return;
     }
-    resp_buffer_init(&s->reader.search.entries);
     s->reader.ready = ready_cb;
     s->reader.search.prefixes = s->wait.argv;
     s->reader.search.n_prefixes = n;

@@ -156,22 +156,12 @@ static void wake_readers(struct waited_key *key, enum stream_event event)
     }
 }
 
-/* Who reads for a consumer group gets an error when the stream or the group goes. */
-static void wake_groups(struct waited_key *key)
+/* Wake this node's consumers of all groups of a stream, or only those that claim. */
+static void wake_groups(struct waited_key *key, bool only_claimers)
 {
     for (; key != NULL; key = next_of(key)) {
         for (struct waited_key *c = waiter_is_consumer(key->by) ? key : NULL; c != NULL; c = next_consumer(c)) {
-            wake_here(c->by);
-        }
-    }
-}
-
-/* Entries were released. Each node wakes its own clients that claim: the leader's line does not know who does. */
-static void wake_claimers(struct waited_key *key)
-{
-    for (; key != NULL; key = next_of(key)) {
-        for (struct waited_key *c = waiter_is_consumer(key->by) ? key : NULL; c != NULL; c = next_consumer(c)) {
-            if (c->by->claims) {
+            if (!only_claimers || c->by->claims) {
                 wake_here(c->by);
             }
         }
@@ -263,13 +253,16 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
     case STORE_EVENT_RENAME_FROM:
     case STORE_EVENT_MOVE_FROM:
     case STORE_EVENT_XGROUP_DESTROY:
-        wake_groups(first_for(blocks, WAITS_FOR_STREAM, db, name));
+        /* Who reads for a consumer group gets an error when the stream or the group goes. */
+        wake_groups(first_for(blocks, WAITS_FOR_STREAM, db, name), false);
         return;
     case STORE_EVENT_XREADGROUP:
         wake_readers(first_for(blocks, WAITS_FOR_STREAM, db, name), STREAM_WAS_READ);
         return;
     case STORE_EVENT_XNACK:
-        wake_claimers(first_for(blocks, WAITS_FOR_STREAM, db, name));
+        /* Entries were released. Each node wakes its own clients that claim: the leader's line does not know who does.
+         */
+        wake_groups(first_for(blocks, WAITS_FOR_STREAM, db, name), true);
         return;
     case STORE_EVENT_EXPIRE:
     case STORE_EVENT_PERSIST:
@@ -580,7 +573,7 @@ void blocks_free(struct blocks *blocks)
     if (blocks != NULL) {
         buckets_fini(&blocks->keys);
         buckets_fini(&blocks->consumers);
-        remote_waiters_fini(&blocks->remote);
+        buckets_fini(&blocks->remote.by_ticket);
         reply_record_fini(&blocks->looked);
         free(blocks);
     }
