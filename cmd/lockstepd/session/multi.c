@@ -398,18 +398,6 @@ static void release_cb(struct wait *wait)
     replies_go_on(wait->session);
 }
 
-static struct multi *multi_new(void)
-{
-    struct multi *m = calloc(1, sizeof *m);
-
-    if (m != NULL) {
-        resp_buffer_init(&m->out);
-        resp_buffer_init(&m->behind);
-        reply_record_init(&m->record);
-    }
-    return m;
-}
-
 void run_multi(struct call *call)
 {
     struct session *s = call->session;
@@ -419,7 +407,7 @@ void run_multi(struct call *call)
         return;
     }
     if (s->multi == NULL) {
-        s->multi = multi_new();
+        s->multi = calloc(1, sizeof *s->multi);
     }
     if (s->multi == NULL) {
         call_error(call, ERROR_NO_MEMORY);
@@ -560,32 +548,14 @@ static bool submit(struct session *s, const struct store_queued *conditions, boo
     return true;
 }
 
-/* The conditions of EXEC as a command of the store, to be freed. Its words are borrowed from `call`. NULL: the reply is
- * written. */
-static struct iovec *name_conditions(struct call *call)
-{
-    static const char name[] = "lockstep.conditions";
-    struct iovec *argv = malloc(call->argc * sizeof *argv);
-
-    if (argv == NULL) {
-        call_error(call, ERROR_NO_MEMORY);
-        multi_discard(call->session);
-        return NULL;
-    }
-    memcpy(argv, call->argv, call->argc * sizeof *argv);
-    argv[0] = (struct iovec){(void *)(uintptr_t)name, sizeof name - 1};
-    return argv;
-}
-
 /* Do the conditions of EXEC ask for keys of another group than that of the transaction? */
 static bool asks_elsewhere(struct session *s, const struct call *call)
 {
-    const struct iovec name = call->argv[0];
-    const struct command_entry *entry = command_table_find(s->owner->commands, name.iov_base, name.iov_len);
     struct group *group = NULL;
 
-    return node_groups(s->owner->node) > 1 && (!order_find_group(s, entry->row, call->argv, call->argc, &group) ||
-                                               (group != NULL && group != s->at->group));
+    return node_groups(s->owner->node) > 1 &&
+           (!order_find_group(s, call->command->row, call->argv, call->argc, &group) ||
+            (group != NULL && group != s->at->group));
 }
 
 /* Was a database taken away (CONFIG SET databases) since a queued SELECT? The session may stay in its own database. */
@@ -650,11 +620,9 @@ static void execute(struct call *call, const struct store_queued *conditions)
 {
     struct session *s = call->session;
     struct multi *m = s->multi;
-    unsigned n_watches;
-
-    (void)watch_keys(s, &n_watches);
     const char *refusal = m->aborted || m->lacks_memory ? NULL : check_again(s);
     bool waits;
+
     if (refusal != NULL) {
         call_error(call, "%s", refusal);
     } else if (m->aborted || m->lacks_memory) {
@@ -663,7 +631,7 @@ static void execute(struct call *call, const struct store_queued *conditions)
         }
     } else if (lacks_database(s)) {
         call_error(call, "EXECABORT Transaction discarded because of: DB index is out of range");
-    } else if (m->n_stored == 0 && n_watches == 0 && conditions->argc == 0) {
+    } else if (m->n_stored == 0 && watch_group(s) == NULL && conditions->argc == 0) {
         s->in_multi = false;
         session_update_slow(s);
         /* Behind earlier requests nothing runs yet: what the commands subscribe to would overtake the reply. */
@@ -686,8 +654,10 @@ static void execute(struct call *call, const struct store_queued *conditions)
     multi_discard(s);
 }
 
+/* The conditions of EXEC become a command of the store. */
 static void execute_if(struct call *call)
 {
+    static const char name[] = "lockstep.conditions";
     struct session *s = call->session;
 
     if (!store_conditions_ok(call->argv, call->argc)) {
@@ -699,24 +669,26 @@ static void execute_if(struct call *call)
         multi_discard(s);
         return;
     }
-    struct iovec *argv = name_conditions(call);
-    if (argv != NULL) {
-        execute(call, &(struct store_queued){.argv = argv, .argc = call->argc, .database = s->database});
-        free(argv);
+    struct iovec *argv = malloc(call->argc * sizeof *argv);
+    if (argv == NULL) {
+        call_error(call, ERROR_NO_MEMORY);
+        multi_discard(s);
+        return;
     }
+    memcpy(argv, call->argv, call->argc * sizeof *argv);
+    argv[0] = (struct iovec){(void *)(uintptr_t)name, sizeof name - 1};
+    execute(call, &(struct store_queued){.argv = argv, .argc = call->argc, .database = s->database});
+    free(argv);
 }
 
 void run_exec(struct call *call)
 {
     const struct session *s = call->session;
 
-    if (call->argc == 2) { /* no condition is so short */
-        static const char error[] = "wrong number of arguments for 'exec' command";
-        if (s->in_multi) {
-            multi_refuse_exec(call->session, error, call->out);
-        } else {
-            call_error(call, "ERR %s", error);
-        }
+    if (call->argc == 2 && s->in_multi) { /* no condition is so short */
+        multi_refuse_exec(call->session, MULTI_EXEC_ARITY, call->out);
+    } else if (call->argc == 2) {
+        call_error(call, "ERR " MULTI_EXEC_ARITY);
     } else if (!s->in_multi) {
         call_error(call, "ERR EXEC without MULTI");
     } else if (call->argc == 1 || s->multi->aborted || s->multi->lacks_memory) {
