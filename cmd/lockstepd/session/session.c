@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cmd/lockstepd/session/dispatch.h"
-#include "cmd/lockstepd/session/messages/monitor.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -74,13 +73,11 @@ void session_set_text(char **field, struct iovec value)
 
 void session_reset(struct session *s)
 {
-    static const struct iovec nothing = {.iov_base = NULL, .iov_len = 0};
-
     multi_discard(s);
-    monitor_leave(s);
+    list_remove(&s->monitor_link);
     subscribe_reset(s);
     tracking_end(s);
-    session_set_text(&s->name, nothing);
+    session_set_text(&s->name, (struct iovec){.iov_len = 0});
     s->proto = 2;
     s->database = 0;
     s->reply_mode = SESSION_REPLY_ON;
@@ -149,7 +146,7 @@ void session_closed(void *data, struct conn *conn, const char *why)
     if (s->wait != NULL) {
         wait_cancel(s->wait);
     }
-    monitor_leave(s);
+    list_remove(&s->monitor_link);
     subscribe_reset(s);
     tracking_closed(s);
     list_remove(&s->congested_link);

@@ -185,6 +185,9 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
         return NULL;
     }
     owner->hooks = *hooks;
+    list_init(&owner->all);
+    list_init(&owner->monitors);
+    list_init(&owner->congested);
     owner->commands = command_table_new(hooks->commands);
     owner->blocks = blocks_new(owner);
     owner->fillers = fillers_new(owner);
@@ -194,22 +197,9 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     if (!meter_init(&owner->observer.meter, hooks->commands->n_rows) || owner->commands == NULL ||
         owner->blocks == NULL || owner->fillers == NULL || owner->subscriptions == NULL || owner->trackings == NULL ||
         owner->rights == NULL) {
-        meter_fini(&owner->observer.meter);
-        rights_free(owner->rights);
-        trackings_free(owner->trackings);
-        subscriptions_free(owner->subscriptions);
-        blocks_free(owner->blocks);
-        fillers_free(owner->fillers);
-        command_table_free(owner->commands);
-        free(owner);
+        sessions_free(owner);
         return NULL;
     }
-    list_init(&owner->all);
-    list_init(&owner->monitors);
-    list_init(&owner->congested);
-    resp_buffer_init(&owner->scratch);
-    owner->observer.meter.slow = slow_calls_cb;
-    owner->observer.meter.ctx = owner;
     owner->script_node = script_calls_node(owner);
     return owner;
 }

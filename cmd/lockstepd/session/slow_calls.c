@@ -56,7 +56,7 @@ static void log_call(struct sessions *owner, const struct meter_call *call, enum
                 argv, entries_max(owner->config, kind));
 }
 
-void slow_calls_cb(void *ctx, const struct meter_call *call)
+static void slow_cb(void *ctx, const struct meter_call *call)
 {
     struct sessions *owner = ctx;
     const uint64_t time_s = (uint64_t)time(NULL);
@@ -93,7 +93,9 @@ void slow_calls_configure(struct sessions *owner)
     meter->slow_ns = log_ns < event_ns ? log_ns : event_ns;
     meter_time_all(meter, meter->slow_ns < NOTICED_NS || meter->each != NULL);
     owner->observer.latency.threshold_ms = c->latency_threshold_ms;
+    meter->slow = slow_cb;
     meter->large = large_cb;
+    meter->ctx = owner;
     meter->large_request_bytes = c->large_request_bytes >= 0 ? (uint64_t)c->large_request_bytes : UINT64_MAX;
     meter->large_reply_bytes = c->large_reply_bytes >= 0 ? (uint64_t)c->large_reply_bytes : UINT64_MAX;
     for (enum slowlog_kind kind = 0; kind < SLOWLOG_KINDS; kind++) {

@@ -8,17 +8,9 @@
 #include "cmd/lockstepd/session/messages/push.h"
 #include "cmd/lockstepd/session/session.h"
 
-void monitor_leave(struct session *s)
-{
-    list_remove(&s->monitor_link);
-}
-
 void run_monitor(struct call *call)
 {
-    struct session *s = call->session;
-
-    monitor_leave(s);
-    list_push(&s->owner->monitors, &s->monitor_link);
+    list_move(&call->session->owner->monitors, &call->session->monitor_link);
     call_ok(call);
 }
 

@@ -13,7 +13,5 @@ struct store_script_call;
 void monitor_show(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc);
 /* The same for a command that a script has executed on this node. */
 void monitor_show_scripted(struct sessions *owner, const struct store_script_call *call);
-/* The client no longer wants to see them, or is gone. */
-void monitor_leave(struct session *session);
 
 #endif
