@@ -15,7 +15,7 @@
 /* What the client may have to be told of one command or transaction. */
 struct message {
     struct list link;      /* in own_changes.messages */
-    struct list open_link; /* in own_changes_open, until the command is over */
+    struct list open_link; /* in the list `open`, until the command is over */
     struct own_changes *own;
     const struct group *group;
     uint64_t revision; /* the last one of the command */
@@ -62,7 +62,7 @@ static void message_tell(struct message *m)
 }
 
 /* The one about the command that the group is executing. NULL: out of memory. */
-static struct message *message_open(struct own_changes *own, struct own_changes_open *open, const struct group *group)
+static struct message *message_open(struct own_changes *own, struct list *open, const struct group *group)
 {
     for (struct list *l = own->messages.prev; l != &own->messages; l = l->prev) {
         struct message *m = LIST_OWNER(l, struct message, link);
@@ -77,15 +77,13 @@ static struct message *message_open(struct own_changes *own, struct own_changes_
     if (m != NULL) {
         m->own = own;
         m->group = group;
-        resp_buffer_init(&m->names);
         list_push(&own->messages, &m->link);
-        list_push(&open->messages, &m->open_link);
+        list_push(open, &m->open_link);
     }
     return m;
 }
 
-void own_changes_add(struct own_changes *own, struct own_changes_open *open, const struct group *group,
-                     struct iovec name)
+void own_changes_add(struct own_changes *own, struct list *open, const struct group *group, struct iovec name)
 {
     struct message *m = message_open(own, open, group);
     struct session *s = own->session;
@@ -150,11 +148,11 @@ bool own_changes_are_coming(const struct own_changes *own, const struct group *g
     return own->n_made > 0 || busy_until(own->session, group) != 0;
 }
 
-void own_changes_settled(struct own_changes_open *open, struct group *group)
+void own_changes_settled(struct list *open, struct group *group)
 {
     const uint64_t revision = store_revision(group_store(group));
 
-    for (struct list *l = open->messages.next, *next; l != &open->messages; l = next) {
+    for (struct list *l = open->next, *next; l != open; l = next) {
         struct message *m = LIST_OWNER(l, struct message, open_link);
         next = l->next;
         if (m->group != group) {

@@ -16,11 +16,6 @@ struct session;
 /* Of one client. */
 struct own_changes;
 
-/* For all clients of a node: messages about the command or transaction that each group is executing. */
-struct own_changes_open {
-    struct list messages;
-};
-
 /* NULL: out of memory. */
 struct own_changes *own_changes_new(struct session *session);
 /* The client is told of what waits, unless its connection has closed. */
@@ -31,10 +26,10 @@ size_t own_changes_bytes(const struct own_changes *own);
 
 /* May a change that the group applies now be the client's own? */
 bool own_changes_are_coming(const struct own_changes *own, const struct group *group);
-/* A key has changed of which the client wants to hear. */
-void own_changes_add(struct own_changes *own, struct own_changes_open *open, const struct group *group,
-                     struct iovec name);
+/* A key has changed of which the client wants to hear. `open` is one list for all clients of a node: the messages about
+ * the command or transaction that each group is executing. */
+void own_changes_add(struct own_changes *own, struct list *open, const struct group *group, struct iovec name);
 /* The command or transaction is over that the group was executing. */
-void own_changes_settled(struct own_changes_open *open, struct group *group);
+void own_changes_settled(struct list *open, struct group *group);
 
 #endif

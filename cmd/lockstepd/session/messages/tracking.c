@@ -61,7 +61,7 @@ struct trackings {
     uint64_t n_names;         /* ... and their number */
     uint64_t n_hear_all;      /* clients with `hears_all` */
     uint64_t n_noloop;        /* ... and with NOLOOP */
-    struct own_changes_open open;
+    struct list open;         /* see own_changes_add */
     uint64_t n_clients, n_prefixes;
 };
 
@@ -236,8 +236,7 @@ static bool remember(struct trackings *all, struct tracking *t, struct iovec nam
         const bool is_new = all->reads.pairs.n > before;
         read->value = (follows_own ? READ_FOLLOWS_OWN : 0) | (is_new ? READ_IS_NEW : read->value & READ_IS_NEW);
         t->bytes += is_new ? interest_bytes(read) : 0;
-        list_remove(&read->topic->link);
-        list_push(&all->reads.of_kind[0], &read->topic->link);
+        list_move(&all->reads.of_kind[0], &read->topic->link);
     }
     return read != NULL;
 }
@@ -409,12 +408,9 @@ static void settled_cb(void *ctx, struct group *group)
 /* Afterwards the client keeps nothing. */
 static void tell_all(struct trackings *all, struct tracking *t)
 {
-    struct session_part *part = &t->session->first;
-
-    do {
+    for (struct session_part *part = &t->session->first; part != NULL; part = part->next) {
         part->has_copies = false;
-        part = part->next;
-    } while (part != NULL);
+    }
     if (t->own != NULL) {
         own_changes_drop(t->own);
     }
@@ -519,7 +515,7 @@ struct trackings *trackings_new(struct sessions *sessions)
         list_init(&all->unread);
         list_init(&all->left);
         interests_init(&all->reads);
-        list_init(&all->open.messages);
+        list_init(&all->open);
     }
     return all;
 }

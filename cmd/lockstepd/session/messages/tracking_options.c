@@ -62,9 +62,16 @@ bool tracking_options_parse(struct call *call, struct tracking_options *options)
     return true;
 }
 
-static bool overlap(struct iovec a, struct iovec b)
+/* The first of `n` other prefixes that overlaps with this one; NULL: none does. */
+static const struct iovec *find_overlap(struct iovec prefix, const struct iovec *others, unsigned n)
 {
-    return memcmp(a.iov_base, b.iov_base, a.iov_len < b.iov_len ? a.iov_len : b.iov_len) == 0;
+    for (unsigned i = 0; i < n; i++) {
+        const size_t len = prefix.iov_len < others[i].iov_len ? prefix.iov_len : others[i].iov_len;
+        if (memcmp(prefix.iov_base, others[i].iov_base, len) == 0) {
+            return &others[i];
+        }
+    }
+    return NULL;
 }
 
 bool tracking_has_prefix(const struct tracking_scope *scope, struct iovec prefix)
@@ -80,31 +87,21 @@ bool tracking_has_prefix(const struct tracking_scope *scope, struct iovec prefix
 /* With SINCE, a client may name its prefixes again, to get its present position. */
 static bool check_prefixes(struct call *call, const struct tracking_options *options, const struct tracking_scope *now)
 {
-    char text[128], other[128];
+    char text[128], other_text[128];
 
     for (unsigned i = 0; i < options->n_prefixes; i++) {
         const struct iovec prefix = options->prefixes[i];
-        const bool known = options->has_since && now != NULL && tracking_has_prefix(now, prefix);
-        (void)arg_text(prefix, text, sizeof text);
-        for (unsigned j = 0; !known && now != NULL && j < now->n_prefixes; j++) {
-            if (overlap(prefix, now->prefixes[j])) {
-                (void)arg_text(now->prefixes[j], other, sizeof other);
-                call_error(call,
-                           "ERR Prefix '%s' overlaps with an existing prefix '%s'. Prefixes for a single client must "
-                           "not overlap.",
-                           text, other);
-                return false;
-            }
-        }
-        for (unsigned j = i + 1; j < options->n_prefixes; j++) {
-            if (overlap(prefix, options->prefixes[j])) {
-                (void)arg_text(options->prefixes[j], other, sizeof other);
-                call_error(call,
-                           "ERR Prefix '%s' overlaps with another provided prefix '%s'. Prefixes for a single client "
-                           "must not overlap.",
-                           text, other);
-                return false;
-            }
+        const bool known = options->has_since && tracking_has_prefix(now, prefix);
+        const struct iovec *existing = known ? NULL : find_overlap(prefix, now->prefixes, now->n_prefixes);
+        const struct iovec *other =
+            existing != NULL ? existing : find_overlap(prefix, options->prefixes + i + 1, options->n_prefixes - i - 1);
+        if (other != NULL) {
+            (void)arg_text(prefix, text, sizeof text);
+            (void)arg_text(*other, other_text, sizeof other_text);
+            call_error(call,
+                       "ERR Prefix '%s' overlaps with %s prefix '%s'. Prefixes for a single client must not overlap.",
+                       text, existing != NULL ? "an existing" : "another provided", other_text);
+            return false;
         }
     }
     return true;
@@ -112,19 +109,21 @@ static bool check_prefixes(struct call *call, const struct tracking_options *opt
 
 static bool has_too_many(const struct tracking_options *options, const struct tracking_scope *now)
 {
-    unsigned n = now != NULL ? now->n_prefixes : 0;
+    unsigned n = now->n_prefixes;
 
     if (options->n_prefixes > TRACKING_PREFIXES_MAX) {
         return true; /* not all of them are here */
     }
     for (unsigned i = 0; i < options->n_prefixes; i++) {
-        n += now == NULL || !tracking_has_prefix(now, options->prefixes[i]);
+        n += !tracking_has_prefix(now, options->prefixes[i]);
     }
     return n > TRACKING_PREFIXES_MAX;
 }
 
 bool tracking_options_check(struct call *call, const struct tracking_options *options, const struct tracking_scope *now)
 {
+    static const struct tracking_scope nothing = {.n_prefixes = 0};
+    const struct tracking_scope *scope = now != NULL ? now : &nothing;
     const char *error = NULL;
 
     if (!options->bcast && options->n_prefixes > 0) {
@@ -136,8 +135,8 @@ bool tracking_options_check(struct call *call, const struct tracking_options *op
         error = "ERR OPTIN and OPTOUT are not compatible with BCAST";
     } else if (options->optin && options->optout) {
         error = "ERR You can't specify both OPTIN mode and OPTOUT mode";
-    } else if (now != NULL &&
-               ((options->optin && now->mode == TRACKING_OPTOUT) || (options->optout && now->mode == TRACKING_OPTIN))) {
+    } else if ((options->optin && scope->mode == TRACKING_OPTOUT) ||
+               (options->optout && scope->mode == TRACKING_OPTIN)) {
         error = "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then "
                 "re-enabling it with a different mode.";
     } else if (options->has_since && options->to != NULL && options->to != call->session) {
@@ -150,9 +149,9 @@ bool tracking_options_check(struct call *call, const struct tracking_options *op
         call_error(call, "%s", error);
         return false;
     }
-    if (has_too_many(options, now)) {
+    if (has_too_many(options, scope)) {
         call_error(call, "ERR A client can have at most %u prefixes", TRACKING_PREFIXES_MAX);
         return false;
     }
-    return check_prefixes(call, options, now);
+    return check_prefixes(call, options, scope);
 }
