@@ -18,11 +18,9 @@
 #define COUNTED_PER_CHECK 8u /* commands whose receivers are counted between two checks of that time */
 
 struct queued {
-    const struct command_entry *local; /* the node runs it by itself; NULL: the store executes it */
-    struct iovec *argv;                /* one block with its bytes */
-    unsigned argc;
-    unsigned database;
-    const char *refusal; /* at EXEC: the user may not run it any more. NULL: it may */
+    const struct command_entry *entry; /* if it is not `stored`, the node runs it by itself */
+    struct store_queued words;         /* argv is owned: one block with its bytes */
+    const char *refusal;               /* at EXEC: the user may not run it any more. NULL: it may */
 };
 
 struct multi {
@@ -48,7 +46,7 @@ struct multi {
 static void clear(struct multi *m)
 {
     for (unsigned i = 0; i < m->n; i++) {
-        free(m->commands[i].argv);
+        free((void *)(uintptr_t)m->commands[i].words.argv);
     }
     free(m->commands);
     m->group = NULL;
@@ -88,9 +86,7 @@ unsigned multi_count(const struct session *s)
 struct store_queued multi_command(const struct session *s, unsigned i)
 {
     assert(i < multi_count(s));
-    const struct queued *q = &s->multi->commands[i];
-
-    return (struct store_queued){.argv = q->argv, .argc = q->argc, .database = q->database};
+    return s->multi->commands[i].words;
 }
 
 size_t multi_bytes(const struct session *s)
@@ -171,8 +167,7 @@ static const char *append(struct session *s, const struct command_entry *entry, 
     if (copy == NULL) {
         return ERROR_NO_MEMORY;
     }
-    m->commands[m->n++] =
-        (struct queued){.local = entry->stored ? NULL : entry, .argv = copy, .argc = argc, .database = m->database};
+    m->commands[m->n++] = (struct queued){.entry = entry, .words = {copy, argc, m->database}};
     m->n_stored += entry->stored;
     m->bytes += bytes;
     return NULL;
@@ -185,12 +180,10 @@ static bool has_moved(struct session *s, const struct group *to)
     bool all = watch_group(s) == NULL; /* revisions of watched keys mean nothing in another group */
 
     for (unsigned i = 0; i < m->n && all; i++) {
-        const struct queued *queued = &m->commands[i];
-        const struct iovec name = queued->argv[0];
+        const struct queued *q = &m->commands[i];
         struct group *group = NULL;
-        all = queued->local != NULL || (order_find_group(s, store_command_find(name.iov_base, name.iov_len),
-                                                         queued->argv, queued->argc, &group) &&
-                                        (group == NULL || group == to));
+        all = !q->entry->stored || (order_find_group(s, q->entry->row, q->words.argv, q->words.argc, &group) &&
+                                    (group == NULL || group == to));
     }
     return all;
 }
@@ -307,9 +300,10 @@ void run_discard(struct call *call)
 /* The store does not know the receivers of a PUBLISH, and replies 0. */
 static unsigned receivers_of(const struct session *s, const struct queued *q)
 {
-    const bool publishes = q->argc == 3 && (arg_is(q->argv[0], "publish") || arg_is(q->argv[0], "spublish"));
+    const bool publishes =
+        q->words.argc == 3 && (arg_is(q->words.argv[0], "publish") || arg_is(q->words.argv[0], "spublish"));
 
-    return publishes ? subscriptions_receivers(s->owner->subscriptions, q->argv) : 0;
+    return publishes ? subscriptions_receivers(s->owner->subscriptions, q->words.argv) : 0;
 }
 
 static void write_stored(const struct session *s, struct reply_reader *stored, unsigned receivers,
@@ -327,12 +321,12 @@ static void write_reply(struct session *s, const struct queued *q)
 {
     struct multi *m = s->multi;
     struct call call = {
-        .session = s, .out = &m->out, .proto = s->proto, .argv = q->argv, .argc = q->argc, .in_exec = true};
+        .session = s, .out = &m->out, .proto = s->proto, .argv = q->words.argv, .argc = q->words.argc, .in_exec = true};
 
     if (q->refusal != NULL) {
         call_error(&call, "%s", q->refusal);
-    } else if (q->local != NULL) {
-        dispatch_run(q->local, &call);
+    } else if (!q->entry->stored) {
+        dispatch_run(q->entry, &call);
     } else {
         write_stored(s, &m->stored, receivers_of(s, q), &m->out);
     }
@@ -503,10 +497,8 @@ static unsigned list_stored(const struct multi *m, struct store_queued *stored)
     unsigned n = 0;
 
     for (unsigned i = 0; i < m->n; i++) {
-        const struct queued *queued = &m->commands[i];
-        if (queued->local == NULL && queued->refusal == NULL) {
-            stored[n++] =
-                (struct store_queued){.argv = queued->argv, .argc = queued->argc, .database = queued->database};
+        if (m->commands[i].entry->stored && m->commands[i].refusal == NULL) {
+            stored[n++] = m->commands[i].words;
         }
     }
     return n;
@@ -566,7 +558,8 @@ static bool lacks_database(const struct session *s)
 
     for (unsigned i = 0; i < m->n && !lacks; i++) {
         const struct queued *q = &m->commands[i];
-        lacks = q->local == NULL && q->database != s->database && q->database >= s->owner->config->databases;
+        lacks =
+            q->entry->stored && q->words.database != s->database && q->words.database >= s->owner->config->databases;
     }
     return lacks;
 }
@@ -579,13 +572,11 @@ static const char *check_again(struct session *s)
 
     for (unsigned i = 0; i < m->n && !s->user->allows_all; i++) {
         struct queued *q = &m->commands[i];
-        const struct command_entry *entry =
-            command_table_find(s->owner->commands, q->argv[0].iov_base, q->argv[0].iov_len);
-        q->refusal = rights_check_again(s, entry, q->argv, q->argc);
-        if (q->refusal != NULL && (entry->row->flags & COMMAND_GUARD) != 0) {
+        q->refusal = rights_check_again(s, q->entry, q->words.argv, q->words.argc);
+        if (q->refusal != NULL && (q->entry->row->flags & COMMAND_GUARD) != 0) {
             return q->refusal;
         }
-        m->n_stored -= q->refusal != NULL && q->local == NULL;
+        m->n_stored -= q->refusal != NULL && q->entry->stored;
     }
     return NULL;
 }
