@@ -612,10 +612,7 @@ static bool lock_is_valid(struct call *call)
 void run_blocking(struct call *call)
 {
     struct session *s = call->session;
-    uint64_t ms = 0;
-    bool waits;
 
-    (void)store_block_time(call->command->row, call->argv, call->argc, &waits, &ms); /* valid: block_is_wanted */
     if (dispatch_is_elsewhere(s, call->command->row, call->argv, call->argc, call->out) || !lock_is_valid(call)) {
         return;
     }
@@ -623,7 +620,7 @@ void run_blocking(struct call *call)
     if (b == NULL) {
         return;
     }
-    wait_for_up_to(&b->wait, true, ms);
+    (void)wait_as_asked(&b->wait, b->command); /* valid: block_is_wanted */
     session_wait(s, &b->wait);
     /* Not before those who wait. */
     if (b->wait.begun && (b->waiter.kind == WAITS_FOR_STREAM || waiter_first(&b->waiter) == &b->waiter)) {

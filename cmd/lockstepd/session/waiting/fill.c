@@ -12,7 +12,6 @@
 #include "cmd/lockstepd/util/name_hash.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
-#include "store/blocking.h"
 #include "store/fill.h"
 
 struct fillers {
@@ -340,8 +339,6 @@ static bool answer_at_once(const struct call *call)
 void run_getfill(struct call *call)
 {
     struct session *s = call->session;
-    uint64_t ms = 0;
-    bool waits;
 
     if (dispatch_is_elsewhere(s, call->command->row, call->argv, call->argc, call->out) || answer_at_once(call)) {
         return;
@@ -350,8 +347,7 @@ void run_getfill(struct call *call)
     if (wait == NULL) {
         return;
     }
-    const char *error = store_block_time(call->command->row, call->argv, call->argc, &waits, &ms);
-    wait_for_up_to(wait, error == NULL && waits, ms); /* the store tells the client of the error */
+    (void)wait_as_asked(wait, call->command->row); /* the store tells the client of the error */
     wait->begin = begin_cb;
     wait->run = try_cb;
     wait->release = release_cb;

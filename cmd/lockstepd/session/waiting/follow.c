@@ -318,8 +318,6 @@ static void follow(struct call *call)
 {
     struct follower *f = wait_new_for(call, sizeof *f);
     unsigned n = 0;
-    uint64_t ms = 0;
-    bool waits = false;
 
     if (f == NULL) {
         return;
@@ -327,11 +325,10 @@ static void follow(struct call *call)
     f->listener.ready = ready_cb;
     f->reader.ready = searched_cb;
     list_init(&f->listener.link);
-    resp_buffer_init(&f->reader.search.entries);
     const unsigned keys = store_command_streams(f->wait.argv, f->wait.argc, &n);
     const char *error = parse(f, keys, n);
     if (error == NULL) {
-        error = store_block_time(call->command->row, f->wait.argv, f->wait.argc, &waits, &ms);
+        error = wait_as_asked(&f->wait, call->command->row);
     }
     if (error != NULL) {
         call_error(call, "%s", error);
@@ -340,7 +337,6 @@ static void follow(struct call *call)
     }
     f->wait.run = try_cb;
     f->wait.release = release_cb;
-    wait_for_up_to(&f->wait, waits, ms);
     session_wait(call->session, &f->wait);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/blocking.h"
 
 /* A request that was refused is sent again after this time. */
 #define RETRY_MS 20u
@@ -341,11 +342,17 @@ void *wait_new_for(struct call *call, size_t size)
     return wait;
 }
 
-void wait_for_up_to(struct wait *wait, bool waits, uint64_t ms)
+const char *wait_as_asked(struct wait *wait, const struct store_command *command)
 {
+    uint64_t ms = 0;
+    bool is_asked;
+    const char *error = store_block_time(command, wait->argv, wait->argc, &is_asked, &ms);
+    const bool waits = error == NULL && is_asked;
+
     wait->deadline_ms = waits && ms > 0 ? uv_now(wait->session->owner->loop) + ms + 1 : WAIT_NO_DEADLINE;
     wait->endless = wait->is_blocking = waits;
     wait->looks = wait->tries = true;
+    return error;
 }
 
 void wait_init(struct wait *wait, struct sessions *sessions)

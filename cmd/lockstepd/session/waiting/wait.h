@@ -79,9 +79,10 @@ void *wait_new(struct session *session, size_t size, const struct iovec *argv, u
 void wait_free(struct wait *wait);
 /* The same for the command that is running. NULL: the error has been replied. */
 void *wait_new_for(struct call *call, size_t size);
-/* Make it a command that is tried until there is something, for up to `ms`; 0: for ever. Without `waits` the client
- * gets the reply of the first try that is not refused. */
-void wait_for_up_to(struct wait *wait, bool waits, uint64_t ms);
+/* Make it a command that is tried until there is something, for as long as its words say (store_block_time). If they
+ * ask for no waiting, the client gets the reply of the first try that is not refused. So it does if they name no valid
+ * time: then the result is the text of that error, else NULL. */
+const char *wait_as_asked(struct wait *wait, const struct store_command *command);
 /* Take over the answer of the command that is running: it writes nothing to call->out. Borrows `wait` until `release`.
  */
 void session_wait(struct session *session, struct wait *wait);
