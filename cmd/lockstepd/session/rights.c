@@ -213,11 +213,6 @@ bool rights_permit(const struct rights *rights, const struct acl_user *user, con
 
 /* --- Users change ------------------------------------------------------------------------------------------------- */
 
-static bool allows_channel(void *user, struct iovec name, bool is_pattern)
-{
-    return acl_check_channel(user, name, is_pattern);
-}
-
 /* The user has changed. A client that is trusted no longer may still send requests, and is told to log in. It must not
  * go on listening. */
 static void trust_again(struct session *s)
@@ -240,7 +235,7 @@ static void changed_cb(void *ctx, struct acl_user *user)
         }
         trust_again(s);
         apply_user(s);
-        if (!subscribe_fits(s, allows_channel, user)) {
+        if (!subscribe_is_allowed(s)) {
             conn_close(s->conn, "its user may not listen to these channels any more");
         }
     }

@@ -423,11 +423,11 @@ void subscribe_reset(struct session *s)
     report(all);
 }
 
-bool subscribe_fits(const struct session *s, bool (*allows)(void *ctx, struct iovec name, bool is_pattern), void *ctx)
+bool subscribe_is_allowed(const struct session *s)
 {
     for (const struct list *l = s->subscriptions.next; l != &s->subscriptions; l = l->next) {
         const struct topic *topic = LIST_OWNER(l, struct interest, party_link)->topic;
-        if (!allows(ctx, topic_name(topic), topic->kind == SUBSCRIBE_PATTERN)) {
+        if (!acl_check_channel(s->user, topic_name(topic), topic->kind == SUBSCRIBE_PATTERN)) {
             return false;
         }
     }

@@ -38,9 +38,8 @@ void subscriptions_publish(struct subscriptions *subscriptions, struct iovec cha
 
 /* The client listens to nothing any more. It is told nothing. */
 void subscribe_reset(struct session *session);
-/* Does `allows` return true for all channels and patterns to which the client listens? */
-bool subscribe_fits(const struct session *session, bool (*allows)(void *ctx, struct iovec name, bool is_pattern),
-                    void *ctx);
+/* May the client's user use all channels and patterns to which the client listens? */
+bool subscribe_is_allowed(const struct session *session);
 /* In RESP2 a client that listens can only subscribe, and a few other things: other commands get an error, and PING
  * another reply. True: the reply is written. */
 bool subscribe_answers(struct session *session, const struct command_entry *entry, const struct iovec *argv,
