@@ -10,7 +10,6 @@
 #include "cmd/lockstepd/acl/log.h"
 #include "cmd/lockstepd/calls/command.h"
 
-struct audit_note;
 struct group;
 struct session;
 struct sessions;

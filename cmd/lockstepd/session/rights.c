@@ -1,6 +1,5 @@
 #include "cmd/lockstepd/session/rights.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/messages/tracking.h"

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/session/messages/own_changes.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/util/array.h"

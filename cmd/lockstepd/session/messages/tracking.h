@@ -15,7 +15,6 @@
 /* Clients that speak RESP2 get their invalidation messages on this channel. */
 #define TRACKING_CHANNEL "__redis__:invalidate"
 
-struct call;
 struct command_entry;
 struct own_changes;
 

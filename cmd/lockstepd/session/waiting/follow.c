@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
@@ -14,7 +13,6 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/source.h"
-#include "store/blocking.h"
 
 /* A reply is not much larger, however many events are wanted. */
 #define REPLY_BYTES ((size_t)1024 * 1024)

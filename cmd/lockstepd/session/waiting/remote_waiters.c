@@ -1,6 +1,5 @@
 #include "cmd/lockstepd/session/waiting/remote_waiters.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,6 @@
 /* Whose turn it is, when a key changes for which clients wait. */
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/util/name_hash.h"
