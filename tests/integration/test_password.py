@@ -158,8 +158,11 @@ def nodes_join_and_tools_work():
         new = Joiner(cluster, 2, free_ports(2))
         new.seed = node
         new.start()
+        wait_for(lambda: "can't log in: LOADING" in lockstep(new, "sesame", "status").stderr,
+                 what="the new node to say that it knows no passwords yet", check=new.check_alive)
         run = lockstep(node, "sesame", "member", "add", "2", "%s:%d:%d" % (HOST, new.port, new.peer_port))
         expect_equal(run.returncode, 0, run.stdout + run.stderr + new.log_text())
+        expect("--join" not in run.stderr, "advice to start a node that runs: %s", run.stderr)
         wait_for(lambda: asks_for_password(new), what="the new node to know the password", check=new.check_alive)
         new.kill()
         run = lockstep(node, "sesame", "bench", "--requests", "1000", "--connections", "2")

@@ -440,8 +440,7 @@ static bool conn_take(struct bench_load *load, struct load_conn *conn, const cha
             continue;
         }
         if (event == REPLY_SKIP_DONE && conn->greets) {
-            worker_fail(load->worker, "the password in " CONNECTION_PASSWORD_VARIABLE " is refused: %s",
-                        conn->reply.text);
+            worker_fail(load->worker, "%s: %s", connection_login_failure(conn->reply.text), conn->reply.text);
             conn_lost(load, conn, load->worker->failure);
             return false;
         }

@@ -35,6 +35,12 @@ const char *connection_user(void)
     return user != NULL && user[0] != '\0' ? user : "default";
 }
 
+const char *connection_login_failure(const char *reply)
+{
+    return strncmp(reply, "WRONGPASS", 9) == 0 ? "the password in " CONNECTION_PASSWORD_VARIABLE " is refused"
+                                               : "can't log in";
+}
+
 /* The password is in the environment: arguments can be seen by everybody on the machine. */
 static bool give_password(struct connection *connection, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX])
 {
@@ -47,7 +53,7 @@ static bool give_password(struct connection *connection, unsigned timeout_ms, ch
     connection_limit(connection, timeout_ms, CONNECTION_ANSWER_BYTES);
     const bool answered = connection_call(connection, 3, words, &reply), ok = answered && !reply_is_error(&reply);
     if (!ok) {
-        snprintf(error, CONNECTION_ERROR_MAX, "the password in " CONNECTION_PASSWORD_VARIABLE " is refused: %.*s",
+        snprintf(error, CONNECTION_ERROR_MAX, "%s: %.*s", connection_login_failure(answered ? reply.text : ""),
                  answered && reply.len < 150 ? (int)reply.len : 150, answered ? reply.text : connection->error);
     }
     connection_limit(connection, 0, 0);

@@ -16,6 +16,8 @@
 /* The user whose password it is; not set: `default`. */
 #define CONNECTION_USER_VARIABLE "LOCKSTEP_USER"
 const char *connection_user(void);
+/* What to say before the server's error reply to AUTH. */
+const char *connection_login_failure(const char *reply);
 /* "yes" or "no": TLS for all connections to nodes. The names of files in PEM format: without "yes" or "no", they mean
  * TLS. The options --tls, --cacert, --cert and --key set these variables. */
 #define CONNECTION_TLS_VARIABLE "LOCKSTEP_TLS"

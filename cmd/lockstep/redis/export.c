@@ -94,7 +94,8 @@ static int summary(const struct export *export, const struct store_export *figur
         printf("%s: %" PRIu64 " keys%s, %" PRIu64 " bytes\n", export->path, figures->keys,
                figures->libraries > 0 ? " and the functions" : "", figures->bytes);
         if (export->left_out > 0) {
-            printf("%" PRIu64 " keys are not complete: Redis doesn't have what was LEFT OUT\n", export->left_out);
+            printf("%" PRIu64 " keys are not complete: the format of Redis 7.0 can't hold what was LEFT OUT\n",
+                   export->left_out);
         }
     }
     return export->left_out > 0 ? EXIT_PARTLY : EXIT_OK;
