@@ -123,6 +123,9 @@ def the_member_with_the_least_memory_sets_the_limit():
         small.start()
         wait_for(lambda: min(limits(cluster)) > 600, what="the limit to rise")
         expect_same_content(cluster)
+        writer.call("CONFIG", "SET", "maxmemory", "123mb")
+        wait_for(lambda: all("maxmemory is 123 MB: this process" in node.log_text() for node in cluster.nodes), 10,
+                 "all logs to blame no node for a limit that was chosen")
 
 
 def peak_bytes(node):

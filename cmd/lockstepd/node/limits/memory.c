@@ -278,5 +278,6 @@ void node_memory_tell(struct node_memory *m)
     }
     m->told_limit = limit;
     m->told_least = m->least_id;
-    (m->least_id == config->id ? tell_own : tell_other)(m, exceeds, limit >> 20, safe >> 20);
+    const bool is_due_to_other = m->least_id != config->id && (exceeds || config->maxmemory == 0);
+    (is_due_to_other ? tell_other : tell_own)(m, exceeds, limit >> 20, safe >> 20);
 }
