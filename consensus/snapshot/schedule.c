@@ -70,19 +70,13 @@ static bool restart_is_slow(const struct replica_schedule *s, uint64_t log_bytes
     return has_shrunk(s, &s->newest) || s->replay - s->newest.replay_from > larger(log_bytes_max, s->content);
 }
 
-static bool is_shrinking(const struct replica *r)
-{
-    const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
-
-    return fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
-}
-
 static uint64_t log_bytes_due(const struct replica *r)
 {
     const uint64_t configured = r->config.snapshots.log_bytes;
     const uint64_t due =
         smaller_due(configured != 0 ? larger(configured, r->snapshots.newest.file_bytes) : 0, log_bytes_bearable(r));
-    const bool is_slow = configured != 0 && restart_is_slow(&r->schedule, configured) && !is_shrinking(r);
+    const struct replica_schedule *s = &r->schedule;
+    const bool is_slow = configured != 0 && restart_is_slow(s, configured) && (s->due || !s->is_shrinking);
 
     return is_slow ? smaller_due(due, replica_compaction_bytes_since(r)) : due;
 }
@@ -219,8 +213,10 @@ void replica_schedule_applied(struct replica *r)
 {
     const struct replica_fsm_snapshots *fsm = r->config.fsm->snapshots;
     struct replica_schedule *s = &r->schedule;
+    const uint64_t content = fsm != NULL && fsm->content_bytes != NULL ? fsm->content_bytes(fsm->ctx) : 0;
 
-    s->content = fsm != NULL && fsm->content_bytes != NULL ? fsm->content_bytes(fsm->ctx) : 0;
+    s->is_shrinking = content < s->content && fsm != NULL && fsm->is_shrinking != NULL && fsm->is_shrinking(fsm->ctx);
+    s->content = content;
     s->replay = fsm != NULL && fsm->replay_bytes != NULL ? fsm->replay_bytes(fsm->ctx) : 0;
     s->newest.content_peak = larger(s->newest.content_peak, s->content);
     s->next.content_peak = larger(s->next.content_peak, s->content);

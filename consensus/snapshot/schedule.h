@@ -28,6 +28,7 @@ struct replica_schedule {
     bool begun;                       /* one was begun, and no echo has said so yet */
     uint64_t put_off, overdue;        /* how often, since the start */
     uint64_t content, replay;         /* the state machine's content_bytes and replay_bytes */
+    bool is_shrinking;                /* the last entry has removed content, and the next ones will */
     struct restart_cost newest, next; /* from the newest snapshot, and from the one that was begun last */
     /* Leader. */
     uint64_t holder; /* of the permit, 0: nobody */

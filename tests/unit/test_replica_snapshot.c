@@ -200,6 +200,7 @@ START_TEST(content_that_is_still_shrinking_asks_for_none)
     ck_assert_uint_eq(snapshots_at(1000, 0), 0);
     ck_assert_uint_eq(snapshots_at(100, 500), 0);
     ck_assert_uint_eq(snapshots_at(1, 500), 1);
+    ck_assert_uint_eq(snapshots_at(100, 1000), 2); /* more is added than removed */
 }
 END_TEST
 
