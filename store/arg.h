@@ -4,7 +4,14 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/uio.h>
+
+/* A C string as an argument, without its NUL. Borrows `text`, and nobody may write through the result. */
+static inline struct iovec arg_of(const char *text)
+{
+    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
+}
 
 /* A whole number in decimal: no blanks, no plus sign, no leading zeros. False: it is something else, or out of range.
  */

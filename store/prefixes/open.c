@@ -1,8 +1,8 @@
 /* What the receiver of a prefix does: it opens what another group has given to it. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
+#include "store/arg.h"
 #include "store/keyspace/state.h"
 #include "store/prefixes.h"
 
@@ -19,11 +19,6 @@ static bool is_closed(const struct store *receiver, struct iovec prefix)
            row.prefix.iov_len < prefix.iov_len;
 }
 
-static struct iovec word(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
-
 /* Parts of the prefix that have a row at the giver. Those that it has given to the receiver before are opened, too:
  * they may not be open yet, and the receiver must keep them if it gives away more than them later. */
 static unsigned add_parts(const struct store_prefix_opening *o, struct iovec prefix, struct iovec *argv, unsigned argc)
@@ -34,7 +29,7 @@ static unsigned add_parts(const struct store_prefix_opening *o, struct iovec pre
         if (row.prefix.iov_len > prefix.iov_len && prefix_begins(prefix, row.prefix) &&
             row.state != STORE_PREFIX_FROZEN) {
             argv[argc++] = row.prefix;
-            argv[argc++] = is_same(owner, o->receiver_name) ? word("") : owner;
+            argv[argc++] = is_same(owner, o->receiver_name) ? arg_of("") : owner;
         }
     }
     return argc;
@@ -57,13 +52,13 @@ unsigned store_prefix_open_next(const struct store_prefix_opening *o, struct iov
     for (unsigned i = 0; prefixes_at(&o->giver->prefixes, i, &row); i++) {
         if (row.state == STORE_PREFIX_AWAY && is_same(row.group, o->receiver_name) &&
             is_closed(o->receiver, row.prefix)) {
-            argv[0] = word(STORE_PREFIX_COMMAND);
-            argv[1] = word("receive");
+            argv[0] = arg_of(STORE_PREFIX_COMMAND);
+            argv[1] = arg_of("receive");
             argv[2] = row.prefix;
             (void)snprintf(numbers[0], STORE_PREFIX_NUMBER_BYTES, "%" PRIu64, row.revision);
             (void)snprintf(numbers[1], STORE_PREFIX_NUMBER_BYTES, "%" PRIu64, o->giver->tokens.last);
-            argv[3] = word(numbers[0]);
-            argv[4] = word(numbers[1]);
+            argv[3] = arg_of(numbers[0]);
+            argv[4] = arg_of(numbers[1]);
             return add_parts(o, row.prefix, argv, 5);
         }
     }

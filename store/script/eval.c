@@ -14,11 +14,6 @@ void eval_reply_error(struct reply_record *reply, const char *text)
     reply->reply.ops->error(&reply->reply, text, strlen(text));
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
-
 /* --- Texts -------------------------------------------------------------------------------------------------------- */
 
 static bool find_text(const struct store_scripts *s, const char *sha, struct script_text *text)
@@ -49,7 +44,7 @@ static bool find_same_text(struct store_scripts *s, struct iovec text, char sha[
 /* Change the texts, in the log as well. */
 static void change_texts(struct store_scripts *s, const char *how, const struct iovec *text, struct reply_record *reply)
 {
-    const struct iovec argv[3] = {text_of(SCRIPT_TEXT_COMMAND), text_of(how), text != NULL ? *text : (struct iovec){0}};
+    const struct iovec argv[3] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of(how), text != NULL ? *text : (struct iovec){0}};
     const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
     const struct store_queued words = {.argv = argv, .argc = text != NULL ? 3 : 2};
     trial_command(s, command, &words, reply != NULL ? &reply->reply : NULL);

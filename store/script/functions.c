@@ -8,11 +8,6 @@
 #include "store/glob.h"
 #include "store/keyspace/state.h"
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
-
 /* --- FCALL -------------------------------------------------------------------------------------------------------- */
 
 static int fcall_main(lua_State *lua)
@@ -232,7 +227,7 @@ bool functions_add(struct store_scripts *s, struct iovec code, const struct libr
         !can_load(s, &loading, SANDBOX_LOADING)) {
         return false;
     }
-    const struct iovec argv[] = {text_of(SCRIPT_TEXT_COMMAND), text_of("library"), loading.name, code};
+    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("library"), loading.name, code};
     char key[SCRIPT_LIBRARY_NAME_MAX + 1];
     if (!eval_has_room(s, library_key(key, loading.name), code)) {
         eval_reply_error(reply, SCRIPT_TEXTS_FULL);
@@ -434,7 +429,7 @@ static void run_delete(struct store_scripts *s, struct iovec name, struct reply_
         eval_reply_error(reply, "ERR Library not found");
         return;
     }
-    const struct iovec argv[] = {text_of(SCRIPT_TEXT_COMMAND), text_of("forget"), name};
+    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("forget"), name};
     change_libraries(s, argv, 3, &reply->reply);
 }
 
@@ -449,7 +444,7 @@ void functions_reply_arity(struct iovec word, struct reply_record *reply)
 
 void functions_flush(struct store_scripts *s, struct store_reply *reply)
 {
-    const struct iovec argv[] = {text_of(SCRIPT_TEXT_COMMAND), text_of("forget")};
+    const struct iovec argv[] = {arg_of(SCRIPT_TEXT_COMMAND), arg_of("forget")};
     change_libraries(s, argv, 2, reply);
 }
 

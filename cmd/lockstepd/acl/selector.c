@@ -27,11 +27,6 @@ void acl_selector_fini(struct acl_selector *s)
     acl_words_clear(&s->first_arguments);
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
 static bool has_bit(const struct acl_selector *s, unsigned i)
@@ -155,7 +150,7 @@ static const char *apply_command(struct acl_selector *s, const struct command_ta
     if (bar != NULL && strchr(bar + 1, '|') != NULL) {
         return rule[0] == '+' ? argument_of_subcommand : acl_unknown_command;
     }
-    entry = bar != NULL ? command_find_sub(entry, text_of(bar + 1)) : entry;
+    entry = bar != NULL ? command_find_sub(entry, arg_of(bar + 1)) : entry;
     if (entry == NULL) {
         return acl_unknown_command;
     }
@@ -267,7 +262,7 @@ bool acl_selector_has_key(const struct acl_selector *s, struct iovec key, unsign
 
     for (unsigned i = 0; i < s->keys.n && !found; i++) {
         const char *rule = s->keys.at[i];
-        found = (access_of(rule) & access) == access && fits(text_of(pattern_of(rule)), key);
+        found = (access_of(rule) & access) == access && fits(arg_of(pattern_of(rule)), key);
     }
     return found;
 }
@@ -275,7 +270,7 @@ bool acl_selector_has_key(const struct acl_selector *s, struct iovec key, unsign
 /* Does the pattern end with a star that stands for any text? */
 static bool is_open_ended(const char *pattern)
 {
-    const struct iovec text = text_of(pattern);
+    const struct iovec text = arg_of(pattern);
     bool is_open = false;
 
     for (size_t at = 0; at < text.iov_len;) {
@@ -292,7 +287,7 @@ bool acl_selector_reads_prefix(const struct acl_selector *s, struct iovec prefix
 
     for (unsigned i = 0; i < s->keys.n && !found; i++) {
         const char *pattern = pattern_of(s->keys.at[i]);
-        found = (access_of(s->keys.at[i]) & ACL_READ) != 0 && is_open_ended(pattern) && fits(text_of(pattern), prefix);
+        found = (access_of(s->keys.at[i]) & ACL_READ) != 0 && is_open_ended(pattern) && fits(arg_of(pattern), prefix);
     }
     return found;
 }
@@ -326,7 +321,7 @@ bool acl_selector_has_channel(const struct acl_selector *s, struct iovec channel
     bool found = s->all_channels;
 
     for (unsigned i = 0; i < s->channels.n && !found; i++) {
-        const struct iovec pattern = text_of(s->channels.at[i] + 1);
+        const struct iovec pattern = arg_of(s->channels.at[i] + 1);
         found = is_pattern ? arg_equal(pattern, channel) : fits(pattern, channel);
     }
     return found;

@@ -25,11 +25,6 @@ static _Noreturn void end_without_memory(void)
     _Exit(1);
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
 static int compare(const struct acl_user *user, struct iovec name)
@@ -112,7 +107,7 @@ struct acl_user *acl_users_copy(const struct acl_users *users, struct iovec name
 /* Takes the user. */
 static void insert(struct acl_users *users, struct acl_user *user)
 {
-    const unsigned place = place_of(users, text_of(user->name));
+    const unsigned place = place_of(users, arg_of(user->name));
     struct acl_user **at = realloc(users->at, (users->n + 1) * sizeof(struct acl_user *));
 
     if (at == NULL) {
@@ -137,7 +132,7 @@ static void replace(struct acl_user *user, struct acl_user *new)
 /* The option `own-default-user`. */
 static bool is_ignored(const struct acl_users *users, struct iovec name)
 {
-    return users->own_default && arg_equal(name, text_of(ACL_DEFAULT_USER));
+    return users->own_default && arg_equal(name, arg_of(ACL_DEFAULT_USER));
 }
 
 /* Create a user, or give it new rules. */
@@ -150,7 +145,7 @@ static struct acl_user *put(struct acl_users *users, struct iovec name, struct i
         end_without_memory();
     }
     if (error != NULL) { /* no version writes such a text */
-        (void)acl_user_apply(new, users->table, text_of("reset"));
+        (void)acl_user_apply(new, users->table, arg_of("reset"));
     }
     new->revision = new->version = revision;
     if (known == NULL) {
@@ -171,7 +166,7 @@ void acl_users_set_password(struct acl_users *users, const char *hash)
     (void)snprintf(users->password, sizeof users->password, "%s", hash);
     if (users->standard == NULL || users->standard->revision == 0) {
         (void)snprintf(text, sizeof text, "on\t%s\t%s", hash[0] != '\0' ? hash : "nopass", rights);
-        users->standard = put(users, text_of(ACL_DEFAULT_USER), text_of(text), 0);
+        users->standard = put(users, arg_of(ACL_DEFAULT_USER), arg_of(text), 0);
     }
 }
 

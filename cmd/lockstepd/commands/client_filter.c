@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/session/describe.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/arg.h"
 
 /* Those up to BY_CAPA have a negation, such as NOT-DB. */
 enum kind {
@@ -208,14 +209,9 @@ static bool choice_read(struct choice *choice)
 
 /* --- Matching ----------------------------------------------------------------------------------------------------- */
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 static bool text_is(const struct filter *filter, const char *text)
 {
-    return text != NULL && arg_equal(*filter->value, text_of(text));
+    return text != NULL && arg_equal(*filter->value, arg_of(text));
 }
 
 /* Of "127.0.0.1:40412" or "[::1]:40412". */
@@ -255,7 +251,7 @@ static bool filter_matches(const struct choice *choice, const struct filter *fil
         return s->database == filter->number;
     case BY_FLAGS:
         client_flags(s, flags);
-        return (filter->number & ~letter_bits(text_of(flags), KNOWN_FLAGS)) == 0;
+        return (filter->number & ~letter_bits(arg_of(flags), KNOWN_FLAGS)) == 0;
     case BY_CAPA:
         return filter->number == 0 || s->takes_redirects;
     case BY_MAXAGE:

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "store/arg.h"
 #include "store/reply_record.h"
 
 struct node_command {
@@ -27,8 +28,7 @@ static void raw_cb(struct exec_request *request, const void *bytes, size_t len)
 static void end_cb(struct exec_request *request)
 {
     struct node_command *c = (struct node_command *)request;
-    struct reply_element reply = {.kind = REPLY_ERROR,
-                                  .text = {(void *)(uintptr_t)ERROR_NO_MEMORY, sizeof ERROR_NO_MEMORY - 1}};
+    struct reply_element reply = {.kind = REPLY_ERROR, .text = arg_of(ERROR_NO_MEMORY)};
 
     if (!c->reply.failed && c->reply.len > 0) {
         struct reply_reader reader;

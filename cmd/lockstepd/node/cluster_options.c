@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/settings.h"
 
 static void say(const struct cluster_options *o, struct group *group, int level, const char *text)
@@ -86,26 +87,21 @@ bool cluster_options_are_shared(struct group *group)
            store_command_find(STORE_SETTINGS_COMMAND, sizeof STORE_SETTINGS_COMMAND - 1)->level;
 }
 
-static struct iovec word(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
-
 void cluster_option_words(const struct config_option *option, const char *value, struct iovec words[3])
 {
     const bool number = option->type == CONFIG_NUMBER32 || option->type == CONFIG_NUMBER64 ||
                         option->type == CONFIG_SIZE32 || option->type == CONFIG_SIZE64;
 
-    words[0] = word(option->name);
-    words[1] = word(number ? "number" : "text");
-    words[2] = word(value);
+    words[0] = arg_of(option->name);
+    words[1] = arg_of(number ? "number" : "text");
+    words[2] = arg_of(value);
 }
 
 /* Store this leader's values of all options that the cluster has none for. */
 static void give_first_values(const struct cluster_options *o, struct group *group)
 {
     char values[CLUSTER_OPTIONS_MAX][CLUSTER_OPTION_VALUE_MAX];
-    struct iovec argv[2 + 3 * CLUSTER_OPTIONS_MAX] = {word(STORE_SETTINGS_COMMAND), word("absent")};
+    struct iovec argv[2 + 3 * CLUSTER_OPTIONS_MAX] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("absent")};
     const struct config_option *option;
     struct store_setting setting;
     unsigned i = 0, n = 0;
@@ -127,7 +123,7 @@ static void give_first_values(const struct cluster_options *o, struct group *gro
 static void give_unshared_values(const struct cluster_options *o, struct group *group)
 {
     char value[CLUSTER_OPTION_VALUE_MAX];
-    struct iovec argv[5] = {word(STORE_SETTINGS_COMMAND), word("always")};
+    struct iovec argv[5] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always")};
     const struct config_option *option;
     struct store_setting known;
     unsigned i = 0;
@@ -176,7 +172,7 @@ bool cluster_options_are_in(struct group *first, struct group *group)
 void cluster_options_copy(struct group *first, struct group *group)
 {
     char values[CLUSTER_OPTIONS_MAX][CLUSTER_OPTION_VALUE_MAX];
-    struct iovec argv[2 + 3 * CLUSTER_OPTIONS_MAX] = {word(STORE_SETTINGS_COMMAND), word("always")};
+    struct iovec argv[2 + 3 * CLUSTER_OPTIONS_MAX] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always")};
     const struct config_option *option;
     struct store_setting wanted;
     unsigned i = 0, n = 0;

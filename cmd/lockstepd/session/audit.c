@@ -18,11 +18,6 @@ struct audit_note {
     struct audit_read read;
 };
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 static bool is_on(const struct sessions *owner)
 {
     return owner->config != NULL && owner->config->audit != NULL;
@@ -87,7 +82,7 @@ static void put_command(struct resp_buffer *line, const char *name)
 
     (void)snprintf(text, sizeof text, "%s", name);
     text[strcspn(text, "|")] = text[strcspn(text, "|")] != '\0' ? ' ' : '\0';
-    audit_line_text(line, "command", text_of(text));
+    audit_line_text(line, "command", arg_of(text));
 }
 
 /* --- Logins and refusals ------------------------------------------------------------------------------------------ */
@@ -141,7 +136,7 @@ void audit_elsewhere(struct sessions *owner, struct iovec user, const char *from
 
     if (is_on(owner) && (event != NULL || takes_refusal(owner))) {
         begin_line(&line, owner, from, user, event != NULL ? event : "login-failed");
-        audit_line_text(&line, "at", text_of(at));
+        audit_line_text(&line, "at", arg_of(at));
         end_line(owner, &line);
     }
 }
@@ -157,13 +152,13 @@ void audit_refusal(struct sessions *owner, const struct session *s, const char *
         !takes_refusal(owner)) {
         return;
     }
-    begin_line(&line, owner, address_of(s), text_of(user), "refused");
-    audit_line_text(&line, "lacks", text_of(lacks[decision->verdict]));
+    begin_line(&line, owner, address_of(s), arg_of(user), "refused");
+    audit_line_text(&line, "lacks", arg_of(lacks[decision->verdict]));
     if (decision->verdict == ACL_NO_COMMAND || (s != NULL && s->is_audited)) {
         audit_line_text(&line, lacks[decision->verdict], decision->object);
     }
     if (s == NULL) {
-        audit_line_text(&line, "in", text_of("script"));
+        audit_line_text(&line, "in", arg_of("script"));
     }
     end_line(owner, &line);
 }
@@ -291,7 +286,7 @@ static void put_arguments(struct resp_buffer *line, const struct command_entry *
 
     audit_line_list_begin(line, "arguments");
     for (unsigned i = first; i < argc && i < first + WORDS_MAX; i++) {
-        audit_line_list_add(line, is_shown(entry, argv, i) ? argv[i] : text_of("(redacted)"));
+        audit_line_list_add(line, is_shown(entry, argv, i) ? argv[i] : arg_of("(redacted)"));
     }
     audit_line_list_end(line);
     if (argc > first + WORDS_MAX) {
@@ -318,7 +313,7 @@ void audit_change_begin(const struct call *call, const struct command_entry *ent
     }
     s->audited->hides_errors = strcmp(entry->name, "acl|setuser") == 0;
     s->audited->read = read;
-    begin_line(&s->audited->line, s->owner, address_of(s), text_of(s->user->name), event);
+    begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->user->name), event);
     put_command(&s->audited->line, entry->name);
     put_arguments(&s->audited->line, entry, call->argv, call->argc);
 }
@@ -344,11 +339,11 @@ void audit_change_answered(struct session *s, struct iovec reply)
     }
     s->audited = NULL;
     if (reply.iov_len == 0) {
-        audit_line_text(&note->line, "result", text_of("unknown: the client has gone"));
+        audit_line_text(&note->line, "result", arg_of("unknown: the client has gone"));
     } else if (*(const char *)reply.iov_base == '-') {
         audit_line_text(&note->line, "result", error_of(note, reply));
     } else {
-        audit_line_text(&note->line, "result", text_of("ok"));
+        audit_line_text(&note->line, "result", arg_of("ok"));
         s->read = note->read.group != NULL ? note->read : s->read;
     }
     end_line(s->owner, &note->line);
@@ -424,7 +419,7 @@ void audit_command(struct session *s, const struct command_entry *entry, const s
         return; /* changes have lines of their own */
     }
     const bool clears = audit_is_always_told(leaf->row);
-    begin_line(&line, s->owner, address_of(s), text_of(s->user->name), clears ? "data" : "command");
+    begin_line(&line, s->owner, address_of(s), arg_of(s->user->name), clears ? "data" : "command");
     put_command(&line, leaf->name);
     if (clears) {
         put_arguments(&line, leaf, argv, argc);
@@ -448,9 +443,9 @@ void audit_script(struct session *s, uint8_t clears, bool by_user)
 
     for (unsigned i = 0; i < sizeof names / sizeof names[0] && is_on(s->owner); i++) {
         if ((clears >> i & 1) != 0) {
-            begin_line(&line, s->owner, address_of(s), text_of(by_user ? s->user->name : ""), "data");
+            begin_line(&line, s->owner, address_of(s), arg_of(by_user ? s->user->name : ""), "data");
             put_command(&line, names[i]);
-            audit_line_text(&line, "in", text_of("script"));
+            audit_line_text(&line, "in", arg_of("script"));
             end_line(s->owner, &line);
         }
     }

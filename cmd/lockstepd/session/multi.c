@@ -667,7 +667,7 @@ static void execute_if(struct call *call)
         return;
     }
     memcpy(argv, call->argv, call->argc * sizeof *argv);
-    argv[0] = (struct iovec){(void *)(uintptr_t)name, sizeof name - 1};
+    argv[0] = arg_of(name);
     execute(call, &(struct store_queued){.argv = argv, .argc = call->argc, .database = s->database});
     free(argv);
 }

@@ -137,7 +137,7 @@ static void note(struct rights *rights, const struct acl_decision *decision, con
     if (s != NULL) {
         client_describe(&client, s);
     }
-    log_refusal(rights, decision, context, (struct iovec){(void *)(uintptr_t)user, strlen(user)},
+    log_refusal(rights, decision, context, arg_of(user),
                 (struct iovec){client.len > 0 ? client.data : (void *)(uintptr_t) "", client.len});
     resp_buffer_fini(&client);
     audit_refusal(rights->sessions, s, user, decision);
@@ -162,7 +162,7 @@ bool rights_login(struct session *s, struct iovec name, struct iovec password)
 
 void rights_note_refusal(struct session *s, struct iovec name)
 {
-    const struct acl_decision refused = {ACL_WRONG_PASSWORD, {(void *)(uintptr_t) "AUTH", 4}};
+    const struct acl_decision refused = {ACL_WRONG_PASSWORD, arg_of("AUTH")};
     char shown[ACL_LOG_TEXT_MAX];
 
     copy(shown, name);
@@ -176,7 +176,7 @@ const struct acl_user *rights_admit(struct rights *rights, struct iovec name, st
                                     const char *at)
 {
     const struct acl_user *user = acl_users_find(&rights->users, name);
-    const struct acl_decision refused = {ACL_WRONG_PASSWORD, {(void *)(uintptr_t)at, strlen(at)}};
+    const struct acl_decision refused = {ACL_WRONG_PASSWORD, arg_of(at)};
     char client[80];
 
     if (user != NULL && !rights->is_ignorant && acl_user_fits(user, password)) {
@@ -205,7 +205,7 @@ const struct acl_user *rights_admit_stranger(const struct rights *rights, const 
 bool rights_permit(const struct rights *rights, const struct acl_user *user, const char *command, const char *sub)
 {
     const struct command_entry *entry = command_table_find(rights->users.table, command, strlen(command));
-    const struct iovec argv[] = {{(void *)(uintptr_t)command, strlen(command)}, {(void *)(uintptr_t)sub, strlen(sub)}};
+    const struct iovec argv[] = {arg_of(command), arg_of(sub)};
 
     return user->allows_all || acl_check(user, rights->users.table, entry, argv, 2).verdict == ACL_ALLOWED;
 }
@@ -390,10 +390,8 @@ uint64_t rights_revision(const struct rights *rights, const struct acl_user *use
 
 bool rights_write_default(const struct rights *rights, const char *hash, struct resp_buffer *to)
 {
-    const struct iovec rules[] = {
-        {(void *)(uintptr_t) "resetpass", 9},
-        {(void *)(uintptr_t)(hash[0] != '\0' ? hash : "nopass"), hash[0] != '\0' ? PASSWORD_HASH_BYTES - 1 : 6}};
-    struct acl_user *user = acl_users_copy(&rights->users, (struct iovec){(void *)(uintptr_t)ACL_DEFAULT_USER, 7});
+    const struct iovec rules[] = {arg_of("resetpass"), arg_of(hash[0] != '\0' ? hash : "nopass")};
+    struct acl_user *user = acl_users_copy(&rights->users, arg_of(ACL_DEFAULT_USER));
     bool ok = user != NULL;
 
     for (unsigned i = 0; i < 2 && ok; i++) {

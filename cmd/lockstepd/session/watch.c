@@ -184,7 +184,7 @@ static bool submit(struct session *s)
     if (argv == NULL) {
         return false;
     }
-    argv[0] = (struct iovec){(void *)(uintptr_t)revision_command, sizeof revision_command - 1};
+    argv[0] = arg_of(revision_command);
     for (unsigned i = 1; i < argc; i++) {
         argv[i] = w->keys[w->n_read + i - 1].key;
     }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/commands/collections/collection.h"
 #include "store/commands/collections/ledger_text.h"
 
@@ -20,11 +21,6 @@
 static bool is_transfer(const struct store_command *command)
 {
     return command != NULL && strcmp(command->name, "ledger.transfer") == 0;
-}
-
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
 }
 
 static bool parse(const struct iovec *argv, unsigned argc, struct ledger_transfer *transfer, uint64_t *hash)
@@ -49,10 +45,10 @@ static bool add(struct store_recall *recall, unsigned database, const struct iov
     char(*numbers)[sizeof recall->numbers[0][0]] = recall->numbers[n];
     (void)snprintf(numbers[0], sizeof numbers[0], "%u", database);
     (void)snprintf(numbers[1], sizeof numbers[1], "%" PRId64, (int64_t)hash);
-    recall->argv[at] = text_of(numbers[0]);
+    recall->argv[at] = arg_of(numbers[0]);
     recall->argv[at + 1] = argv[1];
     recall->argv[at + 2] = transfer.id;
-    recall->argv[at + 3] = text_of(numbers[1]);
+    recall->argv[at + 3] = arg_of(numbers[1]);
     recall->request.argc = at + TRANSFER_WORDS;
     recall->n_transfers++;
     return true;
@@ -87,7 +83,7 @@ bool ledger_recall_append(struct store_recall *recall, const struct store_reques
             (void)add(recall, refused->database, argv, argc);
         }
     }
-    recall->argv[at] = text_of(form);
+    recall->argv[at] = arg_of(form);
     if (recall->n_transfers == 0) {
         recall->request.argc = at;
     }
@@ -96,8 +92,8 @@ bool ledger_recall_append(struct store_recall *recall, const struct store_reques
 
 bool ledger_recall_init(struct store_recall *recall, const struct store_request *refused, const char *refusal)
 {
-    recall->argv[0] = text_of(TRANSFERRED_COMMAND);
-    recall->argv[1] = text_of(refusal);
+    recall->argv[0] = arg_of(TRANSFERRED_COMMAND);
+    recall->argv[1] = arg_of(refusal);
     recall->request =
         (struct store_request){.command = store_command_find(TRANSFERRED_COMMAND, sizeof TRANSFERRED_COMMAND - 1),
                                .argv = recall->argv,

@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/slow_calls.h"
+#include "store/arg.h"
 #include "store/settings.h"
 
 #define PAIRS_MAX 32u
@@ -261,11 +262,6 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
     set->done_ms = uv_now(s->owner->loop);
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 static void submit(struct session *s, const struct iovec *argv, unsigned argc)
 {
     struct config_set *set = (struct config_set *)s->wait;
@@ -294,7 +290,7 @@ static void submit_password(struct session *s, const struct pair *pair)
     (void)snprintf(revision, sizeof revision, "%" PRIu64, rights_revision(rights, rights->users.standard));
     if (rights_write_default(rights, pair->value, &rules)) {
         const struct iovec argv[] = {
-            text_of(STORE_USERS_COMMAND), text_of(ACL_DEFAULT_USER), text_of(revision), {rules.data, rules.len}};
+            arg_of(STORE_USERS_COMMAND), arg_of(ACL_DEFAULT_USER), arg_of(revision), {rules.data, rules.len}};
         submit(s, argv, sizeof argv / sizeof argv[0]);
     } else {
         (void)snprintf(set->error, sizeof set->error, "%s", ERROR_NO_MEMORY);
@@ -307,7 +303,7 @@ static void begin_cb(struct wait *wait)
 {
     const struct config_set *set = (struct config_set *)wait;
     struct session *s = wait->session;
-    struct iovec argv[2 + 3 * PAIRS_MAX] = {text_of(STORE_SETTINGS_COMMAND), text_of("always")};
+    struct iovec argv[2 + 3 * PAIRS_MAX] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always")};
     unsigned argc = 2;
 
     for (unsigned i = 0; i < set->n; i++) {

@@ -3,12 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/commands/users/acl.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/arg.h"
 #include "store/settings.h"
 
 /* This node may be cut off from the cluster just after the change. The change is made then, and the client is told. */
@@ -115,11 +115,6 @@ static void replicate(struct call *call, const struct iovec *argv, unsigned argc
     session_wait(call->session, &change->wait);
 }
 
-static struct iovec text_of(const char *text)
-{
-    return (struct iovec){(void *)(uintptr_t)text, strlen(text)};
-}
-
 /* --- SETUSER ------------------------------------------------------------------------------------------------------ */
 
 /* A rule in parentheses may be spread over several arguments: joins them. Gives how many there are; 0: the closing one
@@ -197,7 +192,7 @@ static bool check_name(struct call *call, struct iovec name)
         call_error(call, "ERR Usernames must have 1 to %zu bytes", STORE_USER_NAME_MAX);
         return false;
     }
-    if (same != NULL && !arg_equal(text_of(same->name), name)) {
+    if (same != NULL && !arg_equal(arg_of(same->name), name)) {
         call_error(call, "ERR this name is too similar to that of another user, choose another one");
         return false;
     }
@@ -213,7 +208,7 @@ static void store_user(struct call *call, const struct acl_user *user)
     acl_user_write(user, &text, '\t');
     (void)snprintf(revision, sizeof revision, "%" PRIu64, rights_revision(call->session->owner->rights, user));
     const struct iovec argv[1 + WORDS] = {
-        text_of(STORE_USERS_COMMAND), text_of(user->name), text_of(revision), {text.data, text.len}};
+        arg_of(STORE_USERS_COMMAND), arg_of(user->name), arg_of(revision), {text.data, text.len}};
     if (text.failed) {
         call_error(call, ERROR_NO_MEMORY);
     } else {
@@ -264,7 +259,7 @@ void run_acl_deluser(struct call *call)
 {
     const struct acl_users *users = &call->session->owner->rights->users;
     char revisions[REMOVED_MAX][24];
-    struct iovec argv[1 + WORDS * REMOVED_MAX] = {text_of(STORE_USERS_COMMAND)};
+    struct iovec argv[1 + WORDS * REMOVED_MAX] = {arg_of(STORE_USERS_COMMAND)};
     /* This node may not know a user yet. Then the revision 0 does not match, and the client is told to retry. */
     const bool checks_unknown = !call->in_exec && rights_are_shared(call->session->owner->rights);
     unsigned n = 0;
@@ -285,8 +280,8 @@ void run_acl_deluser(struct call *call)
         if (may_exist && !is_repeated(call->argv + 2, i - 2)) {
             (void)snprintf(revisions[n], sizeof revisions[n], "%" PRIu64, user != NULL ? user->revision : 0);
             argv[1 + WORDS * n] = call->argv[i];
-            argv[2 + WORDS * n] = text_of(revisions[n]);
-            argv[3 + WORDS * n] = text_of("");
+            argv[2 + WORDS * n] = arg_of(revisions[n]);
+            argv[3 + WORDS * n] = arg_of("");
             n++;
             n_removed += user != NULL;
         }

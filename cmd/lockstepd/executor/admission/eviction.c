@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "store/arg.h"
 
 /* The room that is kept: this part of the limit, and no more than ROOM_MAX. */
 #define ROOM_PART 256u
@@ -41,9 +42,7 @@ static bool evict(struct executor *ex, const struct store_victim *victim)
 {
     char revision[24];
     const int len = snprintf(revision, sizeof revision, "%" PRIu64, victim->revision);
-    const struct iovec argv[] = {{(void *)(uintptr_t)STORE_EVICT_COMMAND, sizeof STORE_EVICT_COMMAND - 1},
-                                 victim->name,
-                                 {revision, (size_t)len}};
+    const struct iovec argv[] = {arg_of(STORE_EVICT_COMMAND), victim->name, {revision, (size_t)len}};
 
     const uint64_t before = ex->writes.queue_bytes;
 

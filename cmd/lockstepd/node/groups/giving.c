@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "store/arg.h"
 #include "store/reply_record.h"
 
 /*   TAKING -- OK --> FREEZING -- a revision --> GIVING -- OK --> DONE
@@ -31,11 +32,6 @@ struct giving {
     bool released;
 };
 
-static struct iovec word(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
-
 static void end(struct giving *g)
 {
     g->state = DONE;
@@ -49,7 +45,7 @@ static void changed_cb(void *ctx, const struct reply_element *reply);
 static bool change(struct giving *g, const char *action, const char *argument)
 {
     const struct iovec argv[] = {
-        word(STORE_PREFIX_COMMAND), word(action), {g->prefix, g->prefix_len}, word(argument), word(g->to)};
+        arg_of(STORE_PREFIX_COMMAND), arg_of(action), {g->prefix, g->prefix_len}, arg_of(argument), arg_of(g->to)};
 
     return executor_change_prefixes(group_executor(g->from), argv, g->state == GIVING ? 5 : 4, changed_cb, g);
 }
@@ -63,7 +59,7 @@ static void go_on(struct giving *g, enum giving_state state, const char *action,
 {
     g->state = state;
     if (!change(g, action, argument)) {
-        note_error(g, word(ERROR_STOPPING));
+        note_error(g, arg_of(ERROR_STOPPING));
         end(g);
     }
 }

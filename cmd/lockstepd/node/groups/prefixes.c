@@ -5,13 +5,9 @@
 
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/successors.h"
+#include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/reply_record.h"
-
-static struct iovec word(const char *text)
-{
-    return (struct iovec){.iov_base = (void *)(uintptr_t)text, .iov_len = strlen(text)};
-}
 
 static void changed_cb(void *ctx, const struct reply_element *reply)
 {
@@ -28,17 +24,17 @@ static unsigned first_words(const struct group_prefixes *p, struct iovec *argv, 
     const unsigned n = node_groups(p->node);
     unsigned argc = 2;
 
-    argv[0] = word(STORE_PREFIX_COMMAND);
-    argv[1] = word("first");
+    argv[0] = arg_of(STORE_PREFIX_COMMAND);
+    argv[1] = arg_of("first");
     for (unsigned i = 1; i < n && p->group == 0; i++) {
         const char *name = group_name(node_group(p->node, i));
         (void)snprintf(names[i], sizeof names[i], "%s:", name);
-        argv[argc++] = word(names[i]);
-        argv[argc++] = word(name);
+        argv[argc++] = arg_of(names[i]);
+        argv[argc++] = arg_of(name);
     }
     if (p->group > 0) {
-        argv[argc++] = word("");
-        argv[argc++] = word(group_name(node_group(p->node, 0)));
+        argv[argc++] = arg_of("");
+        argv[argc++] = arg_of(group_name(node_group(p->node, 0)));
     }
     return argc;
 }
@@ -53,16 +49,16 @@ static unsigned lone_words(const struct group_prefixes *p, struct iovec *argv, c
     const bool is_empty = store_prefixes_digest(group_store(group)) == 0;
     struct addition a;
 
-    argv[0] = word(STORE_PREFIX_COMMAND);
+    argv[0] = arg_of(STORE_PREFIX_COMMAND);
     if (group_name(group)[0] == '\0' || !addition_find(p->node, &a)) {
-        argv[1] = word("only");
+        argv[1] = arg_of("only");
         return is_empty ? 0 : 2;
     }
     (void)snprintf(names[0], sizeof names[0], "%s:", a.name);
     (void)snprintf(names[1], sizeof names[1], "%s", a.name);
-    argv[1] = word("first");
-    argv[2] = word(names[0]);
-    argv[3] = word(names[1]);
+    argv[1] = arg_of("first");
+    argv[2] = arg_of(names[0]);
+    argv[3] = arg_of(names[1]);
     return is_empty && store_keys(group_store(group)) == 0 && a.runs ? 4 : 0;
 }
 
@@ -97,8 +93,8 @@ static unsigned open_words(struct group_prefixes *p, unsigned giver, struct iove
     struct group *from = node_group(p->node, giver), *to = node_group(p->node, p->group);
     const struct store_prefix_opening opening = {.giver = group_store(from),
                                                  .receiver = group_store(to),
-                                                 .giver_name = word(group_name(from)),
-                                                 .receiver_name = word(group_name(to))};
+                                                 .giver_name = arg_of(group_name(from)),
+                                                 .receiver_name = arg_of(group_name(to))};
 
     const unsigned argc = store_prefix_open_next(&opening, argv, numbers);
     const uint64_t gift = argc > 0 ? strtoull(numbers[0], NULL, 10) * GROUPS_MAX + giver : 0;

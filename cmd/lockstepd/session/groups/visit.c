@@ -341,11 +341,6 @@ static void write_error(const struct visit *v, struct iovec text, struct resp_bu
     resp_write_error(out, error, (size_t)len);
 }
 
-static void write_own_error(const struct visit *v, const char *text, struct resp_buffer *out)
-{
-    write_error(v, (struct iovec){(void *)(uintptr_t)text, strlen(text)}, out);
-}
-
 /* Take the reply of a group. Returns true if the command has ended: `out` has the reply. */
 static bool take_reply(struct visit *v, struct reply_view *reply, struct resp_buffer *out)
 {
@@ -360,9 +355,9 @@ static bool take_reply(struct visit *v, struct reply_view *reply, struct resp_bu
     v->n_asked++;
     v->n_taken += excused ? 0 : 1;
     if (next == VISIT_UNEXPECTED) {
-        write_own_error(v, "ERR unexpected answer of a group", out);
+        write_error(v, arg_of("ERR unexpected answer of a group"), out);
     } else if (v->names.failed || v->names.len > v->wait.session->owner->config->client_output_bytes) {
-        write_own_error(v, "OOM not enough memory to list that many keys", out);
+        write_error(v, arg_of("OOM not enough memory to list that many keys"), out);
     } else if (next == VISIT_ON && v->n_asked < groups_of(v)) {
         return false;
     } else if (v->asks_first) {
@@ -401,13 +396,12 @@ static void ask_cb(struct wait *wait)
 
     if (part == NULL) { /* as if the group had replied so: others may still run the script that KILL should end */
         const char *error = is_loading ? ERROR_LOADING : ERROR_NO_MEMORY;
-        read_reply(wait, &(struct reply_view){
-                             .first = {.kind = REPLY_ERROR, .text = {(void *)(uintptr_t)error, strlen(error)}}});
+        read_reply(wait, &(struct reply_view){.first = {.kind = REPLY_ERROR, .text = arg_of(error)}});
         return;
     }
     s->at = part;
     if (v->asks_first) {
-        const struct iovec argv[] = {{(void *)(uintptr_t)flushable()->name, strlen(flushable()->name)}, wait->argv[0]};
+        const struct iovec argv[] = {arg_of(flushable()->name), wait->argv[0]};
         wait_ask(wait, &(struct wait_question){.reader = read_reply, .argv = argv, .argc = 2});
     } else {
         const bool is_look = v->is_counted; /* the client has sent one command, for all groups */

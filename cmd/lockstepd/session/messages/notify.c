@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
+#include "store/arg.h"
 
 /* The letter of an event by the beginning of its name; the first that fits counts. */
 static const struct {
@@ -54,7 +55,7 @@ static void publish(struct subscriptions *subscriptions, const char *kind, const
 static void notify(struct subscriptions *subscriptions, uint32_t events, const struct store_change *change,
                    const char *event)
 {
-    const struct iovec word = {(void *)(uintptr_t)event, strlen(event)};
+    const struct iovec word = arg_of(event);
 
     if ((events & bit_of(class_of(event))) == 0) {
         return;

@@ -150,7 +150,7 @@ static struct iovec *name_keys(const struct blocked *b, const char *command)
     if (argv == NULL) {
         return NULL;
     }
-    argv[0] = (struct iovec){(void *)(uintptr_t)command, strlen(command)};
+    argv[0] = arg_of(command);
     for (unsigned i = 0; i < b->waiter.n_keys; i++) {
         argv[i + 1] = b->keys[i].name;
     }
@@ -312,7 +312,7 @@ static unsigned find_end_mark(const struct blocked *b, unsigned *key)
 
     for (unsigned i = first; strcmp(b->command->name, "xread") == 0 && i < b->wait.argc; i++) {
         *key = i - first;
-        if (arg_equal(b->wait.argv[i], (struct iovec){(void *)(uintptr_t) "$", 1})) {
+        if (arg_equal(b->wait.argv[i], arg_of("$"))) {
             return i;
         }
     }
@@ -332,7 +332,7 @@ static struct iovec last_id(struct reply_view *reply)
         }
         reply_skip(&reply->rest);
     }
-    return (struct iovec){(void *)(uintptr_t) "0-0", 3};
+    return arg_of("0-0");
 }
 
 static void read_last_id(struct wait *wait, struct reply_view *reply)
@@ -364,8 +364,7 @@ static bool ask_for_end(struct blocked *b)
     if (find_end_mark(b, &key) == 0) {
         return false;
     }
-    const struct iovec info[] = {
-        {(void *)(uintptr_t) "XINFO", 5}, {(void *)(uintptr_t) "STREAM", 6}, b->keys[key].name};
+    const struct iovec info[] = {arg_of("XINFO"), arg_of("STREAM"), b->keys[key].name};
     wait_ask(&b->wait, &(struct wait_question){.reader = read_last_id, .argv = info, .argc = 3});
     return true;
 }

@@ -94,7 +94,7 @@ static void ask_for_flags_cb(struct wait *wait)
     unsigned argc = 0;
 
     if (argv != NULL) {
-        argv[argc++] = (struct iovec){(void *)(uintptr_t)SCRIPT_WRITES_COMMAND, sizeof SCRIPT_WRITES_COMMAND - 1};
+        argv[argc++] = arg_of(SCRIPT_WRITES_COMMAND);
     }
     for (unsigned i = 0; i < n && argv != NULL; i++) {
         const struct store_queued words = command_at(wait->session, &request, i);
