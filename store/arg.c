@@ -49,6 +49,21 @@ bool arg_is(struct iovec arg, const char *word)
     return i == arg.iov_len && word[i] == '\0';
 }
 
+bool arg_is_one_of(struct iovec arg, const char *const *words, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (arg_is(arg, words[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool arg_begins_with(struct iovec arg, struct iovec prefix)
+{
+    return arg.iov_len >= prefix.iov_len && arg_equal((struct iovec){arg.iov_base, prefix.iov_len}, prefix);
+}
+
 bool arg_equal(struct iovec a, struct iovec b)
 {
     return a.iov_len == b.iov_len && (a.iov_len == 0 || memcmp(a.iov_base, b.iov_base, a.iov_len) == 0);

@@ -18,6 +18,10 @@ static inline struct iovec arg_of(const char *text)
 bool arg_integer(struct iovec arg, int64_t *value);
 /* Is it this word? Case does not matter. */
 bool arg_is(struct iovec arg, const char *word);
+/* The same for any of `n` words. */
+bool arg_is_one_of(struct iovec arg, const char *const *words, size_t n);
+/* Are these its first bytes, or all of them? */
+bool arg_begins_with(struct iovec arg, struct iovec prefix);
 /* Are the bytes equal? */
 bool arg_equal(struct iovec a, struct iovec b);
 

@@ -247,12 +247,7 @@ static bool is_plain_rule(struct iovec rule)
     if (rule.iov_len > 0 && memchr("~%&+-(", *(const char *)rule.iov_base, 6) != NULL) {
         return true;
     }
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (arg_is(rule, words[i])) {
-            return true;
-        }
-    }
-    return false;
+    return arg_is_one_of(rule, words, sizeof words / sizeof words[0]);
 }
 
 /* Only values of known options are shown: another one may be a password of Redis, such as masterauth. */

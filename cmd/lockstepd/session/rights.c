@@ -104,14 +104,6 @@ void rights_protect(struct session *s)
     }
 }
 
-static void copy(char to[ACL_LOG_TEXT_MAX], struct iovec text)
-{
-    const size_t len = text.iov_len < ACL_LOG_TEXT_MAX ? text.iov_len : ACL_LOG_TEXT_MAX - 1;
-
-    memcpy(to, text.iov_base, len);
-    to[len] = '\0';
-}
-
 static void log_refusal(struct rights *rights, const struct acl_decision *decision, enum acl_context context,
                         struct iovec user, struct iovec client)
 {
@@ -120,9 +112,9 @@ static void log_refusal(struct rights *rights, const struct acl_decision *decisi
 
     (void)clock_gettime(CLOCK_REALTIME, &now);
     entry.updated_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    copy(entry.object, decision->object);
-    copy(entry.user, user);
-    copy(entry.client, client);
+    (void)arg_text(decision->object, entry.object, sizeof entry.object);
+    (void)arg_text(user, entry.user, sizeof entry.user);
+    (void)arg_text(client, entry.client, sizeof entry.client);
     entry.client[strcspn(entry.client, "\n")] = '\0';
     acl_log_add(&rights->log, &entry);
 }
@@ -137,8 +129,7 @@ static void note(struct rights *rights, const struct acl_decision *decision, con
     if (s != NULL) {
         client_describe(&client, s);
     }
-    log_refusal(rights, decision, context, arg_of(user),
-                (struct iovec){client.len > 0 ? client.data : (void *)(uintptr_t) "", client.len});
+    log_refusal(rights, decision, context, arg_of(user), (struct iovec){client.data, client.len});
     resp_buffer_fini(&client);
     audit_refusal(rights->sessions, s, user, decision);
 }
@@ -165,7 +156,7 @@ void rights_note_refusal(struct session *s, struct iovec name)
     const struct acl_decision refused = {ACL_WRONG_PASSWORD, arg_of("AUTH")};
     char shown[ACL_LOG_TEXT_MAX];
 
-    copy(shown, name);
+    (void)arg_text(name, shown, sizeof shown);
     note(s->owner->rights, &refused, shown, s);
     audit_login(s, name, false);
 }

@@ -17,10 +17,7 @@ static const struct store_command *find_cb(void *ctx, const struct iovec *argv, 
     const struct sessions *owner = ctx;
     const struct command_entry *entry = command_table_find(owner->commands, argv[0].iov_base, argv[0].iov_len);
 
-    *is_allowed = false;
-    for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
-        *is_allowed = *is_allowed || arg_is(argv[0], allowed[i]);
-    }
+    *is_allowed = arg_is_one_of(argv[0], allowed, sizeof allowed / sizeof allowed[0]);
     return entry != NULL ? command_leaf(entry, argv, argc)->row : NULL;
 }
 

@@ -1,8 +1,9 @@
 #include "cmd/lockstepd/executor/reads/prefix_modes.h"
 
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
+
+#include "cmd/lockstepd/calls/command.h"
 
 /* One `PREFIX=MODE` of `len` bytes. */
 static bool parse_one(const char *text, size_t len, struct iovec *prefix, struct read_mode *mode)
@@ -15,11 +16,8 @@ static bool parse_one(const char *text, size_t len, struct iovec *prefix, struct
     }
     const size_t mode_len = len - (size_t)(equals + 1 - text);
     *prefix = (struct iovec){(void *)(uintptr_t)text, (size_t)(equals - text)};
-    if (mode_len >= sizeof word) {
-        return false;
-    }
-    (void)snprintf(word, sizeof word, "%.*s", (int)mode_len, equals + 1);
-    return read_mode_parse_text(word, mode);
+    return arg_text((struct iovec){(void *)(uintptr_t)(equals + 1), mode_len}, word, sizeof word) &&
+           read_mode_parse_text(word, mode);
 }
 
 bool prefix_modes_parse(const char *text, struct prefix_modes *modes)
@@ -48,8 +46,7 @@ static const struct read_mode *find_key(const struct prefix_modes *modes, struct
 
     for (unsigned i = 0; i < modes->n; i++) {
         const struct iovec prefix = modes->at[i].prefix;
-        if (prefix.iov_len > longest && prefix.iov_len <= key.iov_len &&
-            memcmp(prefix.iov_base, key.iov_base, prefix.iov_len) == 0) {
+        if (prefix.iov_len > longest && arg_begins_with(key, prefix)) {
             found = &modes->at[i].mode;
             longest = prefix.iov_len;
         }

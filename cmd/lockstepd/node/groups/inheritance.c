@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cmd/files/content.h"
+#include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/succession.h"
 
@@ -60,11 +61,6 @@ void inheritance_write(FILE *order, struct node *node, unsigned i)
     }
 }
 
-static bool begins_with(struct iovec text, struct iovec prefix)
-{
-    return text.iov_len > prefix.iov_len && memcmp(text.iov_base, prefix.iov_base, prefix.iov_len) == 0;
-}
-
 /* Has any group given a shorter prefix to the group of this name? */
 static bool is_part_of_gift(struct node *node, const char *name, struct iovec prefix)
 {
@@ -73,7 +69,8 @@ static bool is_part_of_gift(struct node *node, const char *name, struct iovec pr
     for (unsigned k = 0; k < node_groups(node); k++) {
         for (unsigned r = 0; store_prefix_at(group_store(node_group(node, k)), r, &row); r++) {
             if (row.state == STORE_PREFIX_AWAY && row.group.iov_len == strlen(name) &&
-                memcmp(row.group.iov_base, name, row.group.iov_len) == 0 && begins_with(prefix, row.prefix)) {
+                memcmp(row.group.iov_base, name, row.group.iov_len) == 0 && prefix.iov_len > row.prefix.iov_len &&
+                arg_begins_with(prefix, row.prefix)) {
                 return true;
             }
         }

@@ -449,10 +449,8 @@ bool subscribe_answers(struct session *s, const struct command_entry *entry, con
         resp_write_bulk(out, argc > 1 ? argv[1].iov_base : "", argc > 1 ? argv[1].iov_len : 0);
         return true;
     }
-    for (size_t i = 0; i < sizeof allowed / sizeof allowed[0]; i++) {
-        if (strcmp(entry->name, allowed[i]) == 0) {
-            return false;
-        }
+    if (arg_is_one_of(arg_of(entry->name), allowed, sizeof allowed / sizeof allowed[0])) {
+        return false;
     }
     struct call call = {.session = s, .out = out};
     call_error(&call,

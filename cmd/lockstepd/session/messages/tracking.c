@@ -323,11 +323,6 @@ void tracking_routed(struct session *s, const struct command_entry *entry)
 
 /* --- Changes ------------------------------------------------------------------------------------------------------ */
 
-static bool begins_with(struct iovec name, struct iovec prefix)
-{
-    return prefix.iov_len <= name.iov_len && memcmp(prefix.iov_base, name.iov_base, prefix.iov_len) == 0;
-}
-
 /* The next one of `names`. False: there is none. */
 static bool next_name(const struct resp_buffer *names, size_t *at, struct iovec *name)
 {
@@ -357,13 +352,13 @@ static void tell_prefix(const struct tracking *t, struct iovec prefix, struct br
         shared_release(last->keys);
         *last = (struct broadcast){.prefix = prefix};
         for (size_t at = 0; next_name(names, &at, &name);) {
-            last->n += begins_with(name, prefix);
+            last->n += arg_begins_with(name, prefix);
         }
     }
     if (last->n > 0 && last->keys == NULL) {
         resp_write_array(push_body(&last->keys), last->n);
         for (size_t at = 0; next_name(names, &at, &name);) {
-            if (begins_with(name, prefix)) {
+            if (arg_begins_with(name, prefix)) {
                 resp_write_bulk(push_body(&last->keys), name.iov_base, name.iov_len);
             }
         }
@@ -450,7 +445,7 @@ static void add_unread(struct trackings *all, const struct group *group, struct 
         const struct tracking *t = LIST_OWNER(l, struct tracking, unread_link);
         bool wants = t->hears_all;
         for (unsigned i = 0; i < t->scope.n_prefixes && !wants && t->own != NULL; i++) {
-            wants = begins_with(name, t->scope.prefixes[i]);
+            wants = arg_begins_with(name, t->scope.prefixes[i]);
         }
         if (wants && t->own != NULL) {
             own_changes_add(t->own, &all->open, group, name);

@@ -1,7 +1,5 @@
 #include "cmd/lockstepd/session/messages/tracking_options.h"
 
-#include <string.h>
-
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -66,8 +64,7 @@ bool tracking_options_parse(struct call *call, struct tracking_options *options)
 static const struct iovec *find_overlap(struct iovec prefix, const struct iovec *others, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
-        const size_t len = prefix.iov_len < others[i].iov_len ? prefix.iov_len : others[i].iov_len;
-        if (memcmp(prefix.iov_base, others[i].iov_base, len) == 0) {
+        if (arg_begins_with(prefix, others[i]) || arg_begins_with(others[i], prefix)) {
             return &others[i];
         }
     }

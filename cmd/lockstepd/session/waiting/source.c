@@ -4,15 +4,11 @@
 
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/groups/routing.h"
+#include "store/arg.h"
 
 /* Another node is never so many revisions ahead of a copy that is at most so old. */
 #define AHEAD_MAX 10000000u
 #define AHEAD_AGE_US 1000000u
-
-static bool begins_with(struct iovec text, struct iovec prefix)
-{
-    return text.iov_len >= prefix.iov_len && memcmp(text.iov_base, prefix.iov_base, prefix.iov_len) == 0;
-}
 
 struct part_search {
     struct iovec prefix;
@@ -25,8 +21,8 @@ static void part_cb(void *ctx, const struct routing_row *row)
     struct part_search *search = ctx;
 
     search->found =
-        search->found || (row->prefix.iov_len > search->prefix.iov_len && begins_with(row->prefix, search->prefix) &&
-                          strcmp(row->group, search->group) != 0);
+        search->found || (row->prefix.iov_len > search->prefix.iov_len &&
+                          arg_begins_with(row->prefix, search->prefix) && strcmp(row->group, search->group) != 0);
 }
 
 bool source_is_divided(struct node *node, const struct group *group, struct iovec prefix)

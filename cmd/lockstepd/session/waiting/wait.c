@@ -292,10 +292,7 @@ void wait_ask(struct wait *wait, const struct wait_question *q)
 
 bool wait_reply_is(const struct reply_view *reply, const char *error)
 {
-    const struct reply_element *e = &reply->first;
-
-    return e->kind == REPLY_ERROR && e->text.iov_len >= strlen(error) &&
-           memcmp(e->text.iov_base, error, strlen(error)) == 0;
+    return reply->first.kind == REPLY_ERROR && arg_begins_with(reply->first.text, arg_of(error));
 }
 
 const char *wait_refusal(const struct reply_view *reply)
