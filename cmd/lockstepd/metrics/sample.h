@@ -3,7 +3,7 @@
 #define LOCKSTEP_LOCKSTEPD_METRICS_SAMPLE_H
 
 #include "cmd/lockstepd/node/members.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 
 struct sessions;
 

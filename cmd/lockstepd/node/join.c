@@ -14,7 +14,7 @@
 #include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/util/small_file.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 #include "net/tls/client.h"
 
 #define ANSWER_MS 2000u

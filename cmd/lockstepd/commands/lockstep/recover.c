@@ -10,8 +10,8 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/renewal.h"
-#include "cmd/lockstepd/node/uuid.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/uuid.h"
 
 /* Would the group with this uuid be closed although it has a leader? True: answered. */
 static bool is_alive(struct call *call, const uint8_t uuid[16])

@@ -4,29 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/util/uuid.h"
 #include "store/arg.h"
 
-#define UUID_DIGITS 32u
-
-static int digit_value(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = c != '\0' ? strchr(digits, c) : NULL;
-
-    return at != NULL ? (int)(at - digits) : -1;
-}
-
-static bool read_uuid(const char *text, uint8_t uuid[16])
-{
-    for (unsigned i = 0; i < 16; i++) {
-        const int high = digit_value(text[2 * i]), low = digit_value(text[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        uuid[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
-}
+#define UUID_DIGITS (UUID_TEXT_BYTES - 1)
 
 /* Returns the length of the part at the front, without the comma behind it; 0: it is malformed. */
 static size_t read_part(struct iovec text, struct read_token_part *part)
@@ -34,9 +15,11 @@ static size_t read_part(struct iovec text, struct read_token_part *part)
     const char *begin = text.iov_base;
     const char *comma = text.iov_len > 0 ? memchr(begin, ',', text.iov_len) : NULL;
     const size_t len = comma != NULL ? (size_t)(comma - begin) : text.iov_len;
+    char uuid[UUID_TEXT_BYTES] = "";
     int64_t revision;
 
-    if (len <= UUID_DIGITS + 1 || begin[UUID_DIGITS] != ':' || !read_uuid(begin, part->uuid)) {
+    if (len <= UUID_DIGITS + 1 || begin[UUID_DIGITS] != ':' ||
+        !uuid_parse(memcpy(uuid, begin, UUID_DIGITS), part->uuid)) {
         return 0;
     }
     const struct iovec digits = {(char *)text.iov_base + UUID_DIGITS + 1, len - UUID_DIGITS - 1};
@@ -76,13 +59,8 @@ bool read_token_next(struct iovec *text, struct read_token_part *part)
 
 unsigned read_token_write(const struct read_token_part *part, bool first, char text[READ_TOKEN_PART_BYTES + 1])
 {
-    unsigned len = 0;
+    char uuid[UUID_TEXT_BYTES];
 
-    if (!first) {
-        text[len++] = ',';
-    }
-    for (unsigned i = 0; i < 16; i++) {
-        len += (unsigned)snprintf(text + len, 3, "%02x", part->uuid[i]);
-    }
-    return len + (unsigned)snprintf(text + len, READ_TOKEN_PART_BYTES + 1 - len, ":%" PRIu64, part->revision);
+    uuid_format(part->uuid, uuid);
+    return (unsigned)snprintf(text, READ_TOKEN_PART_BYTES + 1, "%s%s:%" PRIu64, first ? "" : ",", uuid, part->revision);
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/groups/successors.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 

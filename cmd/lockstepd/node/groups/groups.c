@@ -12,7 +12,7 @@
 #include "cmd/lockstepd/node/groups/share.h"
 #include "cmd/lockstepd/node/groups/stand_in.h"
 #include "cmd/lockstepd/node/groups/successors.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 
 /* A group as its node keeps it. */
 struct place {

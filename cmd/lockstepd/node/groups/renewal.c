@@ -15,7 +15,7 @@
 #include "cmd/lockstepd/node/groups/inheritance.h"
 #include "cmd/lockstepd/node/groups/stand_in.h"
 #include "cmd/lockstepd/util/small_file.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
 #include "consensus/wal/slots.h"
 

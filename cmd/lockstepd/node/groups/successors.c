@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/groups/additions.h"
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
 
 /* A new group may get lost, too, and so on. */

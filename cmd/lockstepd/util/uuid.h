@@ -1,6 +1,6 @@
 /* The uuid of a group as text: 32 hexadecimal digits in lower case. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_UUID_H
-#define LOCKSTEP_LOCKSTEPD_NODE_UUID_H
+#ifndef LOCKSTEP_LOCKSTEPD_UTIL_UUID_H
+#define LOCKSTEP_LOCKSTEPD_UTIL_UUID_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -12,7 +12,8 @@ void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES]);
 bool uuid_parse(const char *text, uint8_t uuid[16]);
 
 /* The file `uuid` of a group's folder: the group's uuid, and the number of this copy. It is there if the copy was made
- * while the cluster ran (groups/renewal.h). Both functions block. False: there is no such file, or errno says why. */
+ * while the cluster ran (node/groups/renewal.h). Both functions block. False: there is no such file, or errno says why.
+ */
 bool uuid_file_read(const char *folder, uint8_t uuid[16], unsigned *copy);
 bool uuid_file_write(const char *folder, const uint8_t uuid[16], unsigned copy);
 

@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/uuid.h"
+#include "cmd/lockstepd/util/uuid.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,13 +16,13 @@ void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES])
 
 bool uuid_parse(const char *text, uint8_t uuid[16])
 {
-    if (strlen(text) != 32 || strspn(text, "0123456789abcdef") != 32) {
+    static const char digits[] = "0123456789abcdef";
+
+    if (strlen(text) != 32 || strspn(text, digits) != 32) {
         return false;
     }
     for (unsigned i = 0; i < 16; i++) {
-        unsigned byte = 0;
-        (void)sscanf(text + 2 * i, "%2x", &byte);
-        uuid[i] = (uint8_t)byte;
+        uuid[i] = (uint8_t)((strchr(digits, text[2 * i]) - digits) << 4 | (strchr(digits, text[2 * i + 1]) - digits));
     }
     return true;
 }
