@@ -66,6 +66,23 @@ struct store_request {
     unsigned n_commands;
 };
 
+/* For going through the commands of a request of either kind: their number, and each as a request of its own. In a
+ * transaction `command` is NULL for a name that the store does not know. */
+static inline unsigned store_request_count(const struct store_request *request)
+{
+    return request->command != NULL ? 1 : request->n_commands;
+}
+
+static inline struct store_request store_request_at(const struct store_request *request, unsigned i)
+{
+    if (request->command != NULL) {
+        return *request;
+    }
+    const struct store_queued *q = &request->commands[i];
+    const struct store_command *command = store_command_find(q->argv[0].iov_base, q->argv[0].iov_len);
+    return (struct store_request){.command = command, .argv = q->argv, .argc = q->argc, .database = q->database};
+}
+
 /* A request as bytes, in the form in which entries hold it (docs/internals/FORMATS.md, section Entry). Malloc'd as a
  * whole: free(). */
 struct store_record {

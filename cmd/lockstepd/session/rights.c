@@ -526,14 +526,6 @@ enum executor_rules rights_compare_user(void *sessions, uint64_t id, uint16_t ma
     return is_current ? EXECUTOR_RULES_NEWER : EXECUTOR_RULES_UNSURE;
 }
 
-static bool allows_stored(const struct rights *rights, const struct acl_user *user, const struct iovec *argv,
-                          unsigned argc)
-{
-    const struct command_entry *entry = command_table_find(rights->users.table, argv[0].iov_base, argv[0].iov_len);
-
-    return entry == NULL || allows(user, rights->users.table, entry, argv, argc); /* NULL: the node has made it */
-}
-
 const char *rights_check_waited(struct rights *rights, const struct store_request *request, struct exec_user *version)
 {
     const struct acl_user *user = acl_users_find_id(&rights->users, version->id);
@@ -542,11 +534,16 @@ const char *rights_check_waited(struct rights *rights, const struct store_reques
         return user == NULL ? ERROR_RULES_CHANGED : NULL;
     }
     *version = rights_version(rights, user);
-    bool is_allowed = request->command == NULL || allows_stored(rights, user, request->argv, request->argc);
-    for (unsigned i = 0; i < request->n_commands && is_allowed; i++) {
-        is_allowed = allows_stored(rights, user, request->commands[i].argv, request->commands[i].argc);
+    for (unsigned i = 0; i < store_request_count(request); i++) {
+        const struct store_request one = store_request_at(request, i);
+        const struct command_entry *entry =
+            command_table_find(rights->users.table, one.argv[0].iov_base, one.argv[0].iov_len);
+        /* A command without an entry was made by the node. */
+        if (entry != NULL && !allows(user, rights->users.table, entry, one.argv, one.argc)) {
+            return ERROR_RULES_CHANGED;
+        }
     }
-    return is_allowed ? NULL : ERROR_RULES_CHANGED;
+    return NULL;
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */

@@ -120,14 +120,11 @@ static bool adds_data(const struct store_command *command, const struct iovec *a
  * soon goes does not count: a client must be able to delete keys. */
 static bool needs_memory(const struct store_request *in)
 {
-    if (leaves_receipt(in)) {
-        return true;
-    }
-    bool needs = in->command != NULL && adds_data(in->command, in->argv, in->argc);
-    for (unsigned i = 0; in->command == NULL && i < in->n_commands && !needs; i++) {
-        const struct store_queued *q = &in->commands[i];
-        const struct store_command *command = store_command_find(q->argv[0].iov_base, q->argv[0].iov_len);
-        needs = command != NULL && adds_data(command, q->argv, q->argc);
+    bool needs = leaves_receipt(in);
+
+    for (unsigned i = 0; i < store_request_count(in) && !needs; i++) {
+        const struct store_request one = store_request_at(in, i);
+        needs = one.command != NULL && adds_data(one.command, one.argv, one.argc);
     }
     return needs;
 }
@@ -166,24 +163,17 @@ static const char *make_room(struct executor *ex, const struct store_request *in
     return waits ? ERROR_TRYAGAIN : NULL;
 }
 
-static uint64_t words_bytes(const struct iovec *argv, unsigned argc)
-{
-    uint64_t bytes = 0;
-
-    for (unsigned i = 0; i < argc; i++) {
-        bytes += argv[i].iov_len;
-    }
-    return bytes;
-}
-
 /* What a script adds is evicted afterwards. If that lags, room is made first for its arguments, as for other writes.
  * False: the script has to wait for that. */
 static bool make_room_for_script(struct executor *ex, const struct store_request *in)
 {
-    uint64_t bytes = in->command != NULL ? words_bytes(in->argv, in->argc) : 0;
+    uint64_t bytes = 0;
 
-    for (unsigned i = 0; in->command == NULL && i < in->n_commands; i++) {
-        bytes += words_bytes(in->commands[i].argv, in->commands[i].argc);
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        const struct store_request one = store_request_at(in, i);
+        for (unsigned word = 0; word < one.argc; word++) {
+            bytes += one.argv[word].iov_len;
+        }
     }
     return eviction_make_room(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
            writes_are_idle(ex);

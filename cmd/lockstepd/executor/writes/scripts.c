@@ -110,13 +110,12 @@ static void count_transaction(struct meter *meter, const struct exec_request *ow
                               const struct store_request *request)
 {
     for (unsigned i = 0; i < request->n_commands; i++) {
-        const struct store_queued *queued = &request->commands[i];
+        const struct store_request one = store_request_at(request, i);
         if (owner->session->reports) {
-            calls_report(owner, (struct wire_call){.ns = 0}, queued->argv, queued->argc);
-            continue;
+            calls_report(owner, (struct wire_call){.ns = 0}, one.argv, one.argc);
+        } else {
+            meter_count(meter, meter_row_of(meter, meter_find(one.command, one.argv, one.argc)), 1, false);
         }
-        const struct store_command *command = store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
-        meter_count(meter, meter_row_of(meter, meter_find(command, queued->argv, queued->argc)), 1, false);
     }
 }
 

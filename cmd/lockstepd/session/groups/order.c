@@ -41,14 +41,9 @@ bool order_find_request_group(struct session *s, const struct store_request *req
 {
     struct search search = {.node = s->owner->node};
 
-    if (request->command != NULL) {
-        (void)store_command_keys(request->command, request->argv, request->argc, search_cb, &search);
-    }
-    for (unsigned i = 0; i < request->n_commands; i++) {
-        const struct store_queued *queued = &request->commands[i];
-        const struct iovec name = queued->argv[0];
-        (void)store_command_keys(store_command_find(name.iov_base, name.iov_len), queued->argv, queued->argc, search_cb,
-                                 &search);
+    for (unsigned i = 0; i < store_request_count(request); i++) {
+        const struct store_request one = store_request_at(request, i);
+        (void)store_command_keys(one.command, one.argv, one.argc, search_cb, &search);
     }
     *group = search.group;
     return !search.several;

@@ -185,13 +185,13 @@ static bool adds(const struct store_command *command, enum waits_for *kind)
 }
 
 /* The command will add elements: the clients that have waited longest for them try at once. */
-static void call_takers(const struct blocks *blocks, const struct executor *executor,
-                        const struct store_command *command, struct store_queued in)
+static void call_takers(const struct blocks *blocks, const struct executor *executor, struct store_request in)
 {
+    const struct store_command *command =
+        in.command != NULL ? store_command_guarded(in.command, &in.argv, &in.argc) : NULL;
     enum waits_for kind;
     unsigned n = 0;
 
-    command = command != NULL ? store_command_guarded(command, &in.argv, &in.argc) : NULL;
     if (command == NULL || !adds(command, &kind)) {
         return;
     }
@@ -226,12 +226,8 @@ static void added_cb(void *ctx, const struct executor *executor, const struct st
     if (blocks->n[WAITS_FOR_LIST] + blocks->n[WAITS_FOR_ZSET] == 0) {
         return;
     }
-    if (in->command != NULL) {
-        call_takers(blocks, executor, in->command, (struct store_queued){in->argv, in->argc, in->database});
-    }
-    for (unsigned i = 0; in->command == NULL && i < in->n_commands; i++) {
-        const struct store_queued queued = in->commands[i];
-        call_takers(blocks, executor, store_command_find(queued.argv[0].iov_base, queued.argv[0].iov_len), queued);
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        call_takers(blocks, executor, store_request_at(in, i));
     }
 }
 
