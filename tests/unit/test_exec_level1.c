@@ -115,12 +115,12 @@ START_TEST(a_rendered_reply_is_recorded)
     give_sample(&direct.reply);
     render_init(&render, &out, 3);
     give_sample(&render.reply);
-    ck_assert(level1_read_reply(&read, (const uint8_t *)out.data, out.len));
+    ck_assert(render_read(&read, (const uint8_t *)out.data, out.len));
     ck_assert_uint_eq(read.len, direct.len);
     ck_assert_mem_eq(read.data, direct.data, read.len);
     for (size_t len = 0; len < out.len; len++) {
         reply_record_clear(&read);
-        ck_assert(!level1_read_reply(&read, (const uint8_t *)out.data, len));
+        ck_assert(!render_read(&read, (const uint8_t *)out.data, len));
     }
     reply_record_fini(&direct);
     reply_record_fini(&read);
@@ -136,9 +136,28 @@ START_TEST(malformed_replies_are_refused)
     for (size_t i = 0; i < sizeof malformed / sizeof malformed[0]; i++) {
         struct reply_record read;
         reply_record_init(&read);
-        ck_assert(!level1_read_reply(&read, (const uint8_t *)malformed[i], strlen(malformed[i])));
+        ck_assert(!render_read(&read, (const uint8_t *)malformed[i], strlen(malformed[i])));
         reply_record_fini(&read);
     }
+}
+END_TEST
+
+START_TEST(verbatim_strings_and_long_status_lines_are_read)
+{
+#define HELP "    Return the currently active channels matching a <pattern> (default: '*')."
+    static const char resp[] = "*2\r\n=8\r\ntxt:a\r\nb\r\n+" HELP "\r\n";
+    struct reply_record direct, read;
+    reply_record_init(&direct);
+    reply_record_init(&read);
+    direct.reply.ops->aggregate(&direct.reply, STORE_ARRAY, 2);
+    direct.reply.ops->bulk(&direct.reply, "a\r\nb", 4);
+    direct.reply.ops->status(&direct.reply, HELP);
+    ck_assert(render_read(&read, resp, sizeof resp - 1));
+    ck_assert_uint_eq(read.len, direct.len);
+    ck_assert_mem_eq(read.data, direct.data, read.len);
+    ck_assert(!render_read(&read, "=2\r\ntx\r\n", 8));
+    reply_record_fini(&direct);
+    reply_record_fini(&read);
 }
 END_TEST
 
@@ -151,6 +170,7 @@ int main(void)
     tcase_add_loop_test(tests, damaged_bytes_are_refused, 0, 4);
     tcase_add_test(tests, a_rendered_reply_is_recorded);
     tcase_add_test(tests, malformed_replies_are_refused);
+    tcase_add_test(tests, verbatim_strings_and_long_status_lines_are_read);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

@@ -1,6 +1,10 @@
 #include "cmd/lockstepd/executor/render.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "store/arg.h"
 
 static struct render *render_of(struct store_reply *r)
 {
@@ -127,4 +131,122 @@ void render_move(struct render *render, struct resp_buffer *out, size_t begin)
     }
     render->moved += begin;
     render->out = out;
+}
+
+/* --- Reading ------------------------------------------------------------------------------------------------------ */
+
+struct unread {
+    const uint8_t *at;
+    size_t left;
+};
+
+/* A type byte, some text, CR and LF. */
+static bool take_line(struct unread *c, char *type, struct iovec *text)
+{
+    const uint8_t *end = c->left > 0 ? memchr(c->at, '\r', c->left) : NULL;
+
+    if (end == NULL || end == c->at || (size_t)(end - c->at) + 2 > c->left) {
+        return false;
+    }
+    *type = (char)c->at[0];
+    *text = (struct iovec){(void *)(uintptr_t)(c->at + 1), (size_t)(end - c->at) - 1};
+    c->left -= (size_t)(end - c->at) + 2;
+    c->at = end + 2;
+    return true;
+}
+
+/* `skipped`: bytes at its start that are not part of the string. */
+static bool take_string(struct unread *c, int64_t len, size_t skipped, struct store_reply *to)
+{
+    if (len < 0) {
+        to->ops->null(to);
+        return true;
+    }
+    if (c->left < 2 || (uint64_t)len > c->left - 2 || (size_t)len < skipped) {
+        return false;
+    }
+    to->ops->bulk(to, c->at + skipped, (size_t)len - skipped);
+    c->at += len + 2;
+    c->left -= (size_t)len + 2;
+    return true;
+}
+
+/* Text of a status or a real: with a NUL at its end. */
+static bool take_text(char type, struct iovec text, struct store_reply *to)
+{
+    char *copy = strndup(text.iov_base, text.iov_len);
+
+    if (copy == NULL) {
+        return false;
+    }
+    if (type == '+') {
+        to->ops->status(to, copy);
+    } else {
+        to->ops->real(to, strtod(copy, NULL));
+    }
+    free(copy);
+    return true;
+}
+
+static bool take_aggregate(char type, int64_t n, struct store_reply *to, uint64_t *inner)
+{
+    if (n > UINT32_MAX) {
+        return false;
+    }
+    if (n < 0) {
+        to->ops->null_array(to);
+        return true;
+    }
+    to->ops->aggregate(to, type == '%' ? STORE_MAP : type == '~' ? STORE_SET : STORE_ARRAY, (size_t)n);
+    *inner = type == '%' ? 2 * (uint64_t)n : (uint64_t)n;
+    return true;
+}
+
+/* `*inner`: so many elements follow inside this one. */
+static bool take_element(struct unread *c, struct store_reply *to, uint64_t *inner)
+{
+    struct iovec text;
+    int64_t n = 0;
+    char type;
+
+    *inner = 0;
+    if (!take_line(c, &type, &text) || (strchr(":$=*%~", type) != NULL && !arg_integer(text, &n))) {
+        return false;
+    }
+    switch (type) {
+    case '+':
+    case ',':
+        return take_text(type, text, to);
+    case '-':
+        to->ops->error(to, text.iov_base, text.iov_len);
+        return true;
+    case ':':
+        to->ops->integer(to, n);
+        return true;
+    case '$':
+    case '=':
+        return take_string(c, n, type == '=' ? sizeof "txt:" - 1 : 0, to);
+    case '_':
+        to->ops->null(to);
+        return true;
+    case '*':
+    case '%':
+    case '~':
+        return take_aggregate(type, n, to, inner);
+    default:
+        return false;
+    }
+}
+
+bool render_read(struct reply_record *record, const void *bytes, size_t len)
+{
+    struct unread c = {bytes, len};
+    uint64_t inner;
+
+    for (uint64_t left = 1; left > 0; left += inner - 1) {
+        if (!take_element(&c, &record->reply, &inner) || left + inner - 1 > c.left) {
+            return false;
+        }
+    }
+    return c.left == 0 && !record->failed;
 }

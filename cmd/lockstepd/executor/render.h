@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/errors/error_counts.h"
 #include "net/resp.h"
+#include "store/reply_record.h"
 #include "store/store.h"
 
 struct render {
@@ -38,5 +39,9 @@ static inline size_t render_bytes(const struct store_reply *reply)
     const struct render *render = (const struct render *)reply;
     return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
 }
+
+/* The way back: record one whole reply that was written as RESP, of either version. A verbatim string becomes a bulk
+ * string. False: malformed, or out of memory. */
+bool render_read(struct reply_record *record, const void *bytes, size_t len);
 
 #endif

@@ -1,8 +1,6 @@
 #include "cmd/lockstepd/session/script_calls.h"
 
 #include <assert.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/messages/monitor.h"
@@ -23,36 +21,6 @@ static const struct store_command *find_cb(void *ctx, const struct iovec *argv, 
 
 /* --- Commands of the node ----------------------------------------------------------------------------------------- */
 
-/* Give one element of RESP that this node has written, without those inside it, to `to`. Returns its end. */
-static char *take_element(char *at, const char *end, struct store_reply *to)
-{
-    const size_t format_bytes = sizeof "txt:" - 1; /* at the start of a verbatim string */
-    const char type = *at++;
-    char *line_end = memchr(at, '\r', (size_t)(end - at));
-
-    assert(line_end != NULL);
-    *line_end = '\0';
-    const int64_t n = strtoll(at, NULL, 10);
-    char *next = line_end + 2;
-    if (type == '+') {
-        to->ops->status(to, at);
-    } else if (type == '-') {
-        to->ops->error(to, at, (size_t)(line_end - at));
-    } else if (type == ':') {
-        to->ops->integer(to, n);
-    } else if (type == '_' || n < 0) {
-        to->ops->null(to);
-    } else if (type == '$' || type == '=') {
-        const size_t skipped = type == '=' ? format_bytes : 0;
-        to->ops->bulk(to, next + skipped, (size_t)n - skipped);
-        next += n + 2;
-    } else {
-        assert(type == '*' || type == '%' || type == '~');
-        to->ops->aggregate(to, type == '%' ? STORE_MAP : type == '~' ? STORE_SET : STORE_ARRAY, (size_t)n);
-    }
-    return next;
-}
-
 static void answer(struct sessions *owner, const struct command_entry *entry, const struct store_script_call *scripted,
                    struct reply_record *reply)
 {
@@ -68,10 +36,7 @@ static void answer(struct sessions *owner, const struct command_entry *entry, co
                                       .argc = scripted->argc,
                                       .in_exec = true});
     assert(out.failed || out.len > 0);
-    reply->failed = out.failed;
-    for (char *at = (char *)out.data; !reply->failed && at < (char *)out.data + out.len;) {
-        at = take_element(at, (char *)out.data + out.len, &reply->reply);
-    }
+    reply->failed = out.failed || !render_read(reply, out.data, out.len);
     resp_buffer_fini(&out);
 }
 

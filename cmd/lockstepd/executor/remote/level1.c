@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/arg.h"
+#include "cmd/lockstepd/executor/render.h"
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
@@ -169,118 +169,6 @@ struct store_record *level1_read(const uint8_t *bytes, size_t len, bool transact
     return transaction ? read_transaction(&c) : read_command(&c);
 }
 
-/* --- Replies ------------------------------------------------------------------------------------------------------ */
-
-/* A type byte, some text, CR and LF. */
-static bool take_line(struct cursor *c, char *type, struct iovec *text)
-{
-    const uint8_t *end = c->left > 0 ? memchr(c->at, '\r', c->left) : NULL;
-
-    if (end == NULL || end == c->at || (size_t)(end - c->at) + 2 > c->left) {
-        return false;
-    }
-    *type = (char)c->at[0];
-    *text = (struct iovec){(void *)(uintptr_t)(c->at + 1), (size_t)(end - c->at) - 1};
-    c->left -= (size_t)(end - c->at) + 2;
-    c->at = end + 2;
-    return true;
-}
-
-static bool take_string(struct cursor *c, int64_t len, struct store_reply *to)
-{
-    if (len < 0) {
-        to->ops->null(to);
-        return true;
-    }
-    if (c->left < 2 || (uint64_t)len > c->left - 2) {
-        return false;
-    }
-    to->ops->bulk(to, c->at, (size_t)len);
-    c->at += len + 2;
-    c->left -= (size_t)len + 2;
-    return true;
-}
-
-/* Text of a status or a real: with a NUL at its end. */
-static bool take_text(char type, struct iovec text, struct store_reply *to)
-{
-    char copy[64];
-
-    if (text.iov_len >= sizeof copy) {
-        return false;
-    }
-    memcpy(copy, text.iov_base, text.iov_len);
-    copy[text.iov_len] = '\0';
-    if (type == '+') {
-        to->ops->status(to, copy);
-    } else {
-        to->ops->real(to, strtod(copy, NULL));
-    }
-    return true;
-}
-
-static bool take_aggregate(char type, int64_t n, struct store_reply *to, uint64_t *inner)
-{
-    if (n > UINT32_MAX) {
-        return false;
-    }
-    if (n < 0) {
-        to->ops->null_array(to);
-        return true;
-    }
-    to->ops->aggregate(to, type == '%' ? STORE_MAP : type == '~' ? STORE_SET : STORE_ARRAY, (size_t)n);
-    *inner = type == '%' ? 2 * (uint64_t)n : (uint64_t)n;
-    return true;
-}
-
-/* `*inner`: so many elements follow inside this one. */
-static bool take_element(struct cursor *c, struct store_reply *to, uint64_t *inner)
-{
-    struct iovec text;
-    int64_t n = 0;
-    char type;
-
-    *inner = 0;
-    if (!take_line(c, &type, &text) || (strchr(":$*%~", type) != NULL && !arg_integer(text, &n))) {
-        return false;
-    }
-    switch (type) {
-    case '+':
-    case ',':
-        return take_text(type, text, to);
-    case '-':
-        to->ops->error(to, text.iov_base, text.iov_len);
-        return true;
-    case ':':
-        to->ops->integer(to, n);
-        return true;
-    case '$':
-        return take_string(c, n, to);
-    case '_':
-        to->ops->null(to);
-        return true;
-    case '*':
-    case '%':
-    case '~':
-        return take_aggregate(type, n, to, inner);
-    default:
-        return false;
-    }
-}
-
-bool level1_read_reply(struct reply_record *record, const uint8_t *bytes, size_t len)
-{
-    struct cursor c = {bytes, len};
-    uint64_t inner;
-
-    for (uint64_t left = 1; left > 0; left += inner - 1) {
-        if (!take_element(&c, &record->reply, &inner) || left + inner - 1 > c.left) {
-            return false;
-        }
-    }
-    return c.left == 0 && !record->failed;
-}
-
 /* --- In frames ---------------------------------------------------------------------------------------------------- */
 
 void level1_request_append(struct resp_buffer *items, const struct wire_request *request,
@@ -303,7 +191,7 @@ void level1_play_reply(const struct wire_reply *reply, const char *error, struct
     struct reply_reader reader;
 
     reply_record_init(&record);
-    if (level1_read_reply(&record, reply->bytes, reply->len)) {
+    if (render_read(&record, reply->bytes, reply->len)) {
         reply_reader_init(&reader, record.data, record.len);
         reply_play(&reader, to);
     } else {

@@ -15,8 +15,6 @@
 bool level1_write(struct resp_buffer *to, const struct store_record *record);
 /* Read them back, with every length checked. NULL: malformed, or out of memory. Malloc'd. */
 struct store_record *level1_read(const uint8_t *bytes, size_t len, bool transaction);
-/* Record a whole reply that was rendered as RESP, of either version. False: malformed, or out of memory. */
-bool level1_read_reply(struct reply_record *record, const uint8_t *bytes, size_t len);
 
 /* As wire_request_append, in the form of level 1. */
 void level1_request_append(struct resp_buffer *items, const struct wire_request *request,
