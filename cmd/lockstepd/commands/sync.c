@@ -125,13 +125,13 @@ static int start_child(struct sync *sync)
 static bool try_start(struct sync *sync)
 {
     const struct sessions *owner = sync->wait.session->owner;
-    struct env *env = group_env(owner->first_group);
     struct replica *replica = group_replica(owner->first_group);
     const bool is_ready = replica_fresh_us(replica) >= sync->since_us && !replica_reads_refused(replica) &&
                           !executor_uses_store(owner->executor);
     const int error = is_ready ? start_child(sync) : 0;
 
-    if (error == 0 && (is_ready || env->ops->now_us(env) < sync->since_us + (uint64_t)CATCH_UP_MS_MAX * 1000)) {
+    if (error == 0 &&
+        (is_ready || group_now_us(owner->first_group) < sync->since_us + (uint64_t)CATCH_UP_MS_MAX * 1000)) {
         return false;
     }
     struct call call = wait_call(&sync->wait);
@@ -147,9 +147,7 @@ static bool try_start(struct sync *sync)
 
 static void begin_cb(struct wait *wait)
 {
-    struct env *env = group_env(wait->session->owner->first_group);
-
-    ((struct sync *)wait)->since_us = env->ops->now_us(env);
+    ((struct sync *)wait)->since_us = group_now_us(wait->session->owner->first_group);
 }
 
 static void readable_cb(uv_poll_t *poll, int status, int events)

@@ -54,10 +54,9 @@ static const char *trouble_of_node(struct group *group)
 /* May this node lack a write that was acknowledged more than `age_ms` ago? */
 static bool is_older(struct group *group, uint64_t age_ms)
 {
-    struct env *env = group_env(group);
     const uint64_t fresh_us = replica_fresh_us(group_replica(group));
 
-    return fresh_us == 0 || env->ops->now_us(env) - fresh_us > age_ms * 1000;
+    return fresh_us == 0 || group_now_us(group) - fresh_us > age_ms * 1000;
 }
 
 /* A follower learns its age from heartbeats, whose interval grows with the election timeout. */

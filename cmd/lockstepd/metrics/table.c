@@ -205,12 +205,11 @@ static struct metric_value copy_age_ms(const struct group_sample *g, unsigned n)
     uint64_t oldest_ms = 0;
 
     for (unsigned i = 0; i < n; i++) {
-        struct env *env = group_env(g[i].group);
         const uint64_t fresh_us = replica_fresh_us(group_replica(g[i].group));
         if (fresh_us == 0) {
             return (struct metric_value){.kind = METRIC_UNKNOWN};
         }
-        oldest_ms += minus(minus(env->ops->now_us(env), fresh_us) / 1000, oldest_ms);
+        oldest_ms += minus(minus(group_now_us(g[i].group), fresh_us) / 1000, oldest_ms);
     }
     return (struct metric_value){.kind = METRIC_NUMBER, .number = oldest_ms};
 }

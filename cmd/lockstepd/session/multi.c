@@ -337,15 +337,14 @@ static void write_reply(struct session *s, const struct queued *q)
 static bool write_replies(struct session *s)
 {
     struct multi *m = s->multi;
-    struct env *env = group_env(s->first.group);
-    const uint64_t end_us = env->ops->now_us(env) + TURN_US;
+    const uint64_t end_us = group_now_us(s->first.group) + TURN_US;
 
     if (m->out.len == 0) {
         m->out.max = s->owner->config->client_output_bytes;
         resp_write_array(&m->out, m->n);
     }
     while (m->n_answered < m->n && !m->out.failed) {
-        const bool is_late = env->ops->now_us(env) > end_us;
+        const bool is_late = group_now_us(s->first.group) > end_us;
         if (is_late && !s->closes) {
             return false;
         }
@@ -459,8 +458,7 @@ struct receivers {
 static bool count_receivers(const struct session *s, struct receivers **counts)
 {
     const struct multi *m = s->multi;
-    struct env *env = group_env(s->first.group);
-    const uint64_t end_us = env->ops->now_us(env) + TURN_US;
+    const uint64_t end_us = group_now_us(s->first.group) + TURN_US;
 
     for (unsigned i = 0; i < m->n; i++) {
         const unsigned n = receivers_of(s, &m->commands[i]);
@@ -468,7 +466,7 @@ static bool count_receivers(const struct session *s, struct receivers **counts)
             *counts = calloc(1, sizeof **counts + m->n * sizeof n);
         }
         if ((n > 0 && *counts == NULL) ||
-            (i % COUNTED_PER_CHECK == COUNTED_PER_CHECK - 1 && env->ops->now_us(env) > end_us)) {
+            (i % COUNTED_PER_CHECK == COUNTED_PER_CHECK - 1 && group_now_us(s->first.group) > end_us)) {
             return false;
         }
         if (n > 0) {

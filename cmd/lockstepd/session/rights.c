@@ -45,20 +45,14 @@ static bool is_open(const struct acl_user *user)
     return user->enabled && user->no_password;
 }
 
-static uint64_t now_us(const struct rights *rights)
-{
-    struct env *env = group_env(rights->sessions->first_group);
-
-    return env->ops->now_us(env);
-}
-
 bool rights_may_be_old(const struct rights *rights)
 {
     struct replica *replica = group_replica(rights->sessions->first_group);
     const uint64_t fresh_us = replica_fresh_us(replica);
 
     return rights->uses_file || replica_is_loading(replica) || fresh_us == 0 ||
-           now_us(rights) > fresh_us + (uint64_t)replica_election_timeout_ms(replica) * 1000;
+           group_now_us(rights->sessions->first_group) >
+               fresh_us + (uint64_t)replica_election_timeout_ms(replica) * 1000;
 }
 
 static void doubt(struct session *s)
@@ -66,7 +60,7 @@ static void doubt(struct session *s)
     struct rights *rights = s->owner->rights;
 
     s->is_doubtful = rights_may_be_old(rights);
-    rights->doubtful_us = s->is_doubtful ? now_us(rights) : rights->doubtful_us;
+    rights->doubtful_us = s->is_doubtful ? group_now_us(rights->sessions->first_group) : rights->doubtful_us;
 }
 
 void rights_begin(struct session *s)

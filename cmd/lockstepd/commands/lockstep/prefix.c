@@ -96,9 +96,8 @@ static void begin_cb(struct wait *wait)
 {
     struct give_wait *w = (struct give_wait *)wait;
     struct call call = wait_call(wait);
-    struct env *env = group_env(node_first_group(call.session->owner->node));
 
-    w->asked_us = env->ops->now_us(env);
+    w->asked_us = group_now_us(node_first_group(call.session->owner->node));
     wait->deadline_ms = uv_now(call.session->owner->loop) + OPEN_MS_MAX; /* earlier commands may have taken longer */
     if (w->lost_len == 0 && !start(w)) {
         call_error(&call, ERROR_NO_MEMORY);

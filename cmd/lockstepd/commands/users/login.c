@@ -21,9 +21,9 @@ static bool is_ready(struct sessions *owner, uint64_t since_us)
 bool login_waits(struct call *call)
 {
     struct sessions *owner = call->session->owner;
-    struct env *env = group_env(owner->first_group);
     struct replica *replica = group_replica(owner->first_group);
-    const struct again again = {.is_ready = is_ready, .since_us = env->ops->now_us(env), .ms_max = WAIT_MS_MAX};
+    const struct again again = {
+        .is_ready = is_ready, .since_us = group_now_us(owner->first_group), .ms_max = WAIT_MS_MAX};
 
     return !replica_is_loading(replica) && replica_fresh_us(replica) < again.since_us && again_later(call, &again);
 }

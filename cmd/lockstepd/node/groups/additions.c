@@ -241,8 +241,7 @@ static uint64_t silence_us(struct group *first, uint64_t id)
  * node's copy lack something that the group had acknowledged by then? */
 static bool is_behind(struct node *node, struct group *group, const struct addition *known)
 {
-    struct env *env = group_env(group);
-    const uint64_t fresh_us = replica_fresh_us(group_replica(group)), now_us = env->ops->now_us(env);
+    const uint64_t fresh_us = replica_fresh_us(group_replica(group)), now_us = group_now_us(group);
 
     return group != node_first_group(node) && !group_is_retired(group) && strcmp(group_name(group), known->name) != 0 &&
            (fresh_us == 0 || now_us > fresh_us + silence_us(node_first_group(node), known->source));

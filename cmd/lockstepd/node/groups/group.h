@@ -121,6 +121,13 @@ bool group_is_current(struct group *group);
 uint64_t group_retired_us(const struct group *group);
 
 struct env *group_env(struct group *group);
+/* The clock of that environment: the scale of replica_fresh_us. */
+static inline uint64_t group_now_us(struct group *group)
+{
+    struct env *env = group_env(group);
+
+    return env->ops->now_us(env);
+}
 struct store *group_store(struct group *group);
 struct executor *group_executor(struct group *group);
 struct replica *group_replica(struct group *group);

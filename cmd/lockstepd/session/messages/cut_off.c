@@ -9,10 +9,9 @@
 static bool is_old(struct group *group)
 {
     struct replica *replica = group_replica(group);
-    struct env *env = group_env(group);
     const uint64_t max_us = (uint64_t)TIMEOUTS_MAX * 1000 * replica_election_timeout_ms(replica);
 
-    return !group_is_retired(group) && replica_fresh_us(replica) + max_us < env->ops->now_us(env);
+    return !group_is_retired(group) && replica_fresh_us(replica) + max_us < group_now_us(group);
 }
 
 bool cut_off_for_good(const struct sessions *owner)

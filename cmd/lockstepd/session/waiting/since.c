@@ -276,7 +276,7 @@ void since_begin(struct call *call, const struct since_position *position, const
     s->group = group;
     s->is_now = position->is_now;
     s->all = group != NULL && position->group != 0 && position->group != mark_of(group);
-    s->asked_us = group_env(session->owner->first_group)->ops->now_us(group_env(session->owner->first_group));
+    s->asked_us = group_now_us(session->owner->first_group);
     s->wait.answer = answer_cb;
     s->wait.release = release_cb;
     s->wait.deadline_ms = uv_now(session->owner->loop) + WAIT_MS_MAX;

@@ -63,8 +63,6 @@ bool source_is_loading(struct group *group)
 
 bool source_is_older(struct group *group, uint64_t place, uint64_t end)
 {
-    struct env *env = group_env(group);
-
     return place > end && place - end > AHEAD_MAX &&
-           replica_fresh_us(group_replica(group)) + AHEAD_AGE_US > env->ops->now_us(env);
+           replica_fresh_us(group_replica(group)) + AHEAD_AGE_US > group_now_us(group);
 }
