@@ -70,6 +70,16 @@ static inline unsigned node_number_of(struct node *node, const struct group *gro
     }
     return i;
 }
+/* Of how many groups is this true? */
+static inline unsigned node_count_groups(struct node *node, bool (*holds)(struct group *group))
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        n += holds(node_group(node, i));
+    }
+    return n;
+}
 /* The group that a key belongs to: where a client's command on that key is executed. */
 struct group *node_group_of_key(struct node *node, struct iovec key);
 /* The group that INFO, CLUSTER and LOCKSTEP commands are about. */

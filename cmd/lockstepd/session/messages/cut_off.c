@@ -14,25 +14,14 @@ static bool is_old(struct group *group)
     return !group_is_retired(group) && replica_fresh_us(replica) + max_us < group_now_us(group);
 }
 
-bool cut_off_for_good(const struct sessions *owner)
+static bool has_removed_node(struct group *group)
 {
-    bool removed = false;
-
-    for (unsigned i = 0; i < node_groups(owner->node); i++) {
-        struct group *group = node_group(owner->node, i);
-        removed = removed || (replica_is_removed(group_replica(group)) && !group_is_retired(group));
-    }
-    return removed;
+    return replica_is_removed(group_replica(group)) && !group_is_retired(group);
 }
 
-static bool any_is_old(const struct sessions *owner)
+bool cut_off_for_good(const struct sessions *owner)
 {
-    bool old = false;
-
-    for (unsigned i = 0; i < node_groups(owner->node); i++) {
-        old = old || is_old(node_group(owner->node, i));
-    }
-    return old;
+    return node_count_groups(owner->node, has_removed_node) > 0;
 }
 
 /* Does the client keep keys of a group of which this node hears nothing? */
@@ -69,7 +58,7 @@ static void send_away(struct sessions *owner)
 
 void cut_off_tick(struct sessions *owner)
 {
-    if (any_is_old(owner)) {
+    if (node_count_groups(owner->node, is_old) > 0) {
         tell_of_old_copies(owner);
     }
     if (cut_off_for_good(owner)) {

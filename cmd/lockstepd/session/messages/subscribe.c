@@ -181,17 +181,6 @@ static bool has_caught_up(struct group *group)
     return group_is_retired(group) || (!replica_is_loading(replica) && replica_fresh_us(replica) != 0);
 }
 
-/* How many groups have not caught up? */
-static unsigned count_behind(struct node *node)
-{
-    unsigned n = 0;
-
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        n += !has_caught_up(node_group(node, i));
-    }
-    return n;
-}
-
 /* A snapshot has replaced entries that this node never applied, and their messages are lost. Subscribers find out as
  * they do in Redis: their connections close. Invalidation messages need no such help, since tracking sends one for all
  * keys. */
@@ -332,7 +321,7 @@ static void reply_subscription(const struct call *call, enum subscription_kind k
 static bool all_have_caught_up(struct sessions *owner, uint64_t since_us)
 {
     (void)since_us;
-    return count_behind(owner->node) == 0;
+    return node_count_groups(owner->node, has_caught_up) == node_groups(owner->node);
 }
 
 /* False: the command runs again later, or the error has been replied. A group without a leader does not stop clients
@@ -341,7 +330,7 @@ static bool may_subscribe(struct call *call)
 {
     static const struct again again = {.is_ready = all_have_caught_up, .ms_max = CATCH_UP_MS_MAX};
     struct sessions *owner = call->session->owner;
-    const unsigned behind = count_behind(owner->node);
+    const unsigned behind = node_groups(owner->node) - node_count_groups(owner->node, has_caught_up);
     const char *error;
 
     if (cut_off_for_good(owner)) {
