@@ -37,6 +37,9 @@ void listen_begin(struct listening *l, struct node *node)
                                                 .group = group};
         store_observe(group_store(group), &l->groups[i].observer);
         executor_await_changes(group_executor(group), true);
+        if (l->added != NULL) {
+            executor_on_added(group_executor(group), l->added, l->ctx);
+        }
     }
 }
 
@@ -49,5 +52,8 @@ void listen_end(struct listening *l, struct node *node)
     for (unsigned i = 0; i < node_groups(node); i++) {
         store_unobserve(group_store(node_group(node, i)), &l->groups[i].observer);
         executor_await_changes(group_executor(node_group(node, i)), false);
+        if (l->added != NULL) {
+            executor_on_added(group_executor(node_group(node, i)), NULL, NULL);
+        }
     }
 }

@@ -3,6 +3,7 @@
 #define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_LISTEN_H
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/executor/request.h"
 #include "store/store.h"
 
 struct group;
@@ -20,6 +21,7 @@ struct listening {
     /* public: set before the first listen_begin. Must not call the store. */
     void (*changed)(void *ctx, struct group *group, const struct store_change *change);
     void (*settled)(void *ctx, struct group *group); /* as that of struct store_observer; may be NULL */
+    executor_added_cb *added; /* optional, and for one listening of a node only: see executor_on_added */
     void *ctx;
     /* private */
     unsigned n;

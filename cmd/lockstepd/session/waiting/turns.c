@@ -394,21 +394,8 @@ static void leave_line(struct waited_key *key)
     }
 }
 
-/* Hear of what groups log, or no longer. */
-static void listen_to_logs(struct blocks *blocks, bool on)
-{
-    struct node *node = blocks->sessions->node;
-
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        executor_on_added(group_executor(node_group(node, i)), on ? added_cb : NULL, blocks);
-    }
-}
-
 void waiter_enter(struct waiter *w)
 {
-    if (list_empty(&w->blocks->all)) {
-        listen_to_logs(w->blocks, true);
-    }
     listen_begin(&w->blocks->listening, w->blocks->sessions->node);
     list_push(&w->blocks->all, &w->link);
     w->blocks->n[w->kind]++;
@@ -532,7 +519,6 @@ void waiter_leave(struct waiter *w)
     }
     listen_end(&w->blocks->listening, w->blocks->sessions->node);
     if (list_empty(&w->blocks->all)) {
-        listen_to_logs(w->blocks, false);
         w->blocks->is_crowded = false;
     }
 }
@@ -558,7 +544,7 @@ struct blocks *blocks_new(struct sessions *sessions)
     list_init(&blocks->all);
     reply_record_init(&blocks->looked);
     blocks->sessions = sessions;
-    blocks->listening = (struct listening){.changed = changed_cb, .ctx = blocks};
+    blocks->listening = (struct listening){.changed = changed_cb, .added = added_cb, .ctx = blocks};
     return blocks;
 }
 
