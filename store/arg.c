@@ -34,6 +34,20 @@ bool arg_integer(struct iovec arg, int64_t *value)
     return true;
 }
 
+bool arg_digits(struct iovec arg, uint64_t *value)
+{
+    const char *text = arg.iov_base;
+
+    *value = 0;
+    for (size_t i = 0; i < arg.iov_len; i++) {
+        if (text[i] < '0' || text[i] > '9' || __builtin_mul_overflow(*value, UINT64_C(10), value) ||
+            __builtin_add_overflow(*value, (uint64_t)(text[i] - '0'), value)) {
+            return false;
+        }
+    }
+    return arg.iov_len > 0;
+}
+
 static unsigned lower(unsigned char c)
 {
     return c >= 'A' && c <= 'Z' ? c | 0x20u : c;

@@ -16,6 +16,8 @@ static inline struct iovec arg_of(const char *text)
 /* A whole number in decimal: no blanks, no plus sign, no leading zeros. False: it is something else, or out of range.
  */
 bool arg_integer(struct iovec arg, int64_t *value);
+/* One or more decimal digits, and nothing else; leading zeros are allowed. False: it is not, or above UINT64_MAX. */
+bool arg_digits(struct iovec arg, uint64_t *value);
 /* Is it this word? Case does not matter. */
 bool arg_is(struct iovec arg, const char *word);
 /* The same for any of `n` words. */

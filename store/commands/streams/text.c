@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/commands/collections/ledger_text.h"
 
 /* The decimal digits, which end before `end`. Gives where they begin. */
@@ -34,20 +35,13 @@ void stream_reply_id(struct store_call *call, struct stream_id id)
 /* Redis reads numbers in ids by strtoull, which skips blanks and a plus sign. */
 static bool parse_number(const char *text, size_t len, uint64_t *number)
 {
-    *number = 0;
     for (; len > 0 && (*text == ' ' || (*text >= '\t' && *text <= '\r')); text++, len--) {
     }
     if (len > 1 && *text == '+') {
         text++;
         len--;
     }
-    for (size_t i = 0; i < len; i++) {
-        if (text[i] < '0' || text[i] > '9' || __builtin_mul_overflow(*number, UINT64_C(10), number) ||
-            __builtin_add_overflow(*number, (uint64_t)(text[i] - '0'), number)) {
-            return false;
-        }
-    }
-    return len > 0;
+    return arg_digits((struct iovec){(void *)(uintptr_t)text, len}, number);
 }
 
 bool stream_id_parse(struct iovec arg, uint64_t seq, struct stream_id *id, bool *any_seq)

@@ -242,46 +242,28 @@ static void ready_cb(struct feed_listener *listener)
 
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
-static bool parse_number(struct iovec text, uint64_t *number, size_t *len)
-{
-    const char *at = text.iov_base;
-    uint64_t value = 0;
-    size_t i = 0;
-
-    for (; i < text.iov_len && at[i] >= '0' && at[i] <= '9'; i++) {
-        const uint64_t digit = (uint64_t)(at[i] - '0');
-        if (value > (UINT64_MAX - digit) / 10) {
-            return false;
-        }
-        value = 10 * value + digit;
-    }
-    *number = value;
-    *len = i;
-    return i > 0;
-}
-
 /* "$", "REVISION", which stands for all its parts, or "REVISION-PART". */
 static bool parse_position(struct follower *f, struct iovec text)
 {
     struct feed_position *position = &f->reader.search.position;
-    size_t len;
+    const char *dash = text.iov_len > 0 ? memchr(text.iov_base, '-', text.iov_len) : NULL;
+    const size_t len = dash != NULL ? (size_t)(dash - (const char *)text.iov_base) : text.iov_len;
 
     f->from_now = arg_is(text, "$");
     if (f->from_now) {
         return true;
     }
-    if (!parse_number(text, &position->revision, &len)) {
+    if (!arg_digits((struct iovec){text.iov_base, len}, &position->revision)) {
         return false;
     }
     f->from = position->revision;
     f->has_place = true;
     position->part = FEED_ALL_PARTS;
-    if (len == text.iov_len) {
+    if (dash == NULL) {
         return true;
     }
     const struct iovec rest = {(char *)text.iov_base + len + 1, text.iov_len - len - 1};
-    return ((const char *)text.iov_base)[len] == '-' && parse_number(rest, &position->part, &len) &&
-           len == rest.iov_len;
+    return arg_digits(rest, &position->part);
 }
 
 /* NULL, or the text of an error. */
