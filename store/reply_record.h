@@ -75,4 +75,13 @@ void reply_next(struct reply_reader *reader, struct reply_element *element);
 void reply_play(struct reply_reader *reader, struct store_reply *to);
 void reply_skip(struct reply_reader *reader);
 
+/* Give bytes that are known to be one whole reply to a sink. */
+static inline void reply_play_bytes(const void *data, size_t len, struct store_reply *to)
+{
+    struct reply_reader reader;
+
+    reply_reader_init(&reader, data, len);
+    reply_play(&reader, to);
+}
+
 #endif

@@ -145,7 +145,6 @@ static void read_once(struct store_call *call)
     struct store *store = call->store;
     struct store_reply *to = call->reply;
     struct reply_record record;
-    struct reply_reader reader;
     reply_record_init(&record);
     record.max = RECEIPT_REPLY_MAX;
     call->reply = &record.reply;
@@ -162,8 +161,7 @@ static void read_once(struct store_call *call)
     if (record.failed) {
         reply_error_text(to, "ERR IDMP keeps replies of reads up to 64 KiB; read without IDMP");
     } else {
-        reply_reader_init(&reader, record.data, record.len);
-        reply_play(&reader, to);
+        reply_play_bytes(record.data, record.len, to);
     }
     reply_record_fini(&record);
 }

@@ -194,13 +194,11 @@ static void give_kept(struct exec_request *request)
 {
     const struct exec_kept *kept = request->kept;
     struct store_reply *reply = kept->rendered.len == 0 ? request->ops->begin(request) : NULL;
-    struct reply_reader reader;
 
     if (kept->rendered.len > 0) {
         request->ops->raw(request, kept->rendered.data, kept->rendered.len);
     } else if (reply != NULL && kept->record.len > 0) {
-        reply_reader_init(&reader, kept->record.data, kept->record.len);
-        reply_play(&reader, reply);
+        reply_play_bytes(kept->record.data, kept->record.len, reply);
     }
 }
 

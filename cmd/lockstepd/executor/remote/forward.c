@@ -168,16 +168,13 @@ void forward_fence(struct executor *ex, uint64_t leader)
 
 static void give_reply(struct exec_request *request, const struct wire_reply *reply)
 {
-    struct reply_reader reader;
-
     if (!request->reads_reply) {
         queue_reply_rendered(request, reply->bytes, reply->len);
         return;
     }
     struct store_reply *to = queue_reply(request);
     if (to != NULL && reply->recorded) {
-        reply_reader_init(&reader, reply->bytes, reply->len);
-        reply_play(&reader, to);
+        reply_play_bytes(reply->bytes, reply->len, to);
     } else if (to != NULL) {
         level1_play_reply(reply, exec_is_write(request->command) ? ERROR_UNKNOWN : ERROR_TRYAGAIN, to);
     }

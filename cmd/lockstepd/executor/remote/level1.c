@@ -188,12 +188,10 @@ void level1_request_append(struct resp_buffer *items, const struct wire_request 
 void level1_play_reply(const struct wire_reply *reply, const char *error, struct store_reply *to)
 {
     struct reply_record record;
-    struct reply_reader reader;
 
     reply_record_init(&record);
     if (render_read(&record, reply->bytes, reply->len)) {
-        reply_reader_init(&reader, record.data, record.len);
-        reply_play(&reader, to);
+        reply_play_bytes(record.data, record.len, to);
     } else {
         to->ops->error(to, error, strlen(error));
     }

@@ -160,9 +160,7 @@ static void claim(struct executor *ex, struct exec_request *write, const struct 
     }
     struct store_reply *kept = write->is_answered ? queue_keep_reply(write) : NULL;
     if (kept != NULL) {
-        struct reply_reader reader;
-        reply_reader_init(&reader, stamp->reply.iov_base, stamp->reply.iov_len);
-        reply_play(&reader, kept);
+        reply_play_bytes(stamp->reply.iov_base, stamp->reply.iov_len, kept);
     }
     list_push(claimed, &write->link);
 }
