@@ -2,9 +2,9 @@
 
 #include <assert.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 static void take_group(struct sample *s, struct group_sample *g, struct group *group)
 {
@@ -27,12 +27,9 @@ static void take_group(struct sample *s, struct group_sample *g, struct group *g
 
 void sample_take(struct sample *s, struct sessions *owner)
 {
-    struct timespec now;
-
     memset(s, 0, offsetof(struct sample, groups)); /* most of `groups` is unused, and each is large */
     s->owner = owner;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    s->now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    s->now_us = wall_clock_us();
     node_stats(owner->node, &s->node);
     s->uptime_ms = uv_now(owner->loop) - s->node.start_ms;
     server_stats(node_server(owner->node), &s->server);

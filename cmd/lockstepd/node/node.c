@@ -25,6 +25,7 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/groups/prefixes.h"
 #include "cmd/lockstepd/node/groups/routing.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 /* LATENCY counts in milliseconds. */
 #define LOOP_NOTED_US 1000u
@@ -341,10 +342,7 @@ static enum start_error listen_on_unixsocket(struct node *node)
 
 static uint64_t first_client_id(uint64_t node_id)
 {
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    const uint64_t ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    const uint64_t ms = wall_clock_us() / 1000;
     return (node_id % (1u << ID_BITS_NODE)) << ID_BITS_TIME | ms % (1ull << ID_BITS_TIME);
 }
 

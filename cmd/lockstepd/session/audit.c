@@ -3,11 +3,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/audit/line.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 #define WORDS_MAX 64u /* arguments or keys of a line; of further ones only the number is written */
 
@@ -34,16 +34,12 @@ static const char *address_of(const struct session *s)
 static void begin_line(struct resp_buffer *line, const struct sessions *owner, const char *client, struct iovec user,
                        const char *event)
 {
-    struct timespec now;
-
-    (void)clock_gettime(CLOCK_REALTIME, &now);
     resp_buffer_init(line);
-    audit_line_begin(line,
-                     &(struct audit_head){.time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
-                                          .node = owner->config->id,
-                                          .user = user,
-                                          .client = client,
-                                          .event = event});
+    audit_line_begin(line, &(struct audit_head){.time_ms = wall_clock_us() / 1000,
+                                                .node = owner->config->id,
+                                                .user = user,
+                                                .client = client,
+                                                .event = event});
 }
 
 /* Lines were lost before: the file says how many. */

@@ -4,13 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/lockstepd/session/describe.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 #include "store/settings.h"
 
 /* The file of users is written at most once in this time: the loop waits for the disk. */
@@ -102,10 +102,8 @@ static void log_refusal(struct rights *rights, const struct acl_decision *decisi
                         struct iovec user, struct iovec client)
 {
     struct acl_refusal entry = {.reason = decision->verdict, .context = context};
-    struct timespec now;
 
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    entry.updated_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    entry.updated_ms = wall_clock_us() / 1000;
     (void)arg_text(decision->object, entry.object, sizeof entry.object);
     (void)arg_text(user, entry.user, sizeof entry.user);
     (void)arg_text(client, entry.client, sizeof entry.client);

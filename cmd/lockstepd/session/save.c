@@ -1,23 +1,21 @@
 #include "cmd/lockstepd/session/save.h"
 
 #include <assert.h>
-#include <time.h>
 
 #include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 static void part_ended(struct save *save, enum replica_status status)
 {
     struct saves *saves = &save->sessions->saves;
-    struct timespec now;
 
     assert(save->n_pending > 0);
     save->status = status != REPLICA_OK ? status : save->status;
     if (--save->n_pending > 0) {
         return;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &now); /* the clock of TIME; time() may be a tick behind it */
     saves->has_failed = save->status != REPLICA_OK;
-    saves->time_s = saves->has_failed ? saves->time_s : (uint64_t)now.tv_sec;
+    saves->time_s = saves->has_failed ? saves->time_s : wall_clock_us() / 1000000;
     if (save->done != NULL) {
         save->done(save);
     }

@@ -3,13 +3,13 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/resource.h>
-#include <time.h>
 
 #include "cmd/lockstepd/commands/figures/hotkeys.h"
 
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/slow_calls.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 #include "store/command.h"
 
 #define COUNT_MAX 64
@@ -197,7 +197,6 @@ void run_hotkeys_start(struct call *call)
 {
     struct sessions *owner = call->session->owner;
     struct collection read = {.active = true, .count = 10, .sample = 1, .random = 1};
-    struct timespec now;
     unsigned next;
 
     look(owner);
@@ -223,8 +222,7 @@ void run_hotkeys_start(struct call *call)
         call_error(call, "ERR out of memory");
         return;
     }
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    read.start_wall_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    read.start_wall_ms = wall_clock_us() / 1000;
     read.start_ms = uv_now(owner->loop);
     read_cpu(&read.user_ms, &read.system_ms);
     *owner->collection = read;

@@ -3,12 +3,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 
 static struct rights *rights_of(const struct call *call)
 {
@@ -261,7 +260,6 @@ static void reply_refusal(struct call *call, const struct acl_refusal *entry, ui
 void run_acl_log(struct call *call)
 {
     struct acl_log *log = &rights_of(call)->log;
-    struct timespec now;
     int64_t n = 10;
 
     if (call->argc > 3) {
@@ -278,9 +276,9 @@ void run_acl_log(struct call *call)
         return;
     }
     n = n < 0 ? 0 : n > (int64_t)log->n ? (int64_t)log->n : n;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
+    const uint64_t now_ms = wall_clock_us() / 1000;
     resp_write_array(call->out, (size_t)n);
     for (int64_t i = 0; i < n; i++) {
-        reply_refusal(call, log->entries[i], (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000);
+        reply_refusal(call, log->entries[i], now_ms);
     }
 }

@@ -1,0 +1,17 @@
+/* The time of day, as TIME shows it. It may jump, so no timeout depends on it. Any thread. */
+#ifndef LOCKSTEP_LOCKSTEPD_UTIL_WALL_CLOCK_H
+#define LOCKSTEP_LOCKSTEPD_UTIL_WALL_CLOCK_H
+
+#include <stdint.h>
+#include <time.h>
+
+/* Since 1970. time() may be a tick behind it. */
+static inline uint64_t wall_clock_us(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+#endif
