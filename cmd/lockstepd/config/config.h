@@ -208,6 +208,8 @@ const struct config_option *config_option_at(unsigned i);
 unsigned config_option_number(const struct config_option *option);
 /* By its exact name, in lower case. NULL: there is none. */
 const struct config_option *config_option_find(const char *name);
+/* The same for an argument of a command, in any case. */
+const struct config_option *config_option_named(struct iovec name);
 
 /* Sets all defaults. False: out of memory. Free with config_fini. */
 bool config_init(struct config *config);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/config/internal.h"
+#include "store/arg.h"
 #include "store/store.h"
 
 #define KIB UINT64_C(1024)
@@ -265,6 +266,16 @@ static_assert(OPTIONS <= CONFIG_OPTIONS_MAX, "config.given has one place per opt
 const struct config_option *config_option_at(unsigned i)
 {
     return i < OPTIONS ? &options[i] : NULL;
+}
+
+const struct config_option *config_option_named(struct iovec name)
+{
+    for (size_t i = 0; i < OPTIONS; i++) {
+        if (arg_is(name, options[i].name)) {
+            return &options[i];
+        }
+    }
+    return NULL;
 }
 
 const struct config_option *config_option_find(const char *name)

@@ -15,6 +15,7 @@
 #include "cmd/lockstepd/node/start_error.h"
 #include "cmd/lockstepd/observe/observer.h"
 #include "net/server.h"
+#include "store/arg.h"
 
 struct node;
 
@@ -69,6 +70,16 @@ static inline unsigned node_number_of(struct node *node, const struct group *gro
         i++;
     }
     return i;
+}
+/* By an argument of a command, in any case. NULL: this node has no such group. */
+static inline struct group *node_group_named(struct node *node, struct iovec name)
+{
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        if (arg_is(name, group_name(node_group(node, i)))) {
+            return node_group(node, i);
+        }
+    }
+    return NULL;
 }
 /* Of how many groups is this true? */
 static inline unsigned node_count_groups(struct node *node, bool (*holds)(struct group *group))

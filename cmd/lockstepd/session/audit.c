@@ -202,15 +202,7 @@ static const char *event_of(const struct command_entry *entry, const struct iove
 /* The group that a command names behind its other arguments; without a name, the first. NULL: there is none. */
 static const struct group *group_of(const struct sessions *owner, const struct iovec *argv, unsigned argc)
 {
-    if (!arg_is(argv[argc - 2], "group")) {
-        return owner->first_group;
-    }
-    for (unsigned i = 0; i < node_groups(owner->node); i++) {
-        if (arg_is(argv[argc - 1], group_name(node_group(owner->node, i)))) {
-            return node_group(owner->node, i);
-        }
-    }
-    return NULL;
+    return arg_is(argv[argc - 2], "group") ? node_group_named(owner->node, argv[argc - 1]) : owner->first_group;
 }
 
 /* A snapshot is read in many pieces, and an archive reads the log for ever. They need one line in a connection. */
@@ -249,14 +241,9 @@ static bool is_plain_rule(struct iovec rule)
 /* Only values of known options are shown: another one may be a password of Redis, such as masterauth. */
 static bool is_plain_value(struct iovec name)
 {
-    const struct config_option *option;
+    const struct config_option *option = config_option_named(name);
 
-    for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
-        if (arg_is(name, option->name)) {
-            return option->type != CONFIG_PASSWORD;
-        }
-    }
-    return false;
+    return option != NULL && option->type != CONFIG_PASSWORD;
 }
 
 static bool is_shown(const struct command_entry *entry, const struct iovec *argv, unsigned i)

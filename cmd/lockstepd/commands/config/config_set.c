@@ -56,18 +56,6 @@ static void free_texts(struct config_set *set)
 
 /* --- Reading the command ------------------------------------------------------------------------------------------ */
 
-static const struct config_option *find_option(struct iovec argument)
-{
-    const struct config_option *option;
-
-    for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
-        if (arg_is(config_new_name(argument), option->name)) {
-            return option;
-        }
-    }
-    return NULL;
-}
-
 static bool set_failed(struct call *call, const char *name, const char *why)
 {
     call_error(call, "ERR CONFIG SET failed (possibly related to argument '%s') - %s", name, why);
@@ -116,7 +104,7 @@ static void say_allowed(const struct config_option *option, char *why, size_t ca
 /* The functions here return false if they replied an error. */
 static bool read_name(struct call *call, struct config_set *set, struct iovec argument)
 {
-    const struct config_option *option = find_option(argument);
+    const struct config_option *option = config_option_named(config_new_name(argument));
     char name[128];
 
     (void)arg_text(argument, name, sizeof name);

@@ -24,18 +24,12 @@ bool groups_lack(struct call *call, const struct iovec *name)
 
 struct group *groups_find(struct call *call, struct iovec name)
 {
-    struct node *node = call->session->owner->node;
+    struct group *group = name.iov_len > 0 ? node_group_named(call->session->owner->node, name) : NULL;
 
-    for (unsigned i = 0; i < node_groups(node); i++) {
-        struct group *group = node_group(node, i);
-        if (group_name(group)[0] != '\0' && arg_is(name, group_name(group))) {
-            return group;
-        }
-    }
-    if (!groups_lack(call, &name)) {
+    if (group == NULL && !groups_lack(call, &name)) {
         call_error(call, "ERR there is no group of this name: LOCKSTEP STATUS shows them");
     }
-    return NULL;
+    return group;
 }
 
 bool groups_choose(struct call *call, const struct command_entry *sub)
