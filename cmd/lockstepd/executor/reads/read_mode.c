@@ -23,32 +23,20 @@ static bool looks_numeric(struct iovec word)
     return word.iov_len > 0 && ((c[0] >= '0' && c[0] <= '9') || c[0] == '-' || c[0] == '+');
 }
 
-static bool parse_number(struct iovec word, int64_t min, int64_t max, uint64_t *value)
-{
-    int64_t n;
-
-    if (!arg_integer(word, &n) || n < min || n > max) {
-        return false;
-    }
-    *value = (uint64_t)n;
-    return true;
-}
-
 /* The number behind `session` or `stale`. */
 static bool take_number(struct iovec word, struct read_mode *mode, const char **error)
 {
-    uint64_t value;
+    int64_t n = 0;
+    const bool is_number = arg_integer(word, &n);
 
     if (mode->mode == EXEC_SESSION) {
         *error = "ERR the revision of READMODE session must be a number from 0 to 9223372036854775807";
-        return parse_number(word, 0, INT64_MAX, &mode->revision);
+        mode->revision = (uint64_t)n;
+        return is_number && n >= 0;
     }
     *error = "ERR the bound of READMODE stale must be 1 to 86400000 milliseconds";
-    if (!parse_number(word, 1, READ_MODE_STALE_MS_MAX, &value)) {
-        return false;
-    }
-    mode->stale_max_us = value * 1000;
-    return true;
+    mode->stale_max_us = (uint64_t)n * 1000;
+    return is_number && n >= 1 && n <= READ_MODE_STALE_MS_MAX;
 }
 
 unsigned read_mode_parse(const struct iovec *argv, unsigned argc, struct read_mode *mode, const char **error)
