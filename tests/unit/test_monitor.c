@@ -95,6 +95,21 @@ START_TEST(errors_are_counted_by_their_codes)
 }
 END_TEST
 
+START_TEST(commands_that_a_subscriber_may_not_send_count_as_rejected)
+{
+    client_assert(&b, "SUBSCRIBE c", "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+    (void)client_send(&b, "GET k");
+    ck_assert_ptr_nonnull(strstr(client_output(&b), "-ERR Can't execute 'get'"));
+    client_assert(&b, "PING", "*2\r\n$4\r\npong\r\n$0\r\n\r\n");
+    (void)client_send(&a, "INFO errorstats");
+    ck_assert_ptr_nonnull(strstr(client_output(&a), "# Errorstats\r\nerrorstat_ERR:count=1\r\n"));
+    (void)client_send(&a, "INFO commandstats");
+    const char *text = client_output(&a);
+    ck_assert_ptr_nonnull(strstr(text, "\r\ncmdstat_get:calls=0,usec=0,usec_per_call=0.00,rejected_calls=1,"));
+    ck_assert_ptr_null(strstr(strstr(text, "rejected_calls=1") + 1, "rejected_calls=1"));
+}
+END_TEST
+
 /* Some are answered when the leader has replied, others when a key has changed. */
 START_TEST(errors_of_commands_that_take_longer_count_once)
 {
@@ -122,6 +137,7 @@ int main(void)
     tcase_add_test(tc, tools_find_nothing);
     tcase_add_test(tc, calls_are_counted_by_command);
     tcase_add_test(tc, errors_are_counted_by_their_codes);
+    tcase_add_test(tc, commands_that_a_subscriber_may_not_send_count_as_rejected);
     tcase_add_test(tc, errors_of_commands_that_take_longer_count_once);
     suite_add_tcase(suite, tc);
     return suite_run(suite);

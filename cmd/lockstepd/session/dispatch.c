@@ -313,7 +313,9 @@ static void route(struct session *s, const struct client_request *r, struct resp
     } else if (is_forbidden(s, r, out)) {
         reject(s, r);
     } else if (subscribe_answers(s, entry, r->argv, r->argc, out)) {
-        return;
+        if (out->len > begin && out->data[begin] == '-') { /* else it is the reply to PING */
+            reject(s, r);
+        }
     } else if (is_loading(s, entry, r->argv, r->argc)) {
         resp_write_error(out, ERROR_LOADING, sizeof ERROR_LOADING - 1);
         reject(s, r);
