@@ -365,7 +365,16 @@ static bool thread_start(struct env_uv *env, enum disk_class class)
     thread->class = class;
     pthread_mutex_init(&thread->queue.mutex, NULL);
     sem_init(&thread->queue.posted, 0, 0);
-    return pthread_create(&thread->thread, NULL, thread_main, thread) == 0;
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) != 0) {
+        return false;
+    }
+    if (class != DISK_WORK) { /* the others only make system calls, and stacks count against ulimit -v and -d */
+        (void)pthread_attr_setstacksize(&attributes, (size_t)1024 * 1024);
+    }
+    const int error = pthread_create(&thread->thread, &attributes, thread_main, thread);
+    (void)pthread_attr_destroy(&attributes);
+    return error == 0;
 }
 
 /* False: there is no handle to close. */

@@ -195,7 +195,7 @@ def entries_that_arrive_during_a_replay_wait_on_disk():
 @test
 def data_with_large_indexes_lowers_the_default_limit():
     """Sorted sets of short members take several times what mem_logical counts. Growth ends in -OOM all the same."""
-    cluster = Cluster(1)
+    cluster = Cluster(1, flags=["--io-threads", "8"])  # the default of a large machine, with as many stacks
     with contextlib.closing(cluster):
         node = start_small(cluster, 200 * MIB)
         limit = int(node.info("memory")["maxmemory"])

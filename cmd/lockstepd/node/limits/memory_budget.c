@@ -57,7 +57,7 @@ void memory_budget_find(struct memory_budget *budget)
 #define DATA_PERCENT 70u
 /* The program, its threads, and the buffers of snapshot files. */
 #define BASE_BYTES ((uint64_t)16 * 1024 * 1024)
-/* The stacks of threads and coroutines, 8 MiB each: of the process, and of each group. */
+/* The stacks of threads and coroutines, up to 8 MiB each: of the process, and of each group. */
 #define STACKS_BYTES ((uint64_t)64 * 1024 * 1024)
 #define GROUP_STACKS_BYTES ((uint64_t)48 * 1024 * 1024)
 /* A large write is in many places at once: the client's buffer, the request, the batch, the log, the link to each
