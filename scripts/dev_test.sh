@@ -75,7 +75,7 @@ dev_test() {
     for part in "${parts[@]}"; do
         [[ " $known " == *" $part "* ]] || die "no part '$part' in this suite; there are: $known"
     done
-    export LOCKSTEPD=$DIR/lockstepd
+    export LOCKSTEPD=$DIR/lockstepd TSAN_OPTIONS="suppressions=$ROOT/tests/tsan.supp ${TSAN_OPTIONS:-}"
     run_command deps
     run_command build "$preset"
     mkdir -p "$DIR/test-logs"

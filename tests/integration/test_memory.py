@@ -6,8 +6,8 @@ import resource
 import shutil
 import subprocess
 
-from cluster import Cluster, RespError, wait_for
-from harness import expect, expect_error, expect_refuses_start, expect_same_content, test
+from cluster import Cluster, RespError, lockstepd_path, wait_for
+from harness import Skip, expect, expect_error, expect_refuses_start, expect_same_content, test
 from test_backup import LOCKSTEP, addr, run
 from test_install import leave_behind
 
@@ -18,6 +18,8 @@ GROWN = 536870911  # offset of the last byte that a value may have
 @contextlib.contextmanager
 def address_space(size):
     """Processes started inside may use so much, as after `ulimit -v`."""
+    if os.path.basename(os.path.dirname(lockstepd_path())) in ("asan", "tsan"):
+        raise Skip("a sanitizer needs terabytes of address space")
     before = resource.getrlimit(resource.RLIMIT_AS)
     resource.setrlimit(resource.RLIMIT_AS, (size, before[1]))
     try:
