@@ -100,7 +100,7 @@ class Machines:
     def __init__(self, count):
         if os.geteuid() != 0:
             raise Skip("LEFT OUT: the commands of the pages need machines of their own, and those need root")
-        base = os.environ.get("LOCKSTEP_TEST_DIR") or os.path.join(ROOT, "build", "test-data")
+        base = os.environ.get("LOCKSTEP_TEST_DIR") or tempfile.gettempdir()  # not in build/, which PREPARE covers
         os.makedirs(base, exist_ok=True)
         self.dir = tempfile.mkdtemp(prefix="machines-", dir=base)
         os.mkdir(os.path.join(self.dir, "shared"))
