@@ -403,9 +403,12 @@ static void settled_cb(void *ctx, struct group *group)
 /* Afterwards the client keeps nothing. */
 static void tell_all(struct trackings *all, struct tracking *t)
 {
-    for (struct session_part *part = &t->session->first; part != NULL; part = part->next) {
+    struct session_part *part = &t->session->first;
+
+    do {
         part->has_copies = false;
-    }
+        part = part->next;
+    } while (part != NULL);
     if (t->own != NULL) {
         own_changes_drop(t->own);
     }
