@@ -93,12 +93,13 @@ static bool is_beyond_term(struct sim_cluster *cluster, unsigned node, uint64_t 
 }
 
 /* The leader transfers leadership. From the moment at which its successor stands for election, the leader hears
- * nothing any more. Promises that it got earlier must no longer count. */
+ * nothing any more. Promises that it got earlier must no longer count. Only about every other round would show a stale
+ * read, since the clients are random. */
 static void transfer_cut(struct sim_cluster *cluster)
 {
     unsigned transferred = 0;
 
-    for (unsigned round = 0; round < 8 && !cluster->world->violated; round++) {
+    for (unsigned round = 0; round < 16 && !cluster->world->violated; round++) {
         step_expect_local_reads(cluster);
         const unsigned leader = step_leader(cluster);
         const unsigned next = (leader + 1 + round % 2) % 3;
