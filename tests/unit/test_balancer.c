@@ -272,10 +272,11 @@ END_TEST
 
 START_TEST(failing_moves_are_retried_for_ten_minutes_unless_memory_is_lacking)
 {
-    ck_assert_int_eq(plan_retry(5, 700000, true), PLAN_RETRY);
-    ck_assert_int_eq(plan_retry(6, 6000, true), PLAN_GIVE_UP);
-    ck_assert_int_eq(plan_retry(90, 599999, false), PLAN_PAUSE);
-    ck_assert_int_eq(plan_retry(90, 600000, false), PLAN_GIVE_UP);
+    ck_assert_int_eq(plan_retry(5, 700000, PLAN_NO_MEMORY), PLAN_RETRY);
+    ck_assert_int_eq(plan_retry(6, 6000, PLAN_NO_MEMORY), PLAN_GIVE_UP);
+    ck_assert_int_eq(plan_retry(90, 599999, PLAN_OTHER_CAUSE), PLAN_PAUSE);
+    ck_assert_int_eq(plan_retry(90, 600000, PLAN_OTHER_CAUSE), PLAN_GIVE_UP);
+    ck_assert_int_eq(plan_retry(900, 6000000, PLAN_CLOCKS_APART), PLAN_PAUSE);
     ck_assert_uint_eq(plan_backoff_ms(1), 200);
     ck_assert_uint_eq(plan_backoff_ms(90), 6400);
 }

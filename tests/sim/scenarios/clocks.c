@@ -149,6 +149,24 @@ static void time_one_behind(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+/* The followers stand still with the leader's last entries in their sockets. Then one of them leads. */
+static void time_late(struct sim_cluster *cluster)
+{
+    for (unsigned round = 0; round < 2 && !cluster->world->violated; round++) {
+        sim_cluster_run(cluster, 2 * SECOND);
+        const struct moment written = write_now(cluster);
+        const unsigned leader = step_leader(cluster);
+        for (unsigned i = 1; i < cluster->n_nodes; i++) {
+            sim_node_pause(&cluster->nodes[(leader + i) % cluster->n_nodes], 20 * SECOND);
+        }
+        step_set(cluster, "k", "w", 1);
+        sim_node_crash(&cluster->nodes[leader]);
+        sim_cluster_run(cluster, 20 * SECOND);
+        require_no_lag(cluster, written, "entries that come late do not set cluster time back");
+        sim_node_start(&cluster->nodes[leader]);
+    }
+}
+
 static void time_stall(struct sim_cluster *cluster)
 {
     for (unsigned round = 0; round < 5 && !cluster->world->violated; round++) {
@@ -233,6 +251,8 @@ const struct sim_scenario sim_scenarios_clocks[] = {
      time_idle},
     {"clock-one-behind", "one of three wall clocks is behind when the cluster starts: cluster time is not", 3, 0,
      time_one_behind},
+    {"clock-late", "followers get the last entries 20 s late, and one of them leads: cluster time is not behind", 3, 0,
+     time_late},
     {"clock-slow-leader", "the leader's clock is too slow; then the leader is isolated", 3, 0, slow_leader},
     {"clock-stopped", "the leader's clock stops; then the leader is isolated", 3, 0, stopped_leader},
     {"clock-fast-voter", "a voter's clock is too fast; then the leader is isolated", 3, 0, fast_voter},

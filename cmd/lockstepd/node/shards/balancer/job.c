@@ -207,6 +207,13 @@ static uint64_t find_busy(const struct job *job, uint64_t now_ms)
     return busy;
 }
 
+static enum plan_cause cause_of(const char *why)
+{
+    return strstr(why, "OOM ") != NULL              ? PLAN_NO_MEMORY
+           : strstr(why, MOVE_CLOCKS_APART) != NULL ? PLAN_CLOCKS_APART
+                                                    : PLAN_OTHER_CAUSE;
+}
+
 static enum job_state go_on(struct job *job, uint64_t now_ms)
 {
     uint64_t busy = find_busy(job, now_ms);
@@ -219,7 +226,7 @@ static enum job_state go_on(struct job *job, uint64_t now_ms)
         }
         (void)snprintf(job->message, sizeof job->message, "a move from shard %s to shard %s has failed %u time%s: %s",
                        name_of(job, source), name_of(job, a->target), a->failures, a->failures > 1 ? "s" : "", a->why);
-        const enum plan_retry retry = plan_retry(a->failures, now_ms - a->failing_ms, strstr(a->why, "OOM ") != NULL);
+        const enum plan_retry retry = plan_retry(a->failures, now_ms - a->failing_ms, cause_of(a->why));
         if (retry == PLAN_GIVE_UP && !a->is_open) {
             return JOB_FAILED;
         }

@@ -359,12 +359,13 @@ struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *pl
     return rest;
 }
 
-enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, bool lacks_memory)
+enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, enum plan_cause cause)
 {
     if (failures < FAILURES_MAX) {
         return PLAN_RETRY;
     }
-    return lacks_memory || failing_ms >= FAILING_MS_MAX ? PLAN_GIVE_UP : PLAN_PAUSE;
+    return cause == PLAN_NO_MEMORY || (cause == PLAN_OTHER_CAUSE && failing_ms >= FAILING_MS_MAX) ? PLAN_GIVE_UP
+                                                                                                  : PLAN_PAUSE;
 }
 
 uint64_t plan_backoff_ms(unsigned failures)

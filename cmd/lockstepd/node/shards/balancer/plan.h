@@ -56,9 +56,10 @@ struct plan_rest {
 struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan);
 
 /* What to do after `failures` moves of one source have failed in a row, the first one `failing_ms` ago. Most causes
- * pass, such as elections and clocks that are being adjusted. A target that lacks memory needs the operator. */
+ * pass, such as elections. Clocks that are apart may take any time. A target that lacks memory needs the operator. */
+enum plan_cause { PLAN_OTHER_CAUSE, PLAN_CLOCKS_APART, PLAN_NO_MEMORY };
 enum plan_retry { PLAN_RETRY, PLAN_PAUSE /* retry too, but tell the operator */, PLAN_GIVE_UP };
-enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, bool lacks_memory);
+enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, enum plan_cause cause);
 uint64_t plan_backoff_ms(unsigned failures);
 
 /* `shard-balance auto` acts when the imbalance has been at least this for so long. */

@@ -11,6 +11,8 @@
 
 #define MOVE_SERVICE "shard.move"
 #define MOVE_REASON_BYTES 192u
+/* How the reason begins if a move was aborted for the clocks. */
+#define MOVE_CLOCKS_APART "the cluster times of the two shards differ"
 
 struct mover;
 

@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/node/shards/move/send.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "cmd/lockstepd/node/shards/move/call.h"
@@ -91,10 +92,16 @@ static void time_replied_cb(const struct move_call *call, const struct reply_ele
     }
     const uint64_t then_ms = call->number, now_ms = replica_cluster_time(group_replica(group_of(sender)));
     const uint64_t target_ms = reply->kind == REPLY_INTEGER && reply->integer > 0 ? (uint64_t)reply->integer : 0;
-    if ((target_ms > now_ms + CLOCKS_APART_MS_MAX || target_ms + CLOCKS_APART_MS_MAX < then_ms) &&
-        !PLANT(PLANT_MOVE_CLOCKS_UNCHECKED)) {
-        fail(sender, arg_of("the cluster times of the two shards differ by more than 100 ms: check NTP, or retry in a "
-                            "minute if a leader has just changed"));
+    const uint64_t apart_ms = target_ms > now_ms ? target_ms - now_ms : target_ms < then_ms ? then_ms - target_ms : 0;
+    if (apart_ms > CLOCKS_APART_MS_MAX && !PLANT(PLANT_MOVE_CLOCKS_UNCHECKED)) {
+        /* Cluster time gains up to 20 ms per second on the wall clocks, and loses up to 10 ms. */
+        const uint64_t wait_s = (apart_ms - CLOCKS_APART_MS_MAX) / 20 + 1;
+        char why[MOVE_REASON_BYTES];
+        (void)snprintf(why, sizeof why,
+                       MOVE_CLOCKS_APART " by %" PRIu64 " ms, the limit is %u. If the wall clocks agree (check NTP), "
+                                         "that passes in %" PRIu64 " to %" PRIu64 " s",
+                       apart_ms, CLOCKS_APART_MS_MAX, wait_s, 2 * wait_s);
+        fail(sender, arg_of(why));
         return;
     }
     step_replied_cb(call, reply);

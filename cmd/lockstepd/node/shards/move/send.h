@@ -17,7 +17,7 @@
 
 enum move_step {
     MOVE_IDLE,
-    MOVE_EXPECTING, /* the target reserves memory */
+    MOVE_EXPECTING, /* the target checks that it has room */
     MOVE_WALKING,   /* keys and changes are sent */
     MOVE_FREEZING,  /* `freeze` is on its way into the log */
     MOVE_FLUSHING,  /* the last changes are sent */
