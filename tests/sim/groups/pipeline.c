@@ -121,3 +121,18 @@ void pipeline_require(const struct pipeline *p, unsigned i, const char *text)
                             text);
     }
 }
+
+void pipeline_ask(struct pipeline *p, struct node *process, bool is_routed, const char *line)
+{
+    pipeline_connect(p, process, is_routed);
+    pipeline_send(p, line);
+    pipeline_finish(p);
+}
+
+void pipeline_expect(struct node *process, const char *line, const char *reply)
+{
+    struct pipeline p;
+
+    pipeline_ask(&p, process, false, line);
+    pipeline_require(&p, 0, reply);
+}

@@ -34,4 +34,9 @@ void pipeline_finish(struct pipeline *pipeline);
 /* A violation unless reply `i` is `text`, or an error with that code. */
 void pipeline_require(const struct pipeline *pipeline, unsigned i, const char *text);
 
+/* One command on a connection of its own, from pipeline_connect to pipeline_finish. */
+void pipeline_ask(struct pipeline *pipeline, struct node *process, bool is_routed, const char *line);
+/* The same for a plain client, with pipeline_require. */
+void pipeline_expect(struct node *process, const char *line, const char *reply);
+
 #endif

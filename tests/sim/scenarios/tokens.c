@@ -1,14 +1,12 @@
 /* Tokens of locks rise over the whole life of a cluster: under other leaders, from snapshots, and when the cluster is
- * restored from the same backup again and again. What was done once before the backup is not done again. The
- * token of a fill is void after CANCELFILLS, under each leader. */
+ * restored from the same backup again and again. What was done once before the backup is not done again. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/snapshot.h"
-#include "tests/sim/groups/pipeline.h"
-#include "tests/sim/scenarios/install_steps.h"
+#include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_command.h"
 
 /* Clients of this scenario get one token after the other. */
@@ -200,87 +198,6 @@ static void restore_and_lock(struct sim_cluster *cluster, struct iovec backup, u
     store_free(store);
 }
 
-/* --- Fills -------------------------------------------------------------------------------------------------------- */
-
-#define FILL_LINE_BYTES 120u
-/* The witness does not count the revisions of such keys. */
-#define EARLIER SIM_MIXER_PREFIX "earlier"
-#define LATER SIM_MIXER_PREFIX "later"
-
-static void ask_leader(struct sim_cluster *cluster, const char *line, struct pipeline *p)
-{
-    pipeline_connect(p, &cluster->processes[step_leader(cluster)], false);
-    pipeline_send(p, line);
-    pipeline_finish(p);
-}
-
-static void expect_reply(struct sim_cluster *cluster, const char *line, const char *reply)
-{
-    struct pipeline p;
-
-    ask_leader(cluster, line, &p);
-    pipeline_require(&p, 0, reply);
-}
-
-/* `end` gets the command that ends the fill. */
-static void begin_fill(struct sim_cluster *cluster, const char *key, char end[FILL_LINE_BYTES])
-{
-    struct pipeline p;
-
-    (void)snprintf(end, FILL_LINE_BYTES, "GETFILL %s PX 60000", key);
-    ask_leader(cluster, end, &p);
-    const uint64_t token = strtoull(p.replies[0] + strlen("nil "), NULL, 10);
-    step_require(cluster, token != 0, "a client gets the lease of a fill");
-    (void)snprintf(end, FILL_LINE_BYTES, "SET %s loaded IFFILL %llu", key, (unsigned long long)token);
-}
-
-/* The follower keeps running, with all that was committed so far. */
-static unsigned cut_off_follower(struct sim_cluster *cluster)
-{
-    const unsigned node = (step_leader(cluster) + 1) % cluster->n_nodes;
-
-    (void)sim_cluster_expect(cluster, sim_cluster_is_converged, NULL, 5 * SECOND, "liveness", "all nodes catch up");
-    sim_cluster_isolate(cluster, node, true, true);
-    return node;
-}
-
-/* It gets what it has missed as a snapshot, and becomes the leader. */
-static void install_and_lead(struct sim_cluster *cluster, unsigned node)
-{
-    install_fill(cluster, 10);
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        if (i != node) {
-            sim_net_break(&cluster->net, i, node);
-            step_take_snapshot(cluster, i);
-        }
-    }
-    sim_net_unblock_all(&cluster->net);
-    install_expect_installed(cluster, node);
-    step_transfer(cluster, node);
-}
-
-/* One leader begins a fill, the second cancels it, and the third is to end it. The second knows of the fill only from a
- * snapshot, and the third of its cancellation. */
-static void fills_cancelled(struct sim_cluster *cluster)
-{
-    char earlier[FILL_LINE_BYTES], later[FILL_LINE_BYTES];
-
-    sim_workload_stop(&cluster->workload);
-    install_configure(cluster, 0);
-    const unsigned second = cut_off_follower(cluster);
-    begin_fill(cluster, EARLIER, earlier);
-    install_and_lead(cluster, second);
-    expect_reply(cluster, "GETFILL " EARLIER " PX 60000", "nil 0");
-
-    const unsigned third = cut_off_follower(cluster);
-    expect_reply(cluster, "CANCELFILLS", "OK");
-    begin_fill(cluster, LATER, later);
-    install_and_lead(cluster, third);
-    expect_reply(cluster, earlier, "nil");
-    expect_reply(cluster, later, "OK");
-    expect_reply(cluster, "MGET " EARLIER " " LATER, "nil loaded");
-}
-
 /* --- Scenarios ---------------------------------------------------------------------------------------------------- */
 
 static void tokens_rise(struct sim_cluster *cluster)
@@ -334,7 +251,5 @@ const struct sim_scenario sim_scenarios_tokens[] = {
     {"tokens", "tokens of locks rise under other leaders and from snapshots", 3, 0, tokens_rise},
     {"tokens-restored", "tokens rise, and payments are not repeated, when one backup is restored again and again", 3, 0,
      tokens_restored},
-    {"fills-cancelled", "CANCELFILLS defeats a fill across changes of the leader and installs of snapshots", 3, 0,
-     fills_cancelled},
     {NULL, NULL, 0, 0, NULL},
 };

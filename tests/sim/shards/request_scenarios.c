@@ -198,16 +198,6 @@ static void shards_late_copy(struct sim_cluster *first)
     shard_step_expect(s, SOURCE, "GET {m}count", "1");
 }
 
-static void expect_at(struct node *node, const char *line, const char *reply)
-{
-    struct pipeline p;
-
-    pipeline_connect(&p, node, false);
-    pipeline_send(&p, line);
-    pipeline_finish(&p);
-    pipeline_require(&p, 0, reply);
-}
-
 /* A third shard does not hear the leaders of a move. Its new leader tells everybody that the source has the slot. Then
  * its own client asks there, and only the refusal names the target. */
 static void shards_stale_map(struct sim_cluster *first)
@@ -227,9 +217,9 @@ static void shards_stale_map(struct sim_cluster *first)
     step_transfer(&s->clusters[stale], node->position);
     shard_step_run(s, 100 * MS);
     shard_step_require(s, shards_owner(node->shards, slot, NULL) == SOURCE, "the third shard has missed the move");
-    expect_at(shard_step_follower(s, SOURCE), "GET {m}key", "a");
-    expect_at(shard_step_follower(s, TARGET), "GET {m}key", "a");
-    expect_at(node, "GET {m}key", "a");
+    pipeline_expect(shard_step_follower(s, SOURCE), "GET {m}key", "a");
+    pipeline_expect(shard_step_follower(s, TARGET), "GET {m}key", "a");
+    pipeline_expect(node, "GET {m}key", "a");
 }
 
 /* Plain clients of both shards are blocked on a key whose slot moves. */

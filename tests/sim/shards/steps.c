@@ -44,9 +44,7 @@ void shard_step_cut(struct sharded *s, bool blocked)
 
 static void ask(struct sharded *s, unsigned shard, const char *line, struct pipeline *p)
 {
-    pipeline_connect(p, shard_step_leader(s, shard), true);
-    pipeline_send(p, line);
-    pipeline_finish(p);
+    pipeline_ask(p, shard_step_leader(s, shard), true, line);
     (void)snprintf(s->reply, sizeof s->reply, "%s", p->replies[0]);
     sim_world_log(&s->world, "shard %u replies to \"%s\": %s", shard, line, s->reply);
 }
