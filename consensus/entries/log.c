@@ -173,9 +173,9 @@ static bool is_new(const struct replica *r, const struct wal_entry *record)
 
 /* An entry that comes now was sent after this node's copy was last known to be current. While that is recent, entries
  * count as punctual: so a leader whose clock is too slow does not make them seem late. */
-static uint64_t earliest_stamp_us(const struct replica *r, uint64_t now_us)
+static uint64_t earliest_stamp_us(struct replica *r, uint64_t now_us)
 {
-    const uint64_t fresh_us = r->freshness.us;
+    const uint64_t fresh_us = replica_fresh_us(r);
 
     return fresh_us != 0 && fresh_us + replica_timeout_us(r) / 3 < now_us ? fresh_us : now_us;
 }
