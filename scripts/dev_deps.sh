@@ -9,7 +9,8 @@
 #
 # Lockstep needs libraft 0.22 or newer. If the distribution has only an older one, Debian's newer
 # source package is fetched with apt and built into ~/.cache/lockstep (LOCKSTEP_DEPS names another
-# directory). The group lint installs ruff there, with pip, and the group kafka a Kafka broker, with mvn.
+# directory). With pip, the group test installs redis-py there, and the group lint ruff. The group
+# kafka installs a Kafka broker, with mvn.
 
 # shellcheck source=/dev/null
 . "$ROOT/scripts/raft.sh"
@@ -86,6 +87,17 @@ deps_ruff() {
         die "installing ruff into $venv failed"
 }
 
+# Debian 12's package is four major versions old, and only Debian's own Python finds it.
+deps_redis_py() {
+    local requirements=$ROOT/tests/conformance/clients/redis-py/requirements.txt folder=$DEPS_ROOT/redis-py
+    cmp -s "$requirements" "$folder/requirements.txt" && return
+    say "installing with pip: redis-py"
+    rm -rf "$folder"
+    { python3 -m venv "$folder" && "$folder/bin/pip" install --quiet --disable-pip-version-check \
+        --target "$folder/site" -r "$requirements"; } || die "installing redis-py into $folder failed"
+    cp "$requirements" "$folder"
+}
+
 # Debian has no package of Kafka. The folder gets its name when it is complete.
 deps_kafka() {
     local pom=$ROOT/scripts/kafka.pom.xml folder
@@ -112,6 +124,7 @@ dev_deps() {
     install_packages "${packages[@]}"
     for group in "${groups[@]}"; do
         [ "$group" = raft ] && deps_raft
+        [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff
         [ "$group" = kafka ] && deps_kafka
     done

@@ -1,7 +1,9 @@
 """Clients that find the shards by themselves, on redirect-port: -MOVED, CLUSTER, and slots that move under them."""
 
 import json
+import os
 import socket
+import sys
 import threading
 
 from cluster import HOST, PATIENCE, Client, RespError, free_ports, release_ports, wait_for
@@ -303,8 +305,10 @@ def moves_lose_and_double_no_write_of_cluster_clients():
 
 @test
 def redis_py_follows_slots_that_move():
-    try:
-        from redis.cluster import RedisCluster
-    except ImportError:
-        raise Skip("redis-py is not installed") from None
+    site = os.path.join(os.environ.get("LOCKSTEP_DEPS") or os.path.expanduser("~/.cache/lockstep"), "redis-py", "site")
+    if not os.path.isdir(site):
+        raise Skip("redis-py is not installed: ./dev deps test")
+    sys.path.insert(0, site)
+    from redis.cluster import RedisCluster
+
     count_while_slots_move(lambda port: RedisCluster(host=HOST, port=port, socket_timeout=PATIENCE))
