@@ -19,5 +19,7 @@ bool store_library_next(const struct store *store, unsigned *cursor, struct stor
 bool store_library_find(const struct store *store, struct iovec name, struct store_library *library);
 /* Does the store have every library of this payload of FUNCTION DUMP? False also if the payload is malformed. */
 bool store_has_libraries(const struct store *store, struct iovec payload);
+/* Is this FUNCTION LOAD, DELETE, FLUSH or RESTORE? */
+bool store_changes_libraries(const struct iovec *argv, unsigned argc);
 
 #endif

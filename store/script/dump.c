@@ -103,3 +103,11 @@ bool store_has_libraries(const struct store *store, struct iovec payload)
     }
     return has;
 }
+
+bool store_changes_libraries(const struct iovec *argv, unsigned argc)
+{
+    static const char *const changes[] = {"load", "delete", "flush", "restore"};
+
+    return argc > 1 && arg_is(argv[0], "function") &&
+           arg_is_one_of(argv[1], changes, sizeof changes / sizeof changes[0]);
+}

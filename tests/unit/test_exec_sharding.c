@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "store/reply_record.h"
+#include "store/settings.h"
 #include "store/slots.h"
 #include "tests/unit/executor_log.h"
 #include "tests/unit/suite.h"
@@ -139,6 +140,23 @@ START_TEST(requests_wait_as_long_for_the_first_slots)
     turn();
     fake_commit(ex);
     assert_reply(set, "+OK");
+}
+END_TEST
+
+/* Its node took the cluster for one shard, and would confirm the change without asking the others. */
+START_TEST(a_change_for_all_shards_is_not_made_in_one)
+{
+    static const char *const lines[] = {STORE_USERS_COMMAND " ann 0 on",
+                                        STORE_SETTINGS_COMMAND " always name text value", "FUNCTION FLUSH"};
+
+    teardown();
+    setup();
+    call("lockstep.slots first");
+    struct test_request *change = submit(lines[_i]);
+    turn();
+    fake_commit(ex);
+    turn();
+    assert_reply(change, "-TRYAGAIN");
 }
 END_TEST
 
@@ -431,6 +449,7 @@ int main(void)
     tcase_add_test(source, keys_of_several_slots_are_refused);
     tcase_add_test(source, requests_wait_for_a_frozen_slot_through_two_elections);
     tcase_add_test(source, requests_wait_as_long_for_the_first_slots);
+    tcase_add_loop_test(source, a_change_for_all_shards_is_not_made_in_one, 0, 3);
     tcase_add_test(source, requests_do_not_wait_for_ever);
     tcase_add_test(source, a_slot_that_was_given_is_redirected_once_its_owner_is_known);
     tcase_add_test(source, nothing_follows_a_declined_request_until_the_owner_says_so);

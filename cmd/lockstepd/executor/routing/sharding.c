@@ -7,6 +7,8 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "consensus/plant.h"
 #include "store/arg.h"
+#include "store/libraries.h"
+#include "store/settings.h"
 #include "store/slots.h"
 
 /* All nodes of a shard log and apply a write. One of them executes a read. */
@@ -83,15 +85,25 @@ bool sharding_allow_read(const struct executor *ex, unsigned slot)
            (slot < KEY_SLOTS && store_slot_state(ex->config.store, slot) == STORE_SLOT_OPEN);
 }
 
+/* In a cluster with shards, sessions make such changes through session/shards/copies/. */
+static bool is_for_all_copies(const struct store_command *command, const struct store_request *in)
+{
+    return (command->flags & (COMMAND_INTERNAL | COMMAND_SCRIPT)) != 0 &&
+           (arg_is(in->argv[0], STORE_USERS_COMMAND) || arg_is(in->argv[0], STORE_SETTINGS_COMMAND) ||
+            store_changes_libraries(in->argv, in->argc));
+}
+
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *s, const struct store_request *in)
 {
-    for (unsigned i = 0; s->wants_all_shards && store_is_sharded(ex->config.store) && i < store_request_count(in);
-         i++) {
+    const bool is_client = !s->is_internal && !s->is_proxy;
+
+    for (unsigned i = 0; is_client && store_is_sharded(ex->config.store) && i < store_request_count(in); i++) {
         struct store_request one = store_request_at(in, i);
         const struct store_command *command =
             one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
-        if (command != NULL &&
-            (command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL | COMMAND_SCRIPT)) == COMMAND_ALL_KEYS) {
+        if (command != NULL && (is_for_all_copies(command, &one) ||
+                                (s->wants_all_shards && (command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL |
+                                                                           COMMAND_SCRIPT)) == COMMAND_ALL_KEYS))) {
             return true;
         }
     }

@@ -36,7 +36,8 @@ unsigned sharding_find_slot(const struct executor *ex, const struct store_reques
 unsigned sharding_slot_of(const struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* May a read with this result of sharding_find_slot be answered from the present state? */
 bool sharding_allow_read(const struct executor *ex, unsigned slot);
-/* Would this shard answer for all of them? See exec_session.wants_all_shards. */
+/* Would this shard answer for all of them? About all keys (exec_session.wants_all_shards), or with a change of users,
+ * options or functions. */
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *session, const struct store_request *in);
 /* A client has sent this request. */
 void sharding_count(const struct executor *ex, const struct store_request *input, unsigned slot);

@@ -7,16 +7,9 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/copies/copies.h"
 #include "cmd/lockstepd/session/shards/copies/change.h"
+#include "store/libraries.h"
 
 #define SHA_BYTES 40u
-
-static bool changes_functions(const struct iovec *argv, unsigned argc)
-{
-    static const char *const changes[] = {"load", "delete", "flush", "restore"};
-
-    return argc > 1 && arg_is(argv[0], "function") &&
-           arg_is_one_of(argv[1], changes, sizeof changes / sizeof changes[0]);
-}
 
 static bool is_for_all_caches(const struct session *s, const struct iovec *argv, unsigned argc)
 {
@@ -36,7 +29,7 @@ static bool kills_everywhere(const struct session *s, const struct iovec *argv, 
 /* SCRIPT LOAD in a transaction serves the EVALSHA after it. Other shards reply NOSCRIPT, which clients expect. */
 const char *copies_scripts_refusal(const struct session *s, const struct iovec *argv, unsigned argc)
 {
-    const bool is_refused = s->owner->is_sharded && (changes_functions(argv, argc) ||
+    const bool is_refused = s->owner->is_sharded && (store_changes_libraries(argv, argc) ||
                                                      (is_for_all_caches(s, argv, argc) && arg_is(argv[1], "flush")));
 
     return is_refused ? ERROR_ALL_SHARDS_ALONE : NULL;
@@ -281,7 +274,7 @@ bool copies_scripts_take(struct session *s, const struct client_request *r, stru
     if ((r->entry->row->flags & (COMMAND_SCRIPT | COMMAND_GUARD)) == 0) {
         return false;
     }
-    const bool is_function = changes_functions(r->argv, r->argc);
+    const bool is_function = store_changes_libraries(r->argv, r->argc);
     const char *error = guard_refusal(s, r);
     if (error == NULL && !is_function && !is_for_all_caches(s, r->argv, r->argc) &&
         !kills_everywhere(s, r->argv, r->argc)) {
