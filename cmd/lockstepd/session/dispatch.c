@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/groups/visit.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 
 /* --- To the executor ---------------------------------------------------------------------------------------------- */
@@ -241,20 +242,13 @@ static bool turn_down(struct session *s, const struct client_request *r, const c
     return error != NULL;
 }
 
-/* A node whose shard is not part of the cluster answers only what needs no data. True: the error is written. */
+/* True: the node's shard is not part of the cluster, and the error is written. */
 static bool refuses_outside(struct session *s, const struct client_request *r, struct resp_buffer *out)
 {
     const struct store_request request = {.command = r->entry->row, .argv = r->argv, .argc = r->argc};
-    const bool needs_data = r->entry->run == NULL || r->entry->row->keys[0].use != 0 ||
-                            (r->entry->row->flags & (COMMAND_PUBSUB | COMMAND_ALL_KEYS)) != 0;
+    const char *error = outside_refusal(s, r);
 
-    if (!s->owner->is_outside || !needs_data) {
-        return false;
-    }
-    /* After a restart, the entry that admitted the shard may be among those that are not applied yet. */
-    const bool is_sure = group_is_current(s->owner->first_group);
-    return redirect_refuses_outside(s, &request, out) ||
-           turn_down(s, r, is_sure ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN, out);
+    return error != NULL && (redirect_refuses_outside(s, &request, out) || turn_down(s, r, error, out));
 }
 
 /* Does the user lack the right? Then the error is written. Either way the audit log is told. */
@@ -377,6 +371,8 @@ static void route_slowly(struct session *s, const struct command_entry *entry, c
 
     if (valid &&
         ((s->remote == NULL && client_pause_takes(s, &request)) ||
+         (s->owner->is_outside && s->remote == NULL && request.refusal == NULL &&
+          distrust(s, entry, argv, argc) == NULL && !is_loading(s, entry, argv, argc) && outside_takes(s, &request)) ||
          ((session_forwards(s) || s->forward != NULL) && request.refusal == NULL && !forward_enter(s, &request)) ||
          (node_groups(s->owner->node) > 1 && s->remote == NULL && request.refusal == NULL &&
           !order_enter(s, &request)) ||

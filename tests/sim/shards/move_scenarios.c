@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/session/sessions.h"
 #include "store/migration.h"
 #include "tests/sim/shards/steps.h"
 
@@ -258,6 +260,34 @@ static void shards_late_change(struct sim_cluster *first)
     shard_step_expect(s, TARGET, "GET {m}key", "b");
 }
 
+static void limit_memory(struct sharded *s, unsigned shard, uint64_t bytes)
+{
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        executor_set_maxmemory(s->processes[shard * s->n_nodes + i].groups[0].executor, bytes, bytes / 4,
+                               STORE_NOEVICTION);
+    }
+}
+
+/* `expect` reserves nothing, so the target may run out of memory when it has some of the keys. */
+static void shards_target_full(struct sim_cluster *first)
+{
+    struct sharded *s = begin_with_key(first);
+
+    shard_step_expect(s, TARGET, "SET {t}key b", "OK");
+    shard_step_fill(s, 40);
+    (void)shard_step_begin_move(s, SOURCE);
+    (void)sharded_until(s, has_batches, NULL, "the target gets a batch");
+    limit_memory(s, TARGET, 1);
+    shard_step_settle(s, SOURCE);
+    const char *why = mover_stats(shard_step_leader(s, SOURCE)->sessions->movers[0])->aborted_why;
+    shard_step_require(s, strstr(why, "OOM ") != NULL, "the source says that the target is full");
+    shard_step_expect(s, SOURCE, "STRLEN {m}large0", "20000");
+    shard_step_expect(s, TARGET, "GET {t}key", "b");
+    limit_memory(s, TARGET, 0);
+    move_and_read(s, "a");
+    shard_step_expect(s, TARGET, "STRLEN {m}large39", "20000");
+}
+
 /* --- Clocks ------------------------------------------------------------------------------------------------------- */
 
 /* Cluster time follows the wall clocks at once only after a restart. */
@@ -299,6 +329,7 @@ const struct sim_scenario sim_scenarios_shard_moves[] = {
     {"shards-lost-change", "batches come in the wrong order, and the target lacks a change", 3, 3, shards_lost_change},
     {"shards-leftovers", "a move is expected while keys of an aborted one are left", 3, 3, shards_leftovers},
     {"shards-late-change", "keys change after the walk has passed them", 3, 3, shards_late_change},
+    {"shards-target-full", "the target runs out of memory between two batches", 3, 3, shards_target_full},
     {"shards-clock-behind", "the clock of the target is 70 ms behind", 3, 3, shards_clock_behind},
     {"shards-clock-ahead", "the clock of the target is 200 ms ahead, and no slot moves", 3, 3, shards_clock_ahead},
     {0},

@@ -303,6 +303,52 @@ static void shards_broken_relay(struct sim_cluster *first)
     shard_step_require(s, subscriber.n_replies == 2, "a subscriber who has missed a message is disconnected");
 }
 
+/* All nodes of the target restart. Its clients come before it has a leader, and so before it has applied its log. */
+static void shards_restarted(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct sim_cluster *cluster = &s->clusters[TARGET];
+    struct pipeline p[2];
+
+    shard_step_expect(s, SOURCE, "SET {s}key a", "OK");
+    shard_step_expect(s, TARGET, "SET {t}key b", "OK");
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        sim_node_crash(&cluster->nodes[i]);
+    }
+    sim_node_start(&cluster->nodes[0]);
+    shard_step_run(s, 200 * MS);
+    for (unsigned i = 0; i < 2; i++) {
+        pipeline_connect(&p[i], &s->processes[TARGET * s->n_nodes], i == 0);
+        pipeline_send(&p[i], "GET {t}key");
+        pipeline_send(&p[i], "GET {s}key");
+    }
+    shard_step_run(s, 100 * MS);
+    sim_cluster_start_all(cluster);
+    for (unsigned i = 0; i < 2; i++) {
+        pipeline_finish(&p[i]);
+        pipeline_require(&p[i], 0, "b");
+        pipeline_require(&p[i], 1, i == 0 ? "MOVED" : "a");
+    }
+}
+
+/* A cluster client subscribes at a follower of the new owner that is slow to apply the move. */
+static void shards_early_subscriber(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct node *follower = shard_step_follower(s, TARGET);
+    struct sim_node *node = follower->groups[0].node;
+    struct pipeline p;
+
+    node->config.slow_apply_ppm = 1000000;
+    node->config.slow_apply_us = 3 * SECOND;
+    (void)shard_step_begin_move(s, SOURCE);
+    shard_step_await(s, SOURCE, STORE_MOVE_GIVEN);
+    shard_step_run(s, 200 * MS);
+    node->config.slow_apply_us = 0;
+    pipeline_ask(&p, follower, true, "SSUBSCRIBE {m}news");
+    pipeline_require(&p, 0, "ssubscribe {m}news 1");
+}
+
 const struct sim_scenario sim_scenarios_shard_requests[] = {
     {"shards-old-reader", "a follower with a grant is slow to apply a move", 3, 3, shards_old_reader},
     {"shards-session-read", "a session reads at a follower of the old owner", 3, 3, shards_session_read},
@@ -314,5 +360,8 @@ const struct sim_scenario sim_scenarios_shard_requests[] = {
     {"shards-blocked", "blocked clients follow their key to another shard", 3, 3, shards_blocked},
     {"shards-broken-write", "a link between shards loses the reply to a write", 3, 3, shards_broken_write},
     {"shards-broken-relay", "a link between shards loses a message and an invalidation", 3, 3, shards_broken_relay},
+    {"shards-restarted", "requests wait at a further shard that has not applied its log", 3, 3, shards_restarted},
+    {"shards-early-subscriber", "SSUBSCRIBE waits at a lagging follower of the new owner", 3, 3,
+     shards_early_subscriber},
     {0},
 };

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/waiting/again.h"
 
 static bool is_elected(struct sessions *owner, uint64_t since_us)
@@ -20,8 +21,7 @@ static void describe(struct call *call, void (*write)(struct call *call, const s
 {
     static const struct again again = {.is_ready = is_elected, .ms_max = PRIMARY_WAIT_MS_MAX};
 
-    if (call->session->owner->is_outside) { /* it would claim all slots, and clients would believe it */
-        call_error(call, ERROR_OUTSIDE);
+    if (outside_stops(call)) { /* it would claim all slots, and clients would believe it */
         return;
     }
     if (!is_elected(call->session->owner, 0) && again_later(call, &again)) {

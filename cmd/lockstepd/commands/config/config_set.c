@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/copies/change.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/slow_calls.h"
 #include "store/arg.h"
 #include "store/settings.h"
@@ -391,8 +392,7 @@ static void set_shared(struct call *call, struct config_set *read)
 {
     struct config_set *set;
 
-    if (call->session->owner->is_outside) { /* its first copy of the cluster's options would undo the change */
-        call_error(call, ERROR_OUTSIDE);
+    if (outside_stops(call)) { /* its first copy of the cluster's options would undo the change */
         return;
     }
     if (call->in_exec) {

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/copies/change.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "store/arg.h"
 #include "store/settings.h"
 
@@ -125,8 +126,7 @@ static void replicate(struct call *call, const struct iovec *argv, unsigned argc
         call_error(call, ERROR_LOADING);
         return;
     }
-    if (call->session->owner->is_outside) { /* its first copy of the cluster's users would undo the change */
-        call_error(call, ERROR_OUTSIDE);
+    if (outside_stops(call)) { /* its first copy of the cluster's users would undo the change */
         return;
     }
     if (call->in_exec) {

@@ -473,7 +473,12 @@ static bool announce(struct call *call, enum subscription_kind kind)
     return true;
 }
 
-/* For SSUBSCRIBE of a cluster client. True: the error has been replied. */
+static bool is_fresh_since(struct sessions *owner, uint64_t since_us)
+{
+    return replica_fresh_us(group_replica(owner->first_group)) >= since_us;
+}
+
+/* For SSUBSCRIBE of a cluster client. True: it runs again later, or the error has been replied. */
 static bool is_of_other_shard(struct call *call)
 {
     const struct session *s = call->session;
@@ -489,7 +494,10 @@ static bool is_of_other_shard(struct call *call)
     if (!store_is_sharded(store) || is_here(store, slot)) {
         return false;
     }
-    if (!redirect_refuses_slot(s, slot, call->out)) { /* this node's copy lags, or the owner is not known */
+    /* If no other owner is known, this node's copy lacks the end of a move. */
+    const struct again again = {
+        .is_ready = is_fresh_since, .since_us = group_now_us(s->owner->first_group), .ms_max = CATCH_UP_MS_MAX};
+    if (!redirect_refuses_slot(s, slot, call->out) && !again_later(call, &again)) {
         call_error(call, ERROR_SLOT_MOVING);
     }
     return true;

@@ -1,0 +1,88 @@
+#include "cmd/lockstepd/session/shards/outside.h"
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/multi.h"
+#include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/redirect.h"
+#include "cmd/lockstepd/session/waiting/again.h"
+
+#define WAIT_ELECTIONS 10u
+#define WAIT_MS_MIN 2000u
+
+/* The sessions learn of an applied entry a little later than the shards. */
+static bool is_sure(const struct sessions *owner)
+{
+    return group_is_current(owner->first_group) && shards_is_outside(owner->shards);
+}
+
+/* A node that has seen its shard being removed needs no leader to know that. */
+static bool is_wait_over(struct sessions *owner, uint64_t unused)
+{
+    (void)unused;
+    return !owner->is_outside || is_sure(owner) || owner->redirects->way_back.port != 0 ||
+           executor_is_draining(owner->executor) ||
+           (!executor_has_leader(owner->executor) && !executor_awaits_leader(owner->executor));
+}
+
+static uint32_t wait_ms(const struct sessions *owner)
+{
+    const uint32_t ms = WAIT_ELECTIONS * replica_election_timeout_ms(group_replica(owner->first_group));
+
+    return ms > WAIT_MS_MIN ? ms : WAIT_MS_MIN;
+}
+
+static const char *error_of(const struct sessions *owner)
+{
+    return is_sure(owner) ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN;
+}
+
+static bool needs_data(const struct command_entry *entry)
+{
+    return entry->run == NULL || entry->row->keys[0].use != 0 ||
+           (entry->row->flags & (COMMAND_PUBSUB | COMMAND_ALL_KEYS)) != 0;
+}
+
+static bool is_ready_cb(const struct wait *wait)
+{
+    return is_wait_over(wait->session->owner, 0);
+}
+
+static void run_cb(struct wait *wait)
+{
+    if (is_ready_cb(wait)) {
+        dispatch_again(wait);
+    } else {
+        multi_abort(wait->session);
+        wait_fail(wait, ERROR_CLUSTERDOWN);
+    }
+}
+
+bool outside_takes(struct session *s, struct client_request *request)
+{
+    if (is_wait_over(s->owner, 0) || !needs_data(request->entry) || !dispatch_later(s, request, run_cb)) {
+        return false;
+    }
+    s->wait->is_ready = is_ready_cb;
+    s->wait->looks = true; /* the client is not blocked */
+    s->wait->deadline_ms = uv_now(s->owner->loop) + wait_ms(s->owner);
+    return true;
+}
+
+const char *outside_refusal(const struct session *s, const struct client_request *request)
+{
+    return s->owner->is_outside && needs_data(request->entry) ? error_of(s->owner) : NULL;
+}
+
+bool outside_stops(struct call *call)
+{
+    struct sessions *owner = call->session->owner;
+
+    if (!owner->is_outside) {
+        return false;
+    }
+    if (is_wait_over(owner, 0) ||
+        !again_later(call, &(struct again){.is_ready = is_wait_over, .ms_max = wait_ms(owner)})) {
+        call_error(call, "%s", error_of(owner));
+    }
+    return true;
+}
