@@ -264,8 +264,32 @@ START_TEST(a_link_with_too_much_to_send_ends_the_sent_before_the_unsent)
     executor_peer_state(ex, 2, false);
     turn();
     assert_reply(first, "-UNKNOWN");
+    mem_env_advance(mem, TIMEOUT_MS * 1000);
+    turn();
+    turn();
     assert_reply(second, "-TRYAGAIN");
     ck_assert_uint_lt(first->ended, second->ended);
+}
+END_TEST
+
+/* A link refuses frames as soon as it closes, and reports that later in the loop iteration. */
+START_TEST(what_a_closing_link_did_not_take_waits_for_the_next_leader)
+{
+    set_leader(2, 6);
+    struct test_request *set = submit("SET a 1");
+    link_up = false;
+    turn();
+    fake.unlinked = true;
+    executor_peer_state(ex, 2, false);
+    turn();
+    mem_env_advance(mem, 2 * TIMEOUT_MS * 1000);
+    turn();
+    ck_assert_uint_eq(set->ended, 0);
+    link_up = true;
+    fake.unlinked = false;
+    set_leader(3, 7);
+    turn();
+    assert_sent(n_frames - 1, 3, "SET a 1");
 }
 END_TEST
 
@@ -595,6 +619,7 @@ int main(void)
     tcase_add_test(tcase, a_refusal_of_its_own_is_the_client_s);
     tcase_add_test(tcase, a_link_with_too_much_to_send_ends_the_sent_before_the_unsent);
     tcase_add_test(tcase, what_a_lost_link_did_not_take_waits_for_the_next_leader);
+    tcase_add_test(tcase, what_a_closing_link_did_not_take_waits_for_the_next_leader);
     tcase_add_test(tcase, commands_go_on_when_the_link_to_the_leader_is_back);
     tcase_add_test(tcase, a_reply_to_a_later_request_waits_for_the_earlier);
     tcase_add_test(tcase, what_was_declined_ends_before_what_is_lost);

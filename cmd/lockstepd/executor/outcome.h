@@ -19,6 +19,7 @@ enum exec_outcome {
     /* Not executed, for a reason that passes: */
     EXEC_BEHIND,           /* earlier requests of the session are parked, or take another route */
     EXEC_NOT_LEADER,       /* the node that had the request does not lead any more, or the link to it broke */
+    EXEC_NOT_SENT,         /* the link to the leader has too much to send, or is just closing */
     EXEC_NO_LEADER,        /* none is known */
     EXEC_NOT_READY,        /* this node leads, but has not applied earlier terms, a change of users, or evictions */
     EXEC_LEVEL_UNKNOWN,    /* the feature level may be high enough, in entries that this node has not applied */

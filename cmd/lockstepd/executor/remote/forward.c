@@ -61,9 +61,9 @@ static void send_frame(struct executor *ex)
         return;
     }
     if (f->frame.failed || !wire_send_requests(ex->config.env, f->frame_peer, &f->route, f->frame_count, &f->frame)) {
-        /* If the link is down, the requests wait for the next leader. If it has too much to send, they end. */
+        /* If the link is down, the requests wait for the next leader. The notice of that may be still to come. */
         const enum exec_outcome outcome =
-            replica_is_linked(ex->replica, f->frame_peer) ? EXEC_REFUSED : EXEC_NOT_LEADER;
+            replica_is_linked(ex->replica, f->frame_peer) ? EXEC_NOT_SENT : EXEC_NOT_LEADER;
         report_from(ex, f->frame_plain, outcome);
         report_from(ex, f->frame_numbered, outcome);
     }

@@ -262,11 +262,12 @@ void route_request(struct executor *ex, struct exec_request *request, const stru
 
 /* --- Parked requests ---------------------------------------------------------------------------------------------- */
 
-/* The leader has declined the request, and would do so again: this node has learned nothing since. At its deadline the
- * request is sent once more, since a change may have come and gone. */
+/* The leader or its link has declined the request, and would do so again: this node has learned nothing since. At its
+ * deadline the request is sent once more, since a change may have come and gone. */
 static bool would_be_declined(const struct executor *ex, const struct exec_request *request)
 {
-    return (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES) &&
+    return (request->outcome == EXEC_STALE_USER || request->outcome == EXEC_OTHER_PREFIXES ||
+            request->outcome == EXEC_NOT_SENT) &&
            request->session->away == 0 &&
            !is_other_route(ex, request->session, route_of(ex, request, route_leader(ex))) &&
            exec_now_us(ex) < request->patience_us;
