@@ -26,7 +26,7 @@
 #define N_CLASSES (N_FINE + 6 * 32)
 /* Discarded regions that memory_keep_region keeps. */
 #define KEPT_REGIONS 4u
-/* Free pages that keep their memory, so that a class at a page boundary doesn't fault it in and out. */
+/* Free pages whose memory memory_step leaves, so that a class at a page boundary doesn't fault it in and out. */
 #define WARM_PAGES_MAX 16u
 
 /* A class is sparse when its free blocks are more than this part of those in use, and more than a page or two. Slots
@@ -62,7 +62,7 @@ struct class
 struct region {
     struct link link;    /* first: a link is its region */
     uint64_t free_pages; /* bit mask */
-    uint64_t warm_pages; /* free pages that keep their memory */
+    uint64_t warm_pages; /* free pages that still have their memory */
     struct page pages[REGION_PAGES];
 };
 static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
@@ -83,7 +83,8 @@ struct memory {
     uint32_t victim_next; /* the first block not looked at */
     uint32_t moves_owed;
     uint64_t victim_free[PAGE_BYTES / FINE_MIN / 64];
-    struct link open; /* regions with a free page */
+    struct link warm; /* regions with a warm page */
+    struct link open; /* other regions with a free page */
     struct link full; /* regions without */
     struct link dead; /* discarded regions: for reuse, or to be given back */
     struct spans spans;
@@ -103,6 +104,7 @@ struct memory *memory_new(void)
     if (memory == NULL) {
         memory_exhausted(sizeof *memory);
     }
+    list_init(&memory->warm);
     list_init(&memory->open);
     list_init(&memory->full);
     list_init(&memory->dead);
@@ -210,6 +212,16 @@ static void region_open(struct memory *memory)
     memory->n_regions++;
 }
 
+/* Its free or warm pages have changed. */
+static void region_relist(struct memory *memory, struct region *region)
+{
+    list_remove(&region->link);
+    list_add(region->warm_pages != 0   ? &memory->warm
+             : region->free_pages != 0 ? &memory->open
+                                       : &memory->full,
+             &region->link);
+}
+
 static struct region *region_of(const void *block)
 {
     return (struct region *)((uintptr_t)block & ~(uintptr_t)(REGION_BYTES - 1));
@@ -260,21 +272,18 @@ static void page_unlist(struct memory *memory, struct page *page)
 
 static struct page *page_take(struct memory *memory, unsigned class)
 {
-    if (list_empty(&memory->open)) {
+    const bool warm = !list_empty(&memory->warm);
+    if (!warm && list_empty(&memory->open)) {
         region_open(memory);
     }
-    struct region *region = (struct region *)memory->open.next;
+    struct region *region = (struct region *)(warm ? memory->warm.next : memory->open.next);
     assert(region->free_pages != 0);
-    const bool warm = region->warm_pages != 0;
     unsigned i = (unsigned)__builtin_ctzll(warm ? region->warm_pages : region->free_pages);
     region->free_pages &= ~((uint64_t)1 << i);
     region->warm_pages &= ~((uint64_t)1 << i);
     memory->n_free_pages--;
     memory->n_warm_pages -= warm ? 1 : 0;
-    if (region->free_pages == 0) {
-        list_remove(&region->link);
-        list_add(&memory->full, &region->link);
-    }
+    region_relist(memory, region);
     struct page *page = &region->pages[i];
     assert(page->used == 0);
     assert(!page->listed);
@@ -295,26 +304,34 @@ static void page_give(struct memory *memory, struct page *page)
         page_unlist(memory, page);
     }
     memory->classes[page->class].pages--;
-    if (region->free_pages == 0) {
-        list_remove(&region->link);
-        list_add(&memory->open, &region->link);
-    }
     region->free_pages |= (uint64_t)1 << i;
+    region->warm_pages |= (uint64_t)1 << i;
     memory->n_free_pages++;
-    if (memory->n_warm_pages < WARM_PAGES_MAX) {
-        region->warm_pages |= (uint64_t)1 << i;
-        memory->n_warm_pages++;
-    } else {
-        const size_t kept = i == 0 ? HEAD_BYTES : 0;
-        /* Failure only means that the memory stays. */
-        (void)madvise(page_address(page) + kept, PAGE_BYTES - kept, MADV_DONTNEED);
-    }
+    memory->n_warm_pages++;
+    region_relist(memory, region);
     if (region->free_pages == UINT64_MAX && memory->n_free_pages > REGION_PAGES + WARM_PAGES_MAX) {
         memory->n_free_pages -= REGION_PAGES;
         memory->n_warm_pages -= (unsigned)__builtin_popcountll(region->warm_pages);
         memory->n_regions--;
         list_remove(&region->link);
         list_add(&memory->dead, &region->link);
+    }
+}
+
+/* Gives back the memory of a warm page. Not done as the page becomes free: when keys are removed in random order, each
+ * of the last thousands frees one. */
+static void page_purge(struct memory *memory)
+{
+    assert(!list_empty(&memory->warm));
+    struct region *region = (struct region *)memory->warm.prev;
+    const unsigned i = (unsigned)__builtin_ctzll(region->warm_pages);
+    const size_t kept = i == 0 ? HEAD_BYTES : 0;
+    /* Failure only means that the memory stays. */
+    (void)madvise(page_address(&region->pages[i]) + kept, PAGE_BYTES - kept, MADV_DONTNEED);
+    region->warm_pages &= ~((uint64_t)1 << i);
+    memory->n_warm_pages--;
+    if (region->warm_pages == 0) {
+        region_relist(memory, region);
     }
 }
 
@@ -577,6 +594,7 @@ static void forget_live(struct memory *memory)
 
 void memory_discard(struct memory *memory)
 {
+    list_join(&memory->dead, &memory->warm);
     list_join(&memory->dead, &memory->open);
     list_join(&memory->dead, &memory->full);
     list_join(&memory->dead_large, &memory->large);
@@ -596,6 +614,7 @@ struct memory *memory_detach(struct memory *memory)
     detached->n_free_pages = memory->n_free_pages;
     detached->n_warm_pages = memory->n_warm_pages;
     detached->large_bytes = memory->large_bytes;
+    list_join(&detached->warm, &memory->warm);
     list_join(&detached->open, &memory->open);
     list_join(&detached->full, &memory->full);
     list_join(&detached->large, &memory->large);
@@ -654,6 +673,9 @@ bool memory_step(struct memory *memory, size_t bytes)
             given = given < memory->shrinking_bytes ? given : memory->shrinking_bytes;
             memory->shrinking_bytes -= given;
             unmap(memory->shrinking + memory->shrinking_bytes, given);
+        } else if (memory->n_warm_pages > WARM_PAGES_MAX) {
+            page_purge(memory);
+            given = PAGE_BYTES;
         } else if (memory->keeps_region || (given = spans_purge(&memory->spans)) == 0) {
             return false;
         }

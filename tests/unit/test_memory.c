@@ -195,6 +195,37 @@ static size_t resident_bytes(uint8_t *const *at, size_t n, size_t size)
     return bytes;
 }
 
+/* Some blocks stay, so that no region becomes free as a whole. */
+START_TEST(free_pages_go_back_to_the_system_in_steps)
+{
+    enum { SIZE = 1024, N = 16000, EVERY = 2000, STEP = 256 * 1024, KEPT = 2 * 1024 * 1024 };
+    struct blocks *blocks = blocks_new();
+    uint8_t **at = calloc(N, sizeof *at);
+
+    for (size_t i = 0; i < N; i++) {
+        take(blocks, i, SIZE);
+        at[i] = blocks->blocks[i].at;
+    }
+    const size_t full = resident_bytes(at, N, SIZE);
+    for (size_t i = 0; i < N; i++) {
+        if (i % EVERY != 0) {
+            give(blocks, i);
+        }
+    }
+    ck_assert_uint_eq(resident_bytes(at, N, SIZE), full);
+    ck_assert(memory_step(blocks->memory, STEP));
+    ck_assert_uint_ge(resident_bytes(at, N, SIZE), full - STEP);
+    while (memory_step(blocks->memory, STEP)) {
+    }
+    ck_assert_uint_le(resident_bytes(at, N, SIZE), KEPT);
+    for (size_t i = 0; i < N; i += EVERY) {
+        give(blocks, i); /* checks that it has kept its bytes */
+    }
+    free(at);
+    blocks_free(blocks);
+}
+END_TEST
+
 START_TEST(free_blocks_between_used_ones_go_back_to_the_system)
 {
     static const size_t sizes[] = {4097, 5000, 70000, 262144};
@@ -290,6 +321,7 @@ int main(void)
     tcase_add_test(tests, memory_stays_dense_when_most_blocks_of_a_size_go);
     tcase_add_test(tests, pages_of_one_size_serve_another_when_empty);
     tcase_add_test(tests, large_blocks_are_given_back_in_pieces);
+    tcase_add_test(tests, free_pages_go_back_to_the_system_in_steps);
     tcase_add_loop_test(tests, free_blocks_between_used_ones_go_back_to_the_system, 0, 4);
     tcase_add_test(tests, medium_blocks_keep_their_bytes_through_random_use_and_a_detach);
     tcase_add_test(tests, discarded_memory_is_reused_or_given_back);
