@@ -57,7 +57,8 @@ bool arg_is(struct iovec arg, const char *word)
 {
     const unsigned char *bytes = arg.iov_base;
     size_t i = 0;
-    while (i < arg.iov_len && word[i] != '\0' && lower(bytes[i]) == lower((unsigned char)word[i])) {
+    while (i < arg.iov_len && word[i] != '\0' &&
+           (bytes[i] == (unsigned char)word[i] || lower(bytes[i]) == lower((unsigned char)word[i]))) {
         i++; /* most words that a command tries differ in their first letter */
     }
     return i == arg.iov_len && word[i] == '\0';

@@ -22,14 +22,17 @@ static bool change_existing(struct store_call *call, struct value_change *stream
 
 /* --- XADD --------------------------------------------------------------------------------------------------------- */
 
+/* No option begins as an id does. */
+static bool may_be_option(struct iovec word)
+{
+    return word.iov_len > 0 && *(const char *)word.iov_base > '9';
+}
+
 struct stream_addition_layout stream_addition_layout(const struct iovec *argv, unsigned argc)
 {
     struct stream_addition_layout layout = {.id = 2};
-    for (; layout.id + 2 < argc; layout.id++) {
+    for (; layout.id + 2 < argc && may_be_option(argv[layout.id]); layout.id++) {
         const struct iovec word = argv[layout.id], next = argv[layout.id + 1];
-        if (word.iov_len == 0 || *(const char *)word.iov_base <= '9') {
-            break; /* no option begins as an id does */
-        }
         if (arg_is(word, "IDMP") || arg_is(word, "IDMPAUTO")) {
             layout.idmp = layout.id;
             layout.id += arg_is(word, "IDMP") ? 2 : 1;
@@ -115,7 +118,10 @@ static bool parse_producer(struct store_call *call, unsigned *at, struct stream_
 static bool parse_option(struct store_call *call, unsigned *at, struct addition *new, bool *known)
 {
     const struct iovec word = call->argv[*at];
-    *known = true;
+    *known = may_be_option(word);
+    if (!*known) {
+        return true;
+    }
     if (arg_is(word, "NOMKSTREAM")) {
         new->only_if_it_exists = true;
         return true;

@@ -258,11 +258,17 @@ const struct value_type value_stream = {.type = KEYSPACE_STREAM,
 
 /* --- The head ----------------------------------------------------------------------------------------------------- */
 
+/* It is the first element, so it needs no search. */
+static bool head_find(const struct value *stream, struct place *place)
+{
+    return stream->count > 0 && value_at(stream, 0, place) && stream_is_in(place, STREAM_HEAD, 0);
+}
+
 void stream_head_read(const struct value *stream, struct stream_head *head)
 {
     struct place place;
     *head = (struct stream_head){0};
-    if (stream->count > 0 && stream_first(stream, STREAM_HEAD, 0, &place)) {
+    if (head_find(stream, &place)) {
         const uint8_t *at = (const uint8_t *)place.element.iov_base + 1;
         *head = (struct stream_head){stream_id_read(at), stream_id_read(at + STREAM_ID_BYTES),
                                      stream_number_read(at + 2 * STREAM_ID_BYTES, 8),
@@ -272,10 +278,14 @@ void stream_head_read(const struct value *stream, struct stream_head *head)
 
 void stream_head_write(struct value_change *stream, const struct stream_head *head)
 {
+    struct place place;
     uint8_t bytes[HEAD_BYTES] = {STREAM_HEAD};
     uint8_t *to = stream_id_write(stream_id_write(bytes + 1, head->last), head->deleted);
     (void)stream_number_write(stream_number_write(to, head->added, 8), head->numbers, STREAM_NUMBER_BYTES);
-    stream_put(stream, bytes, sizeof bytes, (struct iovec){0});
+    if (!head_find(&stream->value, &place) ||
+        !value_overwrite(stream, &place, (struct iovec){bytes + 1, sizeof bytes - 1})) {
+        stream_put(stream, bytes, sizeof bytes, (struct iovec){0});
+    }
 }
 
 /* --- Entries ------------------------------------------------------------------------------------------------------ */
