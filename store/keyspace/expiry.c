@@ -38,9 +38,12 @@ static unsigned expire_some(struct store *store, uint64_t max)
             break;
         }
         keys[n] = first->key;
-        deadlines_remove(&store->deadlines, key_place_get(keys[n]));
+        deadlines_remove_first(&store->deadlines);
     }
     keyspace_expire(store, keys, n);
+    if (n == KEYSPACE_EXPIRE_MAX) {
+        deadlines_prefetch(&store->deadlines);
+    }
     return n;
 }
 

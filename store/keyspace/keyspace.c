@@ -306,14 +306,17 @@ void keyspace_evict(struct store *store, struct key *key)
 
 void keyspace_expire(struct store *store, struct key *const *keys, unsigned n)
 {
-    uint64_t hashes[KEYSPACE_EXPIRE_MAX];
+    uint64_t hashes[KEYSPACE_EXPIRE_MAX] = {0};
     assert(n <= KEYSPACE_EXPIRE_MAX);
     for (unsigned i = 0; i < n; i++) {
         hashes[i] = keyspace_hash(store, key_name(keys[i]));
         removals_prefetch(&store->removals, store->selected, key_name(keys[i]));
+        __builtin_prefetch((const char *)keys[i] + 64);
+        __builtin_prefetch((const char *)keys[i] + 128);
     }
+    table_prefetch_slots(&store->table, hashes, n);
     for (unsigned i = 0; i < n; i++) { /* side by side, so that their cache misses overlap */
-        table_prefetch_slots(&store->table, hashes[i]);
+        memory_prefetch(keys[i]);
     }
     for (unsigned i = 0; i < n; i++) {
         struct mutation m;

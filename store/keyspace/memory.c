@@ -580,6 +580,11 @@ void memory_release(struct memory *memory, enum memory_kind kind, void *block, s
     }
 }
 
+void memory_prefetch(const void *block)
+{
+    __builtin_prefetch(&region_of(block)->pages[(uintptr_t)block % REGION_BYTES / PAGE_BYTES].used, 1);
+}
+
 /* To be called when the live blocks went elsewhere. */
 static void forget_live(struct memory *memory)
 {

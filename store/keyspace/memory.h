@@ -29,6 +29,8 @@ void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
 /* `kind` and `size` as given to memory_alloc, or any size of equal memory_usable. Any size costs the same here: the
  * rest is memory_step's. */
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size);
+/* Fetch ahead what memory_release will touch, if this is a small block. Harmless for any other. */
+void memory_prefetch(const void *block);
 /* Bytes that a block of `size` really holds. Depends on `size` alone. */
 size_t memory_usable(size_t size);
 

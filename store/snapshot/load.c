@@ -354,7 +354,7 @@ static bool key_add(struct store_loader *loader, struct key *key, const struct s
     slot->hash = table_hash(&store->table, name.iov_base, name.iov_len);
     slot->digest = digest;
     slot->database = record->database;
-    table_prefetch_slots(&store->table, slot->hash);
+    table_prefetch_slots(&store->table, &slot->hash, 1);
     loader->n_keys++;
     if (loader->n_ahead < AHEAD) {
         loader->n_ahead++;

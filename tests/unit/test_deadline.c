@@ -40,9 +40,9 @@ static void teardown(void)
 /* Names differ in length, begin with each other, and have the bytes 0 and 255. Some share a long beginning. */
 static struct key *key_new(void)
 {
-    static const unsigned shared[] = {0, 0, 0, 5, 13, 300};
-    uint8_t name[400];
-    size_t len = shared[below(6)];
+    static const unsigned shared[] = {0, 0, 0, 5, 13, 300, 760, 800};
+    uint8_t name[900];
+    size_t len = shared[below(8)];
     memset(name, 'p', len);
     for (unsigned rest = n_names++; rest > 0; rest = (rest - 1) / 3) {
         name[len++] = (uint8_t) "\0a\xff"[(rest - 1) % 3];
@@ -101,8 +101,14 @@ static void take(unsigned i)
 {
     const uint32_t place = key_place_get(model[i].key);
     ck_assert(deadlines_at(&queue, place) == model[i].key);
-    key_drop(model[i].key);
-    deadlines_remove(&queue, place);
+    if (deadlines_first(&queue)->key == model[i].key && below(4) > 0) {
+        deadlines_remove_first(&queue);
+        key_drop(model[i].key);
+        deadlines_prefetch(&queue);
+    } else {
+        key_drop(model[i].key);
+        deadlines_remove(&queue, place);
+    }
     model[i] = model[--n_model];
 }
 
@@ -180,14 +186,22 @@ START_TEST(many_keys_leave_in_order_and_give_their_memory_back)
     while (n_model < KEYS_MAX) {
         add(below(3));
     }
-    ck_assert_uint_lt(deadlines_bytes(&queue), KEYS_MAX * 18);
+    ck_assert_uint_lt(deadlines_bytes(&queue), KEYS_MAX * 20);
+    for (unsigned i = 0; i < KEYS_MAX / 4; i++) { /* a wrong margin shows only when its winner leaves */
+        change(below(n_model), below(3));
+        take(below(n_model));
+        add(below(3));
+    }
     check_due(UINT64_MAX, UINT32_MAX);
     qsort(model, n_model, sizeof *model, compare_reversed);
     while (n_model > 0) {
         struct key *key = model[--n_model].key;
         wrong += deadlines_first(&queue)->key != key;
-        deadlines_remove(&queue, key_place_get(key));
+        deadlines_remove_first(&queue);
         free(key);
+        if (n_model % DEADLINE_PREFETCH == 0) {
+            deadlines_prefetch(&queue);
+        }
     }
     ck_assert_uint_eq(wrong, 0);
     ck_assert_uint_lt(deadlines_bytes(&queue), KEYS_MAX / 3);

@@ -2,7 +2,11 @@
  * it. A change replays the matches on one path to the root, and as a rule only the first two.
  *
  * A heap is several times slower when millions of keys expire. It moves a key at every level, and learns its path one
- * cache miss at a time. Here keys stay in their places, and all rivals on the path can be fetched at once.
+ * cache miss at a time. Here keys stay in their places.
+ *
+ * Equal deadlines are ordered by name, and reading a name is a cache miss. So each match keeps its *margin*: where the
+ * loser first differs from the winner, and what it has there (offset-value coding; Conner, 1977). When a key leaves,
+ * the margins by which it won tell the order of its rivals. Only equal margins need the keys.
  *
  * The tree is cut into groups of 64 seats, so that it grows without copying. The seats of tier 0 are the places of the
  * keys. Seat i of a higher tier holds a copy of the winner of group i of the tier below. The top tier has one group. */
@@ -20,10 +24,26 @@
 
 static_assert(DEADLINE_TIERS_MAX * SEAT_BITS >= 32, "the tiers have a seat for every place");
 
+/* A margin grows with the loser. Names are cut into units, and padded with zeros. If they first differ in unit i, the
+ * margin is UNITS - 1 - i, followed by the bits of the loser's unit. If they agree in the first UNITS, it is 0.
+ * For keys a <= b <= c, the margin of a and c is the larger of the margins of a and b, and of b and c. */
+#define UNIT_BYTES 3u
+#define UNITS 255u
+#define MARGIN_LATER (UNITS << 8 * UNIT_BYTES) /* the loser has a later deadline, or is vacant */
+#define MARGIN_UNKNOWN UINT32_MAX
+
+/* A deadline in 14 bytes: addresses have 48 bits. */
+struct seat {
+    uint64_t at_ms;
+    uint32_t key_low;
+    uint16_t key_high;
+} __attribute__((packed));
+
 /* Node 1 is the root, the children of node i are 2i and 2i + 1, and node SEATS + s is seat s. */
 struct deadline_group {
     uint8_t winners[SEATS]; /* the seat of each inner node's winner */
-    struct deadline seats[SEATS];
+    uint32_t margins[SEATS];
+    struct seat seats[SEATS];
 };
 
 static inline struct deadline_group *group_of(const struct deadlines *deadlines, unsigned tier, uint32_t i)
@@ -31,9 +51,27 @@ static inline struct deadline_group *group_of(const struct deadlines *deadlines,
     return deadlines->tiers[tier].groups[i / SEATS];
 }
 
-static inline struct deadline *seat_at(const struct deadlines *deadlines, unsigned tier, uint32_t i)
+static inline struct key *seat_key(const struct seat *seat)
 {
-    return &group_of(deadlines, tier, i)->seats[i % SEATS];
+    return (struct key *)(uintptr_t)((uint64_t)seat->key_high << 32 | seat->key_low);
+}
+
+static inline struct deadline seat_get(const struct deadline_group *group, unsigned i)
+{
+    return (struct deadline){.at_ms = group->seats[i].at_ms, .key = seat_key(&group->seats[i])};
+}
+
+static inline void seat_set(struct deadline_group *group, unsigned i, struct deadline deadline)
+{
+    const uint64_t address = (uintptr_t)deadline.key;
+    assert(address >> 48 == 0);
+    group->seats[i] =
+        (struct seat){.at_ms = deadline.at_ms, .key_low = (uint32_t)address, .key_high = (uint16_t)(address >> 32)};
+}
+
+static inline struct deadline seat_at(const struct deadlines *deadlines, unsigned tier, uint32_t i)
+{
+    return seat_get(group_of(deadlines, tier, i), i % SEATS);
 }
 
 static inline unsigned winner_of(const struct deadline_group *group, unsigned node)
@@ -43,60 +81,227 @@ static inline unsigned winner_of(const struct deadline_group *group, unsigned no
 
 /* --- Matches ------------------------------------------------------------------------------------------------------ */
 
-static inline bool sooner(const struct deadline *a, const struct deadline *b)
+struct match {
+    bool is_lost; /* by the first of the two */
+    uint32_t margin;
+};
+
+static inline unsigned name_byte(const struct key_view *view, size_t i)
 {
-    if (a->at_ms != b->at_ms || a->key == NULL || b->key == NULL) {
-        return a->at_ms < b->at_ms;
-    }
-    struct key_view x;
-    struct key_view y;
-    key_view(a->key, &x);
-    key_view(b->key, &y);
-    int order = memcmp(x.name, y.name, x.name_len < y.name_len ? x.name_len : y.name_len);
-    return order != 0 ? order < 0 : x.name_len < y.name_len;
+    return i < view->name_len ? view->name[i] : 0;
 }
 
-/* A seat has changed. False: the winner of the group has not. */
-static inline bool group_replay(struct deadline_group *group, unsigned seat)
+static struct match names_play(const struct key *a, const struct key *b)
+{
+    struct key_view x;
+    struct key_view y;
+    key_view(a, &x);
+    key_view(b, &y);
+    const size_t shorter = x.name_len < y.name_len ? x.name_len : y.name_len;
+    const size_t longer = x.name_len + y.name_len - shorter;
+    size_t i = 0;
+    while (i + 8 <= shorter && memcmp(x.name + i, y.name + i, 8) == 0) {
+        i += 8;
+    }
+    while (i < longer && name_byte(&x, i) == name_byte(&y, i)) {
+        i++;
+    }
+    struct match match = {.is_lost = i < longer ? name_byte(&x, i) > name_byte(&y, i) : x.name_len > y.name_len};
+    const size_t unit = i / UNIT_BYTES;
+    if (i < longer && unit < UNITS) {
+        match.margin = UNITS - 1 - (uint32_t)unit;
+        for (i = unit * UNIT_BYTES; i < (unit + 1) * UNIT_BYTES; i++) {
+            match.margin = match.margin << 8 | name_byte(match.is_lost ? &x : &y, i);
+        }
+    }
+    return match;
+}
+
+static inline struct match play(struct deadline a, struct deadline b)
+{
+    if (a.at_ms != b.at_ms || a.key == NULL) {
+        return (struct match){.is_lost = a.at_ms > b.at_ms, .margin = MARGIN_LATER};
+    }
+    return names_play(a.key, b.key);
+}
+
+/* A seat has changed. `*behind` is the margin by which its new key would lose to the old one, or MARGIN_UNKNOWN. It
+ * becomes the same for the group's new and old winner. False: the winner of the group has not changed. */
+static inline bool group_replay(struct deadline_group *group, unsigned seat, uint32_t *behind)
 {
     unsigned winner = seat;
+    uint32_t ours = *behind;
     for (unsigned node = SEATS + seat; node > 1; node /= 2) {
         const unsigned rival = winner_of(group, node ^ 1);
-        winner = sooner(&group->seats[rival], &group->seats[winner]) ? rival : winner;
-        if (winner == group->winners[node / 2] && winner != seat) {
+        const bool rival_had_won = rival == group->winners[node / 2];
+        const uint32_t old = group->margins[node / 2];
+        struct match match = {.is_lost = rival_had_won || ours > old, .margin = ours > old ? ours : old};
+        if (ours == MARGIN_UNKNOWN || (ours == old && !rival_had_won)) {
+            match = play(seat_get(group, winner), seat_get(group, rival));
+        }
+        group->margins[node / 2] = match.margin;
+        if (rival_had_won && match.is_lost) {
             return false;
         }
+        winner = match.is_lost ? rival : winner;
+        ours = match.is_lost ? old : ours;
         group->winners[node / 2] = (uint8_t)winner;
     }
+    *behind = ours;
     return true;
 }
 
-/* Never reads the key that had the place: each of its copies is overwritten before that seat plays. */
-static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadline)
+/* `behind` is as for group_replay. Never reads the key that had the place: each of its copies is overwritten before
+ * that seat plays. */
+static void put(struct deadlines *deadlines, uint32_t i, struct deadline deadline, uint32_t behind)
 {
     for (unsigned tier = 0; tier < deadlines->n_tiers; tier++, i /= SEATS) {
         struct deadline_group *group = group_of(deadlines, tier, i);
-        group->seats[i % SEATS] = deadline;
-        if (!group_replay(group, i % SEATS)) {
+        seat_set(group, i % SEATS, deadline);
+        if (!group_replay(group, i % SEATS, &behind)) {
             return;
         }
-        deadline = group->seats[group->winners[1]];
+        deadline = seat_get(group, group->winners[1]);
     }
     deadlines->first = deadline;
 }
 
-/* The soonest key is about to leave its place, so every match on its path is replayed. Ties need the names. Inlined,
- * because GCC drops calls of a function that only prefetches. */
-__attribute__((always_inline)) static inline void prefetch_rivals(const struct deadlines *deadlines, uint32_t i)
+/* --- Fetching ahead ----------------------------------------------------------------------------------------------- */
+
+/* The tiers from this one up are small enough to stay in the caches. */
+#define TIER_CACHED 2u
+/* For each key that leaves: itself, the one that fills its place, and those of a tie or two. */
+#define PREFETCH_KEYS_MAX (6 * DEADLINE_PREFETCH)
+/* In a key's block: about where names begin to differ. */
+#define PREFETCH_NAME_AT 40u
+
+struct subtree {
+    uint32_t margin; /* by which its winner is behind the soonest key */
+    uint32_t group;
+    uint16_t tier, node;
+};
+
+/* The subtrees whose winners leave next, in that order as far as their margins tell. */
+struct forecast {
+    struct subtree next[DEADLINE_PREFETCH];
+    unsigned n;
+};
+
+static inline void forecast_offer(struct forecast *forecast, struct subtree subtree)
 {
-    const struct deadline *first = &deadlines->first;
-    for (unsigned tier = 0; tier + 1 < deadlines->n_tiers; tier++, i /= SEATS) {
+    unsigned k = forecast->n;
+    if (k == DEADLINE_PREFETCH && subtree.margin >= forecast->next[--k].margin) {
+        return;
+    }
+    forecast->n = k + 1;
+    for (; forecast->next[k - 1].margin > subtree.margin; k--) {
+        forecast->next[k] = forecast->next[k - 1];
+    }
+    forecast->next[k] = subtree;
+}
+
+/* The seats in TIER_CACHED of keys that leave next. Returns how many. */
+static unsigned forecast_seats(const struct deadlines *deadlines, uint32_t seats[DEADLINE_PREFETCH])
+{
+    struct forecast forecast = {.next = {{.tier = (uint16_t)(deadlines->n_tiers - 1), .node = 1}}, .n = 1};
+    for (unsigned k = 0; k < forecast.n; k++) {
+        const struct subtree from = forecast.next[k];
+        seats[k] = from.group;
+        for (unsigned tier = from.tier, top = from.node; tier >= TIER_CACHED; tier--, top = 1) {
+            const struct deadline_group *group = deadlines->tiers[tier].groups[seats[k]];
+            const unsigned seat = winner_of(group, top);
+            for (unsigned node = SEATS + seat; node > top; node /= 2) {
+                const uint32_t margin = group->margins[node / 2];
+                if (margin != MARGIN_LATER) {
+                    forecast_offer(&forecast, (struct subtree){margin > from.margin ? margin : from.margin, seats[k],
+                                                               (uint16_t)tier, (uint16_t)(node ^ 1)});
+                }
+            }
+            seats[k] = seats[k] * SEATS + seat;
+        }
+    }
+    return forecast.n;
+}
+
+/* The seats of the keys that will be read. */
+struct wanted {
+    const struct seat *seats[PREFETCH_KEYS_MAX];
+    unsigned n;
+};
+
+/* It may lie in two cache lines. Inlined, because GCC drops calls of a function that only prefetches. */
+__attribute__((always_inline)) static inline void seat_prefetch(const struct seat *seat)
+{
+    __builtin_prefetch(seat);
+    __builtin_prefetch(&seat->key_high);
+}
+
+static inline void want(struct wanted *wanted, const struct seat *seat)
+{
+    seat_prefetch(seat);
+    if (wanted->n < PREFETCH_KEYS_MAX) {
+        wanted->seats[wanted->n++] = seat;
+    }
+}
+
+/* Rehearses the matches after the key in place `i` has left: fetches the seats of the winners, and wants those that
+ * tie.
+ */
+static void rehearse(const struct deadlines *deadlines, uint32_t i, struct wanted *wanted)
+{
+    uint32_t least = MARGIN_LATER;
+    const struct seat *best = &group_of(deadlines, 0, i)->seats[i % SEATS];
+    for (unsigned tier = 0; tier < deadlines->n_tiers; tier++, i /= SEATS) {
         const struct deadline_group *group = group_of(deadlines, tier, i);
         for (unsigned node = SEATS + i % SEATS; node > 1; node /= 2) {
-            const struct deadline *rival = &group->seats[winner_of(group, node ^ 1)];
-            const char *key = (const char *)(rival->at_ms == first->at_ms ? rival->key : first->key);
-            __builtin_prefetch(key);
-            __builtin_prefetch(key + 32);
+            const uint32_t margin = group->margins[node / 2];
+            const struct seat *rival = &group->seats[winner_of(group, node ^ 1)];
+            if (margin == least && margin != MARGIN_LATER) {
+                want(wanted, best);
+                want(wanted, rival);
+            }
+            best = margin < least ? rival : best;
+            least = margin < least ? margin : least;
+        }
+        seat_prefetch(best);
+        seat_prefetch(&group->seats[i % SEATS]);
+    }
+}
+
+/* Each step is made for all keys side by side, so that their cache and TLB misses overlap. */
+void deadlines_prefetch(const struct deadlines *deadlines)
+{
+    const struct deadline_group *groups[DEADLINE_PREFETCH];
+    uint32_t seats[DEADLINE_PREFETCH];
+    struct wanted wanted = {.n = 0};
+    if (deadlines->n_tiers <= TIER_CACHED) {
+        return;
+    }
+    const unsigned n = forecast_seats(deadlines, seats);
+    for (unsigned k = 0; k < n; k++) {
+        const uint32_t filler = deadlines->n - 1 - k;
+        want(&wanted, &group_of(deadlines, TIER_CACHED, seats[k])->seats[seats[k] % SEATS]);
+        want(&wanted, &group_of(deadlines, 0, filler)->seats[filler % SEATS]);
+    }
+    for (unsigned tier = TIER_CACHED; tier-- > 0;) {
+        for (unsigned k = 0; k < n; k++) {
+            groups[k] = deadlines->tiers[tier].groups[seats[k]];
+        }
+        for (unsigned k = 0; k < n; k++) {
+            seats[k] = seats[k] * SEATS + groups[k]->winners[1];
+        }
+        for (unsigned k = 0; k < n; k++) {
+            __builtin_prefetch(&groups[k]->margins[1]);
+            __builtin_prefetch(&groups[k]->margins[(SEATS + seats[k] % SEATS) / 4]);
+            __builtin_prefetch(&groups[k]->margins[(SEATS + seats[k] % SEATS) / 2]);
+        }
+    }
+    for (unsigned k = 0; k < n; k++) {
+        rehearse(deadlines, seats[k], &wanted);
+    }
+    for (size_t offset = 0; offset <= PREFETCH_NAME_AT; offset += PREFETCH_NAME_AT) {
+        for (unsigned k = 0; k < wanted.n; k++) {
+            __builtin_prefetch((const char *)seat_key(wanted.seats[k]) + offset);
         }
     }
 }
@@ -114,7 +319,8 @@ static void tier_push(struct deadline_tier *tier, struct memory *memory)
     }
     struct deadline_group *group = memory_alloc(memory, MEMORY_FIXED, sizeof *group);
     for (unsigned i = SEATS; i-- > 0;) {
-        group->seats[i] = VACANT;
+        seat_set(group, i, VACANT);
+        group->margins[i] = MARGIN_LATER;
         group->winners[i] = (uint8_t)winner_of(group, 2 * i + 1);
     }
     tier->groups[tier->n++] = group;
@@ -136,8 +342,9 @@ static void resize(struct deadlines *deadlines, uint32_t n_groups)
     }
     if (deadlines->n_tiers > n_tiers) { /* a new top, for the winner of the old one */
         struct deadline_group *top = deadlines->tiers[n_tiers].groups[0];
-        top->seats[0] = deadlines->first;
-        (void)group_replay(top, 0);
+        uint32_t behind = MARGIN_UNKNOWN;
+        seat_set(top, 0, deadlines->first);
+        (void)group_replay(top, 0, &behind);
     }
 }
 
@@ -166,29 +373,28 @@ void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms)
         resize(deadlines, place / SEATS + 1);
     }
     key_place_set(key, place);
-    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key});
+    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms)
 {
     assert(place < deadlines->n);
-    if (seat_at(deadlines, 0, place)->key == deadlines->first.key) {
-        prefetch_rivals(deadlines, place);
-    }
     key_place_set(key, place);
-    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key});
+    put(deadlines, place, (struct deadline){.at_ms = at_ms, .key = key}, MARGIN_UNKNOWN);
 }
 
-void deadlines_remove(struct deadlines *deadlines, uint32_t place)
+/* The key of the last place fills the gap. `behind` is the margin by which it loses to the key that leaves, if known.
+ */
+static void vacate(struct deadlines *deadlines, uint32_t place, uint32_t behind)
 {
     assert(place < deadlines->n);
     const uint32_t last = deadlines->n - 1;
+    const struct deadline moved = seat_at(deadlines, 0, last);
     if (place != last) {
-        const struct deadline moved = *seat_at(deadlines, 0, last);
-        __builtin_prefetch(seat_at(deadlines, 0, last - 1)->key, 1); /* it moves next */
-        deadlines_change(deadlines, place, moved.key, moved.at_ms);
+        key_place_set(moved.key, place);
+        put(deadlines, place, moved, behind);
     }
-    put(deadlines, last, VACANT);
+    put(deadlines, last, VACANT, MARGIN_LATER);
     deadlines->n = last;
     /* One group is kept in reserve. */
     if (last / SEATS + 2 < deadlines->tiers[0].n) {
@@ -196,13 +402,26 @@ void deadlines_remove(struct deadlines *deadlines, uint32_t place)
     }
 }
 
+void deadlines_remove(struct deadlines *deadlines, uint32_t place)
+{
+    vacate(deadlines, place, MARGIN_UNKNOWN);
+}
+
+void deadlines_remove_first(struct deadlines *deadlines)
+{
+    assert(deadlines->n > 0);
+    const uint32_t place = key_place_get(deadlines->first.key);
+    vacate(deadlines, place, play(deadlines->first, seat_at(deadlines, 0, deadlines->n - 1)).margin);
+}
+
 void deadlines_moved(struct deadlines *deadlines, struct key *key)
 {
     uint32_t i = key_place_get(key);
     assert(i < deadlines->n);
-    const struct key *old = seat_at(deadlines, 0, i)->key;
-    for (unsigned tier = 0; tier < deadlines->n_tiers && seat_at(deadlines, tier, i)->key == old; tier++, i /= SEATS) {
-        seat_at(deadlines, tier, i)->key = key;
+    const struct deadline seat = seat_at(deadlines, 0, i);
+    const struct key *old = seat.key;
+    for (unsigned tier = 0; tier < deadlines->n_tiers && seat_at(deadlines, tier, i).key == old; tier++, i /= SEATS) {
+        seat_set(group_of(deadlines, tier, i), i % SEATS, (struct deadline){.at_ms = seat.at_ms, .key = key});
     }
     if (deadlines->first.key == old) {
         deadlines->first.key = key;
@@ -213,12 +432,12 @@ void deadlines_moved(struct deadlines *deadlines, struct key *key)
 
 const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place)
 {
-    return seat_at(deadlines, 0, place)->key;
+    return seat_at(deadlines, 0, place).key;
 }
 
 struct deadline deadlines_seat(const struct deadlines *deadlines, uint32_t place)
 {
-    return *seat_at(deadlines, 0, place);
+    return seat_at(deadlines, 0, place);
 }
 
 const struct deadline *deadlines_first(const struct deadlines *deadlines)
@@ -234,15 +453,15 @@ void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, uns
     }
     unsigned tier = deadlines->n_tiers - 1;
     for (uint32_t i = 0; max > 0 && tier < deadlines->n_tiers;) {
-        const struct deadline *seat = seat_at(deadlines, tier, i);
-        const bool is_due = seat->key != NULL && seat->at_ms <= time_ms;
+        const struct deadline seat = seat_at(deadlines, tier, i);
+        const bool is_due = seat.key != NULL && seat.at_ms <= time_ms;
         if (is_due && tier > 0) {
             tier--;
             i *= SEATS;
             continue;
         }
         if (is_due) {
-            each(ctx, seat->key);
+            each(ctx, seat.key);
             max--;
         }
         for (i++; i % SEATS == 0 && tier < deadlines->n_tiers; i /= SEATS) {
@@ -262,11 +481,11 @@ static uint64_t walk(const struct deadlines *deadlines, uint64_t random, uint64_
         unsigned node = 1;
         for (; node < SEATS; random >>= 1) {
             node = 2 * node + (winner_of(group, 2 * node) != group->winners[node]);
-            const struct deadline *rival = &group->seats[winner_of(group, node ^ 1)];
-            if (rival->at_ms < best_ms && suits(ctx, rival->key)) {
-                best_ms = rival->at_ms;
+            const struct deadline rival = seat_get(group, winner_of(group, node ^ 1));
+            if (rival.at_ms < best_ms && suits(ctx, rival.key)) {
+                best_ms = rival.at_ms;
             }
-            node ^= rival->at_ms < best_ms && (random & 1);
+            node ^= rival.at_ms < best_ms && (random & 1);
         }
         i = i * SEATS + node - SEATS;
     }

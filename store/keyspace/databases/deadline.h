@@ -35,6 +35,11 @@ void deadlines_fini(struct deadlines *deadlines);
 void deadlines_add(struct deadlines *deadlines, struct key *key, uint64_t at_ms);
 /* The key at this place has none any more. Its block may be released already. */
 void deadlines_remove(struct deadlines *deadlines, uint32_t place);
+/* The same for the soonest key, whose block must still be there. Faster among equal deadlines. */
+void deadlines_remove_first(struct deadlines *deadlines);
+/* Fetch ahead what so many calls of deadlines_remove_first will touch, as far as the deadlines are equal. */
+#define DEADLINE_PREFETCH 16u
+void deadlines_prefetch(const struct deadlines *deadlines);
 /* The key at this place has another deadline or lies in another block, or both. */
 void deadlines_change(struct deadlines *deadlines, uint32_t place, struct key *key, uint64_t at_ms);
 /* The key's block has moved; its name and place have not. */

@@ -558,16 +558,6 @@ struct key *table_find(const struct table *table, uint64_t hash, const void *nam
     }
 }
 
-void table_prefetch_slots(const struct table *table, uint64_t hash)
-{
-    uint32_t i = segment_of(table, hash);
-    const struct segment *segment = segment_at(table, i);
-    unsigned tag = tag_of(hash, segment_depth(table, i));
-    const uint64_t *home = &segment->slots[home_of(tag, segment->capacity)];
-    __builtin_prefetch(home);
-    __builtin_prefetch(home + 8); /* a full segment's keys lie some slots behind their home */
-}
-
 /* Where a hash leads. */
 struct spot {
     const struct segment *segment;
@@ -587,11 +577,9 @@ static inline const char *likely_key(const struct spot *spot)
 
 /* A prefetch holds up the instructions behind it until its address is translated, which mostly misses the TLB. So the
  * prefetches of all keys stand side by side: then their translations overlap. */
-void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n)
+__attribute__((always_inline)) static inline void spots_prefetch(const struct table *table, const uint64_t *hashes,
+                                                                 unsigned n, struct spot *spots)
 {
-    struct spot spots[TABLE_PREFETCH_MAX];
-    const char *keys[TABLE_PREFETCH_MAX];
-    unsigned n_keys = 0;
     assert(n <= TABLE_PREFETCH_MAX);
     for (unsigned k = 0; k < n; k++) {
         const uint32_t i = segment_of(table, hashes[k]);
@@ -604,6 +592,20 @@ void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned 
         __builtin_prefetch(home);
         __builtin_prefetch(home + SKIP_SLOTS);
     }
+}
+
+void table_prefetch_slots(const struct table *table, const uint64_t *hashes, unsigned n)
+{
+    struct spot spots[TABLE_PREFETCH_MAX];
+    spots_prefetch(table, hashes, n, spots);
+}
+
+void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n)
+{
+    struct spot spots[TABLE_PREFETCH_MAX];
+    const char *keys[TABLE_PREFETCH_MAX];
+    unsigned n_keys = 0;
+    spots_prefetch(table, hashes, n, spots);
     for (unsigned k = 0; k < n; k++) {
         keys[n_keys] = likely_key(&spots[k]);
         n_keys += keys[n_keys] != NULL;

@@ -47,8 +47,8 @@ struct key *table_find(const struct table *table, uint64_t hash, const void *nam
 /* Fetch into the cache what table_find will read for up to TABLE_PREFETCH_MAX hashes: their slots and their keys. */
 #define TABLE_PREFETCH_MAX 32u
 void table_prefetch(const struct table *table, const uint64_t *hashes, unsigned n);
-/* Only the slots of one hash, for table_insert. */
-void table_prefetch_slots(const struct table *table, uint64_t hash);
+/* Only their slots, for table_insert or table_remove. */
+void table_prefetch_slots(const struct table *table, const uint64_t *hashes, unsigned n);
 /* Add a key that is not there. */
 void table_insert(struct table *table, uint64_t hash, struct key *key);
 /* `old` is there: its slot now means `key`, of the same name. */
