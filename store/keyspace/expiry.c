@@ -1,8 +1,13 @@
 /* Time moves forward, and keys expire. */
+#include <assert.h>
+
 #include "store/keyspace/keys.h"
 #include "store/merge/hooks.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
+
+static_assert(KEYSPACE_EXPIRE_MAX <= DEADLINE_PREFETCH && KEYSPACE_EXPIRE_MAX <= TABLE_PREFETCH_MAX,
+              "a batch is fetched ahead in one call");
 
 /* The database with the key that expires next; the selected one if there is no deadline. Of equal deadlines that of the
  * lowest number comes first. */
