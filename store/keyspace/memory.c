@@ -530,6 +530,10 @@ size_t memory_scattered(const struct memory *memory)
 
 static void *medium_alloc(struct memory *memory, size_t size)
 {
+    /* Spans can't use free pages, so as many go back to the system now. */
+    for (size_t at = 0; at < size && memory->n_warm_pages > WARM_PAGES_MAX; at += PAGE_BYTES) {
+        page_purge(memory);
+    }
     if (!spans_have_room(&memory->spans, size)) {
         const bool is_resident = !list_empty(&memory->dead);
         spans_add(&memory->spans, region_take(memory), size, is_resident);

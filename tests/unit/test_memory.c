@@ -226,6 +226,32 @@ START_TEST(free_pages_go_back_to_the_system_in_steps)
 }
 END_TEST
 
+/* At the memory limit, one entry may evict many small values for larger ones. */
+START_TEST(free_pages_go_back_as_fast_as_larger_blocks_are_taken)
+{
+    enum { SIZE = 1024, N = 16000, EVERY = 2000, KEPT = 2 * 1024 * 1024 };
+    static const size_t sizes[] = {5000, 200000, 1000000};
+    struct blocks *blocks = blocks_new();
+    uint8_t **at = calloc(N, sizeof *at);
+
+    for (size_t i = 0; i < N; i++) {
+        take(blocks, i, SIZE);
+        at[i] = blocks->blocks[i].at;
+    }
+    for (size_t i = 0; i < N; i++) {
+        if (i % EVERY != 0) {
+            give(blocks, i);
+        }
+    }
+    for (size_t bytes = 0; bytes < (size_t)N * SIZE; bytes += sizes[_i]) {
+        (void)memory_alloc(blocks->memory, MEMORY_KEY, sizes[_i]);
+    }
+    ck_assert_uint_le(resident_bytes(at, N, SIZE), KEPT);
+    free(at);
+    blocks_free(blocks);
+}
+END_TEST
+
 START_TEST(free_blocks_between_used_ones_go_back_to_the_system)
 {
     static const size_t sizes[] = {4097, 5000, 70000, 262144};
@@ -322,6 +348,7 @@ int main(void)
     tcase_add_test(tests, pages_of_one_size_serve_another_when_empty);
     tcase_add_test(tests, large_blocks_are_given_back_in_pieces);
     tcase_add_test(tests, free_pages_go_back_to_the_system_in_steps);
+    tcase_add_loop_test(tests, free_pages_go_back_as_fast_as_larger_blocks_are_taken, 0, 3);
     tcase_add_loop_test(tests, free_blocks_between_used_ones_go_back_to_the_system, 0, 4);
     tcase_add_test(tests, medium_blocks_keep_their_bytes_through_random_use_and_a_detach);
     tcase_add_test(tests, discarded_memory_is_reused_or_given_back);
