@@ -1,6 +1,8 @@
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_settings.h"
 
+#include "consensus/members/feature_level.h"
+
 static void time_jump(struct sim_cluster *cluster)
 {
     static const int64_t jumps_ms[] = {3600000, -3600000, INT64_C(31536000000), 0};
@@ -188,6 +190,79 @@ static void set_rate(struct sim_cluster *cluster, unsigned node, int32_t rate_pp
     }
 }
 
+/* As time_late, but the leader's clock stands still before its last entry. So that entry seems 20 s old, and is not. */
+static void time_seems_late(struct sim_cluster *cluster)
+{
+    const unsigned leader = step_leader(cluster);
+
+    sim_workload_stop(&cluster->workload);
+    cluster->check.wild_clock = leader + 1;
+    cluster->options.wild_clocks = true;
+    sim_cluster_run(cluster, 2 * cluster->election_timeout_us);
+    (void)write_now(cluster);
+    sim_cluster_run(cluster, cluster->election_timeout_us);
+    step_require(cluster, step_leader(cluster) == leader, "the leader stays");
+    for (unsigned i = 1; i < cluster->n_nodes; i++) {
+        sim_node_pause(&cluster->nodes[(leader + i) % cluster->n_nodes], 40 * SECOND);
+    }
+    set_rate(cluster, leader, SIM_CLOCK_STOPPED);
+    sim_cluster_run(cluster, 20 * SECOND);
+    set_rate(cluster, leader, 0);
+    const struct moment stamped = {replica_cluster_time(cluster->nodes[leader].replica), cluster->world->now_us};
+    step_set(cluster, "k", "w", 1);
+    sim_node_crash(&cluster->nodes[leader]);
+    sim_cluster_run(cluster, 20 * SECOND);
+    const struct moment now = write_now(cluster);
+    const uint64_t real_ms = (now.now_us - stamped.now_us) / 1000;
+    step_require(cluster, now.time_ms <= stamped.time_ms + real_ms + real_ms / 20,
+                 "a lock of the last entry would not end early");
+    sim_node_start(&cluster->nodes[leader]);
+}
+
+static void time_seems_late_after_drift(struct sim_cluster *cluster)
+{
+    set_rate(cluster, step_leader(cluster), -400000);
+    sim_cluster_run(cluster, 10 * cluster->election_timeout_us); /* the followers notice that */
+    time_seems_late(cluster);
+}
+
+static void time_seems_late_before_upgrade(struct sim_cluster *cluster)
+{
+    time_seems_late(cluster);
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        sim_node_stop(&cluster->nodes[i]);
+        cluster->nodes[i].config.replica.feature_level_max = 0;
+    }
+    sim_cluster_start_all(cluster);
+    sim_cluster_run(cluster, 5 * SECOND);
+    step_require(cluster, sim_node_upgrade(&cluster->nodes[step_leader(cluster)], feature_level_max) == REPLICA_OK,
+                 "the leader raises the level");
+    sim_cluster_run(cluster, 1 * SECOND);
+    cluster->workload.config.n_clients = 1;
+}
+
+static void set_leases_off(struct sim_cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].config.replica.leases_off = true;
+    }
+}
+
+static void set_wide_bound(struct sim_cluster *cluster)
+{
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].config.replica.rho_ppm = 100000;
+    }
+}
+
+static void set_first_level(struct sim_cluster *cluster)
+{
+    cluster->workload.config.n_clients = 0; /* they need newer commands */
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        cluster->nodes[i].config.replica.feature_level_max = 1;
+    }
+}
+
 /* One clock leaves the bound. The other nodes get time to notice. Then one node (`leader_is_cut`: the leader) is
  * isolated while the others go on writing: it must not read from memory any more. Nodes remember such an error for
  * long, so they are restarted before the next round. */
@@ -241,6 +316,11 @@ static void slow_reader(struct sim_cluster *cluster)
     out_of_bound(cluster, false, false, -900000);
 }
 
+const struct sim_scenario_options sim_scenario_options_clocks[] = {{"clock-late-paused", set_leases_off},
+                                                                   {"clock-late-wide-bound", set_wide_bound},
+                                                                   {"clock-late-old", set_first_level},
+                                                                   {0}};
+
 const struct sim_scenario sim_scenarios_clocks[] = {
     {"clock-jump", "wall clocks of leaders jump by hours: no key expires early", 3, 0, time_jump},
     {"clock-back", "the wall clocks of a majority are set back by an hour: keys still expire", 3, 0, time_back},
@@ -253,6 +333,14 @@ const struct sim_scenario sim_scenarios_clocks[] = {
      time_one_behind},
     {"clock-late", "followers get the last entries 20 s late, and one of them leads: cluster time is not behind", 3, 0,
      time_late},
+    {"clock-late-paused", "with `leases no`, a leader's paused clock makes its entry seem late: time doesn't jump", 3,
+     0, time_seems_late},
+    {"clock-late-drifting", "a leader's clock that was seen to drift makes its entry seem late: time doesn't jump", 3,
+     0, time_seems_late_after_drift},
+    {"clock-late-wide-bound", "clocks may drift by 10 %, and an entry seems late: time doesn't jump", 3, 0,
+     time_seems_late},
+    {"clock-late-old", "at feature level 1 an entry seems late: time doesn't jump", 3, 0,
+     time_seems_late_before_upgrade},
     {"clock-slow-leader", "the leader's clock is too slow; then the leader is isolated", 3, 0, slow_leader},
     {"clock-stopped", "the leader's clock stops; then the leader is isolated", 3, 0, stopped_leader},
     {"clock-fast-voter", "a voter's clock is too fast; then the leader is isolated", 3, 0, fast_voter},
