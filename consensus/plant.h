@@ -77,6 +77,11 @@ enum plant {
     PLANT_MOVE_FORGOTTEN,        /* the source forgets the outcome of a move before the target has confirmed it */
     PLANT_MOVE_CLOCKS_UNCHECKED, /* slots move although the clocks of the shards differ */
     PLANT_FORWARD_RESENT,        /* a write whose tunnel was lost is sent again */
+    PLANT_TUNNEL_UNFENCED,       /* a leader logs writes of a tunnel whose fence it has applied */
+    PLANT_FENCE_UNAWAITED,       /* the same while the fence is proposed, and not applied yet */
+    PLANT_OUTCOME_FORGOTTEN,     /* a write counts as not executed although its outcome may be forgotten */
+    PLANT_IDLE_TRY_ANSWERS,      /* a blocked client gets the reply of a try that has found nothing */
+    PLANT_SETTLED_OUT_OF_ORDER,  /* a request of a lost tunnel is sent again although a later write was executed */
     PLANT_SLOTS_UNCOUNTED,       /* a command over all keys is answered although a slot was missed */
     PLANT_TRACKING_UNTOLD,       /* a client keeps its copies although invalidations may be lost */
     PLANT_RELAY_GAP,             /* messages of another shard are delivered after a gap */

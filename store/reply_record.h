@@ -30,6 +30,15 @@ void reply_record_fini(struct reply_record *record);
 /* Forget the reply, and record another one. Keeps a moderate amount of memory. */
 void reply_record_clear(struct reply_record *record);
 
+/* Records the reply of a command of the store on its way to another sink. */
+struct reply_tee {
+    struct store_reply reply; /* first: &tee.reply is the sink */
+    struct store_reply *to;   /* NULL: nobody else listens */
+    struct reply_record record;
+};
+/* `max` is that of the record, which the caller frees. */
+void reply_tee_init(struct reply_tee *tee, struct store_reply *to, size_t max);
+
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
 /* Part of the format. */

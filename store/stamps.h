@@ -2,8 +2,12 @@
  * session*, and the leader logs these numbers with the writes. So a node that has lost the reply to a write finds the
  * write in its own copy of the log.
  *
+ * A write that has come through a tunnel from another node also has a *tag*, by which that node can ask for its
+ * outcome.
+ *
  * Stamps don't change what an entry does to keys. The store only keeps the highest applied number of each session, for
- * nodes that get a snapshot in place of the entries. Format: docs/internals/FORMATS.md, section Stamps. Any thread. */
+ * nodes that get a snapshot in place of the entries, and the fenced tunnels. Format: docs/internals/FORMATS.md, section
+ * Stamps. Any thread. */
 #ifndef LOCKSTEP_STORE_STAMPS_H
 #define LOCKSTEP_STORE_STAMPS_H
 
@@ -13,7 +17,7 @@
 #define STORE_LEVEL_STAMPS 8u
 /* The stamps of one entry take at most this much beyond its records ... */
 #define STORE_STAMPS_BYTES_MAX (1024u * 1024)
-/* ... which is enough for so many records. */
+/* ... which is enough for so many records. One with a tag counts twice. */
 #define STORE_STAMPS_RECORDS_MAX 16384u
 
 /* Part of the format. */
@@ -23,6 +27,15 @@ enum store_stamp_kind {
     STORE_STAMP_REPLY_LOST /* the same, but the reply was too large */
 };
 
+/* Names a write by its tunnel. Part of the format, and of frames between nodes. */
+struct store_tag {
+    uint64_t tunnel;   /* random; 0: there is no tag */
+    uint64_t opened;   /* what a fence names. Higher for later tunnels, and seldom equal; safety needs neither */
+    uint64_t number;   /* from 1. STORE_TAG_FENCE: no write of this tunnel may be logged after this one */
+    uint64_t answered; /* the replies up to this number have arrived */
+};
+#define STORE_TAG_FENCE 0u
+
 /* Consecutive records that hold writes with consecutive numbers. */
 struct store_stamp {
     uint64_t session; /* not 0 */
@@ -30,8 +43,9 @@ struct store_stamp {
     uint32_t record;  /* the first one, from 0 */
     uint32_t count;   /* 1, unless the stamp is plain */
     enum store_stamp_kind kind;
-    uint8_t notes;      /* for the node of the session; the store does not look at them */
-    struct iovec reply; /* of STORE_STAMP_REPLY: a recorded reply (reply_record.h), borrowed */
+    uint8_t notes;        /* for the node of the session; the store does not look at them */
+    struct iovec reply;   /* of STORE_STAMP_REPLY: a recorded reply (reply_record.h), borrowed */
+    struct store_tag tag; /* of the first write; the others have the next numbers */
 };
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
@@ -67,5 +81,20 @@ bool store_stamp_next(struct store_stamp_reader *reader, struct store_stamp *sta
 
 /* May this write be in an entry that the store has applied at cluster time `since_ms` or later? False is certain. */
 bool store_may_have_applied(const struct store *store, uint64_t session, uint64_t number, uint64_t since_ms);
+
+/* --- Fences ------------------------------------------------------------------------------------------------------- */
+
+#define STORE_FENCES_MAX 512u /* part of the format */
+
+/* The highest values of store_tag.opened that were fenced. When it is full, all lower ones count as fenced too: so a
+ * fence holds for ever in bounded memory. Starts as zeros. */
+struct store_fences {
+    uint64_t opened[STORE_FENCES_MAX]; /* ascending */
+    unsigned n;
+};
+void store_fences_add(struct store_fences *fences, uint64_t opened);
+bool store_fences_have(const struct store_fences *fences, uint64_t opened);
+/* Those of all entries that the store has applied, or is applying. */
+const struct store_fences *store_fences(const struct store *store);
 
 #endif

@@ -2,9 +2,57 @@
 
 #include "store/keyspace/state.h"
 #include "store/snapshot/format.h"
-#include "store/stamps.h"
 
 static_assert(STAMP_TABLE_ROWS * STAMP_ROW_BYTES <= SNAPSHOT_WHOLE_MAX, "one record holds the table");
+static_assert(STORE_FENCES_MAX * sizeof(uint64_t) <= SNAPSHOT_WHOLE_MAX, "one record holds the fences");
+
+/* --- Fences ------------------------------------------------------------------------------------------------------- */
+
+static unsigned count_below(const struct store_fences *fences, uint64_t opened)
+{
+    unsigned low = 0, high = fences->n;
+
+    while (low < high) {
+        const unsigned middle = (low + high) / 2;
+        if (fences->opened[middle] < opened) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+bool store_fences_have(const struct store_fences *fences, uint64_t opened)
+{
+    const unsigned at = count_below(fences, opened);
+
+    return (at < fences->n && fences->opened[at] == opened) || (at == 0 && fences->n == STORE_FENCES_MAX);
+}
+
+void store_fences_add(struct store_fences *fences, uint64_t opened)
+{
+    uint64_t *all = fences->opened;
+    const unsigned at = count_below(fences, opened);
+
+    if (store_fences_have(fences, opened)) {
+        return;
+    }
+    if (fences->n == STORE_FENCES_MAX) {
+        memmove(all, all + 1, (at - 1) * sizeof *all);
+        all[at - 1] = opened;
+    } else {
+        memmove(all + at + 1, all + at, (fences->n++ - at) * sizeof *all);
+        all[at] = opened;
+    }
+}
+
+const struct store_fences *store_fences(const struct store *store)
+{
+    return &store->stamps.fences;
+}
+
+/* --- Sessions ----------------------------------------------------------------------------------------------------- */
 
 /* The row of a session, or table->n. */
 static unsigned find(const struct stamp_table *table, uint64_t session)
@@ -48,6 +96,9 @@ void stamp_table_note(struct stamp_table *table, const void *data, size_t len, u
         const uint64_t last = stamp.number + stamp.count - 1;
         row->highest = last > row->highest ? last : row->highest;
         row->time_ms = time_ms;
+        if (stamp.tag.tunnel != 0 && stamp.tag.number == STORE_TAG_FENCE) {
+            store_fences_add(&table->fences, stamp.tag.opened);
+        }
     }
 }
 
@@ -64,7 +115,39 @@ bool store_may_have_applied(const struct store *store, uint64_t session, uint64_
 
 size_t stamp_table_bytes(const struct stamp_table *table)
 {
-    return table->n == 0 ? 0 : snapshot_record_bytes(true) + (size_t)table->n * STAMP_ROW_BYTES;
+    const size_t fences = table->fences.n * sizeof(uint64_t);
+
+    return (table->n == 0 ? 0 : snapshot_record_bytes(true) + (size_t)table->n * STAMP_ROW_BYTES) +
+           (fences == 0 ? 0 : snapshot_record_bytes(false) + fences);
+}
+
+static uint8_t *fences_encode(uint8_t *to, const struct store_fences *fences)
+{
+    const struct snapshot_record record = {
+        .kind = SNAPSHOT_TOKENS, .type = SNAPSHOT_STAMPS, .value_len = fences->n * (uint32_t)sizeof(uint64_t)};
+
+    to = fences->n > 0 ? snapshot_record_encode(to, &record) : to;
+    for (unsigned i = 0; i < fences->n; i++) {
+        to = entry_store64(to, fences->opened[i]);
+    }
+    return to;
+}
+
+static bool fences_decode(const struct snapshot_record *record, const uint8_t *payload, struct store_fences *fences)
+{
+    const unsigned n = record->value_len / sizeof(uint64_t);
+
+    if (fences->n > 0 || n == 0 || n > STORE_FENCES_MAX || record->value_len % sizeof(uint64_t) != 0) {
+        return false;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        fences->opened[i] = entry_load64(payload + i * sizeof(uint64_t));
+        if (i > 0 && fences->opened[i] <= fences->opened[i - 1]) {
+            return false;
+        }
+    }
+    fences->n = n;
+    return true;
 }
 
 uint8_t *stamp_table_encode(uint8_t *to, const struct stamp_table *table)
@@ -80,15 +163,20 @@ uint8_t *stamp_table_encode(uint8_t *to, const struct stamp_table *table)
         const struct stamp_row *row = &table->rows[i];
         to = entry_store64(entry_store64(entry_store64(to, row->session), row->highest), row->time_ms);
     }
-    return to;
+    return fences_encode(to, &table->fences);
 }
 
 bool stamp_table_decode(const struct snapshot_record *record, const uint8_t *payload, struct stamp_table *table)
 {
     const unsigned n = record->value_len / STAMP_ROW_BYTES;
 
-    if (table->n > 0 || record->revision != 0 || record->name_len != 0 || !record->has_deadline || n == 0 ||
-        n > STAMP_TABLE_ROWS || record->value_len % STAMP_ROW_BYTES != 0) {
+    if (record->revision != 0 || record->name_len != 0) {
+        return false;
+    }
+    if (!record->has_deadline) {
+        return table->n > 0 && fences_decode(record, payload, &table->fences);
+    }
+    if (table->n > 0 || n == 0 || n > STAMP_TABLE_ROWS || record->value_len % STAMP_ROW_BYTES != 0) {
         return false;
     }
     table->forgotten_ms = record->deadline_ms;

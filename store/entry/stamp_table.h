@@ -1,5 +1,6 @@
-/* Inside store/: the highest applied number of each node session (store/stamps.h). The table is the same on all
- * replicas, and snapshots hold it. It is no part of the dataset, so neither the digest nor the logical size covers it.
+/* Inside store/: the highest applied number of each node session and the fences (store/stamps.h). The table is the same
+ * on all replicas, and snapshots hold it. It is no part of the dataset, so neither the digest nor the logical size
+ * covers it.
  */
 #ifndef LOCKSTEP_STORE_ENTRY_STAMP_TABLE_H
 #define LOCKSTEP_STORE_ENTRY_STAMP_TABLE_H
@@ -7,6 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "store/stamps.h"
 
 /* A new session takes the row of the one that has been silent for longest. Part of the format. */
 #define STAMP_TABLE_ROWS 64u
@@ -19,12 +22,13 @@ struct stamp_table {
     } rows[STAMP_TABLE_ROWS];
     unsigned n;
     uint64_t forgotten_ms; /* time_ms of the last row that was taken over; 0: none was */
+    struct store_fences fences;
 };
 
 /* A checked entry is applied at this cluster time. */
 void stamp_table_note(struct stamp_table *table, const void *data, size_t len, uint64_t time_ms);
 
-/* The table as a record of a snapshot stream: its length, which is 0 for an empty table; and its end. */
+/* The table as records of a snapshot stream: their length, which is 0 for an empty table; and their end. */
 size_t stamp_table_bytes(const struct stamp_table *table);
 uint8_t *stamp_table_encode(uint8_t *to, const struct stamp_table *table);
 struct snapshot_record;

@@ -8,8 +8,12 @@
 #include "store/reply_record.h"
 
 #define STAMP_BYTES 32u
+#define TAG_BYTES 32u
+#define HAS_TAG 1u      /* in byte 26 */
 #define LENGTH_BYTES 4u /* the last ones of the entry */
 #define REPLIES_BYTES_MAX (STORE_STAMPS_BYTES_MAX - STORE_STAMPS_RECORDS_MAX * STAMP_BYTES - LENGTH_BYTES)
+static_assert(sizeof(struct store_tag) == TAG_BYTES, "format");
+static_assert(TAG_BYTES <= STAMP_BYTES, "a record with a tag counts twice");
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
@@ -38,18 +42,23 @@ static void put(struct store_stamps *stamps, const struct store_stamp *stamp)
     const bool is_too_large = stamp->reply.iov_len > REPLIES_BYTES_MAX - stamps->reply_bytes;
     const size_t reply_bytes = is_too_large ? 0 : stamp->reply.iov_len;
     const uint32_t kind = is_too_large ? STORE_STAMP_REPLY_LOST : stamp->kind;
+    const size_t tag_bytes = stamp->tag.tunnel != 0 ? TAG_BYTES : 0;
 
-    if (!reserve(stamps, STAMP_BYTES + reply_bytes)) {
+    if (!reserve(stamps, STAMP_BYTES + tag_bytes + reply_bytes)) {
         stamps->failed = true;
         return;
     }
     uint8_t *at = entry_store64(entry_store64(stamps->data + stamps->len, stamp->session), stamp->number);
     at = entry_store32(entry_store32(at, stamp->record), stamp->count);
-    at = entry_store32(entry_store32(at, kind | (uint32_t)stamp->notes << 8), (uint32_t)reply_bytes);
-    if (reply_bytes > 0) {
-        memcpy(at, stamp->reply.iov_base, reply_bytes);
+    at = entry_store32(at, kind | (uint32_t)stamp->notes << 8 | (tag_bytes > 0 ? HAS_TAG << 16 : 0));
+    at = entry_store32(at, (uint32_t)reply_bytes);
+    if (tag_bytes > 0) {
+        memcpy(at, &stamp->tag, TAG_BYTES);
     }
-    stamps->len += STAMP_BYTES + reply_bytes;
+    if (reply_bytes > 0) {
+        memcpy(at + tag_bytes, stamp->reply.iov_base, reply_bytes);
+    }
+    stamps->len += STAMP_BYTES + tag_bytes + reply_bytes;
     stamps->reply_bytes += reply_bytes;
 }
 
@@ -61,12 +70,20 @@ static void end_run(struct store_stamps *stamps)
     }
 }
 
+static bool continues_tag(const struct store_stamp *run, const struct store_tag *tag)
+{
+    return tag->tunnel == run->tag.tunnel &&
+           (tag->tunnel == 0 || (run->tag.number != STORE_TAG_FENCE && tag->number != STORE_TAG_FENCE &&
+                                 tag->number == run->tag.number + run->count));
+}
+
 void store_stamps_add(struct store_stamps *stamps, const struct store_stamp *stamp)
 {
     struct store_stamp *run = &stamps->run;
 
     if (stamp->kind == STORE_STAMP_PLAIN && run->count > 0 && stamp->session == run->session &&
-        stamp->number == run->number + run->count && stamp->record == run->record + run->count) {
+        stamp->number == run->number + run->count && stamp->record == run->record + run->count &&
+        continues_tag(run, &stamp->tag)) {
         run->count += stamp->count;
         return;
     }
@@ -127,7 +144,11 @@ bool store_stamp_next(struct store_stamp_reader *reader, struct store_stamp *sta
     const uint8_t *at = reader->at;
     const size_t left = (size_t)(reader->end - at);
 
-    if (left < STAMP_BYTES || entry_load32(at + 28) > left - STAMP_BYTES || at[24] > STORE_STAMP_REPLY_LOST) {
+    if (left < STAMP_BYTES || at[24] > STORE_STAMP_REPLY_LOST || at[26] > HAS_TAG) {
+        return false;
+    }
+    const size_t head_bytes = STAMP_BYTES + (at[26] == HAS_TAG ? TAG_BYTES : 0);
+    if (left < head_bytes || entry_load32(at + 28) > left - head_bytes) {
         return false;
     }
     *stamp = (struct store_stamp){.session = entry_load64(at),
@@ -136,8 +157,11 @@ bool store_stamp_next(struct store_stamp_reader *reader, struct store_stamp *sta
                                   .count = entry_load32(at + 20),
                                   .kind = (enum store_stamp_kind)at[24],
                                   .notes = at[25],
-                                  .reply = {(void *)(uintptr_t)(at + STAMP_BYTES), entry_load32(at + 28)}};
-    reader->at += STAMP_BYTES + stamp->reply.iov_len;
+                                  .reply = {(void *)(uintptr_t)(at + head_bytes), entry_load32(at + 28)}};
+    if (at[26] == HAS_TAG) {
+        memcpy(&stamp->tag, at + STAMP_BYTES, TAG_BYTES);
+    }
+    reader->at += head_bytes + stamp->reply.iov_len;
     return true;
 }
 

@@ -53,9 +53,7 @@ void receipt_put(struct store *store, const struct receipt *receipt, const struc
 
 /* Records a reply on its way to the client. Lives on the stack of who executes the command. */
 struct receipt_writer {
-    struct store_reply reply; /* first: the sink for the command's reply */
-    struct store_reply *to;   /* the client; NULL: nobody listens */
-    struct reply_record record;
+    struct reply_tee tee; /* the sink for the command's reply */
     struct store *store;
     uint64_t random;
 };

@@ -183,10 +183,10 @@ static bool is_sent_again(const struct store_call *call, const struct receipt_wr
     const bool of_ledger = call->level >= STORE_LEVEL_REFUSALS && (call->command->flags & COMMAND_LEDGER) != 0;
     struct reply_reader reader;
     struct reply_element first;
-    if ((!of_ledger && call->store->merge == NULL) || writer->record.failed) {
+    if ((!of_ledger && call->store->merge == NULL) || writer->tee.record.failed) {
         return false;
     }
-    reply_reader_init(&reader, writer->record.data, writer->record.len);
+    reply_reader_init(&reader, writer->tee.record.data, writer->tee.record.len);
     reply_next(&reader, &first);
     return first.kind == REPLY_ERROR &&
            arg_begins_with(first.text, arg_of(of_ledger ? "NOLEDGER " : STORE_SHARE_SHORT));
@@ -196,7 +196,7 @@ static void run_once(struct store_call *call, const struct receipt *receipt)
 {
     struct receipt_writer writer;
     receipt_writer_begin(&writer, call->store, call->reply);
-    call->reply = &writer.reply;
+    call->reply = &writer.tee.reply;
     execute_once(call);
     receipt_writer_end(&writer, is_sent_again(call, &writer) ? NULL : receipt);
 }
@@ -397,6 +397,6 @@ void guarded_run(struct store *store, const struct store_request *transaction, u
         return;
     }
     receipt_writer_begin(&writer, store, reply);
-    run_all(store, &guarded, transaction, level, &writer.reply, hooks);
+    run_all(store, &guarded, transaction, level, &writer.tee.reply, hooks);
     receipt_writer_end(&writer, &guarded.receipt);
 }

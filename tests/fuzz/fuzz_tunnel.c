@@ -1,8 +1,9 @@
-/* The bytes in a tunnel of forwarded requests, read in both ways: as messages, and as replies. The first byte of the
- * input chooses the size of the pieces in which the rest arrives, which must make no difference. */
+/* The bytes in a tunnel of forwarded requests, read as messages, as replies, and as the reply to a fence. The first
+ * byte of the input chooses the size of the pieces in which the rest arrives, which must make no difference. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/executor/remote/settlement.h"
 #include "cmd/lockstepd/session/shards/forward/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -70,6 +71,22 @@ static uint64_t split_replies(uint8_t *bytes, size_t size, size_t piece)
     }
 }
 
+static void read_report(uint8_t *bytes, size_t size)
+{
+    struct settlement_report report;
+    struct iovec reply;
+
+    if (!settlement_report_read(&report, (struct iovec){bytes, size})) {
+        return;
+    }
+    for (uint64_t number = 1; number < 16; number++) {
+        if (settlement_report_find(&report, number, &reply) && reply.iov_len > 0) {
+            check((uint8_t *)reply.iov_base + reply.iov_len <= bytes + size);
+            check(reply_check(reply.iov_base, reply.iov_len));
+        }
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 2) {
@@ -79,6 +96,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(bytes != NULL);
     memcpy(bytes, data + 1, size);
     read_messages(bytes, size);
+    read_report(bytes, size);
     check(split_replies(bytes, size, size) == split_replies(bytes, size, 1u + data[0]));
     free(bytes);
     return 0;

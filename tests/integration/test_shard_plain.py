@@ -1,9 +1,10 @@
 """Plain clients, on `port` of any node of a sharded cluster."""
 
+import contextlib
 import socket
 import threading
 
-from cluster import RespError, wait_for
+from cluster import wait_for
 from harness import expect, expect_equal, expect_error
 from shards import key_in_slots, key_slot, sharded_test
 
@@ -275,8 +276,36 @@ def plain_clients_notice_no_move(cluster):
 
 
 @sharded_test((1, 3))
+def plain_writes_execute_once_when_their_node_is_killed(cluster):
+    """Pipelines of INCR get all their replies, although the nodes that serve them in the owning shard are killed."""
+    near, second = cluster.first.leader(), cluster.shards[1]
+    keys, depth = [tagged(THERE, i) for i in range(8)], 200
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(near.client()) for _ in keys]
+        for client, key in zip(clients, keys):
+            client.once("SET", key, 0)
+        for turn in range(3):
+            leader = second.wait_leader()
+            serving = [node for node in second.nodes if node is not leader][turn % 2]
+            if turn == 1:
+                serving.pause()  # so it has executed nothing
+            for client, key in zip(clients, keys):
+                client.socket.sendall(client.encode("INCR", key) * depth)
+            if turn != 1:
+                with leader.redirect_client() as direct:
+                    wait_for(lambda: int(direct.once("GET", keys[0])) > turn * depth, what="the first writes")
+            serving.kill()
+            for client in clients:
+                expect_equal([client.read() for _ in range(depth)], list(range(turn * depth + 1, (turn + 1) * depth + 1)),
+                             "the replies")
+            serving.start()
+            second.wait_converged()
+        expect_equal(clients[0].once("MGET", *keys), [b"%d" % (3 * depth)] * len(keys), "the counters")
+
+
+@sharded_test((1, 3))
 def plain_clients_survive_lost_nodes(cluster):
-    """A lost leader costs no error, and reads go to another node. A write in flight at a lost node gets -UNKNOWN."""
+    """A lost leader costs no error, and blocked clients go on at another node."""
     near, second = cluster.first.leader(), cluster.shards[1]
     with Counters([near]) as counters:  # their remote sessions are at followers
         leader = second.leader()
@@ -301,10 +330,9 @@ def plain_clients_survive_lost_nodes(cluster):
         writer.socket.sendall(writer.encode("BLPOP", tagged(THERE, "l"), 0) + writer.encode("SET", HERE, "late"))
         serving = wait_for(lambda: next((node for node in second.nodes if blocked(node) == 1), None), what="BLPOP to block")
         serving.kill()
-        reply = writer.read()
-        expect(isinstance(reply, RespError) and reply.code == "UNKNOWN", "a write in flight got %r", reply)
-        expect(b"+OK" not in writer.reader.read(), "a later write was acknowledged")
-        expect_equal(other.pipeline([("GET", HERE), ("GET", THERE)]), [None, b"v"], "the keys afterwards")
+        wait_for(lambda: any(blocked(node) == 1 for node in second.live()), what="BLPOP to block at another node")
+        expect_equal(other.pipeline([("GET", HERE), ("RPUSH", tagged(THERE, "l"), "a")]), [None, 1], "the keys meanwhile")
+        expect_equal([writer.read(), writer.read()], [[tagged(THERE, "l").encode(), b"a"], "OK"], "the pipeline's replies")
 
         other.once("ACL", "SETUSER", "ann", "on", ">old", "+@all", "~*")
         second.wait_converged()

@@ -17,7 +17,7 @@ static const uint8_t null_reply[] = {REPLY_NULL};
 static const struct store_stamp samples[] = {
     {.session = 7, .number = 100, .record = 0, .count = 1},
     {.session = 7, .number = 101, .record = 1, .count = 1},
-    {9, 5, 2, 1, STORE_STAMP_REPLY, 2, {(void *)null_reply, sizeof null_reply}},
+    {9, 5, 2, 1, STORE_STAMP_REPLY, 2, {(void *)null_reply, sizeof null_reply}, {0}},
 };
 
 /* Three empty transactions. */
@@ -170,6 +170,47 @@ START_TEST(a_forgotten_session_may_have_written_until_it_fell_silent)
 }
 END_TEST
 
+START_TEST(a_run_ends_where_its_tags_do_not_follow_each_other)
+{
+    const struct store_stamp tagged[] = {{.session = 7, .number = 1, .record = 0, .count = 1, .tag = {3, 50, 8, 6}},
+                                         {.session = 7, .number = 2, .record = 1, .count = 1, .tag = {3, 50, 9, 6}},
+                                         {.session = 7, .number = 3, .record = 2, .count = 1, .tag = {5, 51, 10, 0}}};
+    const struct entry entry = entry_new(1000, tagged, 3);
+    struct store_stamp_reader reader;
+    struct store_stamp stamp;
+
+    store_stamp_reader_init(&reader, entry.data, entry.len);
+    for (unsigned i = 0; i < 3; i += 2) {
+        ck_assert(store_stamp_next(&reader, &stamp));
+        ck_assert_uint_eq(stamp.count, i == 0 ? 2 : 1);
+        ck_assert_mem_eq(&stamp.tag, &tagged[i].tag, sizeof stamp.tag);
+    }
+    ck_assert(!store_stamp_next(&reader, &stamp));
+    free(entry.data);
+}
+END_TEST
+
+START_TEST(a_fence_outlasts_snapshots_and_any_number_of_others)
+{
+    struct store *store = store_of_test();
+    struct store_stamp fence = {.session = 7, .count = 1, .tag = {.tunnel = 1, .number = STORE_TAG_FENCE}};
+    const uint64_t n = 2 * STORE_FENCES_MAX;
+
+    for (uint64_t i = 0; i < n; i++) {
+        fence.tag.opened = 10 + 2 * (i * 389 % n); /* each once, in no order */
+        apply(store, 1000, &fence, 1);
+        store = i % 100 == 0 ? through_snapshot(store) : store;
+        ck_assert(i >= STORE_FENCES_MAX - 1 || !store_fences_have(store_fences(store), 9));
+    }
+    store = through_snapshot(store);
+    for (uint64_t i = 0; i < n; i++) {
+        ck_assert(store_fences_have(store_fences(store), 10 + 2 * i));
+        ck_assert_int_eq(store_fences_have(store_fences(store), 11 + 2 * i), i < n - STORE_FENCES_MAX);
+    }
+    store_free(store);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("stamps");
@@ -180,6 +221,8 @@ int main(void)
     tcase_add_test(tcase, a_reply_that_does_not_fit_is_left_out);
     tcase_add_test(tcase, a_snapshot_keeps_the_highest_numbers);
     tcase_add_test(tcase, a_forgotten_session_may_have_written_until_it_fell_silent);
+    tcase_add_test(tcase, a_run_ends_where_its_tags_do_not_follow_each_other);
+    tcase_add_test(tcase, a_fence_outlasts_snapshots_and_any_number_of_others);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

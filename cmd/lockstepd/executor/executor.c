@@ -219,6 +219,7 @@ struct executor *executor_new(const struct executor_config *config)
     list_init(&ex->reads.sessions);
     stops_init(ex);
     recovery_init(ex);
+    settlement_init(ex);
     forward_init(ex);
     if (env->ops->timer_init(env, &ex->timer) != ENV_OK) {
         free(ex);
@@ -279,6 +280,7 @@ void executor_free(struct executor *ex)
     proxies_fini(ex);
     forward_fini(ex);
     recovery_fini(ex);
+    settlement_fini(ex);
     stops_fini(ex);
     scripts_fini(ex);
     work_fini(ex);

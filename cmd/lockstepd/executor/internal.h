@@ -24,6 +24,7 @@
 #include "cmd/lockstepd/executor/reads/local_read.h"
 #include "cmd/lockstepd/executor/remote/proxy.h"
 #include "cmd/lockstepd/executor/remote/recovery.h"
+#include "cmd/lockstepd/executor/remote/settlement.h"
 #include "cmd/lockstepd/executor/remote/stops.h"
 #include "cmd/lockstepd/executor/routing/ownership.h"
 #include "cmd/lockstepd/executor/reads/read.h"
@@ -75,6 +76,7 @@ struct executor {
     void *settings_ctx;
     uint64_t settings; /* their digest, as it was announced last */
     struct executor_stats stats;
+    struct settlement settlement;
 };
 
 /* --- Figures ------------------------------------------------------------------------------------------------------ */

@@ -15,6 +15,7 @@ struct executor;
 struct exec_kept;
 struct exec_session;
 struct stop;
+struct store_tag;
 
 /* Reads of a session wait while its client has more bytes of replies than this to take. The replies of writes can't
  * wait, nor can those of reads between writes that are under way: they come on top. */
@@ -42,6 +43,10 @@ struct exec_user {
     bool is_restricted; /* commands of scripts are checked: executor_config.check_user */
 };
 #define EXEC_USER_MARK_MAX 32767u
+
+/* The error of a write whose tunnel is fenced (exec_request.tag). It is for the client's node, and reaches no client.
+ */
+#define EXEC_FENCED "FENCED the tunnel was given up"
 
 #define EXEC_MOVED_BYTES 192u /* of the error -MOVED, with its NUL */
 
@@ -144,6 +149,7 @@ struct exec_request {
     /* public: set after exec_request_init */
     const struct exec_request_ops *ops;
     void *data;
+    const struct store_tag *tag; /* of a write that came through a tunnel (remote/settlement.h); borrowed. NULL: none */
     /* The owner looks into the reply, so it is always given to the sink of `begin`. Otherwise another node that
      * executes the request renders the reply, for `raw`: that costs less. */
     bool reads_reply;
@@ -186,6 +192,7 @@ static inline void exec_request_init(struct exec_request *request, const struct 
 {
     request->ops = ops;
     request->data = NULL;
+    request->tag = NULL;
     request->proto = proto;
     request->reads_reply = request->only_here = request->is_look = request->has_waited = false;
 }

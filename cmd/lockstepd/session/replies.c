@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
+#include "store/stamps.h"
 
 /* One command or transaction that the executor has. */
 struct pending {
@@ -15,10 +16,11 @@ struct pending {
     struct session *session;
     struct resp_buffer after; /* replies of the node itself that came after this request */
     replies_reader *reader;
-    uint64_t since_ns; /* for pace_end; 0: nobody looks at this request */
-    uint32_t logins;   /* of the session when it sent the request */
-    bool owns_data;    /* request.data */
-    bool mute;         /* CLIENT REPLY OFF or SKIP */
+    uint64_t since_ns;    /* for pace_end; 0: nobody looks at this request */
+    uint32_t logins;      /* of the session when it sent the request */
+    bool owns_data;       /* request.data */
+    bool mute;            /* CLIENT REPLY OFF or SKIP */
+    struct store_tag tag; /* for request.tag */
 };
 
 struct reply_view reply_view_of(const struct reply_record *record)
@@ -257,6 +259,10 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
     p->since_ns = since_ns;
     p->logins = s->logins;
     p->mute = s->reply_mode != SESSION_REPLY_ON;
+    if (s->remote != NULL && remote_tag(s->remote)->tunnel != 0) {
+        p->tag = *remote_tag(s->remote);
+        p->request.tag = &p->tag;
+    }
     r->youngest = p;
     if (++r->n_pending >= REPLIES_PENDING_MAX) {
         session_pause(s, SESSION_PAUSE_REPLIES);

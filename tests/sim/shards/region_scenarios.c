@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "store/prefixes.h"
+#include "store/stamps.h"
 #include "tests/sim/shards/steps.h"
 
 /* The clusters of the second group follow those of the first. */
@@ -172,7 +173,34 @@ static void shards_regions_remove(struct sim_cluster *first)
     shard_step_expect(s, SOURCE, "LOCKSTEP PREFIX GIVE new: b", "OK");
 }
 
+/* The fence must go to the group of the write. */
+static void shards_regions_tunnel(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    const unsigned own = TARGET * s->n_nodes;
+    struct pipeline p;
+
+    pipeline_connect(&p, &s->processes[own], false);
+    pipeline_send(&p, "INCR {m}n");
+    pipeline_wait(&p);
+    faults_cut(s, SOURCE, TARGET, true);
+    pipeline_send(&p, "INCRBY b:{m}n 5");
+    pipeline_send(&p, "INCR {m}n");
+    shard_step_run(s, 500 * MS);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_break(&s->network, i, own);
+    }
+    faults_cut(s, SOURCE, TARGET, false);
+    pipeline_finish(&p);
+    pipeline_require(&p, 1, "5");
+    pipeline_require(&p, 2, "2");
+    expect_everywhere(s, "GET b:{m}n", "5");
+    shard_step_require(s, store_fences(sharded_store(s, SOURCE_B))->n == 1, "the second group has the fence");
+}
+
 const struct sim_scenario sim_scenarios_shard_regions[] = {
+    {"shards-regions-tunnel", "a link between shards loses the reply to a write of the second group", 6, 6,
+     shards_regions_tunnel},
     {"shards-regions-pairs", "the slots of two groups move in opposite directions, under load", 6, 6,
      shards_regions_pairs},
     {"shards-regions-prefix", "a prefix is to be given while slots move", 6, 6, shards_regions_prefix},

@@ -254,23 +254,6 @@ static void break_links(struct sharded *s)
     shard_step_run(s, 1 * SECOND);
 }
 
-static void shards_broken_write(struct sim_cluster *first)
-{
-    struct sharded *s = shard_step_begin(first);
-    struct pipeline p;
-
-    pipeline_connect(&p, shard_step_follower(s, TARGET), false);
-    pipeline_send(&p, "INCR {s}count");
-    pipeline_wait(&p);
-    faults_cut(s, SOURCE, TARGET, true);
-    pipeline_send(&p, "INCR {s}count");
-    shard_step_run(s, 50 * MS);
-    break_links(s);
-    pipeline_finish(&p);
-    shard_step_expect(s, SOURCE, "GET {s}count", "2");
-    pipeline_require(&p, 1, "UNKNOWN");
-}
-
 static void shards_broken_relay(struct sim_cluster *first)
 {
     struct sharded *s = shard_step_begin(first);
@@ -358,7 +341,6 @@ const struct sim_scenario sim_scenarios_shard_requests[] = {
     {"shards-late-copy", "a copy of a rerouted write arrives when its slot has come back", 3, 3, shards_late_copy},
     {"shards-stale-map", "a third shard misses a move, and spreads its old directory", 3, 6, shards_stale_map},
     {"shards-blocked", "blocked clients follow their key to another shard", 3, 3, shards_blocked},
-    {"shards-broken-write", "a link between shards loses the reply to a write", 3, 3, shards_broken_write},
     {"shards-broken-relay", "a link between shards loses a message and an invalidation", 3, 3, shards_broken_relay},
     {"shards-restarted", "requests wait at a further shard that has not applied its log", 3, 3, shards_restarted},
     {"shards-early-subscriber", "SSUBSCRIBE waits at a lagging follower of the new owner", 3, 3,

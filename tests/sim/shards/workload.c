@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "tests/sim/groups/reply_parser.h"
 #include "tests/sim/shards/sharded.h"
 
@@ -83,6 +84,17 @@ static void follow_redirect(struct workload_client *client, const struct workloa
     client->process = client->owners[call->tag] = (unsigned)(shard * s->n_nodes + id - 1);
 }
 
+/* A node tries for 2 s at least to settle the writes of a lost tunnel. Its clock may be fast. */
+static void check_patience(struct workload_client *client, const struct workload_call *call)
+{
+    struct sim_world *world = &client->sharded->world;
+
+    if (sim_reply_is_error(&call->command.request.reply, ERROR_REMOTE_LOST) &&
+        world->now_us < call->command.op->invoke_us + 1500000) {
+        sim_world_violation(world, "replies", "client %u gets -UNKNOWN at once for a lost tunnel", client->number);
+    }
+}
+
 static void call_answered(struct workload_client *client, struct workload_call *call)
 {
     const struct sim_reply *reply = &call->command.request.reply;
@@ -90,6 +102,7 @@ static void call_answered(struct workload_client *client, struct workload_call *
     const enum sim_result result = is_moved ? SIM_RESULT_NOT_EXECUTED : sim_result_of(reply);
     char text[400];
 
+    check_patience(client, call);
     if (is_moved) {
         follow_redirect(client, call, sim_reply_bytes(reply, 0));
     } else if (sim_reply_is_error(reply, "CLUSTERDOWN ")) {

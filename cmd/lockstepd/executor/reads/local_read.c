@@ -30,6 +30,7 @@ void executor_installed(struct executor *ex, uint64_t index)
     (void)index;
     pending_keys_reset(&ex->local_reads.pending);
     recovery_installed(ex);
+    settlement_installed(ex);
     exec_content_changed(ex);
     ex->writes.tick_ms = 0;
 }

@@ -106,6 +106,7 @@ static void append(struct executor *ex, const struct exec_request *request)
                                 .recorded = request->reads_reply,
                                 .form = WIRE_RECORD,
                                 .user = names_user ? request->user : (struct exec_user){.id = 0},
+                                .tag = is_numbered(request->number) ? request->tag : NULL,
                                 .bytes = request->record->bytes,
                                 .len = request->record->len};
 

@@ -38,6 +38,7 @@ struct proxy_request {
     struct wire_route route;     /* of its frame ... */
     uint64_t came_us;            /* ... which came then */
     uint64_t number;             /* that the other node gave the request */
+    struct store_tag tag;        /* for request.tag */
 };
 
 /* --- Sessions ----------------------------------------------------------------------------------------------------- */
@@ -366,6 +367,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     if (q->route.node_session != 0 && exec_is_write(in->command)) {
         p->session.node_session = q->route.node_session;
         q->request.number = wire->number;
+        q->request.tag = wire->tag != NULL ? memcpy(&q->tag, wire->tag, sizeof q->tag) : NULL;
     }
     if (ex->draining) {
         queue_report(&q->request, EXEC_NOT_LEADER);

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/executor/executor.h"
 #include "store/reply_record.h"
+#include "store/stamps.h"
 
 #define VERSION 1u
 /* Flags of a request. */
@@ -97,15 +98,24 @@ static inline char *append_item(struct resp_buffer *items, const void *item, siz
     return to + fixed;
 }
 
+/* Of a request, before its record. */
+static uint32_t front_bytes(bool has_user, bool has_tag)
+{
+    return (uint32_t)((has_user ? sizeof(uint64_t) : 0) + (has_tag ? sizeof(struct store_tag) : 0));
+}
+
 void wire_request_append(struct resp_buffer *items, const struct wire_request *request)
 {
-    const bool has_user = request->user.id != 0 && request->form == WIRE_RECORD;
-    const uint32_t user_len = has_user ? sizeof request->user.id : 0;
+    const bool has_tag = request->tag != NULL;
+    const bool has_user = (request->user.id != 0 || has_tag) && request->form == WIRE_RECORD;
+    const uint32_t front_len = front_bytes(has_user, has_tag);
     const struct request_item item = {.number = request->number,
                                       .session = request->session,
-                                      .len = user_len + request->len,
+                                      .len = front_len + request->len,
                                       .proto = (uint8_t)request->proto,
-                                      .form = (uint8_t)(has_user ? WIRE_USER_RECORD : request->form),
+                                      .form = (uint8_t)(has_tag    ? WIRE_TAGGED_RECORD
+                                                        : has_user ? WIRE_USER_RECORD
+                                                                   : request->form),
                                       .flags =
                                           (uint16_t)((request->recorded ? RECORDED_WANTED : 0) |
                                                      (has_user ? (uint32_t)request->user.mark : 0) << USER_MARK_SHIFT)};
@@ -114,8 +124,12 @@ void wire_request_append(struct resp_buffer *items, const struct wire_request *r
     if (to != NULL && has_user) {
         memcpy(to, &request->user.id, sizeof request->user.id);
     }
+    if (to != NULL && has_tag) {
+        assert(has_user);
+        memcpy(to + sizeof request->user.id, request->tag, sizeof(struct store_tag));
+    }
     if (to != NULL && request->len > 0) {
-        memcpy(to + user_len, request->bytes, request->len);
+        memcpy(to + front_len, request->bytes, request->len);
     }
 }
 
@@ -270,23 +284,26 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
         return false;
     }
     uint64_t user = 0;
-    const bool has_user = item.form == WIRE_USER_RECORD;
+    const bool has_tag = item.form == WIRE_TAGGED_RECORD, has_user = item.form == WIRE_USER_RECORD || has_tag;
+    const uint32_t front_len = front_bytes(has_user, has_tag);
     if ((item.proto != 2 && item.proto != 3) || (reader->route.node_session != 0 && item.number == UINT64_MAX) ||
-        item.form > WIRE_USER_RECORD || (has_user && item.len < sizeof user)) {
+        item.form > WIRE_TAGGED_RECORD || item.len < front_len || (has_tag && reader->route.node_session == 0)) {
         reader->malformed = true;
         return false;
     }
     if (has_user) {
         memcpy(&user, bytes, sizeof user);
-        bytes += sizeof user;
-        item.len -= (uint32_t)sizeof user;
     }
+    const void *tag = has_tag ? bytes + sizeof user : NULL;
+    bytes += front_len;
+    item.len -= front_len;
     *request = (struct wire_request){.number = item.number,
                                      .session = item.session,
                                      .proto = item.proto,
                                      .recorded = (item.flags & RECORDED_WANTED) != 0,
                                      .form = has_user ? WIRE_RECORD : (enum wire_form)item.form,
                                      .user = {user, (uint16_t)(item.flags >> USER_MARK_SHIFT), user != 0},
+                                     .tag = tag,
                                      .bytes = bytes,
                                      .len = item.len};
     return true;

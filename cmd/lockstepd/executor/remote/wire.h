@@ -40,8 +40,9 @@ enum wire_wants {
 enum wire_form {
     WIRE_COMMAND_LEVEL1, /* level1.h */
     WIRE_TRANSACTION_LEVEL1,
-    WIRE_RECORD,     /* a struct store_record */
-    WIRE_USER_RECORD /* the same behind the id of a user (exec_session.user). Since feature level 3 */
+    WIRE_RECORD,       /* a struct store_record */
+    WIRE_USER_RECORD,  /* the same behind the id of a user (exec_session.user). Since feature level 3 */
+    WIRE_TAGGED_RECORD /* the same with a tag after the id, which may be 0. Since feature level 8 */
 };
 
 /* What all requests of a frame have in common. */
@@ -57,8 +58,9 @@ struct wire_request {
     uint64_t number, session;
     int proto;             /* 2 or 3: how to render the reply ... */
     bool recorded;         /* ... unless it is to be sent as recorded (store/reply_record.h) */
-    enum wire_form form;   /* never WIRE_USER_RECORD: ... */
-    struct exec_user user; /* ... that is the form of a record with a user */
+    enum wire_form form;   /* at most WIRE_RECORD: the others are that with ... */
+    struct exec_user user; /* ... a user ... */
+    const void *tag;       /* ... or the bytes of a struct store_tag; NULL: none */
     const uint8_t *bytes;
     uint32_t len;
 };

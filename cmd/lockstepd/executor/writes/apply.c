@@ -7,13 +7,14 @@
 
 struct applying {
     struct executor *executor;
-    struct exec_batch *batch;     /* NULL: the entry is of another leader, and only some records have requests */
-    struct list *requests;        /* writes and riders that are not answered yet */
-    struct reply_reader answers;  /* batch.replies */
-    struct exec_request *request; /* whose record is being executed; NULL: it has none */
-    struct store_reply *sink;     /* of that request */
-    uint64_t revision;            /* before that record */
-    bool is_metered;              /* the record counts as a command of a client */
+    struct exec_batch *batch;      /* NULL: the entry is of another leader, and only some records have requests */
+    struct list *requests;         /* writes and riders that are not answered yet */
+    struct reply_reader answers;   /* batch.replies */
+    struct exec_request *request;  /* whose record is being executed; NULL: it has none */
+    struct store_reply *sink;      /* of that request */
+    uint64_t revision;             /* before that record */
+    bool is_metered;               /* the record counts as a command of a client */
+    struct settlement_entry *tags; /* NULL: the entry has none */
 };
 
 /* Execute the riders in front of the next write. Returns that write. */
@@ -40,9 +41,8 @@ static inline struct exec_request *request_of(const struct applying *a, unsigned
     return first->state == EXEC_RIDER ? run_riders(a) : first;
 }
 
-static struct store_reply *begin_cb(void *ctx, unsigned i)
+static inline struct store_reply *begin_request(struct applying *a, unsigned i)
 {
-    struct applying *a = ctx;
     struct executor *ex = a->executor;
     struct exec_request *request = a->request = request_of(a, i);
 
@@ -56,9 +56,17 @@ static struct store_reply *begin_cb(void *ctx, unsigned i)
     /* The effects of scripts are not what clients have sent. A follower may apply a request of its own before the
      * leader has reported it. */
     a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
-    a->sink = request->is_answered ? NULL : queue_reply(request);
+    a->sink = request->is_answered && !settlement_is_fence(request) ? NULL : queue_reply(request);
     ex->work.request = request;
     return a->sink;
+}
+
+static struct store_reply *begin_cb(void *ctx, unsigned i)
+{
+    struct applying *a = ctx;
+    struct store_reply *sink = begin_request(a, i);
+
+    return a->tags != NULL ? settlement_record_begins(a->tags, i, sink) : sink;
 }
 
 static void executes_cb(void *ctx, const struct store_command *command)
@@ -95,13 +103,15 @@ static void end_cb(void *ctx, unsigned i)
     struct applying *a = ctx;
     struct exec_request *request = a->request;
 
-    (void)i;
+    if (a->tags != NULL) {
+        settlement_record_ends(a->tags, i);
+    }
     if (request == NULL) {
         return;
     }
     a->executor->work.request = NULL;
     if (request->is_answered && a->batch != NULL) {
-        give_answer(a, queue_reply(request));
+        give_answer(a, settlement_is_fence(request) ? NULL : queue_reply(request));
     }
     list_remove(&request->link);
     const uint64_t revision = store_revision(a->executor->config.store);
@@ -149,9 +159,10 @@ static void apply_requests(struct applying *a, const struct work_entry *entry)
     (void)left;
 }
 
-static void apply_own(struct executor *ex, struct exec_batch *batch, const struct work_entry *entry)
+static void apply_own(struct executor *ex, struct exec_batch *batch, const struct work_entry *entry,
+                      struct settlement_entry *tags)
 {
-    struct applying a = {.executor = ex, .batch = batch, .requests = &batch->requests};
+    struct applying a = {.executor = ex, .batch = batch, .requests = &batch->requests, .tags = tags};
     const struct exec_batch *open = ex->writes.open;
 
     gather_applied(&ex->writes.gather, batch->clients, open != NULL ? open->clients : 0, exec_now_us(ex));
@@ -160,16 +171,16 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     batch_free(batch);
 }
 
-static void apply_other(struct executor *ex, const struct work_entry *entry)
+static void apply_other(struct executor *ex, const struct work_entry *entry, struct settlement_entry *tags)
 {
     struct list claimed;
 
     list_init(&claimed);
     recovery_claim(ex, entry->data, entry->len, &claimed);
-    if (list_empty(&claimed)) {
+    if (list_empty(&claimed) && tags == NULL) {
         store_apply(ex->config.store, entry->data, entry->len, NULL);
     } else {
-        apply_requests(&(struct applying){.executor = ex, .requests = &claimed}, entry);
+        apply_requests(&(struct applying){.executor = ex, .requests = &claimed, .tags = tags}, entry);
     }
 }
 
@@ -191,10 +202,12 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
         assert(entry.proposal == NULL || entry.proposal->data == NULL);
         return; /* further parts follow */
     }
+    struct settlement_entry cursor;
+    struct settlement_entry *tags = settlement_entry_init(&cursor, ex, entry.data, entry.len) ? &cursor : NULL;
     if (entry.proposal != NULL) {
-        apply_own(ex, entry.proposal->data, &entry);
+        apply_own(ex, entry.proposal->data, &entry, tags);
     } else {
-        apply_other(ex, &entry);
+        apply_other(ex, &entry, tags);
     }
     recovery_applied(ex, entry.data, entry.len);
     free(whole.iov_base);

@@ -69,6 +69,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         ownership_update(batch->executor, 1);
     }
     batch->clients += is_from_client(batch->executor, request);
+    batch->tags += request->tag != NULL;
     if (request->expires_us != 0) {
         batch->expires_us = earlier(batch->expires_us, request->expires_us);
     }

@@ -26,6 +26,7 @@ struct exec_batch {
     uint64_t evicting;   /* ... and the size of the keys that it evicts */
     unsigned count;      /* commands; known when the batch is sealed */
     unsigned clients;    /* the commands among them whose clients may soon send the next one */
+    unsigned tags;       /* the commands with exec_request.tag */
     uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
     bool proposed;
     bool changes_users;

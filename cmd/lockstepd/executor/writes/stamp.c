@@ -21,6 +21,9 @@ static bool take_effects(struct effects *effects, const struct exec_request *wri
         return true;
     }
     reply_skip(&effects->replies);
+    if (settlement_is_fence(write)) {
+        return true; /* its reply is made when it is applied */
+    }
     stamp->kind = STORE_STAMP_REPLY;
     stamp->notes = write->clears;
     stamp->reply = (struct iovec){(void *)(uintptr_t)reply, (size_t)(effects->replies.at - reply)};
@@ -45,6 +48,9 @@ size_t stamp_batch(struct exec_batch *batch, void **data, size_t len)
                                     .number = write->number,
                                     .record = record,
                                     .count = 1};
+        if (write->tag != NULL) {
+            stamp.tag = *write->tag;
+        }
         if ((!has_effects || take_effects(&effects, write, &stamp)) && write->number != 0) {
             store_stamps_add(&ex->writes.stamps, &stamp);
         }

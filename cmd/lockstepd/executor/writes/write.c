@@ -47,7 +47,7 @@ static enum store_status add(struct executor *ex, struct exec_request *request, 
         }
         struct exec_batch *batch = w->open;
         const size_t before = batch->bytes;
-        const bool is_full = batch->commands.count == STORE_STAMPS_RECORDS_MAX ||
+        const bool is_full = batch->commands.count + batch->tags + (request->tag != NULL) >= STORE_STAMPS_RECORDS_MAX ||
                              (batch->commands.count > 0 && batch->commands.len >= ex->config.batch_bytes_max);
         status = is_full ? STORE_FULL : batch_add(batch, request, in);
         bytes = batch->bytes - before;
@@ -99,6 +99,10 @@ bool write_submit(struct executor *ex, struct exec_request *request, const struc
     struct store_recall recall;
     uint64_t growth = 0;
 
+    if (request->tag != NULL && !settlement_admit(ex, request->tag)) {
+        queue_refuse(request, EXEC_FENCED);
+        return true;
+    }
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0 && scripts_answer_at_once(ex, request, in)) {
         return true;
     }

@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/upstream.h"
 #include "cmd/lockstepd/session/watch.h"
@@ -20,8 +22,9 @@
 #define PATIENCE_MS_MIN 2000u
 #define PATIENCE_TIMEOUTS 10u
 #define ERROR_BYTES_MAX 256u
+#define DRIFT_PART 4u /* clocks of two nodes differ in rate by less than this part */
 
-enum forwarded_state { FORWARDED_WAITING, FORWARDED_SENT, FORWARDED_DONE };
+enum forwarded_state { FORWARDED_WAITING, FORWARDED_SENT, FORWARDED_DOUBTFUL, FORWARDED_DONE };
 
 struct forwarded {
     struct list link; /* in the queue */
@@ -30,14 +33,19 @@ struct forwarded {
     forward_reader *reader;
     unsigned group;       /* order_number_of */
     unsigned slot, shard; /* with a slot: the shard that was tried last */
-    bool may_change, is_parallel, blocks, is_ping;
+    bool may_change, is_parallel, blocks, is_ping, is_fence;
     uint64_t refused_ms; /* when it first found no node, or came back; 0: never */
     uint64_t at_ms;      /* waiting: not before then to the same shard. Sent: when */
     /* Sent */
     struct upstream *upstream;
     struct list sent_link; /* in upstream->sent */
     uint64_t offset;       /* in the tunnel */
+    uint64_t number;       /* of its tag; 0: it has none */
+    uint64_t sent_us;      /* with a tag */
+    /* Doubtful */
+    const struct forwarded *fence;
     /* Done */
+    bool is_settled;   /* no remote session tracks what it has read */
     const char *error; /* static */
     struct resp_buffer reply;
     size_t len;
@@ -65,6 +73,21 @@ static void look_at(struct forward_client *c, uint64_t at_ms)
     }
 }
 
+static uint64_t now_us_of(const struct forward_client *c)
+{
+    struct env *env = group_env(c->all->sessions->first_group);
+
+    return env->ops->now_us(env);
+}
+
+static struct forward_head head_in(const struct forwarded *f)
+{
+    struct forward_head head;
+
+    memcpy(&head, f->message, sizeof head);
+    return head;
+}
+
 static struct forwarded *head_of(const struct forward_client *c)
 {
     return list_empty(&c->queue) ? NULL : LIST_OWNER(c->queue.next, struct forwarded, link);
@@ -72,11 +95,28 @@ static struct forwarded *head_of(const struct forward_client *c)
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
+/* The next request after `f` that waits for this fence. NULL: there is none. */
+static struct forwarded *next_doubtful(struct forward_client *c, const struct forwarded *fence, struct forwarded *f)
+{
+    for (struct list *l = f->link.next; l != &c->queue; l = l->next) {
+        struct forwarded *next = LIST_OWNER(l, struct forwarded, link);
+        if (next->state == FORWARDED_DOUBTFUL && next->fence == fence) {
+            return next;
+        }
+    }
+    return NULL;
+}
+
 static void fail(struct forward_client *c, struct forwarded *f, const char *error)
 {
     assert(f->state == FORWARDED_WAITING);
     f->state = FORWARDED_DONE;
     f->error = error;
+    c->is_broken = c->is_broken || f->is_fence;
+    for (struct forwarded *d = f; f->is_fence && (d = next_doubtful(c, f, d)) != NULL;) {
+        d->state = FORWARDED_DONE;
+        d->error = d->may_change ? ERROR_REMOTE_LOST : ERROR_AFTER_LOST;
+    }
     look_at(c, now_of(c));
 }
 
@@ -92,8 +132,11 @@ static void give(struct forward_client *c, struct forwarded *f, struct iovec rep
     c->n_requests -= f->request != NULL;
     if (f->request != NULL) {
         replies_give(f->request, reply);
-    } else {
+    } else if (!f->is_fence) {
         f->reader(s->wait, reply);
+    }
+    if (f->is_settled && s->tracking != NULL) {
+        tracking_tell_all(s);
     }
     resp_buffer_fini(&f->reply);
     free(f);
@@ -125,17 +168,10 @@ static struct forwarded *take_sent(struct forward_client *c, struct upstream *u)
     return f;
 }
 
-void forward_queue_reply(struct forward_client *c, struct upstream *u, struct iovec reply)
+/* The reply has been written to f->reply. */
+static void keep_reply(struct forward_client *c, struct forwarded *f)
 {
-    struct forwarded *f = take_sent(c, u);
-
     f->state = FORWARDED_DONE;
-    if (f == head_of(c)) {
-        give(c, f, reply);
-        give_done(c);
-        return;
-    }
-    resp_buffer_append(&f->reply, reply.iov_base, reply.iov_len);
     c->reply_bytes += f->reply.len;
     if (f->reply.failed) {
         f->error = f->may_change ? ERROR_UNKNOWN : ERROR_NO_MEMORY;
@@ -158,14 +194,59 @@ static bool put_off(struct forward_client *c, struct forwarded *f)
     return waited_ms <= forward_patience_ms(c->all);
 }
 
+/* Puts a fence for the upstream's tunnel into the queue, before the request that it has had for longest. NULL: it has
+ * sent no write with a tag, or memory is exhausted. */
+static struct forwarded *add_fence(struct forward_client *c, const struct upstream *u, uint64_t sent)
+{
+    static const struct store_request empty = {.command = NULL};
+    struct forwarded *first = NULL;
+    const struct forwarded *write = NULL;
+
+    for (struct list *l = u->sent.next; l != &u->sent && write == NULL; l = l->next) {
+        struct forwarded *f = LIST_OWNER(l, struct forwarded, sent_link);
+        write = f->number != 0 && f->offset < sent ? f : NULL;
+    }
+    for (struct list *l = c->queue.next; write != NULL && first == NULL; l = l->next) {
+        struct forwarded *f = LIST_OWNER(l, struct forwarded, link);
+        first = f->state == FORWARDED_SENT && f->upstream == u ? f : NULL;
+    }
+    const size_t bytes = store_request_bytes(&empty), len = sizeof(struct forward_head) + bytes;
+    struct forwarded *fence = write != NULL ? malloc(sizeof *fence + len) : NULL;
+    if (fence == NULL) {
+        return NULL;
+    }
+    struct forward_head head = head_in(write);
+    head.kind = FORWARD_RECORD;
+    head.len = (uint32_t)bytes;
+    head.n_words = 0;
+    head.tag.number = STORE_TAG_FENCE;
+    *fence = (struct forwarded){.group = write->group,
+                                .slot = STORE_NO_SLOT,
+                                .shard = u->shard,
+                                .is_parallel = true,
+                                .is_fence = true,
+                                .len = len};
+    memcpy(fence->message, &head, sizeof head);
+    store_request_write(fence->message + sizeof head, &empty, bytes);
+    list_push(&first->link, &fence->link);
+    c->request_bytes += len;
+    return fence;
+}
+
 void forward_queue_take_back(struct forward_client *c, struct upstream *u, uint64_t sent, enum tunnel_reason reason)
 {
+    const struct forwarded *fence =
+        reason == TUNNEL_LOST && !PLANT(PLANT_FORWARD_RESENT) ? add_fence(c, u, sent) : NULL;
+
     while (!list_empty(&u->sent)) {
         struct forwarded *f = take_sent(c, u);
         if (now_of(c) - f->at_ms > PATIENCE_MS_MIN / 2) {
             f->refused_ms = 0; /* it was not refused at once: it was blocked, or waited for a move */
         }
-        if (reason < TUNNEL_CLOSED && f->may_change && f->offset < sent && !PLANT(PLANT_FORWARD_RESENT)) {
+        if (fence != NULL && f->offset < sent && !f->is_fence) {
+            f->state = FORWARDED_DOUBTFUL;
+            f->fence = fence;
+        } else if (reason < TUNNEL_CLOSED && f->may_change && f->offset < sent && !PLANT(PLANT_FORWARD_RESENT)) {
             c->is_broken = true;
             fail(c, f, ERROR_REMOTE_LOST);
         } else if (reason == TUNNEL_OVERFLOW) {
@@ -179,6 +260,115 @@ void forward_queue_take_back(struct forward_client *c, struct upstream *u, uint6
     }
     c->next = c->queue.next;
     look_at(c, now_of(c));
+}
+
+/* --- Settling ----------------------------------------------------------------------------------------------------- */
+
+/* Has this try of a command that may wait found nothing to take? GETFILL says so by an array that begins with nil. */
+static bool is_idle_try(struct iovec reply)
+{
+    struct reply_reader reader;
+    struct reply_element element;
+
+    reply_reader_init(&reader, reply.iov_base, reply.iov_len);
+    reply_next(&reader, &element);
+    if (element.kind == REPLY_ARRAY && element.n == 2) {
+        reply_next(&reader, &element);
+        const bool has_no_value = element.kind == REPLY_NULL;
+        if (has_no_value) {
+            reply_next(&reader, &element);
+        }
+        return has_no_value && element.kind == REPLY_INTEGER && element.integer == 0;
+    }
+    return element.kind == REPLY_NULL || element.kind == REPLY_NULL_ARRAY || element.kind == REPLY_ERROR;
+}
+
+/* A write that the report lacks was not executed, if it was sent after all that the shard's node has forgotten. False:
+ * it was not executed, and stays doubtful. */
+static bool settle_write(struct forward_client *c, struct forwarded *f, struct settlement_report *report)
+{
+    const uint64_t age_us = now_us_of(c) - f->sent_us;
+    const bool is_covered = age_us + age_us / DRIFT_PART < report->head.covers_us || PLANT(PLANT_OUTCOME_FORGOTTEN);
+    struct iovec reply = {.iov_len = 0};
+    const bool is_found = settlement_report_find(report, f->number, &reply);
+
+    /* Of several tries, only the last one can have taken something. */
+    if (is_found ? reply.iov_len > 0 && f->blocks && is_idle_try(reply) && !PLANT(PLANT_IDLE_TRY_ANSWERS)
+                 : is_covered) {
+        return false;
+    }
+    if (reply.iov_len > 0) {
+        struct reply_reader reader;
+        reply_reader_init(&reader, reply.iov_base, reply.iov_len);
+        replies_render(&reader, &f->reply, head_in(f).proto);
+    } else {
+        f->error = ERROR_UNKNOWN;
+    }
+    f->is_settled = true;
+    keep_reply(c, f);
+    return true;
+}
+
+/* What was not executed is sent again, unless a later write was: it would come too late, and a read would see that. */
+static void settle(struct forward_client *c, struct forwarded *fence, struct settlement_report *report)
+{
+    unsigned n_left = 0, n_overtaken = 0;
+
+    for (struct forwarded *f = fence; (f = next_doubtful(c, fence, f)) != NULL;) {
+        if (f->number != 0 && settle_write(c, f, report)) {
+            n_overtaken = PLANT(PLANT_SETTLED_OUT_OF_ORDER) ? 0 : n_left;
+        } else {
+            n_left++;
+        }
+    }
+    unsigned i = 0;
+    for (struct forwarded *f = fence; (f = next_doubtful(c, fence, f)) != NULL; i++) {
+        f->state = FORWARDED_WAITING;
+        if (i < n_overtaken) {
+            fail(c, f, ERROR_OVERTAKEN);
+        } else if (!put_off(c, f)) {
+            fail(c, f, ERROR_SHARD_DOWN);
+        }
+    }
+}
+
+/* A fence may be repeated, whatever the error was. */
+static void fence_replied(struct forward_client *c, struct forwarded *fence, struct iovec reply)
+{
+    struct settlement_report report;
+
+    if (settlement_report_read(&report, reply)) {
+        struct forwarding *all = c->all;
+        all->last_fenced = report.head.last_fenced > all->last_fenced ? report.head.last_fenced : all->last_fenced;
+        fence->state = FORWARDED_DONE;
+        settle(c, fence, &report);
+    } else if (!put_off(c, fence)) {
+        fail(c, fence, NULL);
+    }
+    c->next = c->queue.next;
+    look_at(c, now_of(c));
+}
+
+bool forward_queue_reply(struct forward_client *c, struct upstream *u, struct iovec reply)
+{
+    const uint64_t number = LIST_OWNER(u->sent.next, struct forwarded, sent_link)->number;
+
+    if (number != 0 && arg_equal(reply, arg_of("-" EXEC_FENCED "\r\n"))) {
+        return false;
+    }
+    struct forwarded *f = take_sent(c, u);
+    u->tag.answered = number != 0 ? number : u->tag.answered;
+    if (f->is_fence) {
+        fence_replied(c, f, reply);
+    } else if (f == head_of(c)) {
+        f->state = FORWARDED_DONE;
+        give(c, f, reply);
+        give_done(c);
+    } else {
+        resp_buffer_append(&f->reply, reply.iov_base, reply.iov_len);
+        keep_reply(c, f);
+    }
+    return true;
 }
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
@@ -212,16 +402,29 @@ void forward_queue_signal(struct session *s, enum forward_kind kind, uint8_t fla
     }
 }
 
+static void tag_write(const struct forward_client *c, struct forwarded *f, struct upstream *u)
+{
+    u->tag.number += u->tag.tunnel != 0;
+    f->number = u->tag.number;
+    f->sent_us = f->number != 0 ? now_us_of(c) : 0;
+    memcpy(f->message + offsetof(struct forward_head, tag), &u->tag, sizeof u->tag);
+}
+
 static void send_through(struct forward_client *c, struct forwarded *f, struct upstream *u)
 {
+    if (f->may_change) {
+        tag_write(c, f, u);
+    }
     f->state = FORWARDED_SENT;
     f->upstream = u;
     f->at_ms = now_of(c);
     f->offset = upstream_send(u, f->message, f->len);
     list_push(&u->sent, &f->sent_link);
     c->n_sent++;
-    c->shard = f->shard;
-    c->version = c->all->version;
+    if (!f->is_fence) {
+        c->shard = f->shard;
+        c->version = c->all->version;
+    }
     if (f->blocks && c->session->input_ended) {
         signal_upstream(u, FORWARD_INPUT_ENDED, 0);
     }
@@ -262,7 +465,7 @@ static void send_waiting(struct forward_client *c)
 {
     for (; c->next != &c->queue; c->next = c->next->next) {
         struct forwarded *f = LIST_OWNER(c->next, struct forwarded, link);
-        if (f->state == FORWARDED_WAITING && !try_to_send(c, f)) {
+        if (f->state == FORWARDED_DOUBTFUL || (f->state == FORWARDED_WAITING && !try_to_send(c, f))) {
             return;
         }
     }

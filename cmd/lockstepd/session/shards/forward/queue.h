@@ -3,11 +3,17 @@
  *
  *   WAITING ---- in the order of the queue ----> SENT ----> DONE: has its reply, or an error
  *      ^                                          |
- *      +------- the tunnel has ended first -------+
+ *      +------- the tunnel has ended first -------+          ^
+ *      |                                          |          |
+ *      +------------ not executed ------------ DOUBTFUL -----+
  *
  * A request is sent while others are in flight only if it can't overtake one: no slot has changed its owner since, and
- * it goes through the same tunnel, or order holds only per slot. If a tunnel is lost with a write in flight, that write
- * may be executed at any later time. So it gets -UNKNOWN, nothing more is sent, and the connection closes. */
+ * it goes through the same tunnel, or order holds only per slot.
+ *
+ * If a tunnel is lost with a write in flight, its requests are doubtful. A *fence* enters the queue before them, and
+ * nothing after it is sent. It goes to the same shard and group, whoever owns the slots by then, and its reply tells
+ * which writes were executed (executor/remote/settlement.h). If the fence fails, they may be executed at any later
+ * time. So they get -UNKNOWN, nothing more is sent, and the connection closes. */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_QUEUE_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_QUEUE_H
 
@@ -40,6 +46,7 @@ struct forwarding {
     uint64_t version;                       /* of all `owners` */
     uint64_t used;                          /* in any group */
     uint64_t unlinked_ms[STORE_SHARDS_MAX]; /* for how long no node of the shard could be used */
+    uint64_t last_fenced;                   /* the highest store_tag.opened that a shard has reported as fenced */
     uint64_t ticks;
     bool is_leaving;
 };
@@ -60,7 +67,7 @@ struct forward_client {
     uint64_t version;       /* ... and all by this forwarding.version */
     size_t request_bytes, reply_bytes;
     uint64_t poll_ms; /* between two checks whether the client has taken its replies; 0: no tunnel is stalled */
-    bool is_broken;   /* the outcome of a write is unknown */
+    bool is_broken;   /* a write may still be executed, and nobody will learn of it */
 };
 
 /* Gets the reply as RESP, borrowed until return. It is empty if a blocked client's input has ended. */
@@ -97,8 +104,9 @@ uint64_t forward_patience_ms(const struct forwarding *forwarding);
 
 /* --- For upstream.c ----------------------------------------------------------------------------------------------- */
 
-/* The oldest request that was sent through the upstream has this reply. */
-void forward_queue_reply(struct forward_client *client, struct upstream *upstream, struct iovec reply);
+/* The oldest request that was sent through the upstream has this reply. False: it says that the tunnel is fenced, which
+ * must be given up as lost. */
+bool forward_queue_reply(struct forward_client *client, struct upstream *upstream, struct iovec reply);
 /* The upstream has ended, after `sent` bytes had left. Its requests go back to the queue, or fail. */
 void forward_queue_take_back(struct forward_client *client, struct upstream *upstream, uint64_t sent,
                              enum tunnel_reason reason);

@@ -7,6 +7,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/outcome.h"
+#include "cmd/lockstepd/executor/remote/settlement.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/messages/cut_off.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -27,6 +28,7 @@ struct remote {
     struct conn_carrier carrier;
     struct session *session; /* NULL before FORWARD_OPEN */
     struct exec_owner owner;
+    struct store_tag tag;
     struct list link;      /* in all->ending: it takes no further request ... */
     struct tunnel_end end; /* ... and this is why */
     size_t cut;            /* the output from here on is about requests that were declined; NO_CUT: none is */
@@ -98,6 +100,11 @@ void remote_reply_ended(struct remote *r, const struct exec_request *request)
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
+
+const struct store_tag *remote_tag(const struct remote *r)
+{
+    return &r->tag;
+}
 
 static bool is_fit(const struct sessions *owner)
 {
@@ -211,7 +218,8 @@ static void serve_record(struct remote *r, struct iovec body)
         }
     }
     s->in_multi = false;
-    request->is_look = in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0;
+    request->is_look =
+        in->command != NULL ? (in->command->flags & COMMAND_INTERNAL) != 0 : settlement_is_fence(request);
     executor_submit_as(&s->at->exec, request, s->at->exec.user, s->at->exec.mode, in);
     dispatch_check_load(s);
 }
@@ -220,6 +228,7 @@ static void serve(struct remote *r, const struct forward_head *head, struct iove
 {
     struct session *s = r->session;
 
+    r->tag = head->tag;
     if (!enter_group(r, head)) {
         end_soon(r, TUNNEL_UNFIT);
     } else if (!take_settings(s, head) || (head->kind == FORWARD_COMMAND && !is_allowed(s, words, head->n_words))) {

@@ -12,6 +12,7 @@
 
 struct exec_request;
 struct remote;
+struct store_tag;
 
 /* All remote sessions of a node. Embedded by its owner. */
 struct remotes {
@@ -31,6 +32,8 @@ bool remotes_accept(void *remotes, struct tunnel *tunnel);
 /* Call it every 100 ms or so. */
 void remotes_tick(struct remotes *remotes);
 
+/* For replies.c: the tag of the request that the session has taken last. All tries of a command that waits have it. */
+const struct store_tag *remote_tag(const struct remote *remote);
 /* For replies.c: the executor begins the reply to a request of the session, or has ended it. */
 void remote_reply_begins(struct remote *remote);
 void remote_reply_ended(struct remote *remote, const struct exec_request *request);

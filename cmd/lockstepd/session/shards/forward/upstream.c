@@ -7,6 +7,8 @@
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/plant.h"
 
+#define OPENED_RANDOM_BITS 20u /* below the milliseconds of store_tag.opened */
+
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
 /* A remote session writes it as in RESP3, whatever its protocol is. False: it is a reply. */
@@ -22,7 +24,7 @@ static bool take_invalidation(struct upstream *u, struct iovec bytes)
     return true;
 }
 
-/* False: the input is malformed. */
+/* False: the input is malformed, or the tunnel is fenced. */
 static bool take_input(struct upstream *u)
 {
     for (;;) {
@@ -43,7 +45,9 @@ static bool take_input(struct upstream *u)
             return false;
         }
         u->is_leaderless = *(const char *)reply.iov_base == '-' && arg_begins_with(reply, arg_of("-CLUSTERDOWN "));
-        forward_queue_reply(u->client, u, reply);
+        if (!forward_queue_reply(u->client, u, reply)) {
+            return false;
+        }
     }
 }
 
@@ -174,6 +178,16 @@ struct upstream *upstream_find(const struct forward_client *c, unsigned shard)
     return NULL;
 }
 
+/* A shard that has forgotten fences refuses all tunnels that were opened before those that it remembers. */
+static struct store_tag new_tag(struct forwarding *all)
+{
+    struct env *env = group_env(all->sessions->first_group);
+    const uint64_t now = env->ops->wall_ms(env) << OPENED_RANDOM_BITS, random = env->ops->random(env);
+    const uint64_t after = now > all->last_fenced ? now : all->last_fenced;
+
+    return (struct store_tag){.tunnel = random | 1, .opened = after + 1 + (random >> (64 - OPENED_RANDOM_BITS))};
+}
+
 /* Ids of clients count up, but remote sessions take some. Their hashes are spread evenly all the same. */
 struct upstream *upstream_open(struct forward_client *c, unsigned shard, bool is_first)
 {
@@ -188,6 +202,9 @@ struct upstream *upstream_open(struct forward_client *c, unsigned shard, bool is
         return NULL;
     }
     *u = (struct upstream){.client = c, .tunnel = tunnel, .shard = shard, .tracks = c->session->tracking != NULL};
+    if (peer.shard != TUNNEL_SELF.shard) {
+        u->tag = new_tag(c->all);
+    }
     list_init(&u->sent);
     list_push(&c->upstreams, &u->link);
     send_open(u, is_first);

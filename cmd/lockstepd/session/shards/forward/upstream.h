@@ -7,13 +7,14 @@
 
 struct upstream {
     /* public */
-    struct list sent; /* requests without a reply, oldest first */
-    struct list link; /* in forward_client.upstreams */
+    struct list sent;     /* requests without a reply, oldest first */
+    struct list link;     /* in forward_client.upstreams */
+    struct store_tag tag; /* of the last write. Zeros if the remote session is at this node, and can't be lost alone */
+    unsigned shard;
     /* private */
     struct forward_client *client;
     struct tunnel *tunnel;
     struct reply_splitter splitter;
-    unsigned shard;
     bool tracks;        /* the client relies on its invalidations */
     bool is_leaderless; /* its node has replied -CLUSTERDOWN */
 };

@@ -7,7 +7,7 @@
 #include "store/arg.h"
 #include "store/store.h"
 
-static_assert(sizeof(struct forward_head) == 40, "wire format");
+static_assert(sizeof(struct forward_head) == 72, "wire format");
 
 size_t forward_words_bytes(const struct iovec *words, unsigned n)
 {

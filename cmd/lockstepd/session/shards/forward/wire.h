@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_WIRE_H
 
 #include "net/resp.h"
+#include "store/stamps.h"
 
 #define FORWARD_MESSAGE_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
@@ -37,6 +38,7 @@ struct forward_head {
     uint8_t group, last_group; /* by order_number_of: that of the request, and the highest that the sender has */
     uint8_t unused;
     uint64_t user, password_mark, stale_max_us;
+    struct store_tag tag; /* of a request that may change something, or is a fence; else zeros */
 };
 
 enum forward_parsed { FORWARD_WHOLE, FORWARD_PARTIAL, FORWARD_MALFORMED };

@@ -1,0 +1,269 @@
+/* Scenarios in which a plain client at TARGET loses its tunnel to SOURCE (docs/internals/SHARDS.md, section A lost
+ * tunnel). */
+#include "cmd/lockstepd/executor/executor.h"
+#include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/session/shards/forward/queue.h"
+#include "tests/sim/shards/steps.h"
+
+struct plain {
+    struct pipeline p;
+    struct sharded *s;
+    struct node *own, *serving; /* its node, and that of its remote session */
+};
+
+static unsigned place_of(const struct sharded *s, const struct node *process)
+{
+    return (unsigned)(process - s->processes);
+}
+
+/* No other plain client may be connected. Its first command is `line`. */
+static void client_open(struct plain *c, struct sharded *s, const char *line)
+{
+    shard_step_run(s, 100 * MS);
+    c->s = s;
+    c->own = shard_step_follower(s, TARGET);
+    c->serving = NULL;
+    pipeline_connect(&c->p, c->own, false);
+    pipeline_send(&c->p, line);
+    pipeline_wait(&c->p);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        c->serving = s->processes[i].sessions->forwarding->remotes.n > 0 ? &s->processes[i] : c->serving;
+    }
+    shard_step_require(s, c->serving != NULL, "a node of the source serves the client");
+    c->serving = c->serving != NULL ? c->serving : s->processes;
+}
+
+static void hold_replies(struct plain *c)
+{
+    network_block(&c->s->network, place_of(c->s, c->serving), place_of(c->s, c->own), true);
+}
+
+static void hold_requests(struct plain *c)
+{
+    network_block(&c->s->network, place_of(c->s, c->own), place_of(c->s, c->serving), true);
+}
+
+/* Only the client's node notices it. */
+static void break_link(struct plain *c)
+{
+    hold_requests(c);
+    network_break(&c->s->network, place_of(c->s, c->own), place_of(c->s, c->serving));
+}
+
+static void send_all(struct plain *c, const char *const *lines)
+{
+    for (; *lines != NULL; lines++) {
+        pipeline_send(&c->p, *lines);
+    }
+    shard_step_run(c->s, 50 * MS);
+}
+
+static void finish(struct plain *c, const char *const *replies)
+{
+    pipeline_finish(&c->p);
+    for (unsigned i = 0; replies[i] != NULL; i++) {
+        pipeline_require(&c->p, i, replies[i]);
+    }
+    network_heal(&c->s->network);
+}
+
+#define LINES(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+/* Some requests are executed and lose their replies, and the rest never arrives. */
+static void shards_broken_write(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "INCR {s}n");
+    hold_replies(&c);
+    send_all(&c, LINES("INCR {s}n", "GET {s}n", "EVAL return(redis.call('INCR',KEYS[1])) 1 {s}n", "MULTI", "INCR {s}n",
+                       "GET {s}n", "EXEC", "LPOP {s}n", "GET {s}n"));
+    hold_requests(&c);
+    send_all(&c, LINES("INCR {s}n", "GET {s}n"));
+    break_link(&c);
+    finish(&c, LINES("1", "2", "TRYAGAIN", "3", "OK", "QUEUED", "QUEUED", "4 4", "WRONGTYPE", "4", "5", "5"));
+    shard_step_expect(s, SOURCE, "GET {s}n", "5");
+}
+
+static void shards_tunnel_crash(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "LLEN {s}jobs");
+    send_all(&c, LINES("BLPOP {s}jobs 0"));
+    hold_replies(&c);
+    shard_step_expect(s, SOURCE, "RPUSH {s}jobs a b", "2");
+    shard_step_run(s, 50 * MS);
+    shard_step_expect(s, SOURCE, "LLEN {s}jobs", "1");
+    shard_step_crash(s, c.serving);
+    finish(&c, LINES("0", "{s}jobs a"));
+    shard_step_expect(s, SOURCE, "LLEN {s}jobs", "1");
+
+    (void)sharded_until(s, sharded_is_linked, NULL, "the node is back");
+    client_open(&c, s, "XGROUP CREATE {s}log g $ MKSTREAM");
+    send_all(&c, LINES("XREADGROUP GROUP g c BLOCK 0 STREAMS {s}log >"));
+    shard_step_crash(s, c.serving);
+    shard_step_run(s, 1 * SECOND);
+    shard_step_expect(s, SOURCE, "XADD {s}log 1-1 f v", "1-1");
+    finish(&c, LINES("OK", "{s}log 1-1 f v"));
+}
+
+/* The serving node has taken a write, and its frame to the leader is held up. */
+static void hold_write(struct plain *c, struct sharded *s, bool blocked)
+{
+    sim_net_block(&s->clusters[SOURCE].net, c->serving->position, step_leader(&s->clusters[SOURCE]), blocked);
+}
+
+static void shards_tunnel_paused(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "INCR {s}n");
+    hold_write(&c, s, true);
+    send_all(&c, LINES("INCR {s}n"));
+    process_pause(c.serving, 600 * MS);
+    break_link(&c);
+    pipeline_wait(&c.p);
+    hold_write(&c, s, false);
+    shard_step_run(s, 2 * SECOND);
+    pipeline_send(&c.p, "INCR {s}n");
+    finish(&c, LINES("1", "2", "3"));
+}
+
+/* The late copy reaches the leader after the fence, and before that is logged. */
+static void shards_tunnel_race(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct executor *leader = shard_step_leader(s, SOURCE)->sessions->executor;
+    struct plain c;
+
+    client_open(&c, s, "INCR {s}n");
+    hold_write(&c, s, true);
+    send_all(&c, LINES("INCR {s}n"));
+    executor_hold_writes(leader, 450);
+    break_link(&c);
+    for (unsigned ms = 0; ms < 400 && executor_outstanding(leader) == 0; ms++) {
+        shard_step_run(s, 1 * MS);
+    }
+    shard_step_require(s, executor_outstanding(leader) > 0, "the leader has the fence");
+    hold_write(&c, s, false);
+    pipeline_send(&c.p, "INCR {s}n");
+    finish(&c, LINES("1", "2", "3"));
+}
+
+static void shards_tunnel_moved(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "INCR {m}n");
+    hold_replies(&c);
+    send_all(&c, LINES("INCR {m}n"));
+    hold_requests(&c);
+    send_all(&c, LINES("INCR {m}n"));
+    (void)shard_step_begin_move(s, SOURCE);
+    shard_step_await(s, SOURCE, STORE_MOVE_NONE);
+    shard_step_expect(s, TARGET, "GET {m}n", "2");
+    shard_step_require(s, c.p.n_replies == 1, "the tunnel is lost after the move");
+    break_link(&c);
+    finish(&c, LINES("1", "2", "3"));
+    shard_step_expect(s, TARGET, "GET {m}n", "3");
+}
+
+/* All nodes restart from snapshots that hold the write. The fence still works, so the connection stays. */
+static void shards_tunnel_forgotten(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "INCR {s}n");
+    hold_replies(&c);
+    send_all(&c, LINES("INCR {s}n"));
+    shard_step_run(s, 100 * MS);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        step_take_snapshot(first, i);
+    }
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        shard_step_crash(s, &s->processes[i]);
+    }
+    shard_step_run(s, 10 * MS);
+    network_heal(&s->network);
+    pipeline_wait(&c.p);
+    pipeline_send(&c.p, "INCR {s}n");
+    finish(&c, LINES("1", "UNKNOWN", "3"));
+}
+
+/* Nodes whose clocks are far ahead have lost so many tunnels that all of this client's count as fenced. */
+static void shards_tunnel_outdated(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct executor *leader = shard_step_leader(s, SOURCE)->sessions->executor;
+    struct plain c;
+
+    client_open(&c, s, "INCR {s}n");
+    for (uint64_t i = 0; i < STORE_FENCES_MAX; i++) {
+        (void)settlement_admit(leader, &(struct store_tag){.tunnel = 1, .opened = UINT64_MAX / 2 + i});
+    }
+    send_all(&c, LINES("INCR {s}n", "GET {s}n", "INCR {s}n"));
+    finish(&c, LINES("1", "2", "2", "3"));
+    shard_step_require(s, store_fences(sharded_store(s, SOURCE))->n == 1, "one tunnel is given up");
+}
+
+static unsigned count_fences(const struct sharded *s)
+{
+    return store_fences(sharded_store(s, SOURCE))->n + store_fences(sharded_store(s, TARGET))->n;
+}
+
+static uint64_t count_unknown(const struct sharded *s)
+{
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < s->network.n; i++) {
+        n += s->processes[i].n_unknown;
+    }
+    return n;
+}
+
+/* Under random load, links break and followers crash or stall. No client is told -UNKNOWN. */
+static void shards_tunnel_faults(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+
+    s->workload.flush_ppm = 0;
+    s->network.delay_us = 5000;
+    workload_start(s);
+    for (unsigned i = 0; i < 30 && (i < 3 || count_fences(s) < 4) && !s->world.violated; i++) {
+        struct node *follower = shard_step_follower(s, i % 2);
+        shard_step_run(s, 200 * MS);
+        if (i % 3 == 0) {
+            shard_step_crash(s, follower);
+        } else if (i % 3 == 1) {
+            process_pause(follower, 400 * MS);
+        }
+        for (unsigned link = 0; link < s->network.n * s->network.n; link++) {
+            network_break(&s->network, link / s->network.n, link % s->network.n);
+        }
+        shard_step_run(s, 500 * MS);
+    }
+    shard_step_require(s, count_fences(s) > 0, "tunnels are lost with writes in flight");
+    shard_step_require(s, count_unknown(s) == 0, "all outcomes are known");
+}
+
+const struct sim_scenario sim_scenarios_shard_tunnels[] = {
+    {"shards-broken-write", "a link between shards breaks in the middle of a pipeline", 3, 3, shards_broken_write},
+    {"shards-tunnel-crash", "the node at which a plain client is blocked crashes", 3, 3, shards_tunnel_crash},
+    {"shards-tunnel-paused", "a paused node goes on with a write that was sent again", 3, 3, shards_tunnel_paused},
+    {"shards-tunnel-race", "a write of a lost tunnel reaches the leader right after the fence", 3, 3,
+     shards_tunnel_race},
+    {"shards-tunnel-moved", "a slot moves before a lost write is settled", 3, 3, shards_tunnel_moved},
+    {"shards-tunnel-forgotten", "snapshots hide the outcome of a lost write", 3, 3, shards_tunnel_forgotten},
+    {"shards-tunnel-outdated", "the fences of other tunnels overflow, and hit a healthy one", 3, 3,
+     shards_tunnel_outdated},
+    {"shards-tunnel-faults", "links and followers fail under load, and no outcome is unknown", 3, 3,
+     shards_tunnel_faults},
+    {0},
+};
