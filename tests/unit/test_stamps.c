@@ -105,7 +105,7 @@ START_TEST(a_reply_that_does_not_fit_is_left_out)
 
     reply_record_init(&reply);
     reply.reply.ops->bulk(&reply.reply, text, sizeof text);
-    struct store_stamp stamp = {9, 5, 2, 1, STORE_STAMP_REPLY, 0, {reply.data, reply.len}};
+    struct store_stamp stamp = {9, 5, 2, 1, STORE_STAMP_REPLY, 0, {reply.data, reply.len}, {0}};
     const struct entry entry = entry_new(1000, &stamp, 1);
     store_stamp_reader_init(&reader, entry.data, entry.len);
     ck_assert(store_stamp_next(&reader, &stamp));

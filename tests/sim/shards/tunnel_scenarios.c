@@ -197,6 +197,21 @@ static void shards_tunnel_forgotten(struct sim_cluster *first)
     finish(&c, LINES("1", "UNKNOWN", "3"));
 }
 
+/* The client repeats a write, and the record of the first try ends before the tunnel is lost. */
+static void shards_tunnel_expired(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "IDMP p 1 EX 1 INCR {s}n");
+    hold_requests(&c);
+    send_all(&c, LINES("IDMP p 1 EX 1 INCR {s}n"));
+    shard_step_run(s, 1200 * MS);
+    break_link(&c);
+    finish(&c, LINES("1", "UNKNOWN"));
+    shard_step_expect(s, SOURCE, "GET {s}n", "1");
+}
+
 /* Nodes whose clocks are far ahead have lost so many tunnels that all of this client's count as fenced. */
 static void shards_tunnel_outdated(struct sim_cluster *first)
 {
@@ -210,7 +225,8 @@ static void shards_tunnel_outdated(struct sim_cluster *first)
     }
     send_all(&c, LINES("INCR {s}n", "GET {s}n", "INCR {s}n"));
     finish(&c, LINES("1", "2", "2", "3"));
-    shard_step_require(s, store_fences(sharded_store(s, SOURCE))->n == 1, "one tunnel is given up");
+    shard_step_require(s, store_fences(sharded_store(s, SOURCE))->n == 2,
+                       "the tunnel is given up, and so is the one that has brought its fence");
 }
 
 static unsigned count_fences(const struct sharded *s)
@@ -263,6 +279,8 @@ const struct sim_scenario sim_scenarios_shard_tunnels[] = {
     {"shards-tunnel-forgotten", "snapshots hide the outcome of a lost write", 3, 3, shards_tunnel_forgotten},
     {"shards-tunnel-outdated", "the fences of other tunnels overflow, and hit a healthy one", 3, 3,
      shards_tunnel_outdated},
+    {"shards-tunnel-expired", "an idempotency record ends while a retry is in a lost tunnel", 3, 3,
+     shards_tunnel_expired},
     {"shards-tunnel-faults", "links and followers fail under load, and no outcome is unknown", 3, 3,
      shards_tunnel_faults},
     {0},

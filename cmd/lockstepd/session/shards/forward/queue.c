@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/session/shards/forward/upstream.h"
 #include "cmd/lockstepd/session/watch.h"
 #include "consensus/plant.h"
+#include "store/once.h"
 #include "cmd/lockstepd/session/groups/order.h"
 
 /* Of one client. Above the first its connection is read no further, until half is left. Above the second only the
@@ -34,6 +35,7 @@ struct forwarded {
     unsigned group;       /* order_number_of */
     unsigned slot, shard; /* with a slot: the shard that was tried last */
     bool may_change, is_parallel, blocks, is_ping, is_fence;
+    uint64_t keep_ms;    /* the lifetime of its IDMP record; 0: it has none */
     uint64_t refused_ms; /* when it first found no node, or came back; 0: never */
     uint64_t at_ms;      /* waiting: not before then to the same shard. Sent: when */
     /* Sent */
@@ -289,12 +291,13 @@ static bool settle_write(struct forward_client *c, struct forwarded *f, struct s
 {
     const uint64_t age_us = now_us_of(c) - f->sent_us;
     const bool is_covered = age_us + age_us / DRIFT_PART < report->head.covers_us || PLANT(PLANT_OUTCOME_FORGOTTEN);
+    const bool is_expired = f->keep_ms != 0 && age_us >= f->keep_ms * 1000 / 2; /* as exec_is_expired */
     struct iovec reply = {.iov_len = 0};
     const bool is_found = settlement_report_find(report, f->number, &reply);
 
     /* Of several tries, only the last one can have taken something. */
     if (is_found ? reply.iov_len > 0 && f->blocks && is_idle_try(reply) && !PLANT(PLANT_IDLE_TRY_ANSWERS)
-                 : is_covered) {
+                 : is_covered && !is_expired) {
         return false;
     }
     if (reply.iov_len > 0) {
@@ -584,6 +587,7 @@ bool forward_queue_add(struct session *s, const struct forward_input *input)
                             .slot = input->slot,
                             .shard = input->shard,
                             .may_change = may_change(input),
+                            .keep_ms = input->in != NULL ? store_request_keep_ms(input->in) : 0,
                             .is_parallel = input->is_parallel,
                             .blocks = input->blocks,
                             .is_ping = input->kind == FORWARD_PING,
