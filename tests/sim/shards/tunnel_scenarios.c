@@ -249,6 +249,7 @@ static void shards_tunnel_faults(struct sim_cluster *first)
 {
     struct sharded *s = shard_step_begin(first);
 
+    shard_step_move(s, SOURCE); /* so every plain client needs a tunnel */
     s->workload.flush_ppm = 0;
     s->network.delay_us = 5000;
     workload_start(s);
