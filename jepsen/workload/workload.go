@@ -197,7 +197,7 @@ type unexpected struct{ error }
 var errConflict = definite{errors.New("conflict")}
 
 // notExecuted are the replies that promise "not executed" (docs/reference/errors.md), and refusals of a transaction.
-var notExecuted = []string{"CLUSTERDOWN", "TRYAGAIN", "LOADING", "OOM", "NOSPACE", "MOVED", "EXECABORT"}
+var notExecuted = []string{"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "LOADING", "OOM", "NOSPACE", "MOVED", "EXECABORT"}
 
 func (w *Worker) classify(err error) (history.Outcome, string) {
 	var sent control.NotSent

@@ -8,7 +8,7 @@ import time
 
 from cluster import PATIENCE, UNSETTLED, Cluster, RespError, note_retry, wait_for
 
-NOT_EXECUTED = {"CLUSTERDOWN", "TRYAGAIN", "LOADING", "MOVED", "OOM", "NOSPACE"}
+NOT_EXECUTED = {"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "LOADING", "MOVED", "OOM", "NOSPACE"}
 
 
 class Skip(Exception):

@@ -14,7 +14,8 @@ void sim_driver_init(struct sim_driver *driver, struct sim_node *node, struct si
 
 enum sim_result sim_result_of(const struct sim_reply *reply)
 {
-    static const char *const refusals[] = {"TRYAGAIN ", "CLUSTERDOWN ", "LOADING ", "NOSPACE ", "OOM ", "EXECABORT "};
+    static const char *const refusals[] = {"TRYAGAIN ", "SKIPPED ", "CLUSTERDOWN ", "LOADING ",
+                                           "NOSPACE ",  "OOM ",     "EXECABORT "};
 
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
         if (sim_reply_is_error(reply, refusals[i])) {

@@ -385,8 +385,8 @@ static void load_answer_wait(struct bench_load *load, struct load_conn *conn, ui
  * leader. */
 static bool is_refusal(const struct reply_skip *reply)
 {
-    return reply->type == '-' &&
-           (strncmp(reply->text, "CLUSTERDOWN", 11) == 0 || strncmp(reply->text, "TRYAGAIN", 8) == 0);
+    return reply->type == '-' && (strncmp(reply->text, "CLUSTERDOWN", 11) == 0 ||
+                                  strncmp(reply->text, "TRYAGAIN", 8) == 0 || strncmp(reply->text, "SKIPPED", 7) == 0);
 }
 
 /* The request is due again. `again` has room, since refused requests are sent before new ones. */

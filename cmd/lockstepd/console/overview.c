@@ -12,7 +12,7 @@
 #define CLOCKS_DIFFER_S 3600u
 
 /* Other errors are the clients' own, or tell them to ask elsewhere. */
-static const char *const failures[] = {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWN", "OOM", "NOSPACE"};
+static const char *const failures[] = {"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "UNKNOWN", "OOM", "NOSPACE"};
 
 /* --- This node ---------------------------------------------------------------------------------------------------- */
 

@@ -14,6 +14,7 @@ static const struct {
     bool blames_node; /* another node may do better */
 } PASSING[] = {
     {"TRYAGAIN", "", true},
+    {"SKIPPED", "", true},
     {"UNKNOWN", "", true},
     {"CLUSTERDOWN", "", true},
     {"LOADING", "", true},

@@ -179,12 +179,16 @@ void conn_stall(struct conn *conn, uint64_t duration_us)
     conn->stalled_until_us = conn->world->now_us + duration_us;
 }
 
-static unsigned count_errors(const struct resp_buffer *out, const char *code)
+static unsigned count_errors(const struct conn *conn, const char *code)
 {
+    const struct resp_buffer *out = &conn->out;
     const char *end = out->data + out->len;
     unsigned n = 0;
 
     for (const char *at = out->data; (at = memmem(at, (size_t)(end - at), code, strlen(code))) != NULL; at++) {
+        const char *line_end = memchr(at, '\r', (size_t)(end - at));
+        sim_world_log(conn->world, "a client of node %u gets %.*s", conn->owner->groups[0].node->label,
+                      (int)((line_end != NULL ? line_end : end) - at), at);
         n++;
     }
     return n;
@@ -194,8 +198,8 @@ void conn_turn_end(struct conn *conn)
 {
     if (conn->out.len > 0 && !conn->discards) {
         if (memchr(conn->out.data, '-', conn->out.len) != NULL) {
-            conn->owner->n_unknown += count_errors(&conn->out, "-UNKNOWN ");
-            conn->owner->n_tryagain += count_errors(&conn->out, "-TRYAGAIN ");
+            conn->owner->n_unknown += count_errors(conn, "-UNKNOWN ");
+            conn->owner->n_tryagain += count_errors(conn, "-TRYAGAIN ");
         }
         resp_buffer_append(&conn->sent, conn->out.data, conn->out.len);
         resp_buffer_clear(&conn->out);

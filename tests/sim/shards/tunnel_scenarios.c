@@ -83,7 +83,7 @@ static void shards_broken_write(struct sim_cluster *first)
     hold_requests(&c);
     send_all(&c, LINES("INCR {s}n", "GET {s}n"));
     break_link(&c);
-    finish(&c, LINES("1", "2", "TRYAGAIN", "3", "OK", "QUEUED", "QUEUED", "4 4", "WRONGTYPE", "4", "5", "5"));
+    finish(&c, LINES("1", "2", "SKIPPED", "3", "OK", "QUEUED", "QUEUED", "4 4", "WRONGTYPE", "4", "5", "5"));
     shard_step_expect(s, SOURCE, "GET {s}n", "5");
 }
 
@@ -212,6 +212,82 @@ static void shards_tunnel_expired(struct sim_cluster *first)
     shard_step_expect(s, SOURCE, "GET {s}n", "1");
 }
 
+/* The same, but the retry never leaves: it waits for a link to the shard. */
+static void shards_tunnel_unlinked(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c;
+
+    client_open(&c, s, "IDMP p 1 EX 1 INCR {s}n");
+    faults_cut(s, SOURCE, TARGET, true);
+    faults_cut(s, TARGET, SOURCE, true);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_break(&s->network, place_of(s, c.own), i);
+    }
+    shard_step_run(s, 400 * MS);
+    send_all(&c, LINES("IDMP p 1 EX 1 INCR {s}n"));
+    shard_step_run(s, 800 * MS);
+    network_heal(&s->network);
+    finish(&c, LINES("1", "UNKNOWN"));
+    shard_step_expect(s, SOURCE, "GET {s}n", "1");
+}
+
+static bool is_retired(struct sharded *s, void *unused)
+{
+    (void)unused;
+    return !store_is_sharded(sharded_store(s, SOURCE));
+}
+
+struct admission {
+    struct node *leader;
+    struct shard shard;
+};
+
+static void admit_cb(void *ctx)
+{
+    const struct admission *a = ctx;
+
+    (void)shards_put(a->leader->shards, &a->shard);
+}
+
+/* The client's node is paused while the shard is removed, and its number is given out again. A new shard would report
+ * that it has executed nothing, so its answer to the fence must not count. This client is at SOURCE. */
+static void shards_tunnel_replaced(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct pipeline p;
+
+    shard_step_move(s, SOURCE);
+    struct node *own = shard_step_follower(s, SOURCE);
+    pipeline_connect(&p, own, false);
+    pipeline_send(&p, "INCR {m}n");
+    pipeline_wait(&p);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_block(&s->network, TARGET * s->n_nodes + i, place_of(s, own), true);
+    }
+    pipeline_send(&p, "GET {m}n");
+    pipeline_send(&p, "INCR {m}n");
+    shard_step_run(s, 50 * MS);
+    const uint64_t until_us = s->world.now_us + 5 * SECOND;
+    struct admission again = {shard_step_leader(s, SOURCE), *shards_get(own->shards, TARGET)};
+    process_pause(own, 5 * SECOND);
+    shard_step_expect(s, SOURCE, "LOCKSTEP SHARD REMOVE shard1", "OK");
+    (void)sharded_until(s, is_retired, NULL, "the shard is retired");
+    shard_step_run(s, 500 * MS);
+    process_event(again.leader, admit_cb, &again);
+    shard_step_run(s, 500 * MS);
+    shard_step_require(s, shards_get(again.leader->shards, TARGET) != NULL, "its number is in use again");
+    shard_step_require(s, s->world.now_us < until_us, "the node is still paused");
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_break(&s->network, TARGET * s->n_nodes + i, place_of(s, own));
+    }
+    network_heal(&s->network);
+    pipeline_finish(&p);
+    pipeline_require(&p, 1, "SKIPPED");
+    pipeline_require(&p, 2, "UNKNOWN");
+    shard_step_expect(s, SOURCE, "GET {m}n", "2");
+}
+
 /* Nodes whose clocks are far ahead have lost so many tunnels that all of this client's count as fenced. */
 static void shards_tunnel_outdated(struct sim_cluster *first)
 {
@@ -282,6 +358,10 @@ const struct sim_scenario sim_scenarios_shard_tunnels[] = {
      shards_tunnel_outdated},
     {"shards-tunnel-expired", "an idempotency record ends while a retry is in a lost tunnel", 3, 3,
      shards_tunnel_expired},
+    {"shards-tunnel-unlinked", "an idempotency record ends while a retry waits for a link", 3, 3,
+     shards_tunnel_unlinked},
+    {"shards-tunnel-replaced", "a shard's number is given out again before a lost write is settled", 3, 3,
+     shards_tunnel_replaced},
     {"shards-tunnel-faults", "links and followers fail under load, and no outcome is unknown", 3, 3,
      shards_tunnel_faults},
     {0},

@@ -79,7 +79,8 @@ static bool batch_select(struct target_batch *batch, unsigned database)
 /* An error that passes: the command was not executed, or executing it again does no harm. */
 static bool passes(const struct reply_item *reply)
 {
-    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MASTERDOWN", "NOTLEADER"};
+    static const char *const codes[] = {"TRYAGAIN", "SKIPPED",    "CLUSTERDOWN", "LOADING",
+                                        "UNKNOWN",  "MASTERDOWN", "NOTLEADER"};
     for (size_t i = 0; reply_is_error(reply) && i < sizeof codes / sizeof codes[0]; i++) {
         const size_t len = strlen(codes[i]);
         if (reply->len > len && memcmp(reply->text, codes[i], len) == 0 && reply->text[len] == ' ') {

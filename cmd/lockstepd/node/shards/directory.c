@@ -30,6 +30,11 @@ const struct shard *shards_get(const struct shards *shards, unsigned number)
                                                                                      : NULL;
 }
 
+uint64_t shards_since(const struct shards *shards, unsigned number)
+{
+    return shards_get(shards, number) != NULL ? shards->directory->list.rows[number].since : 0;
+}
+
 static void note_change(struct shards *shards)
 {
     shards->has_changed = true;

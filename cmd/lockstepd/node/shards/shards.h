@@ -58,6 +58,8 @@ bool shards_is_outside(const struct shards *shards);
 unsigned shards_own(const struct shards *shards);
 /* NULL: there is no such shard. Borrowed until the loop iteration ends. */
 const struct shard *shards_get(const struct shards *shards, unsigned number);
+/* Tells the shard from earlier and later ones with its number. 0: there is no such shard. */
+uint64_t shards_since(const struct shards *shards, unsigned number);
 /* The owner of a slot with the highest epoch that this node has heard of; a hint. `epoch` may be NULL. */
 unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoch);
 /* Another node has refused a request, and named the owner. Ignored unless the epoch is higher. */

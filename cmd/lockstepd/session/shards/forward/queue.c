@@ -35,7 +35,8 @@ struct forwarded {
     unsigned group;       /* order_number_of */
     unsigned slot, shard; /* with a slot: the shard that was tried last */
     bool may_change, is_parallel, blocks, is_ping, is_fence;
-    uint64_t keep_ms;    /* the lifetime of its IDMP record; 0: it has none */
+    uint64_t since;      /* of a fence: that of the lost upstream */
+    uint64_t expires_us; /* as exec_request.expires_us */
     uint64_t refused_ms; /* when it first found no node, or came back; 0: never */
     uint64_t at_ms;      /* waiting: not before then to the same shard. Sent: when */
     /* Sent */
@@ -227,6 +228,7 @@ static struct forwarded *add_fence(struct forward_client *c, const struct upstre
                                 .shard = u->shard,
                                 .is_parallel = true,
                                 .is_fence = true,
+                                .since = u->since,
                                 .len = len};
     memcpy(fence->message, &head, sizeof head);
     store_request_write(fence->message + sizeof head, &empty, bytes);
@@ -291,13 +293,12 @@ static bool settle_write(struct forward_client *c, struct forwarded *f, struct s
 {
     const uint64_t age_us = now_us_of(c) - f->sent_us;
     const bool is_covered = age_us + age_us / DRIFT_PART < report->head.covers_us || PLANT(PLANT_OUTCOME_FORGOTTEN);
-    const bool is_expired = f->keep_ms != 0 && age_us >= f->keep_ms * 1000 / 2; /* as exec_is_expired */
     struct iovec reply = {.iov_len = 0};
     const bool is_found = settlement_report_find(report, f->number, &reply);
 
     /* Of several tries, only the last one can have taken something. */
     if (is_found ? reply.iov_len > 0 && f->blocks && is_idle_try(reply) && !PLANT(PLANT_IDLE_TRY_ANSWERS)
-                 : is_covered && !is_expired) {
+                 : is_covered) {
         return false;
     }
     if (reply.iov_len > 0) {
@@ -335,12 +336,14 @@ static void settle(struct forward_client *c, struct forwarded *fence, struct set
     }
 }
 
-/* A fence may be repeated, whatever the error was. */
+/* A fence may be repeated, whatever the error was. A later shard with the same number knows nothing of the writes. */
 static void fence_replied(struct forward_client *c, struct forwarded *fence, struct iovec reply)
 {
     struct settlement_report report;
 
-    if (settlement_report_read(&report, reply)) {
+    if (shards_since(c->all->sessions->shards, fence->shard) != fence->since) {
+        fail(c, fence, NULL);
+    } else if (settlement_report_read(&report, reply)) {
         struct forwarding *all = c->all;
         all->last_fenced = report.head.last_fenced > all->last_fenced ? report.head.last_fenced : all->last_fenced;
         fence->state = FORWARDED_DONE;
@@ -442,6 +445,10 @@ static bool try_to_send(struct forward_client *c, struct forwarded *f)
 
     if (c->is_broken) {
         fail(c, f, ERROR_AFTER_LOST);
+        return true;
+    }
+    if (f->expires_us != 0 && now_us_of(c) >= f->expires_us) {
+        fail(c, f, ERROR_UNKNOWN); /* it may be a retry, and the record of the first try may be gone when it arrives */
         return true;
     }
     if (may_overtake(c, f, shard)) {
@@ -581,13 +588,14 @@ bool forward_queue_add(struct session *s, const struct forward_input *input)
     if (input->data != NULL) {
         replies_give_data(request, input->data);
     }
+    const uint64_t keep_ms = input->in != NULL ? store_request_keep_ms(input->in) : 0;
     *f = (struct forwarded){.request = request,
                             .reader = input->reader,
                             .group = order_number_of(s->owner->node, s->at->group),
                             .slot = input->slot,
                             .shard = input->shard,
                             .may_change = may_change(input),
-                            .keep_ms = input->in != NULL ? store_request_keep_ms(input->in) : 0,
+                            .expires_us = keep_ms != 0 ? now_us_of(c) + keep_ms * 1000 / 2 : 0,
                             .is_parallel = input->is_parallel,
                             .blocks = input->blocks,
                             .is_ping = input->kind == FORWARD_PING,

@@ -202,6 +202,7 @@ struct upstream *upstream_open(struct forward_client *c, unsigned shard, bool is
         return NULL;
     }
     *u = (struct upstream){.client = c, .tunnel = tunnel, .shard = shard, .tracks = c->session->tracking != NULL};
+    u->since = shards_since(c->all->sessions->shards, shard);
     if (peer.shard != TUNNEL_SELF.shard) {
         u->tag = new_tag(c->all);
     }

@@ -11,6 +11,7 @@ struct upstream {
     struct list link;     /* in forward_client.upstreams */
     struct store_tag tag; /* of the last write. Zeros if the remote session is at this node, and can't be lost alone */
     unsigned shard;
+    uint64_t since; /* shards_since, when it was opened */
     /* private */
     struct forward_client *client;
     struct tunnel *tunnel;
