@@ -123,7 +123,7 @@ def check_order(node, far):
             client.socket.sendall(client.encode("SET", THERE, 1) + client.encode("SET", tagged(HERE, name), 1))
         wait_for(lambda: other.once("GET", tagged(HERE, "unordered")), what="a write to overtake one of another slot")
         far.kill()
-        expect_equal([ordered.read().code, ordered.read().code, ordered.reader.read()], ["UNKNOWN", "TRYAGAIN", b""],
+        expect_equal([ordered.read().code, ordered.read().code, ordered.reader.read()], ["UNKNOWN", "SKIPPED", b""],
                      "the end of a connection whose write was lost")
         expect_equal(flusher.read().code, "UNKNOWN", "a flush that was lost with the reads around it")
         expect_equal([unordered.read().code, unordered.read()], ["UNKNOWN", "OK"], "the replies in slot order")
@@ -301,6 +301,22 @@ def plain_writes_execute_once_when_their_node_is_killed(cluster):
             serving.start()
             second.wait_converged()
         expect_equal(clients[0].once("MGET", *keys), [b"%d" % (3 * depth)] * len(keys), "the counters")
+
+
+@sharded_test((1, 3))
+def plain_writes_get_the_replies_that_died_with_their_node(cluster):
+    """The client reads nothing, so the replies to its executed writes are still at the serving node when that is killed."""
+    second, key = cluster.shards[1], tagged(THERE, "jobs")
+    leader, jobs = second.wait_leader(), [b"%03d" % i * 40000 for i in range(128)]  # more than sockets hold
+    with leader.redirect_client() as direct, cluster.first.leader().client() as client:
+        for job in [*jobs, b"last"]:
+            direct.once("RPUSH", key, job)
+        client.socket.sendall(client.encode("LPOP", key) * len(jobs))
+        wait_for(lambda: direct.once("LLEN", key) == 1, what="all writes to be executed")
+        max(second.nodes, key=lambda node: int(node.info()["forwarded_out"])).kill()
+        for i, job in enumerate(jobs):
+            expect_equal(client.read(), job, "reply %d" % i)
+        expect_equal(direct.once("LRANGE", key, 0, -1), [b"last"], "the list")
 
 
 @sharded_test((1, 3))

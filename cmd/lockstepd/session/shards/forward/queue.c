@@ -588,7 +588,7 @@ bool forward_queue_add(struct session *s, const struct forward_input *input)
     if (input->data != NULL) {
         replies_give_data(request, input->data);
     }
-    const uint64_t keep_ms = input->in != NULL ? store_request_keep_ms(input->in) : 0;
+    const uint64_t keep_ms = input->kind != FORWARD_PING ? store_request_keep_ms(input->in) : 0;
     *f = (struct forwarded){.request = request,
                             .reader = input->reader,
                             .group = order_number_of(s->owner->node, s->at->group),
