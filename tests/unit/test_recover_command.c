@@ -23,6 +23,7 @@ static unsigned informed_at; /* then node 3 has caught up with the other group, 
 static unsigned renewed_at;  /* then node 3 has restarted with the new group */
 static unsigned loaded_at;   /* then node 2 has loaded its copy of the group orders */
 static unsigned elected_at;  /* then node 1 leads the group orders */
+static unsigned returned_at; /* then node 2 has restarted */
 static time_t now_s = 1;
 static char asked[64];    /* the first step that a node was asked for ... */
 static unsigned asked_at; /* ... and after how many looks */
@@ -44,6 +45,10 @@ bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsi
         (void)snprintf(nodes[1].status.groups[1].role, sizeof nodes[1].status.groups[1].role, "follower");
         nodes[1].status.groups[1].last = 20;
     }
+    if (looks == returned_at) {
+        nodes[1].up = true;
+        nodes[0].status.groups[0].leader = nodes[2].status.groups[0].leader = 2;
+    }
     if (looks == elected_at) {
         nodes[0].status.groups[1].leader = 1;
     }
@@ -57,7 +62,7 @@ void cluster_view_free(struct cluster_view *view)
 bool cluster_view_is_up(const struct cluster_view *view, uint64_t id)
 {
     (void)view;
-    return id >= 1 && id <= NODES;
+    return id >= 1 && id <= NODES && nodes[id - 1].up;
 }
 /* Refuses each step, so that the command ends. */
 bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, const char *const *argv,
@@ -122,6 +127,7 @@ static void setup(void)
     renewed_at = 0;
     loaded_at = 0;
     elected_at = 0;
+    returned_at = 0;
     asked[0] = '\0';
 }
 
@@ -169,6 +175,24 @@ START_TEST(a_recovery_that_ends_meanwhile_is_not_begun_again)
     ck_assert_int_eq(recover(), EXIT_OK);
     ck_assert_str_eq(asked, "");
     ck_assert_uint_ge(looks, renewed_at);
+}
+END_TEST
+
+/* An earlier run has restarted node 2, which is the only voter of the group eu. That group is not lost. */
+START_TEST(a_recovery_that_is_half_done_waits_for_a_slow_restart)
+{
+    retire_orders();
+    informed_at = 1;
+    returned_at = STEPS_RESTART_S + 4;
+    nodes[1].up = false;
+    for (unsigned i = 0; i < NODES; i++) {
+        struct node_group *eu = &nodes[i].status.groups[0];
+        eu->leader = i == 1 ? 2 : 0;
+        eu->members[0].voter = eu->members[2].voter = false;
+        (void)snprintf(eu->role, sizeof eu->role, "%s", i == 1 ? "leader" : "learner");
+    }
+    ck_assert_int_eq(recover(), EXIT_FAILED); /* since each step is refused */
+    ck_assert_str_eq(asked, "RECOVER RENEW");
 }
 END_TEST
 
@@ -263,6 +287,7 @@ int main(void)
     tcase_add_test(cases, without_a_lost_group_there_is_nothing_to_do);
     tcase_add_test(cases, a_node_that_has_just_returned_is_waited_for);
     tcase_add_test(cases, a_recovery_that_ends_meanwhile_is_not_begun_again);
+    tcase_add_test(cases, a_recovery_that_is_half_done_waits_for_a_slow_restart);
     tcase_add_test(cases, a_copy_that_is_being_loaded_is_waited_for);
     tcase_add_test(cases, a_damaged_copy_of_another_group_is_repaired_first);
     tcase_add_test(cases, the_removal_of_a_region_waits_for_an_election);

@@ -205,6 +205,18 @@ static bool is_silent(const struct recovery *r)
     return false;
 }
 
+/* For silent voters. A run that has chosen a source has closed all lost groups, and may have restarted a slow node. */
+static time_t restart_s(const struct recovery *r)
+{
+    bool restarts = false;
+    for (unsigned i = 0; i < r->view.n && r->options->n_without == 0; i++) {
+        for (unsigned g = 0; r->view.nodes[i].up && g < r->view.nodes[i].status.n_groups; g++) {
+            restarts = restarts || r->view.nodes[i].status.groups[g].successor.source != 0;
+        }
+    }
+    return STEPS_RESTART_S + (restarts ? (time_t)r->options->wait_s : 0);
+}
+
 /* Is a group lost, and has no other one a leader that could record that? An election may be under way. */
 static bool is_leaderless(const struct recovery *r)
 {
@@ -858,7 +870,7 @@ int region_recover(const struct recover_options *options)
     r = (struct recovery){.options = options};
     const time_t begin = time(NULL);
     bool seen = look(&r);
-    while (seen && ((is_silent(&r) && time(NULL) <= begin + STEPS_RESTART_S) ||
+    while (seen && ((is_silent(&r) && time(NULL) <= begin + restart_s(&r)) ||
                     ((is_unclear(&r) || is_leaderless(&r) || is_retiring(&r)) && time(NULL) <= begin + SILENCE_S))) {
         pause_ms(POLL_MS);
         seen = look(&r);
