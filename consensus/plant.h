@@ -92,6 +92,8 @@ enum plant {
     PLANT_CUT_OWNS_READY,        /* a target's snapshot claims slots that are only ready */
     PLANT_OWNERS_OF_FIRST_GROUP, /* requests of all groups go to the shard that has the first group's slot */
     PLANT_RETIRE_EARLY,          /* a shard is retired as soon as its first group is empty */
+    PLANT_PREFIX_GIVEN_ALONE,    /* the first shard gives a prefix away without waiting for the other shards */
+    PLANT_PREFIX_GROUP_KEPT,     /* a forwarded request is sent to its old group again after its prefix was given */
     PLANT_TOKEN_WITHOUT_UUID     /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 

@@ -45,7 +45,11 @@ enum store_plant {
     STORE_PLANT_MOVE_DROPS_BLINDLY,    /* a late `drop` removes keys of slots that have come back */
     STORE_PLANT_MOVE_FLUSHES_FROZEN,   /* a flush does not wait for a move that is frozen or ready */
     STORE_PLANT_RESTORE_TAKES_HIDDEN,  /* a restore takes keys from a shard that does not own their slots */
-    STORE_PLANT_PREFIXES_UNFIXED,      /* a group with a table of slots changes its prefixes */
+    STORE_PLANT_PREFIX_FROZEN_IN_MOVE, /* a prefix is frozen while its group takes part in a move */
+    STORE_PLANT_PREFIX_FROZEN_MOVES,   /* a group with a frozen prefix begins or expects a move */
+    STORE_PLANT_PREFIX_MOVE_UNLIKE,    /* slots move to a group that has missed a gift */
+    STORE_PLANT_PREFIX_FOLLOWS_OLD,    /* a further shard takes an outdated table of prefixes */
+    STORE_PLANT_PREFIX_OWN_COUNTERS,   /* a gift has the revision and the token of the first shard alone */
     /* Merge prefixes (docs/internals/MERGE.md) */
     STORE_PLANT_MERGE_REFRESH_REVIVES,     /* a write renews the life under `delete-wins`, too */
     STORE_PLANT_MERGE_EXPIRY_DELETES,      /* a hidden key is purged without waiting for other regions */

@@ -20,7 +20,7 @@
  *
  *   lockstep.prefix freeze PREFIX UNTIL-MS              gives the revision of the freeze
  *   lockstep.prefix reopen PREFIX REVISION
- *   lockstep.prefix give PREFIX REVISION GROUP
+ *   lockstep.prefix give PREFIX REVISION GROUP [FLOOR TOKEN]
  *   lockstep.prefix receive PREFIX REVISION TOKEN [LONGER GROUP]...
  *   lockstep.prefix merge PREFIX REVISION TOKEN RULES [LONGER GROUP]...
  *   lockstep.prefix empty PREFIX                        fails as `give` would if there are keys; changes nothing
@@ -29,6 +29,7 @@
  *   lockstep.prefix first PREFIX GROUP [PREFIX GROUP]...
  *   lockstep.prefix copy PREFIX GROUP [PREFIX GROUP]...
  *   lockstep.prefix only
+ *   lockstep.prefix follow REVISION TOKEN FROZEN PREFIX GROUP [PREFIX GROUP]...
  *
  * `receive` opens a prefix. It gets the revision with which the prefix was given away, and the giver's last token
  * (store/keyspace/locks/tokens.h): what is written under the prefix from now on has higher ones. `merge` is the same in
@@ -36,24 +37,30 @@
  * one. `take` takes back what was given to a group that the cluster does not have, after a restore. `first` gives
  * prefixes away at once. It must be the first command in a group without rows. It skips every prefix that a key begins
  * with. `only` forgets all rows: it is for a new cluster that was made from the content of one group, and has no other.
- * `copy` gives a group of a new shard, which has neither rows nor keys, all rows of its name in the first shard. A
- * group with a table of slots (store/slots.h) only opens what it was given before. A command that is refused changes
- * nothing. docs/internals/FORMATS.md, section Prefixes, has the rules. */
+ * `copy` gives rows to a group that has neither rows nor keys.
+ *
+ * With shards (store/slots.h), only the first one changes rows. Its `give` needs FLOOR and TOKEN, the highest revision
+ * and token of the other shards. These only `follow`: they take all rows that the first had at REVISION. FROZEN is the
+ * prefix that is frozen there, or empty. A command that is refused changes nothing. docs/internals/FORMATS.md, section
+ * Prefixes, has the rules. */
 #ifndef LOCKSTEP_STORE_PREFIXES_H
 #define LOCKSTEP_STORE_PREFIXES_H
 
 #include "store/store.h"
 
 #define STORE_PREFIX_COMMAND "lockstep.prefix"
-#define STORE_PREFIXES_SHARDED                                                                                         \
-    "ERR prefixes can't be given while there are several shards: use the prefix of a region, or `lockstep shard "      \
-    "remove` the further shards first"
+#define STORE_PREFIXES_SHARDED "ERR this shard can't change its prefixes in that way"
+#define STORE_PREFIX_BUSY "TRYAGAIN a prefix is being given away"
+#define STORE_PREFIX_SLOTS_MOVE "TRYAGAIN slots are being moved: wait for the end, or run `lockstep shard stop`"
 #define STORE_PREFIX_MERGES "ERR these keys belong to a merge prefix, which can't be divided or given on"
 
 /* Bounds. */
 #define STORE_PREFIX_BYTES_MAX 128u      /* from 0 */
 #define STORE_PREFIX_GROUP_BYTES_MAX 16u /* of a group's name, from 1 */
 #define STORE_PREFIXES_MAX 1024u         /* rows of a group */
+
+/* `until_ms` of a prefix that is frozen in a further shard: only the first shard ends that. */
+#define STORE_PREFIX_HELD ((uint64_t)INT64_MAX)
 
 enum store_prefix_state { STORE_PREFIX_OPEN = 1, STORE_PREFIX_FROZEN = 2, STORE_PREFIX_AWAY = 3 };
 
@@ -72,6 +79,8 @@ bool store_prefix_at(const struct store *store, unsigned i, struct store_prefix 
 bool store_prefix_of_key(const struct store *store, struct iovec key, struct store_prefix *row);
 /* Another number after every change, also when a snapshot brought it. 0: there are no rows. */
 uint64_t store_prefixes_digest(const struct store *store);
+/* The highest token that the store has given or heard of. A gift passes it on. */
+uint64_t store_prefix_token(const struct store *store);
 
 /* Are all keys that the request names in this group, and not frozen? Otherwise the request must not be executed: `key`
  * is the first key that is not, and `row` decides about it. Costs next to nothing in a group without rows. */

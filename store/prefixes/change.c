@@ -1,11 +1,13 @@
 /* lockstep.prefix: changes rows of the table of prefixes (store/prefixes.h). All checks come before the first change: a
  * command that is refused has changed nothing. */
 #include "store/commands/call.h"
+#include "store/guards/receipt.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/merge.h"
 #include "store/plant.h"
+#include "store/slots.h"
 
 #define PREFIX 2u /* argument: the prefix */
 #define PAIRS 3u  /* argument: the first pair of prefix and group, for `open`, or the revision before the pairs */
@@ -37,14 +39,22 @@ struct search {
 };
 
 /* A key belongs to the prefix unless it also begins with a longer one that has a row. */
-static void search_key(void *ctx, const struct key *key)
+static void search_name(struct search *search, struct iovec name)
 {
-    struct search *search = ctx;
     struct store_prefix row;
-    const struct iovec name = key_name(key);
     if (!search->found && prefix_begins(search->prefix, name)) {
         search->found = !prefixes_of_key(search->prefixes, name, &row) || row.prefix.iov_len <= search->prefix.iov_len;
     }
+}
+
+static void search_key(void *ctx, const struct key *key)
+{
+    search_name(ctx, key_name(key));
+}
+
+static void search_receipt(void *ctx, struct key *key)
+{
+    search_name(ctx, receipt_subject(key));
 }
 
 static void search_database(struct store *store, struct search *search)
@@ -72,6 +82,29 @@ static bool has_keys(struct store *store, struct iovec prefix)
     return search.found;
 }
 
+/* With shards they can't go with it: the other group may have their slots in another shard. */
+static bool has_receipts(struct store *store, struct iovec prefix)
+{
+    struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
+    const struct table *table = database_table(store, DATABASE_RECEIPTS);
+    uint64_t cursor = 0;
+    if (table->n_keys == 0 || STORE_PLANT(STORE_PLANT_RECEIPTS_STAY)) {
+        return false;
+    }
+    do {
+        cursor = table_scan(table, cursor, search_receipt, &search);
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    } while (cursor != 0 && !search.found);
+    return search.found;
+}
+
+/* A move could bring keys of the prefix after the check. */
+static bool is_moving(const struct store *store)
+{
+    return store_is_sharded(store) && store_move(store)->stage != STORE_MOVE_NONE &&
+           !STORE_PLANT(STORE_PLANT_PREFIX_FROZEN_IN_MOVE);
+}
+
 /* --- Arguments ---------------------------------------------------------------------------------------------------- */
 
 static bool read_number(struct store_call *call, unsigned at, uint64_t *number)
@@ -82,6 +115,19 @@ static bool read_number(struct store_call *call, unsigned at, uint64_t *number)
         return false;
     }
     *number = (uint64_t)value;
+    return true;
+}
+
+/* A revision of another group, and its token in the next argument. */
+static bool read_counters(struct store_call *call, unsigned at, uint64_t *revision, uint64_t *token)
+{
+    if (!read_number(call, at, revision) || !read_number(call, at + 1, token)) {
+        return false;
+    }
+    if (*revision >= KEY_REVISION_MAX) {
+        reply_not_integer(call);
+        return false;
+    }
     return true;
 }
 
@@ -103,14 +149,15 @@ static struct store_prefix row_of_pair(const struct iovec *pair)
         .prefix = pair[0], .state = here ? STORE_PREFIX_OPEN : STORE_PREFIX_AWAY, .group = pair[1]};
 }
 
-/* Pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. */
-static bool check_pairs(struct store_call *call, unsigned first, struct iovec within)
+/* Pairs of prefix and group, up to the last argument. Each prefix must begin with `within`. The table needs room for
+ * them and `other_rows`. */
+static bool check_pairs(struct store_call *call, unsigned first, struct iovec within, unsigned other_rows)
 {
     if ((call->argc - first) % 2 != 0) {
         reply_syntax_error(call);
         return false;
     }
-    if (call->store->prefixes.n + 1 + (call->argc - first) / 2 > STORE_PREFIXES_MAX) {
+    if (other_rows + (call->argc - first) / 2 > STORE_PREFIXES_MAX) {
         reply_error(call, "ERR a group has at most %u prefixes", STORE_PREFIXES_MAX);
         return false;
     }
@@ -159,6 +206,10 @@ static void freeze(struct store_call *call)
     }
     if (row.prefix.iov_len == 0) {
         reply_error(call, "ERR the empty prefix can't be given away");
+    } else if (store_is_sharded(store) && prefixes_have_frozen(&store->prefixes)) {
+        reply_error(call, STORE_PREFIX_BUSY);
+    } else if (is_moving(store)) {
+        reply_error(call, STORE_PREFIX_SLOTS_MOVE);
     } else if (prefixes_of_key(&store->prefixes, row.prefix, &known) && store_merge_rules_of(known.group) != 0) {
         reply_error(call, STORE_PREFIX_MERGES);
     } else if (prefixes_find(&store->prefixes, row.prefix, &known)) {
@@ -190,10 +241,14 @@ static void reopen(struct store_call *call)
 }
 
 /* Replies the error if there are keys. */
-static bool check_empty(struct store_call *call)
+static bool check_empty(struct store_call *call, struct iovec prefix)
 {
-    if (has_keys(call->store, call->argv[PREFIX])) {
+    if (has_keys(call->store, prefix)) {
         reply_error(call, "ERR there are keys with this prefix: only an empty prefix can be given away");
+        return false;
+    }
+    if (store_is_sharded(call->store) && has_receipts(call->store, prefix)) {
+        reply_error(call, "ERR keys with this prefix were used with IDMP: wait until those records have expired");
         return false;
     }
     return true;
@@ -201,7 +256,7 @@ static bool check_empty(struct store_call *call)
 
 static void empty(struct store_call *call)
 {
-    if (check_empty(call)) {
+    if (check_empty(call, call->argv[PREFIX])) {
         reply_ok(call);
     }
 }
@@ -210,7 +265,17 @@ static void give(struct store_call *call)
 {
     struct store_prefix frozen,
         row = {.prefix = call->argv[PREFIX], .state = STORE_PREFIX_AWAY, .group = call->argv[PREFIX + 2]};
-    if (check_row(call, &row) && find_frozen(call, &frozen) && check_empty(call)) {
+    uint64_t floor = 0, token = 0;
+    if (call->argc == 6) {
+        reply_syntax_error(call);
+    } else if (store_is_sharded(call->store) && (call->argc == 5 || store_merge_rules_of(row.group) != 0)) {
+        reply_error(call, STORE_PREFIXES_SHARDED);
+    } else if ((call->argc == 5 || read_counters(call, 5, &floor, &token)) && check_row(call, &row) &&
+               find_frozen(call, &frozen) && check_empty(call, row.prefix)) {
+        if (!STORE_PLANT(STORE_PLANT_PREFIX_OWN_COUNTERS)) {
+            mutation_raise(call->store, floor);
+            tokens_raise(&call->store->tokens, token);
+        }
         put(call, &row);
         reply_ok(call);
     }
@@ -238,7 +303,7 @@ static bool read_given(struct store_call *call, uint64_t *revision)
 static void open_after(struct store_call *call, uint64_t revision, uint64_t token, struct iovec rules, unsigned pairs)
 {
     struct store_prefix row = {.prefix = call->argv[PREFIX], .state = STORE_PREFIX_OPEN, .group = rules}, known;
-    if (!check_row(call, &row) || !check_pairs(call, pairs, row.prefix)) {
+    if (!check_row(call, &row) || !check_pairs(call, pairs, row.prefix, call->store->prefixes.n + 1)) {
         return;
     }
     if (prefixes_find(&call->store->prefixes, row.prefix, &known) || !outer_row(call->store, row.prefix, &known) ||
@@ -273,11 +338,7 @@ static void receive(struct store_call *call)
 {
     const bool merges = arg_is(call->argv[1], "merge");
     uint64_t revision, token;
-    if (!read_number(call, PAIRS, &revision) || !read_number(call, PAIRS + 1, &token)) {
-        return;
-    }
-    if (revision >= KEY_REVISION_MAX) {
-        reply_not_integer(call);
+    if (!read_counters(call, PAIRS, &revision, &token)) {
         return;
     }
     if (merges && store_merge_rules_of(call->argv[PAIRS + 2]) == 0) {
@@ -307,7 +368,7 @@ static void first(struct store_call *call)
 {
     struct store *store = call->store;
     uint64_t revision = 0;
-    if (!check_pairs(call, PREFIX, (struct iovec){0})) {
+    if (!check_pairs(call, PREFIX, (struct iovec){0}, store->prefixes.n + 1)) {
         return;
     }
     if (store->prefixes.n > 0) {
@@ -335,7 +396,7 @@ static void copy(struct store_call *call)
 {
     struct store *store = call->store;
 
-    if (!check_pairs(call, PREFIX, (struct iovec){0})) {
+    if (!check_pairs(call, PREFIX, (struct iovec){0}, store->prefixes.n + 1)) {
         return;
     }
     if (store->prefixes.n > 0 || store_keys(store) > 0) {
@@ -351,6 +412,70 @@ static void copy(struct store_call *call)
     reply_ok(call);
 }
 
+/* Has this group taken a later table? Its rows have the revision of that table, but for those that a recovery has
+ * added. The end of a freeze by time has no revision of its own. */
+static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool freezes)
+{
+    struct store_prefix row;
+    uint64_t known = 0;
+    for (unsigned i = 0; prefixes_at(prefixes, i, &row); i++) {
+        known = i == 0 || row.revision < known ? row.revision : known;
+    }
+    return !STORE_PLANT(STORE_PLANT_PREFIX_FOLLOWS_OLD) &&
+           (revision < known || (revision == known && freezes && !prefixes_have_frozen(prefixes)));
+}
+
+static bool are_alike(const struct prefixes *a, const struct prefixes *b)
+{
+    return a->n == b->n && a->gifts == b->gifts && !prefixes_have_frozen(a) && !prefixes_have_frozen(b);
+}
+
+/* Each new leader of the first shard sends the table again. Observers hear only of one that differs. */
+static void follow(struct store_call *call)
+{
+    enum { REVISION = 2, FROZEN = 4, ROWS };
+    struct store *store = call->store;
+    struct store_prefix frozen = {
+        .prefix = call->argv[FROZEN], .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_HELD};
+    const bool freezes = frozen.prefix.iov_len > 0;
+    struct prefixes table;
+    uint64_t token;
+
+    if (!read_counters(call, REVISION, &frozen.revision, &token) || !check_row(call, &frozen) ||
+        !check_pairs(call, ROWS, (struct iovec){0}, freezes)) {
+        return;
+    }
+    if (frozen.revision == 0 || is_outdated(&store->prefixes, frozen.revision, freezes)) {
+        reply_error(call, "TRYAGAIN the shard has newer prefixes");
+        return;
+    }
+    if (freezes && is_moving(store)) {
+        reply_error(call, STORE_PREFIX_SLOTS_MOVE);
+        return;
+    }
+    if (freezes && !check_empty(call, frozen.prefix)) {
+        return;
+    }
+    prefixes_init(&table);
+    for (unsigned i = ROWS; i < call->argc; i += 2) {
+        struct store_prefix row = row_of_pair(call->argv + i);
+        row.revision = frozen.revision;
+        prefixes_put(&table, &row);
+    }
+    if (freezes) {
+        prefixes_put(&table, &frozen);
+    }
+    mutation_raise(store, frozen.revision);
+    tokens_raise(&store->tokens, token);
+    if (are_alike(&table, &store->prefixes)) {
+        mutation_raise(store, store->revision + 1);
+    } else {
+        (void)mutation_table(store, STORE_EVENT_PREFIXES);
+    }
+    prefixes_replace(&store->prefixes, &table);
+    reply_ok(call);
+}
+
 /* A new cluster was made from the content of one group. */
 static void only(struct store_call *call)
 {
@@ -361,33 +486,38 @@ static void only(struct store_call *call)
 
 void cmd_prefix(struct store_call *call)
 {
+    enum shard_kind { NO_SHARD, FIRST_SHARD, FURTHER_SHARD };
     static const struct {
         const char *word;
         unsigned argc_min, argc_max;
         void (*run)(struct store_call *call);
+        enum shard_kind shard; /* which may do it, too */
     } changes[] = {
-        {"freeze", 4, 4, freeze},
-        {"reopen", 4, 4, reopen},
-        {"give", 5, 5, give},
-        {"open", 3, UINT32_MAX, open_prefix},
-        {"receive", 5, UINT32_MAX, receive},
-        {"merge", 6, UINT32_MAX, receive},
-        {"empty", 3, 3, empty},
-        {"take", 4, 4, take},
-        {"first", 4, UINT32_MAX, first},
-        {"copy", 4, UINT32_MAX, copy},
-        {"only", 2, 2, only},
+        {"freeze", 4, 4, freeze, FIRST_SHARD},
+        {"reopen", 4, 4, reopen, FIRST_SHARD},
+        {"give", 5, 7, give, FIRST_SHARD},
+        {"open", 3, UINT32_MAX, open_prefix, NO_SHARD},
+        {"receive", 5, UINT32_MAX, receive, FIRST_SHARD},
+        {"merge", 6, UINT32_MAX, receive, NO_SHARD},
+        {"empty", 3, 3, empty, NO_SHARD},
+        {"take", 4, 4, take, FIRST_SHARD},
+        {"first", 4, UINT32_MAX, first, NO_SHARD},
+        {"copy", 4, UINT32_MAX, copy, NO_SHARD},
+        {"only", 2, 2, only, NO_SHARD},
+        {"follow", 7, UINT32_MAX, follow, FURTHER_SHARD},
     };
-    if (call->store->slots != NULL && !arg_is(call->argv[1], "receive") && !STORE_PLANT(STORE_PLANT_PREFIXES_UNFIXED)) {
-        reply_error(call, STORE_PREFIXES_SHARDED);
-        return;
-    }
+    const struct store *store = call->store;
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
-        if (arg_is(call->argv[1], changes[i].word) && call->argc >= changes[i].argc_min &&
-            call->argc <= changes[i].argc_max) {
-            changes[i].run(call);
-            return;
+        if (!arg_is(call->argv[1], changes[i].word) || call->argc < changes[i].argc_min ||
+            call->argc > changes[i].argc_max) {
+            continue;
         }
+        if (store_is_sharded(store) && changes[i].shard != (store_shard(store) == 0 ? FIRST_SHARD : FURTHER_SHARD)) {
+            reply_error(call, STORE_PREFIXES_SHARDED);
+        } else {
+            changes[i].run(call);
+        }
+        return;
     }
     reply_syntax_error(call);
 }

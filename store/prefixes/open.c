@@ -44,6 +44,11 @@ static unsigned add_parts(const struct store_prefix_opening *o, struct iovec pre
     return argc;
 }
 
+uint64_t store_prefix_token(const struct store *store)
+{
+    return store->tokens.last;
+}
+
 bool store_prefix_has_room(const struct store *giver, const struct store *receiver, struct iovec prefix)
 {
     struct store_prefix row;

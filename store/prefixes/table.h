@@ -12,6 +12,7 @@ struct prefixes {
     unsigned n;
     uint64_t digests; /* sum of the digests of all rows; 0 without any */
     uint64_t thaw_ms; /* the earliest `until_ms` of a frozen row, UINT64_MAX without any */
+    uint64_t gifts;   /* sum of the digests of the rows that say `away`, without revisions: equal in all shards */
     /* private */
     struct prefix_row *rows; /* sorted by prefix */
     unsigned capacity;
@@ -37,6 +38,11 @@ bool prefixes_at(const struct prefixes *prefixes, unsigned i, struct store_prefi
 bool prefixes_find(const struct prefixes *prefixes, struct iovec prefix, struct store_prefix *row);
 /* The row of the longest prefix of `key`. */
 bool prefixes_of_key(const struct prefixes *prefixes, struct iovec key, struct store_prefix *row);
+
+static inline bool prefixes_have_frozen(const struct prefixes *prefixes)
+{
+    return prefixes->n > 0 && prefixes->thaw_ms != UINT64_MAX;
+}
 
 static inline bool prefix_begins(struct iovec prefix, struct iovec key)
 {

@@ -82,6 +82,20 @@ static bool is_other_shard(const struct slots *slots, uint64_t shard)
     return shard < STORE_SHARDS_MAX && shard != slots->shard;
 }
 
+/* A frozen prefix was found empty in the slots that the shard has now. */
+static bool gives_prefix(const struct store *store)
+{
+    return prefixes_have_frozen(&store->prefixes) && !STORE_PLANT(STORE_PLANT_PREFIX_FROZEN_MOVES);
+}
+
+/* It covers the prefixes that the group has given away: a target that has missed a gift would take writes for them. */
+static uint64_t checksum_of(const struct store *store)
+{
+    const uint64_t gifts = STORE_PLANT(STORE_PLANT_PREFIX_MOVE_UNLIKE) ? 0 : store->prefixes.gifts;
+
+    return slots_checksum(store->slots, &store->slots->move.slots) ^ gifts >> 1;
+}
+
 /* --- The table ---------------------------------------------------------------------------------------------------- */
 
 static const char *become(struct change *c, unsigned shard)
@@ -89,8 +103,8 @@ static const char *become(struct change *c, unsigned shard)
     if (c->slots != NULL) {
         return c->slots->shard == shard ? NULL : "ERR this is another shard already";
     }
-    if (c->store->prefixes.n > 0 && c->store->prefixes.thaw_ms != UINT64_MAX) {
-        return "TRYAGAIN a prefix is being given away";
+    if (prefixes_have_frozen(&c->store->prefixes)) {
+        return STORE_PREFIX_BUSY;
     }
     if (shard > 0 && store_keys(c->store) > 0) {
         return "ERR only a cluster without keys can become a further shard";
@@ -231,6 +245,9 @@ static const char *begin(struct change *c)
     if (slots->move.stage != STORE_MOVE_NONE) {
         return BUSY;
     }
+    if (gives_prefix(c->store)) {
+        return STORE_PREFIX_BUSY;
+    }
     if (!all_are(slots, &move.slots, STORE_SLOT_OPEN)) {
         return "ERR the shard does not own all of these slots";
     }
@@ -258,7 +275,7 @@ static const char *freeze(struct change *c)
     }
     move->stage = STORE_MOVE_FROZEN;
     move->until_ms = c->numbers[1];
-    move->checksum = slots_checksum(c->slots, &move->slots);
+    move->checksum = checksum_of(c->store);
     return changed(c->store);
 }
 
@@ -377,6 +394,9 @@ static const char *expect(struct change *c)
         move.epoch <= highest_epoch(slots, &move.slots)) {
         return "ERR the move has ended, or its epoch is too low";
     }
+    if (gives_prefix(c->store)) {
+        return STORE_PREFIX_BUSY;
+    }
     if (!all_are(slots, &move.slots, STORE_SLOT_AWAY)) {
         return "ERR the shard owns some of these slots";
     }
@@ -397,7 +417,7 @@ static const char *ready(struct change *c)
     if (!STORE_PLANT(STORE_PLANT_MOVE_TRUSTS) && c->numbers[2] != move->batches) {
         return "ERR the target has not applied exactly these batches";
     }
-    if (!STORE_PLANT(STORE_PLANT_MOVE_TRUSTS) && c->numbers[3] != slots_checksum(c->slots, &move->slots)) {
+    if (!STORE_PLANT(STORE_PLANT_MOVE_TRUSTS) && c->numbers[3] != checksum_of(c->store)) {
         return "ERR the checksums of source and target differ";
     }
     move->stage = STORE_MOVE_READY;

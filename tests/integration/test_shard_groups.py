@@ -84,8 +84,13 @@ def shards_keep_their_identity_when_their_first_region_is_lost(cluster):
         for node in cluster.live():
             expect_equal({key: node.call("GET", key) for key in values}, values, "the values at %r" % node)
 
-    for key, value in values.items():
-        cluster.first.nodes[0].call("SET", key, value)
+    def give_and_use(prefix):
+        tool(cluster, "prefix", "give", prefix, "us")
+        values.update(("%s%d" % (prefix, i), b"%d" % i) for i in range(20))
+        for key, value in values.items():
+            cluster.first.live()[0].call("SET", key, value)
+
+    give_and_use("early:")
     expect_values()  # so the copies in us are complete
     for shard in cluster.shards:
         shard.nodes[0].kill()
@@ -95,6 +100,7 @@ def shards_keep_their_identity_when_their_first_region_is_lost(cluster):
     for node in cluster.live():
         node.restart()
     cluster.wait_up()
+    give_and_use("late:")
     tool(cluster, "shard", "move", "0-12000", "s1")
     expect_values()
 

@@ -133,8 +133,7 @@ def a_cluster_with_regions_grows_and_shrinks_under_writes(cluster):
                  [(shard, group) for shard in ("first", "blue") for group in REGIONS], "what is checked")
     expect("shard blue: us: feature level" in tool(cluster, "upgrade"), "a group of a shard is not upgraded")
     expect_equal(run("prefix", "list", "--addr", address(blue.nodes[0])), tool(cluster, "prefix", "list"), "prefixes")
-    for words in (["prefix", "give", "late:", "us"], ["group", "add", "late", "us"]):
-        expect("shard" in tool(cluster, *words, code=1), "%s %s does not say why it is refused", *words[:2])
+    expect("shard" in tool(cluster, "group", "add", "late", "us", code=1), "group add does not say why it is refused")
 
     with counting(blue.nodes, {}):
         tool(cluster, "shard", "move", "0-4999", "blue")
@@ -208,6 +207,7 @@ def shards_with_regions_are_backed_up_and_restored(cluster):
             wait_for(lambda seed=seed: lockstep("shard", "status", "--addr", seed).returncode == 0, what="all shards")
             expect_values(shards[-1].nodes, values)
             expect(b"reader" in shards[-1].nodes[1].call("ACL", "USERS"), "a user is lost")
+            run("prefix", "give", "new:", "us", "--addr", seed)
             run("shard", "move", "0-4999", shards[1].name, "--addr", seed)
             expect_values(shards[0].nodes[:1], values)
 

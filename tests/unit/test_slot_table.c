@@ -28,6 +28,10 @@
 #define OPEN DO "open 0 7 1000 1999999999999999 " EPOCH
 #define OPENED READY OPEN "; "
 
+#define FREEZE_PREFIX "lockstep.prefix freeze a: 99999999999999"
+#define FOLLOW(revision, frozen) "lockstep.prefix follow " revision " 0 " frozen " us: us"
+
+#define OUTDATED "-TRYAGAIN the shard has newer prefixes"
 #define NO_MOVE "-ERR there is no such move, or it is in another stage"
 #define BUSY "-ERR the shard takes part in another move"
 #define ENDED "-ERR the move has ended, or its epoch is too low"
@@ -44,11 +48,29 @@ static const struct {
     {DO "join 0", SYNTAX, false},
     {DO "join 64", SYNTAX, false},
     {"set a 1; " DO "join 1", "-ERR only a cluster without keys can become a further shard", false},
-    /* Prefixes stay as they are */
+    /* Prefixes */
     {"lockstep.prefix first '' eu; " DO "first", "+OK", true},
     {"lockstep.prefix freeze a: 99999999999999; " DO "first", "-TRYAGAIN a prefix is being given away", false},
     {FIRST "lockstep.prefix first '' eu", "-" STORE_PREFIXES_SHARDED, false},
-    {FIRST "lockstep.prefix freeze a: 99999999999999", "-" STORE_PREFIXES_SHARDED, false},
+    {JOINED FREEZE_PREFIX, "-" STORE_PREFIXES_SHARDED, false},
+    {JOINED "lockstep.prefix receive us: 1 1", "-" STORE_PREFIXES_SHARDED, false},
+    {FIRST FOLLOW("9", "''"), "-" STORE_PREFIXES_SHARDED, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix freeze b: 99999999999999", "-" STORE_PREFIX_BUSY, false},
+    {FIRST FREEZE_PREFIX "; " DO "begin 1 5", "-" STORE_PREFIX_BUSY, false},
+    {FIRST DO "begin 1 5; " FREEZE_PREFIX, "-" STORE_PREFIX_SLOTS_MOVE, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us", "-" STORE_PREFIXES_SHARDED, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 + 9 9", "-" STORE_PREFIXES_SHARDED, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us 9", SYNTAX, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us 9 9", "+OK", true},
+    {FOLLOW("9", "''") "; " DO "join 1", "+OK", true},
+    {JOINED FOLLOW("0", "''"), OUTDATED, false},
+    {JOINED FOLLOW("9", "''") "; " FOLLOW("8", "''"), OUTDATED, false},
+    {JOINED FOLLOW("9", "a:") "; " FOLLOW("9", "a:"), "+OK", true},
+    {JOINED FOLLOW("9", "a:") "; " FOLLOW("9", "''") "; " FOLLOW("9", "a:"), OUTDATED, false},
+    {JOINED FOLLOW("9", "a:") "; " EXPECT, "-" STORE_PREFIX_BUSY, false},
+    {EXPECTED FOLLOW("9", "a:"), "-" STORE_PREFIX_SLOTS_MOVE, false},
+    {EXPECTED FOLLOW("9", "''") "; " DO "ready 0 7 0 " NO_KEYS, "-ERR the checksums of source and target differ",
+     false},
     {JOINED "lockstep.prefix copy '' eu", "-" STORE_PREFIXES_SHARDED, false},
     {"lockstep.prefix first '' eu; " FIRST "lockstep.prefix receive us: 1 1", "+OK", true},
     {"lockstep.prefix copy '' eu us: ''", "+OK", true},

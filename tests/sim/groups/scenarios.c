@@ -230,7 +230,7 @@ static void lose_cb(void *ctx)
     const struct store_prefix row = {.prefix = {(void *)(uintptr_t) "q:", 2}};
     struct lost *lost = ctx;
 
-    lost->giving = giving_start(node_group(lost->process, 0), &row, "mars", 1000);
+    lost->giving = giving_start(node_group(lost->process, 0), NULL, &row, "mars", 1000);
 }
 
 static bool is_lost(struct groups *g, void *arg)
@@ -383,7 +383,7 @@ static void give_to_added_cb(void *ctx)
     const struct store_prefix row = {.prefix = {(void *)(uintptr_t) "c:o:", 4}};
     struct lost *lost = ctx;
 
-    lost->giving = giving_start(node_group(lost->process, LOST), &row, "orders", 1000);
+    lost->giving = giving_start(node_group(lost->process, LOST), NULL, &row, "orders", 1000);
 }
 
 /* A group has begun on one node of a region, and gets a prefix of the region's own group. At that moment the region is

@@ -1,4 +1,6 @@
 /* Scenarios of two shards with the regions a and b (docs/internals/SHARDS.md, section Regions). */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "store/prefixes.h"
@@ -82,23 +84,6 @@ static void shards_regions_pairs(struct sim_cluster *first)
     }
 }
 
-/* A slot of the two groups is in different shards, so a prefix that one shard gave could be written in both. */
-static void shards_regions_prefix(struct sim_cluster *first)
-{
-    struct sharded *s = begin(first);
-
-    begin_move(s, SOURCE_B);
-    for (unsigned shard = SOURCE; shard <= TARGET; shard++) {
-        shard_step_expect(s, shard, "LOCKSTEP PREFIX GIVE new: b", "ERR");
-        shard_step_require(s, !shard_step_inject(s, shard, NULL, "lockstep.prefix freeze new: 99999999999999"),
-                           "the log of a shard refuses a late freeze");
-    }
-    require_owners(s, SOURCE, TARGET);
-    expect_everywhere(s, "SET new:{m}key c", "OK");
-    shard_step_require(s, store_key_revision(sharded_store(s, SOURCE), arg_of("new:{m}key")) != 0,
-                       "the prefix stays in the first group");
-}
-
 static void shards_regions_crash(struct sim_cluster *first)
 {
     struct sharded *s = begin(first);
@@ -111,6 +96,198 @@ static void shards_regions_crash(struct sim_cluster *first)
     require_owners(s, TARGET, TARGET);
     read_keys(s);
 }
+
+/* --- Prefixes ----------------------------------------------------------------------------------------------------- */
+
+struct row_goal {
+    unsigned shard;
+    const char *prefix;
+    enum store_prefix_state state; /* 0: there is no row */
+};
+
+static bool has_row(struct sharded *s, void *arg)
+{
+    const struct row_goal *goal = arg;
+    struct store_prefix row;
+    const bool has = store_prefix_of_key(sharded_store(s, goal->shard), arg_of(goal->prefix), &row) &&
+                     row.prefix.iov_len == strlen(goal->prefix);
+
+    return goal->state == (has ? row.state : 0);
+}
+
+static void await_row(struct sharded *s, unsigned shard, const char *prefix, enum store_prefix_state state)
+{
+    (void)sharded_until(s, has_row, &(struct row_goal){shard, prefix, state}, "the prefix reaches its next state");
+}
+
+/* As the command line does, it repeats the command after errors that pass. Returns the last reply. */
+static const char *give(struct sharded *s, const char *prefix)
+{
+    char line[64];
+
+    (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s b", prefix);
+    for (unsigned i = 0; i < 100 && !s->world.violated; i++) {
+        const bool is_given = has_row(s, &(struct row_goal){SOURCE, prefix, STORE_PREFIX_AWAY});
+        const char *reply = shard_step_ask(s, is_given ? SOURCE_B : SOURCE, line);
+        if (strncmp(reply, "OK", 2) == 0 || strncmp(reply, "ERR", 3) == 0) {
+            break;
+        }
+        shard_step_run(s, 100 * MS);
+    }
+    return s->reply;
+}
+
+static void require_given(struct sharded *s, const char *prefix)
+{
+    shard_step_require(s, strncmp(give(s, prefix), "OK", 2) == 0, "an empty prefix is given away");
+    await_row(s, TARGET, prefix, STORE_PREFIX_AWAY);
+    await_row(s, TARGET_B, prefix, STORE_PREFIX_OPEN);
+}
+
+/* The slot of "{m}" is in the second shard for the first group, and in the first shard for the group b. */
+static struct sharded *begin_crossed(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+
+    begin_move(s, SOURCE);
+    require_owners(s, TARGET, SOURCE);
+    return s;
+}
+
+static void shards_regions_prefix(struct sim_cluster *first)
+{
+    struct sharded *s = begin_crossed(first);
+    struct pipeline giver, clients[4], transaction;
+
+    expect_everywhere(s, "SET used:{m}key c", "OK");
+    shard_step_require(s, strncmp(give(s, "used:"), "ERR there are keys", 18) == 0, "another shard's key counts");
+    expect_everywhere(s, "GET used:{m}key", "c");
+    expect_everywhere(s, "IDMP me 1 DEL once:{m}key", "0");
+    shard_step_require(s, strncmp(give(s, "once:"), "ERR keys with", 13) == 0, "another shard's receipt counts");
+    for (unsigned i = 0; i < 20; i++) { /* the second shard's revision is far ahead */
+        expect_everywhere(s, "SET new:{m}key c", "OK");
+    }
+    const uint64_t revision = store_key_revision(sharded_store(s, TARGET), arg_of("new:{m}key"));
+    shard_step_expect(s, TARGET, "DEL new:{m}key", "1");
+
+    pipeline_connect(&giver, shard_step_leader(s, SOURCE), false);
+    pipeline_send(&giver, "LOCKSTEP PREFIX GIVE new: b");
+    await_row(s, TARGET, "new:", STORE_PREFIX_FROZEN);
+    for (unsigned i = 0; i < 4; i++) {
+        pipeline_connect(&clients[i], &s->processes[i * s->n_nodes / 2], false);
+        for (unsigned k = 0; k < 3; k++) {
+            char line[64];
+            (void)snprintf(line, sizeof line, "APPEND new:{m}%u x", i);
+            pipeline_send(&clients[i], line);
+            pipeline_send(&clients[i], "GET {m}key");
+        }
+    }
+    pipeline_connect(&transaction, shard_step_follower(s, SOURCE), false);
+    pipeline_send(&transaction, "MULTI");
+    pipeline_send(&transaction, "INCR new:{m}count");
+    pipeline_send(&transaction, "EXEC");
+    pipeline_finish(&transaction);
+    pipeline_require(&transaction, 2, "1");
+    pipeline_finish(&giver);
+    pipeline_require(&giver, 0, "OK");
+    for (unsigned i = 0; i < 4; i++) {
+        static const char *const replies[] = {"1", "a", "2", "a", "3", "a"};
+        pipeline_finish(&clients[i]);
+        for (unsigned k = 0; k < 6; k++) {
+            pipeline_require(&clients[i], k, replies[k]);
+        }
+    }
+    expect_everywhere(s, "SET new:{m}key d", "OK");
+    shard_step_require(s, store_key_revision(sharded_store(s, SOURCE_B), arg_of("new:{m}key")) > revision,
+                       "the key is in the group b, and its revision has risen");
+}
+
+/* Within four seeds, each of the four leaders is lost at each step of a gift. */
+static void shards_regions_prefix_crash(struct sim_cluster *first)
+{
+    static const struct row_goal steps[] = {{SOURCE, NULL, STORE_PREFIX_FROZEN},
+                                            {TARGET, NULL, STORE_PREFIX_FROZEN},
+                                            {SOURCE, NULL, STORE_PREFIX_AWAY},
+                                            {SOURCE_B, NULL, STORE_PREFIX_OPEN}};
+    struct sharded *s = begin_crossed(first);
+
+    workload_start(s);
+    for (unsigned i = 0; i < 4 && !s->world.violated; i++) {
+        char prefix[8], line[64];
+        struct pipeline giver;
+        (void)snprintf(prefix, sizeof prefix, "p%u:", i);
+        (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s b", prefix);
+        struct node *victim = shard_step_leader(s, (unsigned)((s->world.seed + i) % 4));
+        pipeline_connect(&giver, shard_step_leader(s, SOURCE), false);
+        pipeline_send(&giver, line);
+        await_row(s, steps[i].shard, prefix, steps[i].state);
+        shard_step_crash(s, victim);
+        pipeline_finish(&giver);
+        require_given(s, prefix);
+        shard_step_run(s, 500 * MS);
+        settle(s);
+        (void)snprintf(line, sizeof line, "SET %s{m}key %u", prefix, i);
+        expect_everywhere(s, line, "OK");
+    }
+}
+
+/* The keys of a prefix could pass from a shard that is yet to be checked to one that has been. */
+static void shards_regions_prefix_move(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    const unsigned slot = key_slot("m", 1);
+
+    shard_step_cut(s, true);
+    begin_move(s, SOURCE);
+    shard_step_require(s, !shard_step_inject(s, SOURCE, NULL, "lockstep.prefix freeze new: 99999999999999"),
+                       "a shard freezes no prefix during a move");
+    shard_step_cut(s, false);
+    settle(s);
+
+    const uint64_t until_ms = store_time_ms(sharded_store(s, SOURCE)) + 3000;
+    shard_step_require(s, shard_step_inject(s, SOURCE, NULL, "lockstep.prefix freeze new: %" PRIu64, until_ms),
+                       "the prefix is frozen");
+    await_row(s, TARGET, "new:", STORE_PREFIX_FROZEN);
+    const unsigned owner = s->owners.of[0][slot];
+    shard_step_require(s, !shard_step_inject(s, owner, NULL, "lockstep.slots begin %u %u", 1 - owner, slot),
+                       "a shard with a frozen prefix begins no move");
+    shard_step_require(
+        s, !shard_step_inject(s, 1 - owner, NULL, "lockstep.slots expect %u %" PRIu64 " %u 0 0", owner, until_ms, slot),
+        "a shard with a frozen prefix expects no move");
+    await_row(s, TARGET, "new:", 0);
+    begin_move(s, SOURCE_B);
+    require_given(s, "new:");
+    settle(s);
+    read_keys(s);
+}
+
+/* The empty word says that nothing is frozen. */
+static bool follow_without_gifts(struct sharded *s, uint64_t revision)
+{
+    return shard_step_inject(s, TARGET, NULL, "lockstep.prefix follow %" PRIu64 " 0  b: b", revision);
+}
+
+static void shards_regions_prefix_late(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+    const uint64_t before = store_revision(sharded_store(s, SOURCE));
+    const unsigned owner = s->owners.of[0][key_slot("m", 1)];
+
+    require_given(s, "new:");
+    shard_step_require(s, !follow_without_gifts(s, before), "a late table is refused");
+
+    /* As if the second shard had never heard of the gift. */
+    shard_step_require(s, follow_without_gifts(s, store_revision(sharded_store(s, SOURCE))), "the gift is undone");
+    s->owners.expects_difference = true;
+    begin_move(s, owner);
+    require_owners(s, owner, SOURCE);
+    shard_step_crash(s, shard_step_leader(s, TARGET));
+    await_row(s, TARGET, "new:", STORE_PREFIX_AWAY);
+    settle(s);
+    read_keys(s);
+}
+
+/* --- Removing a shard --------------------------------------------------------------------------------------------- */
 
 static bool has_one_shard(struct sharded *s, void *unused)
 {
@@ -171,6 +348,13 @@ static void shards_regions_remove(struct sim_cluster *first)
     shard_step_run(s, 200 * MS);
     shard_step_expect(s, SOURCE, "GET b:{m}key", "b");
     shard_step_expect(s, SOURCE, "LOCKSTEP PREFIX GIVE new: b", "OK");
+
+    /* As in a further shard that was restored alone during a gift. */
+    const bool is_held = shard_step_inject(s, SOURCE, NULL, "lockstep.prefix follow %" PRIu64 " 0 held: b: b new: b",
+                                           store_revision(sharded_store(s, SOURCE)) + 1000);
+    shard_step_require(s, is_held, "the prefix is frozen without a deadline");
+    shard_step_run(s, 300 * MS);
+    await_row(s, SOURCE, "held:", 0);
 }
 
 /* The fence must go to the group of the write. */
@@ -203,7 +387,13 @@ const struct sim_scenario sim_scenarios_shard_regions[] = {
      shards_regions_tunnel},
     {"shards-regions-pairs", "the slots of two groups move in opposite directions, under load", 6, 6,
      shards_regions_pairs},
-    {"shards-regions-prefix", "a prefix is to be given while slots move", 6, 6, shards_regions_prefix},
+    {"shards-regions-prefix", "a prefix is given while clients use it, and a slot is in two shards", 6, 6,
+     shards_regions_prefix},
+    {"shards-regions-prefix-crash", "leaders crash at each step of a gift, under load", 6, 6,
+     shards_regions_prefix_crash},
+    {"shards-regions-prefix-move", "a gift and a move of slots exclude each other", 6, 6, shards_regions_prefix_move},
+    {"shards-regions-prefix-late", "a shard gets an outdated table of prefixes, and misses a gift", 6, 6,
+     shards_regions_prefix_late},
     {"shards-regions-crash", "a leader of one group crashes in a move, and the other group moves on", 6, 6,
      shards_regions_crash},
     {"shards-regions-remove", "the balancer fills and retires a shard with two groups, under load", 6, 6,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -10,6 +11,7 @@
 #include "cmd/lockstepd/node/groups/giving.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/prefix_copy.h"
 #include "cmd/lockstepd/session/session.h"
 
 /* While the prefix is given away its keys can't be used: so it stays if two entries are not committed in this time. */
@@ -97,7 +99,8 @@ static bool start(struct give_wait *w)
     const struct store_prefix row = {.prefix = prefix_of(w), .group = {w->lost, w->lost_len}};
     const char *to = w->to != NULL ? group_name(w->to) : w->lacks[0] == '\0' ? w->rules : "";
 
-    w->giving = giving_start(w->from, &row, to, replica_election_timeout_ms(group_replica(w->from)) * FREEZE_TIMEOUTS);
+    w->giving = giving_start(w->from, shards_of(w->wait.session->owner->shards, w->from), &row, to,
+                             replica_election_timeout_ms(group_replica(w->from)) * FREEZE_TIMEOUTS);
     return w->giving != NULL;
 }
 
@@ -215,6 +218,8 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
 {
     const struct iovec prefix = call->argv[3], none = {.iov_len = 0};
     const struct give_wait what = {.from = from, .to = to};
+    const struct sessions *owner = call->session->owner;
+    char obstacle[PREFIX_COPY_ERROR_MAX];
     struct store_prefix row;
 
     if (routing_find_missing(call->session->owner->node, from, prefix, &row)) {
@@ -228,13 +233,30 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
         }
     } else if (from == to) {
         call_ok(call);
-    } else if (call->session->owner->is_sharded) {
-        call_error(call, STORE_PREFIXES_SHARDED);
+    } else if (owner->is_sharded && prefix_copy_lacks_shard(shards_of(owner->shards, from), obstacle)) {
+        call_error(call, "%s", obstacle);
     } else if (!store_prefix_has_room(group_store(from), group_store(to), prefix)) {
         call_error(call, "ERR the group %s has too many prefixes: give this one to another group", group_name(to));
     } else {
         give(call, &what, none);
     }
+}
+
+/* The first shard changes the prefixes. Its nodes know best which group has this one. */
+static void refer_to_first_shard(struct call *call, struct group *from)
+{
+    const struct shard *first = shards_get(shards_of(call->session->owner->shards, from), 0);
+
+    for (unsigned i = 0; first != NULL && first->is_led && i < first->n_members; i++) {
+        const struct shard_member *m = &first->members[i];
+        char host[sizeof m->host + 2];
+        if (m->id == first->leader) {
+            (void)snprintf(host, sizeof host, strchr(m->host, ':') != NULL ? "[%s]" : "%s", m->host);
+            call_error(call, ERROR_GIVE_FIRST_SHARD, host, m->port);
+            return;
+        }
+    }
+    call_error(call, ERROR_GIVE_SHARD_DOWN, SHARD_FIRST_NAME, group_name(from));
 }
 
 static void run_give(struct call *call)
@@ -247,7 +269,9 @@ static void run_give(struct call *call)
     if (to == NULL) {
         return; /* the error has been written */
     }
-    if (group_merges(to)) {
+    if (shard_uuid_is_further(group_uuid(from))) {
+        refer_to_first_shard(call, from);
+    } else if (group_merges(to)) {
         call_error(call, "ERR all merge groups have the same prefixes: use `lockstep prefix merge`");
     } else if (routing_merge_rules(node, call->argv[3], &len) != 0) {
         call_error(call, STORE_PREFIX_MERGES);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/shards/prefix_copy.h"
 #include "store/arg.h"
 #include "store/reply_record.h"
 
@@ -15,12 +16,14 @@
  *      |                |                         +-- refused --> REOPENING
  *      +-- refused -----+-- refused -----------------------------> DONE
  *
+ * With shards, SPREADING comes before GIVING: it waits until they have frozen the prefix, or leads to REOPENING.
  * ASKING, of a giving to nobody, leads straight to DONE. TAKING comes only if the prefix belongs to a group that the
  * cluster does not have. If the prefix is to stay in the group that takes it back, nothing follows. */
-enum giving_state { ASKING, TAKING, FREEZING, GIVING, REOPENING, DONE };
+enum giving_state { ASKING, TAKING, FREEZING, SPREADING, GIVING, REOPENING, DONE };
 
 struct giving {
     struct group *from;
+    struct shards *shards;
     enum giving_state state;
     char prefix[STORE_PREFIX_BYTES_MAX];
     size_t prefix_len;
@@ -28,6 +31,7 @@ struct giving {
     char lost[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* the group that the cluster does not have */
     char until[24];                              /* the freeze ends by itself */
     char revision[24];                           /* of the freeze */
+    char floor[24], token[24];                   /* of the further shards; "": there are none */
     char error[GIVING_ERROR_MAX];
     bool released;
 };
@@ -44,14 +48,16 @@ static void changed_cb(void *ctx, const struct reply_element *reply);
 
 static bool change(struct giving *g, const char *action, const char *argument)
 {
-    const struct iovec argv[] = {
-        arg_of(STORE_PREFIX_COMMAND), arg_of(action), {g->prefix, g->prefix_len}, arg_of(argument), arg_of(g->to)};
+    const struct iovec argv[] = {arg_of(STORE_PREFIX_COMMAND),
+                                 arg_of(action),
+                                 {g->prefix, g->prefix_len},
+                                 arg_of(argument),
+                                 arg_of(g->to),
+                                 arg_of(g->floor),
+                                 arg_of(g->token)};
+    const unsigned argc = g->state == ASKING ? 3 : g->state != GIVING ? 4 : g->floor[0] == '\0' ? 5 : 7;
 
-    return executor_change_prefixes(group_executor(g->from), argv,
-                                    g->state == GIVING   ? 5
-                                    : g->state == ASKING ? 3
-                                                         : 4,
-                                    changed_cb, g);
+    return executor_change_prefixes(group_executor(g->from), argv, argc, changed_cb, g);
 }
 
 static void note_error(struct giving *g, struct iovec text)
@@ -68,6 +74,21 @@ static void go_on(struct giving *g, enum giving_state state, const char *action,
     }
 }
 
+static void spread_cb(void *ctx, const char *error, uint64_t revision, uint64_t token)
+{
+    struct giving *g = ctx;
+
+    assert(g->state == SPREADING);
+    if (error != NULL) {
+        note_error(g, arg_of(error));
+        go_on(g, REOPENING, "reopen", g->revision);
+        return;
+    }
+    (void)snprintf(g->floor, sizeof g->floor, "%" PRIu64, revision);
+    (void)snprintf(g->token, sizeof g->token, "%" PRIu64, token);
+    go_on(g, GIVING, "give", g->revision);
+}
+
 static void changed_cb(void *ctx, const struct reply_element *reply)
 {
     struct giving *g = ctx;
@@ -81,7 +102,12 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
         go_on(g, FREEZING, "freeze", g->until);
     } else if (g->state == FREEZING && !refused) {
         (void)snprintf(g->revision, sizeof g->revision, "%" PRId64, reply->integer);
-        go_on(g, GIVING, "give", g->revision);
+        if (g->shards != NULL && store_is_sharded(group_store(g->from))) {
+            g->state = SPREADING;
+            prefix_copy_await(g->shards, (uint64_t)reply->integer, spread_cb, g);
+        } else {
+            go_on(g, GIVING, "give", g->revision);
+        }
     } else if (g->state == GIVING && refused) {
         go_on(g, REOPENING, "reopen", g->revision);
     } else {
@@ -89,7 +115,8 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
     }
 }
 
-struct giving *giving_start(struct group *from, const struct store_prefix *row, const char *to, uint32_t freeze_ms)
+struct giving *giving_start(struct group *from, struct shards *shards, const struct store_prefix *row, const char *to,
+                            uint32_t freeze_ms)
 {
     const struct iovec prefix = row->prefix;
     const bool is_lost = row->group.iov_len > 0;
@@ -100,6 +127,7 @@ struct giving *giving_start(struct group *from, const struct store_prefix *row, 
         return NULL;
     }
     g->from = from;
+    g->shards = shards;
     g->prefix_len = prefix.iov_len;
     memcpy(g->prefix, prefix.iov_base, prefix.iov_len);
     (void)snprintf(g->to, sizeof g->to, "%s", to);

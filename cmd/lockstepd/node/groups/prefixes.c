@@ -182,9 +182,10 @@ static void look(struct group_prefixes *p)
     }
     if (node_groups(p->node) == 1) {
         argc = lone_words(p, argv, names);
+    } else if (shard_uuid_is_further(group_uuid(group))) {
+        return; /* it follows the first shard (node/shards/prefix_copy.h) */
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0) {
-        /* A further shard copies those of the first. */
-        argc = shard_uuid_is_further(group_uuid(group)) ? 0 : first_words(p, argv, names);
+        argc = first_words(p, argv, names);
     }
     /* Without its origin a merge group would take writes that never reach other regions. */
     const bool may_open = !group_merges(group) || store_merge_origin(store) == store_merge_origin_of(group_uuid(group));

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/successors.h"
 #include "consensus/plant.h"
+#include "store/prefixes.h"
 #include "store/settings.h"
 
 bool directory_open(struct shards *shards)
@@ -370,6 +371,7 @@ static struct own_state own_state(const struct shards *shards)
 
     return (struct own_state){.settings = store_settings_digest(store),
                               .slots = store_slots_digest(store),
+                              .prefixes = store_prefixes_digest(store),
                               .term = replica_term(replica),
                               .leader = replica_leader(replica),
                               .leads = replica_is_leader(replica)};
@@ -385,7 +387,7 @@ bool directory_is_stale(const struct shards *shards)
     const struct own_state now = own_state(shards);
 
     return now.settings != shards->seen.settings || now.slots != shards->seen.slots ||
-           !has_same_role(&now, &shards->seen);
+           now.prefixes != shards->seen.prefixes || !has_same_role(&now, &shards->seen);
 }
 
 /* `lockstep region recover` gives a group another uuid. The other groups have recorded that. */
@@ -461,6 +463,9 @@ void directory_follow(struct shards *shards)
     }
     if (now.settings != before.settings) {
         shards->log.is_due = shards->directory != NULL || shards->log.plan != NULL;
+    }
+    if (now.prefixes != before.prefixes) {
+        shards->has_changed = true;
     }
     if (now.slots != before.slots) {
         note_change(shards);

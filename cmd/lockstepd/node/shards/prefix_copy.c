@@ -1,86 +1,348 @@
-/* A group of a new shard gets its prefixes from the group of the same name in the first shard, before it joins. That
- * one names them only once it has a table of slots, and from then on gives no prefix away. So all shards have the same.
- */
-#include "cmd/lockstepd/node/shards/shards_private.h"
+/* Nothing is queued: the leader compares what each shard has confirmed with its table, and sends the table again. A
+ * shard refuses one that is older than its own, so calls may repeat, or come late. */
+#include "cmd/lockstepd/node/shards/prefix_copy.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/lockstepd/node/shards/shards_private.h"
+#include "consensus/plant.h"
 #include "store/prefixes.h"
 
-/* Replies pairs of a prefix and the group that has it; "" is this one. */
+/* The arguments of `lockstep.prefix follow` come after it. Replies the numbers of enum fact, or an error. */
 #define SERVICE "shard.prefixes"
+#define WORDS_MAX (5u + 2 * STORE_PREFIXES_MAX)
+
+enum fact { FACT_SLOTS, FACT_REVISION, FACT_TOKEN, FACTS };
+
+/* A further shard, as the first one's leader sees it. */
+struct follower {
+    struct prefix_copy *copy;
+    bool is_called;
+    bool rests;              /* a call has failed: until the next tick */
+    bool has_confirmed;      /* the last call, and `facts` is its reply */
+    uint64_t digest;         /* of the table in that call ... */
+    uint64_t term, its_term; /* ... and the terms of both shards */
+    uint64_t facts[FACTS];
+};
 
 struct prefix_copy {
     struct shards *shards;
     struct shards_module module;
     struct shard_service service;
-    bool is_asking, is_stopped;
+    struct follower followers[STORE_SHARDS_MAX];
+    bool is_due, is_stopped;
+    /* Of prefix_copy_await */
+    prefix_copy_cb *done; /* NULL: nobody waits */
+    void *ctx;
+    uint64_t freeze;
+    /* In a further shard */
+    struct shard_answer *answer; /* while a table is on its way into the log */
 };
+
+static struct group *group_of(const struct prefix_copy *copy)
+{
+    return shards_group(copy->shards);
+}
+
+static unsigned count_own_slots(const struct store *store)
+{
+    unsigned n = 0;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS && store_is_sharded(store); slot++) {
+        n += store_slot_state(store, slot) == STORE_SLOT_OPEN;
+    }
+    return n;
+}
+
+/* A shard has at most one. */
+static bool find_frozen(const struct store *store, struct store_prefix *row)
+{
+    for (unsigned i = 0; store_prefix_at(store, i, row); i++) {
+        if (row->state == STORE_PREFIX_FROZEN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- In a further shard ------------------------------------------------------------------------------------------- */
+
+static void followed_cb(void *ctx, const struct reply_element *outcome)
+{
+    struct prefix_copy *copy = ctx;
+
+    if (copy->answer == NULL) {
+        return; /* the node stops */
+    }
+    const struct store *store = group_store(group_of(copy));
+    struct store_reply *reply = shard_answer_reply(copy->answer);
+    if (outcome->kind == REPLY_ERROR) {
+        reply->ops->error(reply, outcome->text.iov_base, outcome->text.iov_len);
+    } else {
+        reply->ops->aggregate(reply, STORE_ARRAY, FACTS);
+        reply->ops->integer(reply, count_own_slots(store));
+        reply->ops->integer(reply, (int64_t)store_revision(store));
+        reply->ops->integer(reply, (int64_t)store_prefix_token(store));
+    }
+    shard_answer_end(copy->answer);
+    copy->answer = NULL;
+}
 
 static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
 {
-    const struct store *store = group_store(shards_group(((struct prefix_copy *)ctx)->shards));
-    struct store_reply *reply = shard_answer_reply(answer);
-    struct store_prefix row;
-    unsigned n = 0;
-
-    (void)argv, (void)argc;
-    if (store_is_sharded(store)) {
-        while (store_prefix_at(store, n, &row)) {
-            n++;
-        }
-        reply->ops->aggregate(reply, STORE_ARRAY, 2 * (size_t)n);
-        for (unsigned i = 0; store_prefix_at(store, i, &row); i++) {
-            reply->ops->bulk(reply, row.prefix.iov_base, row.prefix.iov_len);
-            reply->ops->bulk(reply, row.group.iov_base, row.group.iov_len);
-        }
-    }
-    shard_answer_end(answer);
-}
-
-/* If anything fails, the next tick asks again. */
-static void replied_cb(void *ctx, struct reply_reader *reply)
-{
-    static struct iovec argv[2 + 2 * STORE_PREFIXES_MAX]; /* too large for the stack */
+    static struct iovec words[WORDS_MAX]; /* too large for the stack */
     struct prefix_copy *copy = ctx;
-    struct reply_element all = {.kind = REPLY_NULL}, word;
-    unsigned argc = 0;
 
-    copy->is_asking = false;
-    if (reply != NULL && !copy->is_stopped) {
-        reply_next(reply, &all);
-    }
-    if (all.kind != REPLY_ARRAY || all.n == 0 || all.n > (size_t)2 * STORE_PREFIXES_MAX) {
+    if (copy->answer != NULL || copy->is_stopped || argc >= WORDS_MAX || !shards_is_further(copy->shards)) {
+        shard_answer_end(answer);
         return;
     }
-    argv[argc++] = arg_of(STORE_PREFIX_COMMAND);
-    argv[argc++] = arg_of("copy");
-    for (size_t i = 0; i < all.n; i++) {
-        reply_next(reply, &word);
-        if (word.kind != REPLY_BULK) {
-            return;
-        }
-        argv[argc++] = word.text;
+    words[0] = arg_of(STORE_PREFIX_COMMAND);
+    words[1] = arg_of("follow");
+    memcpy(words + 2, argv + 1, (argc - 1) * sizeof *argv);
+    copy->answer = answer;
+    if (!executor_change_prefixes(group_executor(group_of(copy)), words, argc + 1, followed_cb, copy)) {
+        copy->answer = NULL;
+        shard_answer_end(answer);
     }
-    (void)executor_command(group_executor(shards_group(copy->shards)), argv, argc, EXECUTOR_DROP);
+}
+
+/* --- Waiting for a freeze ----------------------------------------------------------------------------------------- */
+
+static bool leads_first(const struct prefix_copy *copy)
+{
+    return !copy->is_stopped && !shards_is_further(copy->shards) && replica_is_leader(group_replica(group_of(copy)));
+}
+
+/* Was its last call about the present table? Another leader may have sent it a newer one that has the same digest. */
+static bool is_current(const struct follower *f)
+{
+    struct group *group = group_of(f->copy);
+
+    return f->digest == store_prefixes_digest(group_store(group)) && f->term == group_term(group);
+}
+
+static void end_wait(struct prefix_copy *copy, const char *error, const uint64_t facts[FACTS])
+{
+    prefix_copy_cb *done = copy->done;
+
+    copy->done = NULL;
+    if (done != NULL) {
+        done(copy->ctx, error, error == NULL ? facts[FACT_REVISION] : 0, error == NULL ? facts[FACT_TOKEN] : 0);
+    }
+}
+
+bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY_ERROR_MAX])
+{
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        const unsigned owner = shards_owner(shards, slot, NULL);
+        const struct shard *shard = owner != 0 ? shards_get(shards, owner) : NULL;
+        if (shard != NULL && !shard->is_led) {
+            (void)snprintf(error, PREFIX_COPY_ERROR_MAX, ERROR_GIVE_SHARD_DOWN, shard->name,
+                           group_name(shards_group(shards)));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A shard's slots don't change while the prefix is frozen in it. So no slot is counted twice, and the list of shards
+ * need not be complete. */
+static void check_wait(struct prefix_copy *copy)
+{
+    const struct store *store = group_store(group_of(copy));
+    uint64_t all[FACTS] = {[FACT_SLOTS] = store_is_sharded(store) ? count_own_slots(store) : KEY_SLOTS};
+    char error[PREFIX_COPY_ERROR_MAX];
+    struct store_prefix row;
+
+    if (!leads_first(copy) || !find_frozen(store, &row) || row.revision != copy->freeze) {
+        end_wait(copy, ERROR_GIVE_LATE, NULL);
+        return;
+    }
+    for (const struct follower *f = copy->followers; f < copy->followers + STORE_SHARDS_MAX; f++) {
+        if (f->has_confirmed && is_current(f)) {
+            all[FACT_SLOTS] += f->facts[FACT_SLOTS];
+            for (unsigned i = FACT_REVISION; i < FACTS; i++) {
+                all[i] = f->facts[i] > all[i] ? f->facts[i] : all[i];
+            }
+        }
+    }
+    if (all[FACT_SLOTS] == KEY_SLOTS || PLANT(PLANT_PREFIX_GIVEN_ALONE)) {
+        end_wait(copy, NULL, all);
+    } else if (prefix_copy_lacks_shard(copy->shards, error)) {
+        end_wait(copy, error, NULL);
+    }
+}
+
+/* --- Sending the table -------------------------------------------------------------------------------------------- */
+
+static void wake(struct prefix_copy *copy)
+{
+    copy->is_due = true;
+    executor_turn_again(group_executor(group_of(copy)));
+}
+
+static bool read_facts(struct reply_reader *reply, uint64_t facts[FACTS])
+{
+    for (unsigned i = 0; i < FACTS; i++) {
+        struct reply_element fact;
+        reply_next(reply, &fact);
+        if (fact.kind != REPLY_INTEGER || fact.integer < 0) {
+            return false;
+        }
+        facts[i] = (uint64_t)fact.integer;
+    }
+    return true;
+}
+
+static void replied_cb(void *ctx, struct reply_reader *reply)
+{
+    struct follower *f = ctx;
+    struct prefix_copy *copy = f->copy;
+    struct reply_element first = {.kind = REPLY_NULL};
+    char error[PREFIX_COPY_ERROR_MAX];
+
+    f->is_called = false;
+    if (copy->is_stopped) {
+        return;
+    }
+    if (reply != NULL) {
+        reply_next(reply, &first);
+    }
+    f->has_confirmed = first.kind == REPLY_ARRAY && first.n == FACTS && read_facts(reply, f->facts);
+    f->rests = !f->has_confirmed;
+    const struct shard *shard = shards_get(copy->shards, (unsigned)(f - copy->followers));
+    if (first.kind == REPLY_ERROR && is_current(f) && shard != NULL) {
+        (void)snprintf(error, sizeof error, "%.*s (shard %s)", (int)first.text.iov_len,
+                       (const char *)first.text.iov_base, shard->name);
+        end_wait(copy, error, NULL);
+    }
+    wake(copy);
+}
+
+static void send_table(struct follower *f, const struct shard *shard)
+{
+    static struct iovec argv[WORDS_MAX]; /* too large for the stack */
+    struct group *group = group_of(f->copy);
+    const struct store *store = group_store(group);
+    char revision[STORE_PREFIX_NUMBER_BYTES], token[STORE_PREFIX_NUMBER_BYTES];
+    struct store_prefix row;
+    unsigned argc = 0;
+
+    (void)snprintf(revision, sizeof revision, "%" PRIu64, store_revision(store));
+    (void)snprintf(token, sizeof token, "%" PRIu64, store_prefix_token(store));
+    argv[argc++] = arg_of(SERVICE);
+    argv[argc++] = arg_of(revision);
+    argv[argc++] = arg_of(token);
+    argv[argc++] = find_frozen(store, &row) ? row.prefix : arg_of("");
+    for (unsigned i = 0; store_prefix_at(store, i, &row); i++) {
+        if (row.state != STORE_PREFIX_FROZEN) {
+            argv[argc++] = row.prefix;
+            argv[argc++] = row.group;
+        }
+    }
+    *f = (struct follower){
+        .copy = f->copy, .digest = store_prefixes_digest(store), .term = group_term(group), .its_term = shard->term};
+    f->is_called = shard_call(f->copy->shards, shard->number, argv, argc, replied_cb, f);
+}
+
+/* A shard that had no leader may have been replaced, or recovered without the end of its log. */
+static void send_tables(struct prefix_copy *copy)
+{
+    for (unsigned number = 1; number < STORE_SHARDS_MAX; number++) {
+        const struct shard *shard = shards_get(copy->shards, number);
+        struct follower *f = &copy->followers[number];
+        if (shard == NULL || !shard->is_led) {
+            f->has_confirmed = false;
+        } else if (!f->is_called && (!is_current(f) || f->its_term != shard->term || !(f->has_confirmed || f->rests))) {
+            send_table(f, shard);
+        }
+    }
+}
+
+/* --- The module --------------------------------------------------------------------------------------------------- */
+
+static void turn_end_cb(void *ctx)
+{
+    struct prefix_copy *copy = ctx;
+
+    if (!copy->is_due || copy->is_stopped || executor_uses_store(group_executor(group_of(copy)))) {
+        return;
+    }
+    copy->is_due = false;
+    if (copy->done != NULL) {
+        check_wait(copy);
+    }
+    if (leads_first(copy) && node_groups(copy->shards->node) > 1 && shards_are_on(copy->shards) &&
+        store_prefixes_digest(group_store(group_of(copy))) != 0) {
+        send_tables(copy);
+    }
+}
+
+void prefix_copy_await(struct shards *shards, uint64_t freeze, prefix_copy_cb *done, void *ctx)
+{
+    struct prefix_copy *copy = shards->prefix_copy;
+
+    end_wait(copy, ERROR_GIVE_LATE, NULL); /* an earlier freeze has ended */
+    if (copy->is_stopped) {
+        done(ctx, ERROR_STOPPING, 0, 0);
+        return;
+    }
+    copy->done = done;
+    copy->ctx = ctx;
+    copy->freeze = freeze;
+    wake(copy);
+}
+
+static void changed_cb(void *ctx)
+{
+    ((struct prefix_copy *)ctx)->is_due = true;
+}
+
+static void reopened_cb(void *ctx, const struct reply_element *reply)
+{
+    (void)ctx, (void)reply; /* the next tick checks again */
+}
+
+/* A further shard that was restored alone follows nobody any more. */
+static void reopen_held(struct prefix_copy *copy)
+{
+    char revision[STORE_PREFIX_NUMBER_BYTES];
+    struct store_prefix row;
+
+    if (leads_first(copy) && find_frozen(group_store(group_of(copy)), &row) && row.until_ms == STORE_PREFIX_HELD) {
+        (void)snprintf(revision, sizeof revision, "%" PRIu64, row.revision);
+        const struct iovec argv[] = {arg_of(STORE_PREFIX_COMMAND), arg_of("reopen"), row.prefix, arg_of(revision)};
+        (void)executor_change_prefixes(group_executor(group_of(copy)), argv, 4, reopened_cb, NULL);
+    }
 }
 
 static void tick_cb(void *ctx)
 {
     struct prefix_copy *copy = ctx;
-    struct group *group = shards_group(copy->shards);
-    const struct iovec word = arg_of(SERVICE);
 
-    if (!copy->is_asking && shards_own(copy->shards) != 0 && node_groups(copy->shards->node) > 1 &&
-        store_prefixes_digest(group_store(group)) == 0 && replica_is_leader(group_replica(group))) {
-        copy->is_asking = shard_call(copy->shards, 0, &word, 1, replied_cb, copy);
+    for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
+        copy->followers[i].rests = false;
     }
+    reopen_held(copy);
+    copy->is_due = true;
+    turn_end_cb(copy); /* shards may have been turned off during a wait */
 }
 
 static void stop_cb(void *ctx)
 {
-    ((struct prefix_copy *)ctx)->is_stopped = true;
+    struct prefix_copy *copy = ctx;
+
+    copy->is_stopped = true;
+    end_wait(copy, ERROR_STOPPING, NULL);
+    if (copy->answer != NULL) {
+        shard_answer_end(copy->answer);
+        copy->answer = NULL;
+    }
 }
 
 bool prefix_copy_attach(struct shards *shards)
@@ -91,8 +353,17 @@ bool prefix_copy_attach(struct shards *shards)
         return false;
     }
     *copy = (struct prefix_copy){.shards = shards,
-                                 .module = {.ctx = copy, .tick = tick_cb, .stop = stop_cb, .free = free},
+                                 .module = {.ctx = copy,
+                                            .changed = changed_cb,
+                                            .turn_end = turn_end_cb,
+                                            .tick = tick_cb,
+                                            .stop = stop_cb,
+                                            .free = free},
                                  .service = {.name = SERVICE, .ctx = copy, .serve = serve_cb}};
+    for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
+        copy->followers[i].copy = copy;
+    }
+    shards->prefix_copy = copy;
     shards_attach(shards, &copy->module);
     shard_serve(shards, &copy->service);
     return true;

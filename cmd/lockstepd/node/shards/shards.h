@@ -114,7 +114,7 @@ struct shards_module {
     bool (*frame)(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len);
     /* Frames in either direction may have been lost with a link, or the link is up again. */
     void (*linked)(void *ctx, struct shard_peer peer, bool connected);
-    /* Shards were turned on or off, or the list, a leader, an owner or the state of an own slot has changed. */
+    /* Shards were turned on or off, or the list, a leader, an owner, an own slot or a prefix has changed. */
     void (*changed)(void *ctx);
     void (*turn_end)(void *ctx); /* before the group proposes; only while shards are on, or this one is listed */
     void (*tick)(void *ctx);     /* every 100 ms or so, also while shards are off */

@@ -4,7 +4,7 @@
  *   directory.c       what this node knows: the list, leaders, links and owners
  *   gossip.c          how nodes tell each other
  *   directory_log.c   what leaders write to their logs
- *   prefix_copy.c     how a new shard gets the prefixes
+ *   prefix_copy.c     how further shards get the prefixes
  *   calls.c           calls to leaders */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
@@ -54,7 +54,7 @@ struct directory {
 
 /* What the directory follows of this node's group. */
 struct own_state {
-    uint64_t settings, slots; /* digests */
+    uint64_t settings, slots, prefixes; /* digests */
     uint64_t term, leader;
     bool leads;
 };
@@ -90,6 +90,7 @@ struct shards {
     struct directory_log log;
     struct rollback rollback;
     struct shard_calls *calls;
+    struct prefix_copy *prefix_copy;
     struct list loopback; /* frames to this node itself */
     uint64_t loopback_bytes;
     bool is_stopped;

@@ -164,6 +164,9 @@ static struct group *find_group(struct session *s, struct client_request *reques
         return NULL; /* it waits by itself, or there is no transaction to execute */
     }
     const char *refusal = order_choose(s, request, &group);
+    if (s->remote != NULL && group != NULL) {
+        return NULL; /* the client's node has chosen the group, and with it this shard */
+    }
     if (refusal != NULL) {
         request->refusal = refusal;
         return NULL;

@@ -389,7 +389,7 @@ static bool may_overtake(const struct forward_client *c, const struct forwarded 
     if (c->n_sent == 0 || f->is_parallel) {
         return false;
     }
-    return c->version != c->all->version || (shard != c->shard && !orders_slots(c->session));
+    return c->version != c->all->version || f->group != c->group || (shard != c->shard && !orders_slots(c->session));
 }
 
 static void signal_upstream(struct upstream *u, enum forward_kind kind, uint8_t flags)
@@ -429,6 +429,7 @@ static void send_through(struct forward_client *c, struct forwarded *f, struct u
     c->n_sent++;
     if (!f->is_fence) {
         c->shard = f->shard;
+        c->group = f->group;
         c->version = c->all->version;
     }
     if (f->blocks && c->session->input_ended) {
@@ -436,10 +437,44 @@ static void send_through(struct forward_client *c, struct forwarded *f, struct u
     }
 }
 
+/* The request has come back, perhaps since its prefix was given to another group. */
+static void choose_group(struct forward_client *c, struct forwarded *f)
+{
+    struct store_request_reader *reader = &c->all->remotes.reader;
+    struct forward_head head = head_in(f);
+    struct group *group = NULL;
+    bool is_one = true;
+
+    const struct iovec body = {f->message + sizeof head, head.len};
+    struct iovec *words = head.kind == FORWARD_COMMAND ? malloc(head.n_words * sizeof *words) : NULL;
+    if (words != NULL && forward_words_read(body, words, head.n_words)) {
+        const struct store_command *command = store_command_find(words[0].iov_base, words[0].iov_len);
+        is_one = command == NULL || order_find_group(c->session, command, words, head.n_words, &group);
+    } else if (head.kind == FORWARD_RECORD && store_request_read(reader, body.iov_base) &&
+               reader->request.n_watches == 0) { /* revisions are those of one group */
+        is_one = order_find_request_group(c->session, &reader->request, &group);
+    }
+    free(words);
+    if (!is_one) {
+        fail(c, f, ERROR_CROSSSLOT);
+    } else if (group != NULL && !PLANT(PLANT_PREFIX_GROUP_KEPT)) {
+        f->group = order_number_of(c->session->owner->node, group);
+        head.group = (uint8_t)f->group;
+        memcpy(f->message, &head, sizeof head);
+    }
+}
+
 /* False: it goes on waiting. */
 static bool try_to_send(struct forward_client *c, struct forwarded *f)
 {
     const struct forwarding *all = c->all;
+
+    if (f->refused_ms != 0 && f->slot < KEY_SLOTS && node_groups(all->sessions->node) > 1) {
+        choose_group(c, f);
+    }
+    if (f->state == FORWARDED_DONE) {
+        return true;
+    }
     const unsigned group = PLANT(PLANT_OWNERS_OF_FIRST_GROUP) ? 0 : f->group;
     const unsigned shard = f->slot < KEY_SLOTS ? all->maps[group].owners[f->slot] : f->shard;
 

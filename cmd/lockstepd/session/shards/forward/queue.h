@@ -63,7 +63,7 @@ struct forward_client {
     uint64_t look_ms;       /* ... then; 0: it is not set */
     unsigned n_requests;    /* with an exec_request */
     unsigned n_sent;        /* in flight ... */
-    unsigned shard;         /* ... the last of them to this shard ... */
+    unsigned shard, group;  /* ... the last of them to this shard and group ... */
     uint64_t version;       /* ... and all by this forwarding.version */
     size_t request_bytes, reply_bytes;
     uint64_t poll_ms; /* between two checks whether the client has taken its replies; 0: no tunnel is stalled */

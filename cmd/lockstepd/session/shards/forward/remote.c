@@ -71,12 +71,15 @@ static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[E
     return true;
 }
 
-/* The client's node has chosen the group, and with it this shard. Its copies of the prefixes lag. */
+/* The client's node has chosen the group, and with it this shard. Its prefixes differ from this node's. The
+ * request is declined like one whose slot has left, and that node chooses again. */
 static struct exec_session *find_group_cb(struct exec_session *exec, const struct store_request *request,
                                           const char **error)
 {
-    (void)exec, (void)request;
-    *error = ERROR_TRYAGAIN;
+    (void)request;
+    exec->has_declined = true;
+    end_soon(((struct session_part *)exec)->session->remote, TUNNEL_MOVED);
+    *error = ERROR_GIVING;
     return NULL;
 }
 

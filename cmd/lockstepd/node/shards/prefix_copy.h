@@ -1,0 +1,21 @@
+/* Keeps the prefixes of all shards equal (docs/internals/SHARDS.md, section Prefixes). The leader of each group of the
+ * first shard sends its whole table to the groups of that name in the further shards, until each has confirmed it. Loop
+ * thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_PREFIX_COPY_H
+#define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_PREFIX_COPY_H
+
+#include "cmd/lockstepd/node/shards/shards.h"
+
+#define PREFIX_COPY_ERROR_MAX 200u
+
+/* Has a shard that seems to own slots of this group no leader? Then `error` says so. */
+bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY_ERROR_MAX]);
+
+/* `error` is borrowed until return. NULL: the owners of all slots have frozen the prefix, and the further shards among
+ * them have found it empty. Their revisions and tokens were at most these. */
+typedef void prefix_copy_cb(void *ctx, const char *error, uint64_t revision, uint64_t token);
+/* This node has frozen a prefix in the first shard, with the revision `freeze`. `done` is called exactly once, perhaps
+ * inside this call, and at the latest when the freeze ends. */
+void prefix_copy_await(struct shards *shards, uint64_t freeze, prefix_copy_cb *done, void *ctx);
+
+#endif
