@@ -125,6 +125,19 @@ bool option_address_parse(const char *text, struct address *address)
     return true;
 }
 
+bool option_address_of_reply(const char *text, struct address *address)
+{
+    const char *colon = strrchr(text, ':');
+    const size_t host_len = colon != NULL ? (size_t)(colon - text) : 0;
+
+    if (host_len == 0 || host_len >= sizeof address->host || !port_parse(colon + 1, &address->port)) {
+        return false;
+    }
+    memcpy(address->host, text, host_len);
+    address->host[host_len] = '\0';
+    return true;
+}
+
 bool option_address(const char *option, const char *text, struct address *address)
 {
     if (text[0] == '\0' || !option_address_parse(text, address)) {

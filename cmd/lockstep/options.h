@@ -24,6 +24,8 @@ bool option_double(const char *option, const char *text, double min, double max,
 bool option_address(const char *option, const char *text, struct address *address);
 /* The same without a message. */
 bool option_address_parse(const char *text, struct address *address);
+/* HOST:PORT as -MOVED and -NOTLEADER write it: the port is never left out, and an IPv6 host has no brackets. */
+bool option_address_of_reply(const char *text, struct address *address);
 /* Parses several addresses, separated by commas, which are overwritten. Adds them to addresses[*n], up to `max`. */
 bool option_address_list(const char *option, char *list, struct address *addresses, unsigned max, unsigned *n);
 

@@ -308,6 +308,21 @@ static void assert_address(const char *text, const char *host, unsigned port)
     ck_assert_uint_eq(address.port, port);
 }
 
+START_TEST(a_reply_names_an_ipv6_host_without_brackets)
+{
+    struct address address;
+
+    ck_assert(option_address_of_reply("fd00::1:7380", &address));
+    ck_assert_str_eq(address.host, "fd00::1");
+    ck_assert_uint_eq(address.port, 7380);
+    ck_assert(option_address_of_reply("h:1", &address));
+    ck_assert_str_eq(address.host, "h");
+    ck_assert(!option_address_of_reply("h", &address));
+    ck_assert(!option_address_of_reply(":1", &address));
+    ck_assert(!option_address_of_reply("h:", &address));
+}
+END_TEST
+
 START_TEST(addresses_are_completed)
 {
     assert_address("h:1", "h", 1);
@@ -359,6 +374,7 @@ int main(void)
     tcase_add_test(tcase, a_status_is_read);
     tcase_add_test(tcase, a_bad_status_is_refused);
     tcase_add_test(tcase, addresses_are_completed);
+    tcase_add_test(tcase, a_reply_names_an_ipv6_host_without_brackets);
     tcase_add_test(tcase, bad_addresses_and_numbers_are_refused);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

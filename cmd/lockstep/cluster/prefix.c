@@ -182,14 +182,6 @@ static int list(const struct prefix_options *o)
 
 /* --- Give --------------------------------------------------------------------------------------------------------- */
 
-/* "-NOTLEADER node 2 leads: ask HOST:PORT": the node that leads the group. */
-static bool leader_named(const char *reply, struct address *leader)
-{
-    const char *at = strncmp(reply, "-NOTLEADER", 10) == 0 ? strstr(reply, ": ask ") : NULL;
-
-    return at != NULL && option_address("the leader's address", at + 6, leader);
-}
-
 /* Asks the seeds in turn, and the leader that each names, until one decides. True: done. */
 static bool ask(const struct prefix_options *o, int argc, const char *const *words, char reply[LEADER_REPLY_MAX])
 {

@@ -73,11 +73,9 @@ static json_t *ask_node(struct shard_asker *asker, const struct address *node, c
 static json_t *ask_seed(struct shard_asker *asker, const struct address *seed, const char *const *argv, unsigned argc)
 {
     json_t *reply = ask_node(asker, seed, argv, argc);
-    const char *named =
-        reply == NULL && strncmp(asker->error, "-NOTLEADER", 10) == 0 ? strstr(asker->error, ": ask ") : NULL;
     struct address leader;
 
-    if (named != NULL && option_address("the leader's address", named + 6, &leader)) {
+    if (reply == NULL && leader_named(asker->error, &leader)) {
         reply = ask_node(asker, &leader, argv, argc);
     }
     return reply;

@@ -21,6 +21,13 @@ static inline const char *leader_reason(const char *reply)
 {
     return strncmp(reply, "-ERR ", 5) == 0 ? reply + 5 : reply + 1;
 }
+/* The node that a reply such as "-NOTLEADER node 2 leads: ask HOST:PORT" names. */
+static inline bool leader_named(const char *reply, struct address *leader)
+{
+    const char *at = strncmp(reply, "-NOTLEADER", 10) == 0 ? strstr(reply, ": ask ") : NULL;
+
+    return at != NULL && option_address_of_reply(at + 6, leader);
+}
 /* True if the same command may succeed later: there was no answer, or the leader is changing or busy. */
 bool leader_ask_again(const char *reply);
 

@@ -99,7 +99,7 @@ static bool follow_move(struct target *t, const struct reply_item *reply)
     }
     memcpy(text, reply->text, reply->len);
     text[reply->len] = '\0';
-    if (sscanf(text, "MOVED %*u %271s", host) != 1 || !option_address("MOVED", host, &t->seeds.at[0])) {
+    if (sscanf(text, "MOVED %*u %271s", host) != 1 || !option_address_of_reply(host, &t->seeds.at[0])) {
         return false;
     }
     t->seeds.n = 1;

@@ -249,10 +249,8 @@ static void refer_to_first_shard(struct call *call, struct group *from)
 
     for (unsigned i = 0; first != NULL && first->is_led && i < first->n_members; i++) {
         const struct shard_member *m = &first->members[i];
-        char host[sizeof m->host + 2];
         if (m->id == first->leader) {
-            (void)snprintf(host, sizeof host, strchr(m->host, ':') != NULL ? "[%s]" : "%s", m->host);
-            call_error(call, ERROR_GIVE_FIRST_SHARD, host, m->port);
+            call_error(call, ERROR_GIVE_FIRST_SHARD, m->host, m->port);
             return;
         }
     }
