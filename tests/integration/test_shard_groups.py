@@ -105,6 +105,26 @@ def shards_keep_their_identity_when_their_first_region_is_lost(cluster):
     expect_values()
 
 
+@sharded_test((2, 2), regions=REGIONS, flags=CALM)
+def the_first_shard_is_recovered_by_a_node_that_has_restarted(cluster):
+    """Without a leader of its first group, the node has not applied the list of shards."""
+    lost, heir = cluster.first.nodes
+    keys = [cluster.key_in(shard) for shard in cluster.shards]
+    for key in keys:
+        heir.call("SET", key, key)
+    expect_equal(heir.call("DBSIZE"), 2, "the keys")  # so its copy is complete
+    uuid = lost.status()["cluster"]
+    lost.kill()
+    heir.restart()
+    wait_for(heir.status, what="the node to answer")
+    tool(cluster, "region", "recover", "--yes")
+    status = wait_for(heir.status, what="the node to answer")
+    expect_equal(status["cluster"][:16], uuid[:16], "the part of the uuid that names the cluster")
+    cluster.wait_up()
+    for node in cluster.live():
+        expect_equal([node.call("GET", key).decode() for key in keys], keys, "the values at %r" % node)
+
+
 def race_additions(cluster, order):
     """The leader gets the requests for a group and for a shard while its disk stalls, so it has committed neither. When
     both are repeated afterwards, one succeeds. If the log had both, each would stand in the way of the other."""

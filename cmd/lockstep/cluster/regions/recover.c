@@ -694,7 +694,7 @@ static void add_lost(struct recovery *r, const struct region_group *group)
     }
     /* The groups of one name in all shards must still hash keys alike, and so must all merge groups. */
     const bool merges = store_is_merge_group(lost->name);
-    if ((merges || cluster_view_shard(&r->view) != NULL) && strlen(lost->uuid) == strlen(lost->successor)) {
+    if ((merges || cluster_view_is_sharded(&r->view)) && strlen(lost->uuid) == strlen(lost->successor)) {
         memcpy(lost->successor, lost->uuid, 2 * (SHARD_CLUSTER_BYTES + sizeof(uint32_t)));
     }
     if (merges) {

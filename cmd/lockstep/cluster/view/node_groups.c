@@ -85,6 +85,7 @@ static bool group_read(const json_t *object, struct node_group *group)
     (void)text_read(object, "cluster", group->cluster, sizeof group->cluster);
     group->survives_region = strcmp(survives, "region") == 0;
     group->reads_everywhere = strcmp(reads, "everywhere") == 0;
+    group->is_sharded = json_is_true(json_object_get(object, "sharded"));
     group->change_pending = json_is_true(json_object_get(object, "change_pending"));
     if (!number_read(object, "age_ms", &group->age_ms)) {
         group->age_ms = UINT64_MAX;

@@ -17,6 +17,7 @@ struct node_group {
     char role[16];                  /* of this node: leader, follower, learner, candidate, loading, retired ... */
     bool survives_region;           /* and not only a node */
     bool reads_everywhere;          /* every region answers linearizable reads from memory */
+    bool is_sharded;                /* the node's copy has a table of slots */
     bool change_pending;
     char move[16]; /* leader: "reached" if voters and leader are where the settings want them; else the next step */
     char move_waits[160];  /* why that step has to wait; "": it does not */

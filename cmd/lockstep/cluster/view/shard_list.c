@@ -16,6 +16,17 @@ const char *cluster_view_shard(const struct cluster_view *view)
     return NULL;
 }
 
+bool cluster_view_is_sharded(const struct cluster_view *view)
+{
+    bool is = cluster_view_shard(view) != NULL;
+    for (unsigned i = 0; i < view->n; i++) {
+        for (unsigned g = 0; view->nodes[i].up && g < view->nodes[i].status.n_groups; g++) {
+            is = is || view->nodes[i].status.groups[g].is_sharded;
+        }
+    }
+    return is;
+}
+
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX])
 {
     struct shard_asker asker = {.timeout_ms = timeout_ms, .error = "!no node answers"};

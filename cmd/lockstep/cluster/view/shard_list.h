@@ -8,6 +8,8 @@
 
 /* The name of the shard of these nodes, borrowed from the view. NULL: the cluster has only one. */
 const char *cluster_view_shard(const struct cluster_view *view);
+/* Also true if no node can name its shard, having restarted while its first group is lost: its other groups tell. */
+bool cluster_view_is_sharded(const struct cluster_view *view);
 /* Asks these nodes, which are of a shard, and gives the reply to LOCKSTEP SHARD STATUS (json_decref; read it with
  * shard_ask.h). NULL: `error` says why there is none. */
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX]);

@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/files/shard_uuid.h"
+#include "store/slots.h"
 
 static bool is_merge_uuid(struct node *node, const uint8_t uuid[16])
 {
@@ -83,6 +84,7 @@ static void record(struct call *call, enum successor_step step, const char *uuid
 static void run_close(struct call *call, const char *uuid)
 {
     char successor[UUID_TEXT_BYTES], home[CONFIG_REGION_MAX + 1], value[UUID_TEXT_BYTES + CONFIG_REGION_MAX + 1];
+    const bool is_sharded = call->session->owner->is_sharded || store_is_sharded(group_store(call->group));
     uint8_t old[16], new[16];
 
     if (!uuid_parse(uuid, old) || !arg_text(call->argv[4], successor, sizeof successor) ||
@@ -94,7 +96,7 @@ static void run_close(struct call *call, const char *uuid)
     /* In a circle of groups, nodes would replace their copies forever. */
     if (successor_comes_after(call->session->owner->node, new, old)) {
         call_error(call, ERROR_NOT_NEWER, successor);
-    } else if (call->session->owner->is_sharded && memcmp(old, new, SHARD_CLUSTER_BYTES + sizeof(uint32_t)) != 0) {
+    } else if (is_sharded && memcmp(old, new, SHARD_CLUSTER_BYTES + sizeof(uint32_t)) != 0) {
         call_error(call, "ERR with several shards the new uuid must begin with the same 12 bytes as the old one: use "
                          "the command line of this version");
     } else if (!may_follow(call->session->owner->node, old, new)) {
