@@ -9,6 +9,9 @@
 /* Another group has opened `prefix`: the keys of the prefix belong to that group, whatever the copy says. False: there
  * are too many prefixes, or prefix or group are not valid. */
 bool store_succession_away(struct store *store, struct iovec prefix, struct iovec group);
+/* A further shard may have missed a gift. Freezes all that is open in it, until the first shard sends its prefixes.
+ * Other stores stay as they are. False: there are too many prefixes. */
+bool store_succession_hold(struct store *store);
 /* Remove the keys that belong to other groups. Returns how many there were. Receipts stay: the other group may not have
  * opened the prefix yet, and takes them before it does (store/prefixes.h). */
 uint64_t store_succession_drop(struct store *store);

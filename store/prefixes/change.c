@@ -412,15 +412,11 @@ static void copy(struct store_call *call)
     reply_ok(call);
 }
 
-/* Has this group taken a later table? Its rows have the revision of that table, but for those that a recovery has
- * added. The end of a freeze by time has no revision of its own. */
+/* Has this group taken a later table? Its rows have the revision of that table. The end of a freeze by time has no
+ * revision of its own. */
 static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool freezes)
 {
-    struct store_prefix row;
-    uint64_t known = 0;
-    for (unsigned i = 0; prefixes_at(prefixes, i, &row); i++) {
-        known = i == 0 || row.revision < known ? row.revision : known;
-    }
+    const uint64_t known = prefixes->oldest;
     return !STORE_PLANT(STORE_PLANT_PREFIX_FOLLOWS_OLD) &&
            (revision < known || (revision == known && freezes && !prefixes_have_frozen(prefixes)));
 }

@@ -1,24 +1,58 @@
 #include "store/succession.h"
 
+#include <string.h>
+
 #include "store/keyspace/key.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/prefixes.h"
+#include "store/slots.h"
 
 #define LIFT (UINT64_C(1) << 32)
 #define KEPT (UINT64_C(1) << 46)
 
-bool store_succession_away(struct store *store, struct iovec prefix, struct iovec group)
+static bool follows_first_shard(const struct store *store)
 {
-    struct store_prefix row = {.prefix = prefix, .state = STORE_PREFIX_AWAY, .group = group}, known;
+    return store_is_sharded(store) && store_shard(store) != 0 && store->prefixes.n > 0;
+}
+
+/* The rows of a further shard keep the first shard's revision: by its own, all later tables could seem outdated. */
+static bool put(struct store *store, struct store_prefix row)
+{
+    struct store_prefix known;
     if (!prefix_is_valid(&row) ||
-        (store->prefixes.n == STORE_PREFIXES_MAX && !prefixes_find(&store->prefixes, prefix, &known))) {
+        (store->prefixes.n == STORE_PREFIXES_MAX && !prefixes_find(&store->prefixes, row.prefix, &known))) {
         return false;
     }
-    row.revision = mutation_table(store, STORE_EVENT_PREFIXES);
+    const uint64_t revision = mutation_table(store, STORE_EVENT_PREFIXES);
+    row.revision = follows_first_shard(store) ? store->prefixes.oldest : revision;
     prefixes_put(&store->prefixes, &row);
     return true;
+}
+
+bool store_succession_away(struct store *store, struct iovec prefix, struct iovec group)
+{
+    return put(store, (struct store_prefix){.prefix = prefix, .state = STORE_PREFIX_AWAY, .group = group});
+}
+
+bool store_succession_hold(struct store *store)
+{
+    char prefix[STORE_PREFIX_BYTES_MAX] = ""; /* a row can't be replaced by one that borrows from it */
+    struct store_prefix held = {.prefix = {prefix, 0}, .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_HELD},
+                        row;
+    if (!follows_first_shard(store)) {
+        return true;
+    }
+    bool ok = prefixes_find(&store->prefixes, held.prefix, &row) || put(store, held);
+    for (unsigned i = 0; ok && prefixes_at(&store->prefixes, i, &row); i++) {
+        if (row.state == STORE_PREFIX_OPEN) {
+            memcpy(prefix, row.prefix.iov_base, row.prefix.iov_len);
+            held.prefix.iov_len = row.prefix.iov_len;
+            ok = put(store, held);
+        }
+    }
+    return ok;
 }
 
 struct search {

@@ -147,7 +147,7 @@ bool prefixes_at(const struct prefixes *p, unsigned i, struct store_prefix *row)
 /* Changes are rare, so what follows from the rows is computed anew. */
 static void update(struct prefixes *p)
 {
-    p->digests = p->gifts = 0;
+    p->digests = p->gifts = p->oldest = 0;
     p->thaw_ms = UINT64_MAX;
     for (unsigned i = 0; i < p->n; i++) {
         struct prefix_row *row = &p->rows[i];
@@ -157,6 +157,7 @@ static void update(struct prefixes *p)
         if (seen.state == STORE_PREFIX_FROZEN && seen.until_ms < p->thaw_ms) {
             p->thaw_ms = seen.until_ms;
         }
+        p->oldest = i == 0 || seen.revision < p->oldest ? seen.revision : p->oldest;
         seen.revision = 0;
         p->gifts += seen.state == STORE_PREFIX_AWAY ? digest_prefix(&seen) : 0;
     }

@@ -13,6 +13,7 @@ struct prefixes {
     uint64_t digests; /* sum of the digests of all rows; 0 without any */
     uint64_t thaw_ms; /* the earliest `until_ms` of a frozen row, UINT64_MAX without any */
     uint64_t gifts;   /* sum of the digests of the rows that say `away`, without revisions: equal in all shards */
+    uint64_t oldest;  /* the lowest revision of a row, 0 without any */
     /* private */
     struct prefix_row *rows; /* sorted by prefix */
     unsigned capacity;

@@ -2,7 +2,7 @@
 
 import subprocess
 
-from cluster import HOST, lockstep_path, wait_for
+from cluster import HOST, RespError, lockstep_path, wait_for
 from faults import FaultyDisks
 from harness import expect, expect_equal
 from shards import sharded_test
@@ -96,3 +96,34 @@ def an_interrupted_gift_of_a_prefix_is_repeated(cluster):
     expect_equal(command.returncode, 0, "the exit code of a command that has waited for a shard")
     cluster.wait_up()
     expect_values(cluster.nodes, values)
+
+
+@sharded_test((2, 2), regions=REGIONS, flags=CALM)
+def a_recovered_shard_waits_for_the_prefixes_that_it_has_missed(cluster):
+    """The second shard's group eu resumes from a copy that is older than a gift, while the first shard is down. Its
+    revision is far ahead of the first shard's."""
+    near, second = cluster.first.nodes[0], cluster.shards[1]
+    lost, heir = second.nodes
+    tag = "{%s}" % cluster.key_in(second)
+    values = fill(near, (tag,), 1000)
+    expect_values([heir], values)  # so its copy has them
+    heir.stop()
+    tool(cluster, "prefix", "give", "cart:", "us")
+    lost.kill()
+    cluster.first.kill_all()
+    heir.start()
+    wait_for(heir.status, what="the node to answer")
+    run("region", "recover", "--yes", "--without", lost.id, "--addr", address(heir))
+    try:
+        reply = heir.once("SET", "cart:" + tag, "lost")
+    except RespError as error:
+        reply = error.code
+    expect_equal(reply, "TRYAGAIN", "a write to the old group of a prefix")
+
+    for node in cluster.first.nodes:
+        node.start()
+    cluster.wait_up()
+    await_state([heir], "cart:", ("us", "open"))
+    tool(cluster, "prefix", "give", "late:", "us")
+    values.update(fill(heir, ("", "cart:", "late:"), 20))
+    expect_values(cluster.live(), values)

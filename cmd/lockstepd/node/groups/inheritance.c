@@ -168,7 +168,7 @@ static bool adapt(FILE *order, const char *group, struct store *copy, struct sto
     if (!store_is_merge_group(group)) {
         (void)store_succession_drop(copy);
     }
-    return true;
+    return store_succession_hold(copy);
 }
 
 bool inheritance_take(FILE *order, const char *group, struct store *store)

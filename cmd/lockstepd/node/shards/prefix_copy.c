@@ -25,7 +25,8 @@ struct follower {
     bool rests;              /* a call has failed: until the next tick */
     bool has_confirmed;      /* the last call, and `facts` is its reply */
     uint64_t digest;         /* of the table in that call ... */
-    uint64_t term, its_term; /* ... and the terms of both shards */
+    uint64_t term, its_term; /* ... the terms of both shards ... */
+    uint64_t its_leader;     /* ... and who got it: a recovered group may repeat a term */
     uint64_t facts[FACTS];
 };
 
@@ -58,7 +59,7 @@ static unsigned count_own_slots(const struct store *store)
     return n;
 }
 
-/* A shard has at most one. */
+/* The first shard has at most one. */
 static bool find_frozen(const struct store *store, struct store_prefix *row)
 {
     for (unsigned i = 0; store_prefix_at(store, i, row); i++) {
@@ -245,8 +246,11 @@ static void send_table(struct follower *f, const struct shard *shard)
             argv[argc++] = row.group;
         }
     }
-    *f = (struct follower){
-        .copy = f->copy, .digest = store_prefixes_digest(store), .term = group_term(group), .its_term = shard->term};
+    *f = (struct follower){.copy = f->copy,
+                           .digest = store_prefixes_digest(store),
+                           .term = group_term(group),
+                           .its_term = shard->term,
+                           .its_leader = shard->leader};
     f->is_called = shard_call(f->copy->shards, shard->number, argv, argc, replied_cb, f);
 }
 
@@ -258,7 +262,8 @@ static void send_tables(struct prefix_copy *copy)
         struct follower *f = &copy->followers[number];
         if (shard == NULL || !shard->is_led) {
             f->has_confirmed = false;
-        } else if (!f->is_called && (!is_current(f) || f->its_term != shard->term || !(f->has_confirmed || f->rests))) {
+        } else if (!f->is_called && (!is_current(f) || f->its_term != shard->term || f->its_leader != shard->leader ||
+                                     !(f->has_confirmed || f->rests))) {
             send_table(f, shard);
         }
     }
