@@ -22,7 +22,8 @@ PARTS_WITH_SLOW_TESTS="sim integration"
 SLOW_SIM='^sim_(scenarios|planted)$'
 
 part_unit() {
-    run_ctest --label-exclude sim --exclude-regex '_corpus$'
+    # Tests of sockets and time limits wait much of the time.
+    CTEST_JOBS=$((2 * $(nproc))) run_ctest --label-exclude sim --exclude-regex '_corpus$'
 }
 
 part_sim() {
@@ -54,7 +55,7 @@ part_conformance() {
 run_ctest() { # SELECTION...
     local results=$DIR/test-logs/ctest.xml
     rm -f "$results"
-    ctest --test-dir "$DIR" --output-on-failure -j "$(nproc)" --output-junit "$results" "$@" || true
+    ctest --test-dir "$DIR" --output-on-failure -j "${CTEST_JOBS:-$(nproc)}" --output-junit "$results" "$@" || true
     python3 "$ROOT/scripts/count_ctest.py" "$results"
 }
 

@@ -27,7 +27,7 @@ import harness  # noqa: E402
 
 
 TEST_S_MAX = 1500
-HEAVY_CPU_S = 3  # a test with this much CPU time computes more than it waits
+HEAVY_CPU_S = 6  # a test with this much CPU time computes more than it waits
 
 # The tests of these files are about the disk. The others keep their data in memory, where a sync never waits for the
 # writes of another test.
