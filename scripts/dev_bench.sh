@@ -5,8 +5,8 @@
 # Prints throughput, CPU time, latency, memory and failover times, and whether the goals are met. Takes
 # about ten minutes; --quick takes one. It needs Valkey 9.1 and Redis 8.8, and says how to get them.
 #
-# --report adds the long parts (memory-limit, expiry, shards, move, merge, sync), and writes all tables
-# into docs/BENCHMARKS.md and README.md. With --parts, such as --parts main, it rewrites only those.
+# --report adds the long parts (profile, memory-limit, expiry, shards, move, merge, sync), and writes all
+# tables into docs/BENCHMARKS.md and README.md. With --parts, such as --parts main, it rewrites only those.
 # ./dev bench --options lists all options, parts and scenarios.
 
 dev_bench() {

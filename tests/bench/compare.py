@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import cpu_profile
 import expiry
 import loads
 import memory_limit
@@ -176,8 +177,9 @@ def peers(args: Any) -> dict[str, str]:
 
 MAIN_PARTS = {"loads": loads.measure_loads, "threads": loads.measure_threads, "tail": loads.measure_tail,
               "memory": measure_memory, "failover": measure_failover}
-PARTS = MAIN_PARTS | {"memory-limit": measure_memory_limit, "expiry": measure_expiry, "shards": scaling.measure,
-                      "move": move.measure, "merge": merge_cost.measure, "sync": sync_cost.measure}  # these take minutes
+PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_memory_limit, "expiry": measure_expiry,
+                      "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
+                      "sync": sync_cost.measure}  # these take minutes
 
 
 def conditions(args: Any) -> dict[str, Any]:

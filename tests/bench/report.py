@@ -2,7 +2,7 @@
 
 usage: report.py [--check]
 
-Rewrites the plots in docs/benchmarks/ from results.json there, and the parts of README.md and docs/BENCHMARKS.md that stand
+Rewrites the plots in docs/benchmarks/ from results.json there, and the parts of the pages that stand
 between `<!-- measured: NAME -->` and `<!-- end -->`. --check changes nothing, and exits with 1 if a file differs.
 """
 
@@ -18,7 +18,7 @@ import plot
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "docs/benchmarks/results.json"
-PAGES = ("README.md", "docs/BENCHMARKS.md")
+PAGES = ("README.md", "docs/BENCHMARKS.md", "docs/internals/ARCHITECTURE.md")
 PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
 GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
 PEERS = ("valkey", "redis")
@@ -210,6 +210,16 @@ def threads(data: Data) -> str:
                   "forced: all ÷ one", valkey + ": executing, µs", valkey + ": all ÷ one"],
                  [row(title, runs, tls) for title, runs in data.get("threads", {}).items() for tls in ("", "-tls")
                   if "lockstep" + tls in runs])
+
+
+def profile(data: Data) -> str:
+    systems = {"lockstep": "Lockstep", "lockstep-threads": "its executing thread", "valkey": name_of(data, "valkey")}
+    parts = {"sockets": "kernel: sockets", "disk": "disk", "kernel": "other", "store": "user: store", "consensus": "consensus",
+             "user": "other"}
+    return table(["µs per command", *parts.values(), "total"],
+                 [[f"{title}: {systems[system]}", *(number(us[part]) if part in us else "" for part in parts),
+                   number(sum(us.values()))]
+                  for title, by_system in data.get("profile", {}).items() for system, us in by_system.items()])
 
 
 def latency(data: Data) -> str:
@@ -416,6 +426,7 @@ SECTIONS = {conditions: "Conditions", throughput: "Throughput", durability: "Thr
             cpu: "CPU time per command", goals: "Goals for the CPU time",
             threads: f"I/O threads. Goals: {EXECUTING_US_GOALS[GET]:g} µs per GET, {EXECUTING_US_GOALS[SET]:g} µs per SET, "
                      f"{ALL_THREADS_GOAL:g} times one thread",
+            profile: "Where the CPU time goes",
             latency: f"Latency in ms, median / p99. Goal with the logs in memory: {P99_GOAL:g} times Valkey's p99",
             memory: "Memory", memory_limit: "A full node", expiry: "Mass expiry", failover: "Failover",
             shards: f"Shards: CPU time per command of the cluster. Goal: falls by {DOUBLING_GOAL:g} with each doubling",
