@@ -171,31 +171,14 @@ static bool is_new(const struct replica *r, const struct wal_entry *record)
     return record->term == r->log.sender.term && record->index > r->log.sender.commit;
 }
 
-/* Do the times of the leader's entries bound the intervals between them? At feature level 1 the leader may run 0.1.0,
- * whose time stands still while wall clocks are set back. */
-static bool can_prove_delay(const struct replica *r)
-{
-    return replica_feature_level(r) > 1 && replica_leases_trust_clocks(r, CLUSTER_CLOCK_RHO_PPM);
-}
-
-/* An entry that comes now was sent after this node's copy was last known to be current. While that is recent, entries
- * count as punctual: so a leader whose clock is too slow does not make them seem late. */
-static uint64_t earliest_stamp_us(struct replica *r, uint64_t now_us)
-{
-    const uint64_t fresh_us = can_prove_delay(r) ? replica_fresh_us(r) : 0;
-
-    return fresh_us != 0 && fresh_us + replica_timeout_us(r) / 3 < now_us ? fresh_us : now_us;
-}
-
 static void tell_clock(struct replica *r, const struct wal_entry *record, const void *data)
 {
     const uint64_t ms = r->config.fsm->entry_time_ms(r->config.fsm->ctx, data, record->len);
-    const uint64_t now_us = replica_now_us(r);
 
     if (is_new(r, record)) {
-        cluster_clock_saw(&r->clock, record->term, ms, earliest_stamp_us(r, now_us), now_us);
+        cluster_clock_saw(&r->clock, ms, replica_now_us(r));
     } else {
-        cluster_clock_at_least(&r->clock, ms, now_us);
+        cluster_clock_at_least(&r->clock, ms, replica_now_us(r));
     }
 }
 

@@ -5,8 +5,6 @@
 #include "consensus/quorum.h"
 
 #define PPM 1000000u
-/* The times of entries are rounded down to milliseconds. */
-#define ROUNDING_US 2000u
 
 void cluster_clock_init(struct cluster_clock *clock, uint32_t slew_ppm)
 {
@@ -18,7 +16,6 @@ static void set_base(struct cluster_clock *clock, uint64_t ms, uint64_t now_us)
     clock->base_time_us = ms * 1000;
     clock->base_rest = 0;
     clock->base_us = now_us;
-    clock->late_us = 0;
 }
 
 void cluster_clock_recovered(struct cluster_clock *clock, uint64_t ms, uint64_t now_us)
@@ -27,42 +24,15 @@ void cluster_clock_recovered(struct cluster_clock *clock, uint64_t ms, uint64_t 
     set_base(clock, ms, now_us);
 }
 
-/* The latest instant at which the entry may have been stamped. One leader's time runs at least at 1 - rho on its own
- * clock, and each of the two clocks may be off by rho. So the difference from its previous entry bounds the interval.
- */
-static uint64_t stamped_by(const struct cluster_clock *clock, uint64_t term, uint64_t ms, uint64_t now_us)
+void cluster_clock_saw(struct cluster_clock *clock, uint64_t ms, uint64_t now_us)
 {
-    const uint64_t step_ms = ms - clock->newest.ms;
-
-    if (term != clock->newest.term || ms < clock->newest.ms || step_ms > (now_us - clock->newest.us) / 1000) {
-        return now_us;
-    }
-    const uint64_t us = clock->newest.us + step_ms * (1000 * (uint64_t)PPM / (PPM - 3 * CLUSTER_CLOCK_RHO_PPM) + 1);
-    return us < now_us ? us : now_us;
-}
-
-void cluster_clock_saw(struct cluster_clock *clock, uint64_t term, uint64_t ms, uint64_t earliest_us, uint64_t now_us)
-{
-    const uint64_t latest_us = stamped_by(clock, term, ms, now_us);
-
-    assert(earliest_us <= now_us);
-    clock->newest.term = term;
-    clock->newest.ms = ms;
-    clock->newest.us = latest_us > earliest_us ? latest_us : earliest_us;
     set_base(clock, ms, now_us);
     clock->base_is_live = true;
-    const uint64_t late_us = now_us - clock->newest.us;
-    clock->late_us = late_us > ROUNDING_US ? late_us - ROUNDING_US : 0;
-}
-
-bool cluster_clock_is_live(const struct cluster_clock *clock)
-{
-    return clock->base_is_live;
 }
 
 bool cluster_clock_is_set(const struct cluster_clock *clock)
 {
-    return clock->base_is_live && clock->late_us == 0;
+    return clock->base_is_live;
 }
 
 struct moment {
@@ -88,15 +58,13 @@ void cluster_clock_at_least(struct cluster_clock *clock, uint64_t ms, uint64_t n
     if (ms * 1000 > at_rate(clock, elapsed_since_base(clock, now_us), PPM).us) {
         set_base(clock, ms, now_us);
     }
-    clock->late_us = 0; /* that was known of an entry that is no longer the newest */
 }
 
 /* The time that the wall clocks say, within the bounds. */
 static struct moment follow(const struct cluster_clock *clock, uint64_t elapsed_us, uint64_t wall_us)
 {
     const struct moment least = at_rate(clock, elapsed_us, PPM - CLUSTER_CLOCK_RHO_PPM);
-    const struct moment most =
-        at_rate(clock, elapsed_us + clock->late_us, PPM + CLUSTER_CLOCK_RHO_PPM + clock->slew_ppm);
+    const struct moment most = at_rate(clock, elapsed_us, PPM + CLUSTER_CLOCK_RHO_PPM + clock->slew_ppm);
 
     if (wall_us <= least.us) {
         return least;
@@ -114,7 +82,6 @@ uint64_t cluster_clock_next(struct cluster_clock *clock, uint64_t now_us, uint64
     if (n > voters / 2) {
         next = follow(clock, elapsed_us, quorum_reached(samples_ms, n) * 1000);
         clock->base_is_live = true;
-        clock->late_us = 0;
     }
     clock->base_time_us = next.us;
     clock->base_rest = next.rest;

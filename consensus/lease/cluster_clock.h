@@ -7,9 +7,6 @@
  * - Wall clocks that are set back can't stop time, and keep expired keys alive. At 1 - rho cluster time is never faster
  *   than real time, so no key expires early.
  *
- * A follower continues from the newest entry. If that came late, after a stall or a partition, the follower's time lags
- * by the delay. As the next leader it may skip as much of the delay as it can prove, before it stamps an entry.
- *
  * Instants are microseconds of the caller's monotonic clock, times are milliseconds since 1970. */
 #ifndef LOCKSTEP_CONSENSUS_LEASE_CLUSTER_CLOCK_H
 #define LOCKSTEP_CONSENSUS_LEASE_CLUSTER_CLOCK_H
@@ -28,11 +25,6 @@ struct cluster_clock {
     uint64_t base_rest;    /* ... and millionths of a microsecond, so that frequent calls lose nothing */
     uint64_t base_us;      /* the instant at which that was the time */
     bool base_is_live;     /* it was the time at that instant; else it is older than that by nobody knows how much */
-    uint64_t late_us;      /* the base is older than `base_us` by at least this much */
-    struct {
-        uint64_t term, ms;
-        uint64_t us; /* it was stamped at this instant, or before */
-    } newest;        /* entry of cluster_clock_saw */
 };
 
 /* `slew_ppm`: how much faster than real time the clock may run to catch up with the wall clocks. */
@@ -41,15 +33,13 @@ void cluster_clock_init(struct cluster_clock *clock, uint32_t slew_ppm);
 void cluster_clock_recovered(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
 /* A new entry of this time was appended to the log, here or by the leader: go on from there. That may be earlier than
  * before, if this node led and its entries were replaced, or if it had proposed none: then the earlier time is in
- * nobody's log. `term` is the entry's. It counts as stamped no earlier than at `earliest_us`, at most `now_us`. */
-void cluster_clock_saw(struct cluster_clock *clock, uint64_t term, uint64_t ms, uint64_t earliest_us, uint64_t now_us);
+ * nobody's log. */
+void cluster_clock_saw(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
 /* An entry or a snapshot of this time came, which may have been made long ago: the time is at least this, and nobody
  * knows how much more. */
 void cluster_clock_at_least(struct cluster_clock *clock, uint64_t ms, uint64_t now_us);
 /* False until a new entry, or a majority of wall clocks, has set the clock. Until then its next step may be of any
- * size. */
-bool cluster_clock_is_live(const struct cluster_clock *clock);
-/* It is live, and has no delay to skip. Until then nothing that has a deadline may get a time. */
+ * size, so nothing that has a deadline may get a time. */
 bool cluster_clock_is_set(const struct cluster_clock *clock);
 /* The time for the next entry. `samples_ms` are the wall clocks of this node and of other voters, as estimated for
  * now; they are reordered. `voters` is the number of voters: with fewer samples than a majority, the time that has gone

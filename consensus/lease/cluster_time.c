@@ -8,7 +8,7 @@
  * all voters, as long as a node that is up needs to send one. */
 static bool waits_for_samples(const struct replica *r, unsigned n)
 {
-    return n < r->members.n_voters && !cluster_clock_is_live(&r->clock) && replica_leads(r) &&
+    return n < r->members.n_voters && !cluster_clock_is_set(&r->clock) && replica_leads(r) &&
            replica_now_us(r) - r->leadership.began_us < replica_timeout_us(r) / 2;
 }
 

@@ -120,13 +120,6 @@ static void watch_leader(struct replica *r, const struct message_append *append)
     }
 }
 
-bool replica_leases_trust_clocks(const struct replica *r, uint32_t rho_ppm)
-{
-    const struct lease_config *config = &r->leases.lease.config;
-
-    return config->leases && config->rho_ppm <= rho_ppm && !drift_is_seen(&r->leases.leader_drift);
-}
-
 static bool is_idle(const struct replica_leases *l, uint64_t now_us)
 {
     return now_us >= l->read_us + IDLE_US && now_us < l->received_us + IDLE_US;

@@ -50,8 +50,6 @@ void replica_leases_lead_ends(struct replica *r);
 void replica_leases_report(struct replica *r, struct message_echo *echo);
 /* The leader's AppendEntries was accepted. */
 void replica_leases_told(struct replica *r, const struct message_append *append);
-/* May this node rely on its own clock and the leader's to drift by at most `rho_ppm`? */
-bool replica_leases_trust_clocks(const struct replica *r, uint32_t rho_ppm);
 /* There is another leader, or none: what the last one granted is void. */
 void replica_leases_leader_changed(struct replica *r);
 

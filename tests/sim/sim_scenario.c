@@ -15,7 +15,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
     sim_scenarios_shard_cost[], sim_scenarios_shard_regions[], sim_scenarios_shard_restores[],
     sim_scenarios_shard_tunnels[], sim_scenarios_merge[];
 
-extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_clocks[];
+extern const struct sim_scenario_options sim_scenario_options_timeouts[];
 
 static const struct sim_scenario *const tables[] = {
     sim_scenarios_crashes,       sim_scenarios_links,          sim_scenarios_leases,        sim_scenarios_clocks,
@@ -43,14 +43,9 @@ const struct sim_scenario *sim_scenario_at(unsigned i)
 
 void sim_scenario_set_options(const struct sim_scenario *scenario, struct sim_cluster *cluster)
 {
-    static const struct sim_scenario_options *const options[] = {sim_scenario_options_timeouts,
-                                                                 sim_scenario_options_clocks};
-
-    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
-        for (const struct sim_scenario_options *o = options[i]; o->name != NULL; o++) {
-            if (strcmp(o->name, scenario->name) == 0) {
-                o->set(cluster);
-            }
+    for (const struct sim_scenario_options *o = sim_scenario_options_timeouts; o->name != NULL; o++) {
+        if (strcmp(o->name, scenario->name) == 0) {
+            o->set(cluster);
         }
     }
 }

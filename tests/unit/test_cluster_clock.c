@@ -7,7 +7,6 @@
 #include "tests/unit/suite.h"
 
 #define SLEW_PPM 10000u
-#define TERM 3u
 #define START_MS 1700000000000u
 #define INSTANT_US 5000000u
 #define SECOND_US 1000000u
@@ -25,7 +24,7 @@ static struct cluster_clock clock_that_runs(void)
 {
     struct cluster_clock clock = clock_at_start();
 
-    cluster_clock_saw(&clock, TERM, START_MS, INSTANT_US, INSTANT_US);
+    cluster_clock_saw(&clock, START_MS, INSTANT_US);
     return clock;
 }
 
@@ -132,7 +131,7 @@ START_TEST(an_entry_from_a_leader_ahead_is_taken_over)
 {
     struct cluster_clock clock = clock_that_runs();
 
-    cluster_clock_saw(&clock, TERM, START_MS + 700, INSTANT_US + SECOND_US / 2, INSTANT_US + SECOND_US / 2);
+    cluster_clock_saw(&clock, START_MS + 700, INSTANT_US + SECOND_US / 2);
     ck_assert_uint_eq(cluster_clock_next(&clock, INSTANT_US + SECOND_US, NULL, 0, 3), START_MS + 1200);
 }
 END_TEST
@@ -142,44 +141,8 @@ START_TEST(it_goes_on_from_the_logs_newest_entry)
     struct cluster_clock clock = clock_that_runs();
     uint64_t sample = START_MS + SECOND_US / 1000;
 
-    cluster_clock_saw(&clock, TERM, START_MS - 5000, INSTANT_US + SECOND_US,
-                      INSTANT_US + SECOND_US); /* what it stamped itself was replaced */
+    cluster_clock_saw(&clock, START_MS - 5000, INSTANT_US + SECOND_US); /* what it stamped itself was replaced */
     ck_assert_uint_eq(cluster_clock_next(&clock, INSTANT_US + 2 * SECOND_US, &sample, 1, 1), START_MS - 5000 + 1020);
-}
-END_TEST
-
-/* An entry that is a second newer than the previous one comes after 11 s. Gives the first time of this node as leader.
- */
-static uint64_t after_late_entry(uint64_t term, uint64_t earliest_us, uint64_t wall_ms)
-{
-    struct cluster_clock clock = clock_that_runs();
-    const uint64_t now_us = INSTANT_US + 11 * SECOND_US;
-
-    cluster_clock_saw(&clock, term, START_MS + 1000, earliest_us, now_us);
-    ck_assert_uint_eq(cluster_clock_next(&clock, now_us, NULL, 0, 3), START_MS + 1000);
-    const bool was_set = cluster_clock_is_set(&clock);
-    const uint64_t ms = cluster_clock_next(&clock, now_us, &wall_ms, 1, 1);
-    ck_assert(cluster_clock_is_set(&clock));
-    ck_assert(!was_set || ms == START_MS + 1000);
-    wall_ms += 3600000;
-    ck_assert_uint_eq(cluster_clock_next(&clock, now_us, &wall_ms, 1, 1), ms); /* it skips only once */
-    return ms;
-}
-
-START_TEST(the_delay_of_an_entry_is_skipped_if_the_wall_clocks_agree)
-{
-    ck_assert_uint_eq(after_late_entry(TERM, INSTANT_US, START_MS + 11000), START_MS + 11000);
-    ck_assert_uint_eq(after_late_entry(TERM, INSTANT_US, START_MS), START_MS + 1000);
-}
-END_TEST
-
-START_TEST(no_more_than_the_proven_delay_is_skipped)
-{
-    const uint64_t wall_ms = START_MS + 3600000;
-
-    ck_assert_uint_le(after_late_entry(TERM, INSTANT_US, wall_ms), START_MS + 1000 + 10200);
-    ck_assert_uint_le(after_late_entry(TERM, INSTANT_US + 10 * SECOND_US, wall_ms), START_MS + 1000 + 1020);
-    ck_assert_uint_eq(after_late_entry(TERM + 1, INSTANT_US, wall_ms), START_MS + 1000); /* its leader may lag */
 }
 END_TEST
 
@@ -222,8 +185,6 @@ int main(void)
     tcase_add_test(tcase, without_a_majority_it_follows_elapsed_time);
     tcase_add_test(tcase, frequent_calls_lose_nothing);
     tcase_add_test(tcase, an_entry_from_a_leader_ahead_is_taken_over);
-    tcase_add_test(tcase, the_delay_of_an_entry_is_skipped_if_the_wall_clocks_agree);
-    tcase_add_test(tcase, no_more_than_the_proven_delay_is_skipped);
     tcase_add_test(tcase, an_old_entry_sets_nothing);
     tcase_add_test(tcase, an_old_entry_does_not_stop_a_running_clock);
     suite_add_tcase(suite, tcase);

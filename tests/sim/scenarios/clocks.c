@@ -1,8 +1,6 @@
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_settings.h"
 
-#include "consensus/members/feature_level.h"
-
 static void time_jump(struct sim_cluster *cluster)
 {
     static const int64_t jumps_ms[] = {3600000, -3600000, INT64_C(31536000000), 0};
@@ -151,24 +149,6 @@ static void time_one_behind(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
-/* The followers stand still with the leader's last entries in their sockets. Then one of them leads. */
-static void time_late(struct sim_cluster *cluster)
-{
-    for (unsigned round = 0; round < 2 && !cluster->world->violated; round++) {
-        sim_cluster_run(cluster, 2 * SECOND);
-        const struct moment written = write_now(cluster);
-        const unsigned leader = step_leader(cluster);
-        for (unsigned i = 1; i < cluster->n_nodes; i++) {
-            sim_node_pause(&cluster->nodes[(leader + i) % cluster->n_nodes], 20 * SECOND);
-        }
-        step_set(cluster, "k", "w", 1);
-        sim_node_crash(&cluster->nodes[leader]);
-        sim_cluster_run(cluster, 20 * SECOND);
-        require_no_lag(cluster, written, "entries that come late do not set cluster time back");
-        sim_node_start(&cluster->nodes[leader]);
-    }
-}
-
 static void time_stall(struct sim_cluster *cluster)
 {
     for (unsigned round = 0; round < 5 && !cluster->world->violated; round++) {
@@ -190,7 +170,8 @@ static void set_rate(struct sim_cluster *cluster, unsigned node, int32_t rate_pp
     }
 }
 
-/* As time_late, but the leader's clock stands still before its last entry. So that entry seems 20 s old, and is not. */
+/* The followers stand still with the leader's last entry in their sockets, and then one of them leads. The leader's
+ * clock has stood still before that entry: so it seems 20 s older than it is. */
 static void time_seems_late(struct sim_cluster *cluster)
 {
     const unsigned leader = step_leader(cluster);
@@ -217,50 +198,6 @@ static void time_seems_late(struct sim_cluster *cluster)
     step_require(cluster, now.time_ms <= stamped.time_ms + real_ms + real_ms / 20,
                  "a lock of the last entry would not end early");
     sim_node_start(&cluster->nodes[leader]);
-}
-
-static void time_seems_late_after_drift(struct sim_cluster *cluster)
-{
-    set_rate(cluster, step_leader(cluster), -400000);
-    sim_cluster_run(cluster, 10 * cluster->election_timeout_us); /* the followers notice that */
-    time_seems_late(cluster);
-}
-
-static void time_seems_late_before_upgrade(struct sim_cluster *cluster)
-{
-    time_seems_late(cluster);
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        sim_node_stop(&cluster->nodes[i]);
-        cluster->nodes[i].config.replica.feature_level_max = 0;
-    }
-    sim_cluster_start_all(cluster);
-    sim_cluster_run(cluster, 5 * SECOND);
-    step_require(cluster, sim_node_upgrade(&cluster->nodes[step_leader(cluster)], feature_level_max) == REPLICA_OK,
-                 "the leader raises the level");
-    sim_cluster_run(cluster, 1 * SECOND);
-    cluster->workload.config.n_clients = 1;
-}
-
-static void set_leases_off(struct sim_cluster *cluster)
-{
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->nodes[i].config.replica.leases_off = true;
-    }
-}
-
-static void set_wide_bound(struct sim_cluster *cluster)
-{
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->nodes[i].config.replica.rho_ppm = 100000;
-    }
-}
-
-static void set_first_level(struct sim_cluster *cluster)
-{
-    cluster->workload.config.n_clients = 0; /* they need newer commands */
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        cluster->nodes[i].config.replica.feature_level_max = 1;
-    }
 }
 
 /* One clock leaves the bound. The other nodes get time to notice. Then one node (`leader_is_cut`: the leader) is
@@ -316,11 +253,6 @@ static void slow_reader(struct sim_cluster *cluster)
     out_of_bound(cluster, false, false, -900000);
 }
 
-const struct sim_scenario_options sim_scenario_options_clocks[] = {{"clock-late-paused", set_leases_off},
-                                                                   {"clock-late-wide-bound", set_wide_bound},
-                                                                   {"clock-late-old", set_first_level},
-                                                                   {0}};
-
 const struct sim_scenario sim_scenarios_clocks[] = {
     {"clock-jump", "wall clocks of leaders jump by hours: no key expires early", 3, 0, time_jump},
     {"clock-back", "the wall clocks of a majority are set back by an hour: keys still expire", 3, 0, time_back},
@@ -331,16 +263,8 @@ const struct sim_scenario sim_scenarios_clocks[] = {
      time_idle},
     {"clock-one-behind", "one of three wall clocks is behind when the cluster starts: cluster time is not", 3, 0,
      time_one_behind},
-    {"clock-late", "followers get the last entries 20 s late, and one of them leads: cluster time is not behind", 3, 0,
-     time_late},
-    {"clock-late-paused", "with `leases no`, a leader's paused clock makes its entry seem late: time doesn't jump", 3,
-     0, time_seems_late},
-    {"clock-late-drifting", "a leader's clock that was seen to drift makes its entry seem late: time doesn't jump", 3,
-     0, time_seems_late_after_drift},
-    {"clock-late-wide-bound", "clocks may drift by 10 %, and an entry seems late: time doesn't jump", 3, 0,
+    {"clock-seems-late", "a leader's paused clock makes its last entry seem late: time doesn't jump", 3, 0,
      time_seems_late},
-    {"clock-late-old", "at feature level 1 an entry seems late: time doesn't jump", 3, 0,
-     time_seems_late_before_upgrade},
     {"clock-slow-leader", "the leader's clock is too slow; then the leader is isolated", 3, 0, slow_leader},
     {"clock-stopped", "the leader's clock stops; then the leader is isolated", 3, 0, stopped_leader},
     {"clock-fast-voter", "a voter's clock is too fast; then the leader is isolated", 3, 0, fast_voter},
