@@ -214,8 +214,8 @@ def threads(data: Data) -> str:
 
 def profile(data: Data) -> str:
     systems = {"lockstep": "Lockstep", "lockstep-threads": "its executing thread", "valkey": name_of(data, "valkey")}
-    parts = {"sockets": "kernel: sockets", "disk": "disk", "kernel": "other", "store": "user: store", "consensus": "consensus",
-             "user": "other"}
+    parts = {"sockets": "kernel: sockets", "disk": "disk", "kernel": "other",
+             "store": "user space: store", "consensus": "consensus", "user": "other"}
     return table(["µs per command", *parts.values(), "total"],
                  [[f"{title}: {systems[system]}", *(number(us[part]) if part in us else "" for part in parts),
                    number(sum(us.values()))]
