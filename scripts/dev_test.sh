@@ -3,7 +3,8 @@
 # usage: ./dev test [--all | --slow] [--preset PRESET] [PART...]
 #
 # Parts: unit, sim (simulated clusters), fuzz (kept inputs), integration (real clusters) and
-# conformance (replies compared with Redis). Without PART all of them run, in this order.
+# conformance (replies compared with Redis). Without PART all of them run: conformance beside
+# the others, which run in this order.
 #
 # By default the slow tests are left out: the simulator's scenarios and planted bugs, and the
 # integration tests that tests/integration/slow.txt names. --all adds them; --slow runs only them.
@@ -47,8 +48,17 @@ part_integration() {
     python3 "$ROOT/tests/integration/run.py" "${options[@]}"
 }
 
-part_conformance() {
-    python3 "$ROOT/tests/conformance/run.py" --commands 20000 --seed 1
+# It waits for one reply after the other, so it runs beside the other parts.
+begin_conformance() {
+    python3 "$ROOT/tests/conformance/run.py" --commands 20000 --seed 1 >"$DIR/test-logs/conformance.log" 2>&1 &
+    CONFORMANCE=$!
+}
+
+end_conformance() {
+    local log=$DIR/test-logs/conformance.log status=0 began=$SECONDS
+    wait "$CONFORMANCE" || status=$?
+    cat "$log"
+    step_count conformance "$log" "$status" $((SECONDS - began))
 }
 
 # Counts single tests inside the libcheck executables, not just executables.
@@ -60,7 +70,7 @@ run_ctest() { # SELECTION...
 }
 
 dev_test() {
-    local part parts=() known=$PARTS preset=release DIR=$BUILD SUITE=quick
+    local part parts=() known=$PARTS preset=release DIR=$BUILD SUITE=quick CONFORMANCE
     while [ $# -gt 0 ]; do
         case $1 in
         --all | --slow) SUITE=${1#--} ;;
@@ -81,9 +91,14 @@ dev_test() {
     [ "$SUITE" = quick ] || [[ " ${parts[*]} " != *" integration "* ]] || run_command deps kafka
     run_command build "$preset"
     mkdir -p "$DIR/test-logs"
+    [[ " ${parts[*]} " != *" conformance "* ]] || begin_conformance
     for part in "${parts[@]}"; do
         say "$part"
-        step_run "$part" "$DIR/test-logs/$part.log" "part_$part" || true
+        if [ "$part" = conformance ]; then
+            end_conformance || true
+        else
+            step_run "$part" "$DIR/test-logs/$part.log" "part_$part" || true
+        fi
     done
     [ "$SUITE" != quick ] || say "these were the quick tests; ./dev test --all runs the slow ones, too"
     steps_summary
