@@ -18,6 +18,7 @@ LOST = {  # a word of a command -> the error that the client gets instead of the
     b"order-8": b"-LOADING Redis is loading the dataset in memory\r\n",
     b"room-9": b"-TRYAGAIN the leader is changing\r\n",
     b"LEDGER.POST": b"-CLUSTERDOWN no leader is known\r\n",
+    b"LEDGER.OPEN": b"-SKIPPED not executed\r\n",
     b"FENCE": b"",
 }
 CONNECT = "import sys, threading, redis\nr = redis.Redis(sys.argv[1], int(sys.argv[2]), decode_responses=True)\n"

@@ -35,7 +35,7 @@ func mayPass(err error) bool {
 		return true // the connection broke, or the node took too long
 	}
 	switch code(err) {
-	case "UNKNOWN", "TRYAGAIN", "CLUSTERDOWN", "LOADING":
+	case "UNKNOWN", "TRYAGAIN", "SKIPPED", "CLUSTERDOWN", "LOADING":
 		return true
 	}
 	return false

@@ -11,7 +11,7 @@ async function send(...command) {
       return await db.call(...command);
     } catch (error) {
       const refused = error.name === 'ReplyError'; // all other errors are those of the connection
-      const mayPass = !refused || ['UNKNOWN', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING'].includes(code(error));
+      const mayPass = !refused || ['UNKNOWN', 'TRYAGAIN', 'SKIPPED', 'CLUSTERDOWN', 'LOADING'].includes(code(error));
       if (!mayPass || Date.now() > giveUp) throw error;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }

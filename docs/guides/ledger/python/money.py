@@ -14,7 +14,7 @@ def send(*command):
         try:
             return db.execute_command(*command)
         except redis.RedisError as error:
-            may_pass = isinstance(error, BUSY) or str(error).startswith("UNKNOWN")
+            may_pass = isinstance(error, BUSY) or str(error).startswith(("UNKNOWN", "SKIPPED"))
             if not may_pass or time.monotonic() > give_up:
                 raise
             time.sleep(0.1)

@@ -37,7 +37,7 @@ impl Db {
 }
 
 fn may_pass(error: &RedisError) -> bool {
-    error.is_io_error() || matches!(error.code(), Some("UNKNOWN" | "TRYAGAIN" | "CLUSTERDOWN" | "LOADING"))
+    error.is_io_error() || matches!(error.code(), Some("UNKNOWN" | "TRYAGAIN" | "SKIPPED" | "CLUSTERDOWN" | "LOADING"))
 }
 
 fn pay_once(db: &mut Db) -> RedisResult<()> {

@@ -8,7 +8,7 @@ import redis.clients.jedis.util.SafeEncoder;
 public final class Money {
     private static final String URL = System.getenv().getOrDefault("REDIS_URL", "redis://localhost:7379");
     private static final JedisPooled DB = new JedisPooled(URL);
-    private static final Set<String> MAY_PASS = Set.of("UNKNOWN", "TRYAGAIN", "CLUSTERDOWN", "LOADING");
+    private static final Set<String> MAY_PASS = Set.of("UNKNOWN", "TRYAGAIN", "SKIPPED", "CLUSTERDOWN", "LOADING");
 
     /** Repeats a command until its outcome is known. Gives up after a minute. */
     private static Object send(String name, Object... args) throws InterruptedException {
