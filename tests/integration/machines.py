@@ -34,7 +34,14 @@ mkdir /mnt/backup
 mount --bind "%(shared)s" /mnt/backup
 mount -t tmpfs none /usr/local
 mkdir -p /usr/local/bin
-mount --bind "%(build)s" "%(root)s/build"
+# Another preset's programs appear in build/, and stay where they are: the repository's links point there.
+if [ "%(build)s" != "%(root)s/build" ]; then
+    mkdir /mnt/build
+    mount --bind "%(build)s" /mnt/build
+    mount -t tmpfs none "%(root)s/build"
+    ln -s /mnt/build/* "%(root)s/build"
+    [ -e "%(build)s" ] || ln -s /mnt/build "%(build)s"
+fi
 hostname host%(number)d
 ip link set lo up
 ip link set eth0 up
