@@ -82,6 +82,7 @@ uint32_t replica_election_timeout_ms(const struct replica *replica) { return 30;
 void replica_info(struct replica *replica, struct replica_info *info) { *info = (struct replica_info){.term = 2}; }
 uint64_t group_term(const struct group *group) { return 2; }
 void executor_turn_again(struct executor *executor) {}
+void executor_turn_at(struct executor *executor, uint64_t at_us) {}
 bool executor_uses_store(const struct executor *executor) { return false; }
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
 void exec_session_init(struct executor *executor, struct exec_session *session) {}

@@ -72,3 +72,29 @@ def busy_collections_move_in_pieces(cluster):
         client.call(*writes_of(count - 1)[3])
         client.call(*writes_of(5)[5])
         expect_equal([client.call("XLEN", key) for key in ("{big}stream", "{big}ledger")], [count] * 2, "after retries")
+
+
+@sharded_test((1, 1))
+def a_slow_move_keeps_up_with_writes(cluster):
+    """shard-move-rate reaches all shards, also during a move, and lets no long backlog of changes build up."""
+    source = cluster.shards[1].leader()
+    tag = cluster.key_in(cluster.shards[1])
+    keys = ["{%s}%d" % (tag, i) for i in range(20)]
+
+    def sent():
+        return int(source.info("all")["shard_move_bytes_sent"])
+
+    cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 1)
+    for key in keys:
+        source.call("SET", key, b"a" * 10000)
+    before = sent()
+    cluster.move(key_slot(tag), cluster.first, wait=False)
+    wait_for(lambda: sent() > before, what="the first batch")
+    source.call("SET", keys[0], b"c")
+    expect(sent() - before < 100000, "the move has ignored its rate")
+    for key in keys:
+        source.call("SET", key, b"b" * LONG)
+    wait_for(lambda: sent() > before + LONG, what="the changes of the first batch's keys")
+    cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0)
+    cluster.wait_idle()
+    expect(all(cluster.first.leader().call("GET", key) == b"b" * LONG for key in keys), "the values differ")

@@ -76,6 +76,10 @@ void executor_turn_again(struct executor *executor)
 {
     (void)executor;
 }
+void executor_turn_at(struct executor *executor, uint64_t at_us)
+{
+    (void)executor, (void)at_us;
+}
 uint64_t executor_applying(const struct executor *executor)
 {
     (void)executor;

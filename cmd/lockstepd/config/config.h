@@ -62,13 +62,14 @@ struct config {
     char *tls_protocols;                              /* NULL: all */
     int tls_auth_clients, peer_auth;                  /* enum tls_auth */
     bool health_tls;
-    unsigned peer_port;      /* for other nodes */
-    unsigned health_port;    /* for load balancers; 0: none */
-    unsigned sentinel_port;  /* 0: none */
-    unsigned redirect_port;  /* 0: the default, see config_redirect_port */
-    char *shard_of;          /* HOST:PORT of a node of the cluster that this shard is for; NULL: none */
-    unsigned pipeline_order; /* enum config_pipeline_order */
-    unsigned shard_balance;  /* enum config_shard_balance */
+    unsigned peer_port;       /* for other nodes */
+    unsigned health_port;     /* for load balancers; 0: none */
+    unsigned sentinel_port;   /* 0: none */
+    unsigned redirect_port;   /* 0: the default, see config_redirect_port */
+    char *shard_of;           /* HOST:PORT of a node of the cluster that this shard is for; NULL: none */
+    unsigned pipeline_order;  /* enum config_pipeline_order */
+    unsigned shard_balance;   /* enum config_shard_balance */
+    uint64_t shard_move_rate; /* bytes per second; 0: no limit */
     char *sentinel_name;
     char sentinel_password[PASSWORD_HASH_BYTES]; /* "": none */
     bool sentinel_tls;

@@ -42,7 +42,7 @@ static void timer_cb(struct env_timer *timer)
     ex->writes.tick_ms = 0;
 }
 
-void exec_wake_at(struct executor *ex, uint64_t at_us)
+void executor_turn_at(struct executor *ex, uint64_t at_us)
 {
     if (at_us < ex->timer_us && !ex->stopping) {
         ex->timer_us = at_us;
@@ -52,7 +52,7 @@ void exec_wake_at(struct executor *ex, uint64_t at_us)
 
 void executor_turn_again(struct executor *ex)
 {
-    exec_wake_at(ex, 0);
+    executor_turn_at(ex, 0);
 }
 
 void executor_turn_end(struct executor *ex)
@@ -84,7 +84,7 @@ void executor_check_room(struct executor *ex)
     const bool has_more =
         !list_empty(&ex->queues.due) || reads_are_due(ex) || stops_are_due(ex) || proxies_have_room(ex);
 
-    exec_wake_at(ex, has_more ? 0 : ex->queues.wake_us);
+    executor_turn_at(ex, has_more ? 0 : ex->queues.wake_us);
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */

@@ -116,6 +116,8 @@ void executor_check_room(struct executor *executor);
 void executor_set_turn_us(struct executor *executor, uint64_t turn_us);
 /* There is more to do: the loop must not sleep after this turn. */
 void executor_turn_again(struct executor *executor);
+/* Let the loop turn at this time, or earlier. Holds for one wake-up: ask again in each loop iteration. */
+void executor_turn_at(struct executor *executor, uint64_t at_us);
 
 /* --- Commands of the node itself ---------------------------------------------------------------------------------- */
 

@@ -166,8 +166,6 @@ static inline uint64_t exec_now_us(const struct executor *ex)
 
 /* An entry was applied, or a snapshot installed. */
 void exec_content_changed(struct executor *ex);
-/* Let the loop turn at this time, or earlier. Holds for one wake-up: ask again in each loop iteration. */
-void exec_wake_at(struct executor *ex, uint64_t at_us);
 /* Give the request a record of this length, whose bytes the caller fills. False: out of memory. */
 bool exec_new_record(struct exec_request *request, size_t len);
 /* Keep a copy of what was handed in, unless there is one. False: out of memory. */

@@ -101,7 +101,9 @@ void cluster_option_words(const struct config_option *option, const char *value,
 /* The options for shards are stored only when they matter, so that other clusters keep the content that they had. */
 static bool is_dormant(const struct cluster_options *o, struct group *group, const struct config_option *option)
 {
-    return (option->type == CONFIG_ORDER || option->type == CONFIG_BALANCE) && !config_is_given(o->config, option) &&
+    const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
+
+    return is_for_shards && !config_is_given(o->config, option) &&
            !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0});
 }
 

@@ -336,6 +336,7 @@ static void make_config(struct node *p)
     p->config.election_timeout_ms = own->replica.election_timeout_ms;
     p->config.entry_bytes_max = own->replica.entry_bytes_max;
     p->config.pipeline_order = p->pipeline_order;
+    p->config.shard_move_rate = p->shard_move_rate;
     p->config.n_joined = own->replica.join; /* such a node waits until it knows the users */
     p->config.audit = own->audits ? audit_file_new("") : NULL;
     cluster_options_init(&p->options, &p->config);

@@ -44,8 +44,9 @@ struct node {
     uint64_t n_unknown, n_tryagain; /* replies with these errors, in all runs */
     struct node_sessions callbacks; /* of the sessions; valid while the process is up */
     /* public, of a cluster with shards */
-    struct network *network; /* shards/network.h; NULL: there are none */
-    unsigned pipeline_order; /* the option, from the next start on */
+    struct network *network;  /* shards/network.h; NULL: there are none */
+    unsigned pipeline_order;  /* the option, from the next start on */
+    uint64_t shard_move_rate; /* likewise */
     /* public, of a cluster with merge groups: from the next start on */
     struct merging_limits merging_limits;
     /* private */

@@ -288,6 +288,30 @@ static void shards_target_full(struct sim_cluster *first)
     shard_step_expect(s, TARGET, "STRLEN {m}large39", "20000");
 }
 
+static void limit_rate(struct sharded *s, uint64_t rate)
+{
+    for (unsigned i = 0; i < s->n_shards * s->n_nodes; i++) {
+        node_config(&s->processes[i])->shard_move_rate = rate;
+    }
+}
+
+/* A new rate also ends the wait that the old one has caused. */
+static void shards_rate(struct sim_cluster *first)
+{
+    struct sharded *s = begin_with_key(first);
+
+    shard_step_fill(s, 40);
+    limit_rate(s, 1);
+    (void)shard_step_begin_move(s, SOURCE);
+    shard_step_run(s, 1000 * MS);
+    shard_step_expect(s, SOURCE, "SET {m}key b", "OK");
+    limit_rate(s, 1000000);
+    shard_step_run(s, 500 * MS);
+    shard_step_require(s, shard_step_move_of(s, SOURCE)->stage == STORE_MOVE_SENDING, "800 KB take over 0.5 s");
+    shard_step_settle(s, TARGET);
+    shard_step_expect(s, TARGET, "GET {m}key", "b");
+}
+
 /* --- Clocks ------------------------------------------------------------------------------------------------------- */
 
 /* Cluster time follows the wall clocks at once only after a restart. */
@@ -330,6 +354,7 @@ const struct sim_scenario sim_scenarios_shard_moves[] = {
     {"shards-leftovers", "a move is expected while keys of an aborted one are left", 3, 3, shards_leftovers},
     {"shards-late-change", "keys change after the walk has passed them", 3, 3, shards_late_change},
     {"shards-target-full", "the target runs out of memory between two batches", 3, 3, shards_target_full},
+    {"shards-rate", "a move keeps to shard-move-rate, which changes meanwhile", 3, 3, shards_rate},
     {"shards-clock-behind", "the clock of the target is 70 ms behind", 3, 3, shards_clock_behind},
     {"shards-clock-ahead", "the clock of the target is 200 ms ahead, and no slot moves", 3, 3, shards_clock_ahead},
     {0},

@@ -239,9 +239,11 @@ static void run_random(struct sharded *s, struct sim_run_result *result)
 {
     struct sim_random random = sim_random_fork(&s->world.random, 505);
     const bool orders_by_slot = sim_random_chance(&random, 300000);
+    const uint64_t move_rate = sim_random_chance(&random, 500000) ? sim_random_range(&random, 500000, 16000000) : 0;
 
     for (unsigned i = 0; i < s->n_shards * s->n_nodes; i++) {
         s->processes[i].pipeline_order = orders_by_slot ? PIPELINE_ORDER_SLOT : PIPELINE_ORDER_CONNECTION;
+        s->processes[i].shard_move_rate = move_rate;
     }
     s->workload.flush_ppm = sim_random_chance(&random, 400000) ? 30000 : 0;
     if (sim_random_chance(&random, 300000)) {

@@ -194,7 +194,7 @@ void local_reads_ask_for_newest(struct executor *ex)
     }
     const uint64_t now_us = exec_now_us(ex);
     if (now_us < l->asked_us + ASK_US) {
-        exec_wake_at(ex, l->asked_us + ASK_US);
+        executor_turn_at(ex, l->asked_us + ASK_US);
         return;
     }
     l->asked = l->received;

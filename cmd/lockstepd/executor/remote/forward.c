@@ -373,7 +373,7 @@ void forward_turn_end(struct executor *ex)
         check_deadlines(ex, &f->plain, now_us);
         check_deadlines(ex, &ex->recovery.open, now_us);
     }
-    exec_wake_at(ex, f->check_us);
+    executor_turn_at(ex, f->check_us);
 }
 
 void forward_stop(struct executor *ex)

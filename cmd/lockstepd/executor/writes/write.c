@@ -256,7 +256,7 @@ static void tick_if_due(struct executor *ex)
     const uint64_t time_ms = replica_cluster_time(ex->replica);
     if (deadline_ms > time_ms) {
         const uint64_t wait_ms = deadline_ms - time_ms < TICK_WAIT_MS_MAX ? deadline_ms - time_ms : TICK_WAIT_MS_MAX;
-        exec_wake_at(ex, exec_now_us(ex) + wait_ms * 1000);
+        executor_turn_at(ex, exec_now_us(ex) + wait_ms * 1000);
         ex->writes.tick_ms = deadline_ms;
     } else {
         (void)open_batch(ex); /* without memory, the next turn tries again */
@@ -284,7 +284,7 @@ void writes_propose(struct executor *ex)
         return;
     }
     if (w->held_until_us != 0 && exec_now_us(ex) < w->held_until_us) {
-        exec_wake_at(ex, w->held_until_us);
+        executor_turn_at(ex, w->held_until_us);
         return;
     }
     w->held_until_us = 0;
@@ -303,7 +303,7 @@ void writes_propose(struct executor *ex)
         }
     }
     if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && may_close(ex)) {
-        exec_wake_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
+        executor_turn_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
     }
 }
 

@@ -12,6 +12,8 @@
 #define BATCH_BYTES ((size_t)64 * 1024)
 #define IN_FLIGHT_BYTES_MIN ((uint64_t)256 * 1024)
 #define IN_FLIGHT_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
+/* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
+#define PACED_BACKLOG_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 /* What may be left to send, and to apply, when the slots are frozen. */
 #define FREEZE_BYTES_MAX ((uint64_t)256 * 1024)
 /* Writers to the slots are slowed above this backlog, or when the changes after the walk take so long to send. Then
@@ -218,17 +220,28 @@ static void send_batch(struct move_sender *sender, struct iovec batch)
     move_words_add_number(&words, ++sender->batches);
     move_words_add(&words, batch);
     sender->bytes_in_flight += batch.iov_len;
+    sender->last_batch_bytes = batch.iov_len;
+    sender->last_batch_us = group_now_us(group_of(sender));
     sender->stats->bytes_sent += batch.iov_len;
     sender->stats->move_bytes_sent += batch.iov_len;
     call_target(sender, &words, batch_replied_cb, batch.iov_len);
     store_migration_clear(sender->migration);
 }
 
-static bool window_has_room(const struct move_sender *sender)
+/* If not, the loop turns again when that may have changed. */
+static bool may_send(const struct move_sender *sender)
 {
+    const uint64_t rate = node_config(shards_node(sender->shards))->shard_move_rate;
     struct store_migration_progress progress;
 
     store_migration_progress(sender->migration, &progress);
+    if (rate != 0 && !progress.has_walked && progress.backlog_bytes <= PACED_BACKLOG_BYTES_MAX) {
+        const uint64_t due_us = sender->last_batch_us + sender->last_batch_bytes * 1000000 / rate;
+        if (group_now_us(group_of(sender)) < due_us) {
+            executor_turn_at(group_executor(group_of(sender)), due_us);
+            return false;
+        }
+    }
     return sender->bytes_in_flight < IN_FLIGHT_BYTES_MIN ||
            (sender->bytes_in_flight < progress.backlog_bytes && sender->bytes_in_flight < IN_FLIGHT_BYTES_MAX);
 }
@@ -237,7 +250,7 @@ static bool window_has_room(const struct move_sender *sender)
 static bool send_some(struct move_sender *sender, struct store_migration_progress *progress)
 {
     struct executor *executor = group_executor(group_of(sender));
-    const bool has_room = window_has_room(sender);
+    const bool has_room = may_send(sender);
     const size_t half_entry = node_config(shards_node(sender->shards))->entry_bytes_max / 2;
     const size_t batch_bytes = half_entry < BATCH_BYTES ? half_entry : BATCH_BYTES;
 

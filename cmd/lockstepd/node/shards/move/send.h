@@ -38,6 +38,7 @@ struct move_sender {
     /* private */
     struct store_migration *migration;
     uint64_t batches, bytes_in_flight;
+    uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
     bool holds_writers;
