@@ -87,7 +87,7 @@ struct store_move {
     uint64_t batches;                  /* at the target: applied so far */
 };
 
-/* All functions are allowed at any time, also while an entry is paused. */
+/* Unless they say otherwise, functions are allowed at any time, also while an entry is paused. */
 
 bool store_is_sharded(const struct store *store);
 /* Another number whenever the state of a slot changes, also when a snapshot brought that. Hints, counters and batches
@@ -99,6 +99,11 @@ uint64_t store_slots_digest(const struct store *store);
 unsigned store_shard(const struct store *store);
 enum store_slot_state store_slot_state(const struct store *store, unsigned slot);
 void store_slot(const struct store *store, unsigned slot, struct store_slot *facts);
+/* After `first`, the keys and bytes of slots are too low until this is true. It is no content: replicas differ. */
+bool store_slots_are_counted(const struct store *store);
+/* Count on for about 0.2 ms, or one long string. Only between entries. `begin` counts what is left, while clients wait.
+ */
+void store_slots_count(struct store *store);
 /* The owner and the epoch alone, which is much cheaper. */
 unsigned store_slot_owner(const struct store *store, unsigned slot, uint64_t *epoch);
 /* Borrowed until the next entry is applied. */

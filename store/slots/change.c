@@ -112,8 +112,9 @@ static const char *become(struct change *c, unsigned shard)
     struct slots *slots = slots_new(shard);
     if (shard == 0) {
         assign(slots, NULL, 0, 1);
+        slots->is_counting = true;
+        slots_count_step(c->store, slots); /* enough for a small store */
     }
-    slots_count_all(c->store, slots);
     slots_attach(c->store, slots);
     const struct store_slots_effect joined = {.kind = STORE_SLOTS_JOINED, .move.time_ms = c->store->time_ms};
     slots->announced = shard > 0 ? &joined : NULL;
@@ -258,6 +259,7 @@ static const char *begin(struct change *c)
     if (move.epoch > SLOTS_EPOCH_MAX) {
         return "ERR there is no higher epoch";
     }
+    slots_count_rest(c->store, slots); /* until now all slots were open, and no entry has read the counters */
     slots->move = move;
     c->reply = slots->begun = move.epoch;
     return changed(c->store);

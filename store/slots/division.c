@@ -140,7 +140,8 @@ bool store_division_set(struct store *store, const char *name, const char *text)
 
 static void attach(struct store *store, struct slots *slots)
 {
-    slots_count_all(store, slots);
+    slots->is_counting = true;
+    slots_count_rest(store, slots);
     slots_attach(store, slots);
 }
 

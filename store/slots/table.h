@@ -34,6 +34,8 @@ struct slots {
     uint64_t digest;           /* of the content, without move.batches */
     uint64_t states_digest;
     struct tally *tallies[STORE_DATABASES]; /* by slot; NULL: the database has had no keys */
+    bool is_counting;                       /* the tallies have only the keys below ... */
+    uint64_t counted;                       /* ... this position: a database, above a cursor in it */
     struct tally hidden[STORE_DATABASES];
     uint64_t leftover_keys;
     bool has_parked; /* see slots_park */
@@ -77,8 +79,11 @@ struct slots *slots_decode(const uint8_t *from, size_t len);
 void slots_count(struct store *store, const struct key *key, uint64_t checksum, uint64_t by);
 /* The checksum of a key that was counted is to be corrected by so much. */
 void slots_correct(struct store *store, const struct key *key, uint64_t checksum);
-/* Counts all keys of the store in `slots`, which is not attached yet. Pauses. */
-void slots_count_all(struct store *store, struct slots *slots);
+/* While slots->is_counting, these two add the keys that the store had before it got the table. That need not be
+ * attached yet; if it is, no slot may be hidden. Replicas count at their own pace, so an entry that depends on the
+ * counters first counts the rest. That pauses. */
+void slots_count_step(const struct store *store, struct slots *slots);
+void slots_count_rest(struct store *store, struct slots *slots);
 /* The store has no keys any more. */
 void slots_count_none(struct store *store);
 /* Sums up the counters of hidden slots. */

@@ -1,14 +1,20 @@
 /* The counters of each slot. They are kept by database, so that no change of a slot's state needs a walk over keys. */
+#include <assert.h>
 #include <stdlib.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "store/keyspace/digest/digest.h"
+#include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
+
+/* The work of a step of the walk, in bytes that are hashed; and what a key counts as besides. */
+#define STEP_WORK ((uint64_t)512 * 1024)
+#define KEY_WORK 1024u
 
 static void tally_add(struct tally *to, const struct tally *tally)
 {
@@ -45,8 +51,19 @@ static unsigned slot_of(const struct key *key)
     return key_slot(name.iov_base, name.iov_len);
 }
 
+/* Is the key left to the walk, which counts it as it is then? */
+static bool is_uncounted(const struct store *store, const struct key *key)
+{
+    return store->slots->is_counting &&
+           store->selected * TABLE_CURSOR_END + table_cursor(keyspace_hash(store, key_name(key))) >=
+               store->slots->counted;
+}
+
 void slots_count(struct store *store, const struct key *key, uint64_t checksum, uint64_t by)
 {
+    if (is_uncounted(store, key)) {
+        return;
+    }
     struct slots *slots = store->slots;
     const unsigned slot = slot_of(key);
     const struct tally tally = tally_of(key, checksum, by);
@@ -61,40 +78,61 @@ void slots_count(struct store *store, const struct key *key, uint64_t checksum, 
 
 void slots_correct(struct store *store, const struct key *key, uint64_t checksum)
 {
-    tally_at(store->slots, store->selected, slot_of(key))->checksum += checksum;
+    if (!is_uncounted(store, key)) {
+        tally_at(store->slots, store->selected, slot_of(key))->checksum += checksum;
+    }
 }
+
+/* --- The walk over keys that are older than the table ------------------------------------------------------------- */
 
 struct counting {
-    struct store *store;
     struct slots *slots;
+    unsigned database;
+    uint64_t work;
 };
 
-static void count_cb(void *ctx, struct key *key)
+static bool count_cb(void *ctx, struct key *key)
 {
-    const struct counting *c = ctx;
-    const struct tally tally = tally_of(key, digest_checksum(c->store, key, digest_key_changing(c->store, key)), 1);
+    struct counting *c = ctx;
+    const struct tally tally = tally_of(key, digest_checksum(NULL, key, digest_key(key)), 1);
 
-    tally_add(tally_at(c->slots, c->store->selected, slot_of(key)), &tally);
+    tally_add(tally_at(c->slots, c->database, slot_of(key)), &tally);
+    c->work += KEY_WORK + tally.bytes;
+    return c->work < STEP_WORK;
 }
 
-void slots_count_all(struct store *store, struct slots *slots)
+void slots_count_step(const struct store *store, struct slots *slots)
 {
-    struct counting counting = {.store = store, .slots = slots};
-    const unsigned selected = store->selected;
-
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        if (database_table(store, i)->n_keys == 0) {
-            continue;
-        }
-        database_select(store, i);
-        uint64_t cursor = 0;
-        do {
-            cursor = table_scan(&store->table, cursor, count_cb, &counting);
-            (void)pause_after(store, KEYSPACE_WORK_KEY);
-        } while (cursor != 0);
+    for (struct counting c = {.slots = slots}; slots->is_counting && c.work < STEP_WORK; c.work += KEY_WORK) {
+        c.database = (unsigned)(slots->counted / TABLE_CURSOR_END);
+        const struct table *table = database_table(store, c.database);
+        const uint64_t cursor = slots->counted % TABLE_CURSOR_END;
+        const uint64_t next = table->n_keys > 0 ? table_walk(table, cursor, count_cb, &c) : TABLE_CURSOR_END;
+        slots->counted = c.database * TABLE_CURSOR_END + next;
+        slots->is_counting = slots->counted < STORE_DATABASES * TABLE_CURSOR_END;
     }
-    database_select(store, selected);
 }
+
+void slots_count_rest(struct store *store, struct slots *slots)
+{
+    while (slots->is_counting) {
+        slots_count_step(store, slots);
+        (void)pause_after(store, STEP_WORK);
+    }
+}
+
+bool store_slots_are_counted(const struct store *store)
+{
+    return !store->slots->is_counting;
+}
+
+void store_slots_count(struct store *store)
+{
+    assert(!store->applying);
+    slots_count_step(store, store->slots);
+}
+
+/* --- All slots ---------------------------------------------------------------------------------------------------- */
 
 void slots_count_none(struct store *store)
 {
@@ -102,6 +140,7 @@ void slots_count_none(struct store *store)
         free(store->slots->tallies[i]);
         store->slots->tallies[i] = NULL;
     }
+    store->slots->is_counting = false;
     slots_count_hidden(store);
 }
 

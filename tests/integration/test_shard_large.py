@@ -1,10 +1,11 @@
 """Large collections move to another shard while clients change them."""
 
 import json
+import random
 import threading
 
 from cluster import RespError, wait_for
-from harness import expect, expect_equal
+from harness import expect, expect_equal, expect_same_content
 from shards import key_slot, sharded_test
 
 LONG = 3 * 1024 * 1024
@@ -98,3 +99,34 @@ def a_slow_move_keeps_up_with_writes(cluster):
     cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0)
     cluster.wait_idle()
     expect(all(cluster.first.leader().call("GET", key) == b"b" * LONG for key in keys), "the values differ")
+
+
+@sharded_test((3,))
+def the_first_shard_counts_its_keys_while_they_change(cluster):
+    """The counters of slots come with the second shard. A move compares their checksums."""
+    leader, count = cluster.first.leader(), 200000
+    with leader.client() as client:
+        for first in range(0, count, 1000):
+            client.call("MSET", *(word for i in range(first, first + 1000) for word in ("k%d" % i, "v")))
+    second, in_slot = cluster.new_shard(), sum(key_slot("k%d" % i) == 7 for i in range(count))
+    stop = threading.Event()
+
+    def change():
+        with leader.client() as client:
+            while not stop.is_set():
+                client.write_all([("SET", "k%d" % random.randrange(count), random.random()) for _ in range(50)])
+
+    writer = threading.Thread(target=change)
+    writer.start()
+    try:
+        cluster.admin("ADD", second.name, *second.leader().call("LOCKSTEP", "SHARD", "SELF"))
+        cluster.shards.append(second)
+        expect_equal(leader.call("CLUSTER", "COUNTKEYSINSLOT", 7), in_slot, "keys of a slot, right after the addition")
+        cluster.rebalance()
+    finally:
+        stop.set()
+        writer.join()
+    keys = [row["keys"] for row in cluster.status()["shards"]]
+    expect(sum(keys) == count and min(keys) > 0.45 * count, "keys of the shards: %r", keys)
+    expect_equal([node.info("all")["shard_moves_aborted"] for node in cluster.first.nodes], ["0"] * 3, "aborted moves")
+    expect_same_content(cluster.first)

@@ -309,6 +309,34 @@ static void move_some(void)
     moving_open(&m);
 }
 
+static void say_of_ballast(const char *form)
+{
+    for (unsigned i = 0; i < 6000; i++) {
+        shards[0].probe.database = i % DATABASES;
+        say(&shards[0].probe, form, i);
+    }
+}
+
+/* The first shard gets its table anew, and counts its keys while they change. Its follower counts at another pace. */
+static void count_again(void)
+{
+    struct probe *first = &shards[0].probe;
+    unsigned steps = 0;
+
+    say_of_ballast("set {0}ballast%u v");
+    OK(first, "lockstep.slots only");
+    OK(first, "lockstep.slots first");
+    for (; !store_slots_are_counted(first->store); steps++) {
+        run_commands(40);
+        store_slots_count(first->store);
+        if (pick(2) == 0) {
+            store_slots_count(shards[0].follower);
+        }
+    }
+    ck_assert_uint_ge(steps, 10);
+    say_of_ballast("del {0}ballast%u");
+}
+
 START_TEST(shards_behave_as_one_store_while_slots_move)
 {
     seed = (uint64_t)_i;
@@ -325,6 +353,7 @@ START_TEST(shards_behave_as_one_store_while_slots_move)
     OK(&shards[0].probe, "lockstep.slots first");
     OK(&shards[1].probe, "lockstep.slots join 1");
     run_commands(300);
+    count_again();
     for (unsigned i = 0; i < MOVES; i++) {
         move_some();
         compare_with_model();

@@ -306,17 +306,45 @@ static bool pause_cb(void *ctx)
     return true;
 }
 
-START_TEST(counting_all_keys_pauses_and_shows_the_figures_from_before)
+/* Counting stops in database 0, before key a. */
+static struct store *new_counting_store(void)
 {
     struct store *store = probe_store(PROBE_SEED);
+
+    set_filled(store, "a", 10, 0);
+    tell(store, "move a 3");
+    for (unsigned i = 0; i < 8; i++) {
+        set_filled(store, (char[]){(char)('0' + i), '\0'}, (size_t)1 << 20, 0);
+    }
+    tell(store, DO "first");
+    ck_assert(!store_slots_are_counted(store));
+    return store;
+}
+
+START_TEST(a_move_counts_the_rest_with_pauses_that_show_the_figures_from_before)
+{
+    struct store *store = new_counting_store();
+    struct pausing pausing = {.store = store, .digest = store_digest(store), .keys = 9};
     struct store_slot slot;
 
-    set_filled(store, "a", (size_t)4 << 20, 0);
-    tell(store, "move a 3");
-    struct pausing pausing = {.store = store, .digest = store_digest(store), .keys = 1};
     store_set_pause(store, &(struct store_pause){.ask = pause_cb, .ctx = &pausing});
-    tell(store, DO "first");
+    tell(store, DO "begin 1 15495");
     ck_assert_uint_ge(pausing.n, 3);
+    ck_assert(store_slots_are_counted(store));
+    store_slot(store, SLOT_A, &slot);
+    ck_assert_uint_eq(slot.keys, 1);
+    store_free(store);
+}
+END_TEST
+
+START_TEST(a_flush_ends_the_counting)
+{
+    struct store *store = new_counting_store();
+    struct store_slot slot;
+
+    tell(store, "flushall");
+    tell(store, "set a 1");
+    ck_assert(store_slots_are_counted(store));
     store_slot(store, SLOT_A, &slot);
     ck_assert(slot.keys == 1 && slot.bytes == store_memory(store));
     store_free(store);
@@ -422,7 +450,8 @@ int main(void)
     tcase_add_loop_test(tests, what_is_known_of_a_request_before_it_is_applied, 0,
                         sizeof requests / sizeof requests[0]);
     tcase_add_test(tests, an_export_leaves_hidden_keys_out);
-    tcase_add_test(tests, counting_all_keys_pauses_and_shows_the_figures_from_before);
+    tcase_add_test(tests, a_move_counts_the_rest_with_pauses_that_show_the_figures_from_before);
+    tcase_add_test(tests, a_flush_ends_the_counting);
     tcase_add_test(tests, watches_and_idempotency_records_have_slots);
     tcase_add_test(tests, a_table_of_any_size_survives_a_snapshot);
     suite_add_tcase(suite, tests);

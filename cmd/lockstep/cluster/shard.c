@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "cmd/files/shard_text.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_check.h"
 #include "cmd/lockstep/cluster/shard_follow.h"
@@ -45,7 +46,8 @@ static const char usage_text[] =
     "  --help                  show this help\n"
     "\n"
     "Columns of status:\n"
-    "  state  up, draining (is being removed), joining (was just added) or down\n"
+    "  state  up, draining (is being removed), joining (a shard was just added) or\n"
+    "         down\n"
     "  nodes  those that are connected to the first shard's leader, and all\n"
     "  full   memory as a share of maxmemory\n"
     "  load   requests per second at all its nodes, weighed by their cost\n"
@@ -116,6 +118,23 @@ static bool is_agreed(const struct shard_options *o)
     return true;
 }
 
+/* After the second shard was added, the first one counts its keys. Until then there is no plan, also for --dry-run. */
+static void await_count(struct shard_asker *asker, uint64_t until_ms)
+{
+    for (unsigned polls = 1; now_ms() < until_ms; polls++) {
+        json_t *status = shard_ask_status(asker);
+        const bool counts = shard_is(shard_find(status, SHARD_FIRST_NAME), "state", "joining");
+        json_decref(status);
+        if (!counts) {
+            return;
+        }
+        if (polls == 10) {
+            fputs("waiting: shard " SHARD_FIRST_NAME " counts the keys of each slot, and serves meanwhile\n", stderr);
+        }
+        pause_ms(100);
+    }
+}
+
 static int await_shard(struct shard_asker *asker, const char *name)
 {
     const uint64_t until_ms = now_ms() + (uint64_t)asker->wait_s * 1000;
@@ -132,6 +151,7 @@ static int await_shard(struct shard_asker *asker, const char *name)
             return EXIT_FAILED;
         }
     }
+    await_count(asker, until_ms);
     printf("Shard %s is part of the cluster. To give it slots: lockstep shard rebalance\n", name);
     return EXIT_OK;
 }

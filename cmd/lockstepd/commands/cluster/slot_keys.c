@@ -137,13 +137,14 @@ void run_cluster_keyslot(struct call *call)
 
 void run_cluster_countkeysinslot(struct call *call)
 {
+    const struct store *store = group_store(call->session->owner->first_group);
     int64_t slot;
 
     if (!arg_integer(call->argv[2], &slot)) {
         call_not_integer(call);
     } else if (slot < 0 || slot >= KEY_SLOTS) {
         call_error(call, "ERR Invalid slot");
-    } else if (call->session->owner->is_sharded) {
+    } else if (store_is_sharded(store) && store_slots_are_counted(store)) {
         count_start(call, (unsigned)slot);
     } else {
         walk_start(call, (unsigned)slot, false, UINT64_MAX);

@@ -49,8 +49,9 @@ static bool find_absent(const struct job *job, uint64_t shards, char message[GOA
         if ((shards & bit(number)) != 0 && shards_get(job->shards, number) != NULL &&
             !survey_is_up(job->survey, number)) {
             (void)snprintf(message, GOAL_MESSAGE_BYTES, "shard %s %s", name_of(job, number),
-                           survey_of(job->survey, number) != NULL ? "has not joined the cluster yet"
-                                                                  : "has no leader that answers");
+                           survey_of(job->survey, number) == NULL ? "has no leader that answers"
+                           : number == 0                          ? "is still counting the keys of each slot"
+                                                                  : "has not joined the cluster yet");
             return true;
         }
     }

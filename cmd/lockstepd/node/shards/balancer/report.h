@@ -12,7 +12,7 @@
 
 /* Part of the format. New numbers go to the end: readers pass over those that they don't know. */
 enum report_number {
-    REPORT_IS_JOINED, /* the store has a table of slots */
+    REPORT_IS_JOINED, /* the store has a table of slots, and has counted its keys */
     REPORT_MEMORY,
     REPORT_MAXMEMORY,
     REPORT_EVICTS,

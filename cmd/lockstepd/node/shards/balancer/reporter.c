@@ -76,6 +76,19 @@ static void tick_cb(void *ctx)
     resp_buffer_fini(&frame);
 }
 
+/* Followers count, too: they need the counters for the first move. */
+static void turn_end_cb(void *ctx)
+{
+    const struct reporter *r = ctx;
+    struct group *group = shards_group(r->shards);
+    struct store *store = group_store(group);
+
+    if (store_is_sharded(store) && !store_slots_are_counted(store) && !executor_uses_store(group_executor(group))) {
+        store_slots_count(store);
+        executor_turn_again(group_executor(group));
+    }
+}
+
 static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len)
 {
     struct reporter *r = ctx;
@@ -120,7 +133,9 @@ static void describe(const struct reporter *r, const struct store *store, struct
     uint64_t *numbers = report->numbers;
     struct store_slot facts;
 
-    numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))); /* that group joins last */
+    /* The first group joins last. */
+    numbers[REPORT_IS_JOINED] =
+        store_is_sharded(group_store(node_first_group(r->node))) && store_slots_are_counted(store);
     numbers[REPORT_MEMORY] = store_memory(store);
     numbers[REPORT_MAXMEMORY] = config->maxmemory_of_group[node_number_of(r->node, shards_group(r->shards))];
     numbers[REPORT_EVICTS] = config->maxmemory_policy != STORE_NOEVICTION;
@@ -202,12 +217,16 @@ bool reporter_attach(struct shards *shards, const struct mover *mover)
     if (r == NULL) {
         return false;
     }
-    *r = (struct reporter){
-        .module = {.ctx = r, .channel = SHARD_CHANNEL_REPORTS, .frame = frame_cb, .tick = tick_cb, .free = free_cb},
-        .service = {.name = REPORT_SERVICE, .ctx = r, .serve = serve_cb},
-        .node = shards_node(shards),
-        .shards = shards,
-        .mover = mover};
+    *r = (struct reporter){.module = {.ctx = r,
+                                      .channel = SHARD_CHANNEL_REPORTS,
+                                      .frame = frame_cb,
+                                      .turn_end = turn_end_cb,
+                                      .tick = tick_cb,
+                                      .free = free_cb},
+                           .service = {.name = REPORT_SERVICE, .ctx = r, .serve = serve_cb},
+                           .node = shards_node(shards),
+                           .shards = shards,
+                           .mover = mover};
     for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
         resp_buffer_init(&r->heard[i].rows);
     }
