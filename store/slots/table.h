@@ -34,6 +34,7 @@ struct slots {
     uint64_t digest;           /* of the content, without move.batches */
     uint64_t states_digest;
     struct tally *tallies[STORE_DATABASES]; /* by slot; NULL: the database has had no keys */
+    unsigned tallies_end;                   /* those from this database on are NULL */
     bool is_counting;                       /* the tallies have only the keys below ... */
     uint64_t counted;                       /* ... this position: a database, above a cursor in it */
     struct tally hidden[STORE_DATABASES];

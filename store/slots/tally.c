@@ -41,6 +41,7 @@ static struct tally *tally_at(struct slots *slots, unsigned database, unsigned s
         if (slots->tallies[database] == NULL) {
             memory_exhausted(KEY_SLOTS * sizeof(struct tally));
         }
+        slots->tallies_end = database < slots->tallies_end ? slots->tallies_end : database + 1;
     }
     return &slots->tallies[database][slot];
 }
@@ -167,7 +168,7 @@ struct tally slots_tally(const struct slots *slots, unsigned slot)
 {
     struct tally sum = {0};
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < slots->tallies_end; i++) {
         if (slots->tallies[i] != NULL) {
             tally_add(&sum, &slots->tallies[i][slot]);
         }
