@@ -61,6 +61,19 @@ static enum env_status remove_name(struct env_uv *env, const char *name)
     return status;
 }
 
+/* A write of the log flushes the disk's cache, and so waits for all zeros of a new segment that are there. Syncing them
+ * piece by piece keeps that short. It also takes longer, so it is left out while the log grows too fast for it. */
+static enum env_status create(struct env_uv *env, struct env_disk_req *req)
+{
+    const uint64_t began_ns = uv_hrtime();
+    const bool is_gentle = began_ns - env->create_began_ns >= 2 * env->gentle_create_ns;
+    const enum env_status status = env_uv_file_create(env, req->name, req->len, is_gentle, &req->file);
+
+    env->create_began_ns = began_ns;
+    env->gentle_create_ns = is_gentle ? uv_hrtime() - began_ns : env->gentle_create_ns;
+    return status;
+}
+
 static enum env_status run(struct env_uv *env, struct env_disk_req *req)
 {
     if (is_close(req)) {
@@ -81,7 +94,7 @@ static enum env_status run(struct env_uv *env, struct env_disk_req *req)
     case ENV_DISK_READ:
         return env_uv_file_read(env, req->file->fd, req->offset, req->buf, req->len);
     case ENV_DISK_CREATE:
-        return env_uv_file_create(env, req->name, req->len, &req->file);
+        return create(env, req);
     case ENV_DISK_RENAME:
         return env_uv_file_rename(env, req->name, req->name_to);
     case ENV_DISK_REMOVE:

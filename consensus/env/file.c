@@ -183,7 +183,7 @@ static struct env_file *file_new(int fd)
     return file;
 }
 
-static int fill_zeros(const struct env_uv *env, int fd, uint64_t size)
+static int fill_zeros(const struct env_uv *env, int fd, uint64_t size, bool is_gentle)
 {
     /* This gives one extent where possible, and fails early if the disk is full. Not every file system has it. */
     if (size > 0 && fallocate(fd, 0, 0, (off_t)size) != 0 && errno != EOPNOTSUPP && errno != ENOSYS && errno != EINTR) {
@@ -195,23 +195,27 @@ static int fill_zeros(const struct env_uv *env, int fd, uint64_t size)
         if (error != 0) {
             return error;
         }
+        if (is_gentle && fdatasync(fd) != 0) {
+            return errno;
+        }
     }
     return fsync(fd) == 0 ? 0 : errno;
 }
 
-static int make_tmp(const struct env_uv *env, const char *tmp, uint64_t size)
+static int make_tmp(const struct env_uv *env, const char *tmp, uint64_t size, bool is_gentle)
 {
     int flags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | (env->direct ? O_DIRECT : 0);
     int fd = openat(env->dir_fd, tmp, flags, 0600);
     if (fd < 0) {
         return errno;
     }
-    int error = fill_zeros(env, fd, size);
+    int error = fill_zeros(env, fd, size, is_gentle);
     close(fd);
     return error;
 }
 
-enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, struct env_file **out)
+enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, bool is_gentle,
+                                   struct env_file **out)
 {
     char tmp[ENV_UV_NAME_BYTES];
     assert(size % ENV_BLOCK == 0);
@@ -221,7 +225,7 @@ enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_
     if (faccessat(env->dir_fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0) {
         return ENV_EXISTS; /* the directory is locked: nobody else creates it meanwhile */
     }
-    int error = make_tmp(env, tmp, size);
+    int error = make_tmp(env, tmp, size, is_gentle);
     if (error != 0) {
         goto err;
     }

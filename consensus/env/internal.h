@@ -71,6 +71,9 @@ struct env_uv {
 
     atomic_bool read_failed;
 
+    /* Of the thread for DISK_NAMES: when the last file's creation began, and how long the last gentle one took. */
+    uint64_t create_began_ns, gentle_create_ns;
+
     unsigned n_timers;
     bool closing;
     bool threads_joined;
@@ -100,7 +103,9 @@ uint64_t env_uv_free_bytes(struct env *env);
 enum env_status env_uv_dir_open(struct env_uv *env, const char *dir);
 bool env_uv_probe_direct(struct env_uv *env);
 void env_uv_dir_tidy(struct env_uv *env);
-enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, struct env_file **file);
+/* `is_gentle`: each piece of the zeros is synced by itself. */
+enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_t size, bool is_gentle,
+                                   struct env_file **file);
 enum env_status env_uv_file_open(struct env_uv *env, const char *name, struct env_file **file, uint64_t *size);
 enum env_status env_uv_bulk_create(struct env_uv *env, const char *name, struct env_file **file);
 enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, struct env_file **file, size_t *size);

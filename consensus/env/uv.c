@@ -162,7 +162,7 @@ static enum env_status open_sync(struct env *env, const char *name, struct env_f
 
 static enum env_status create_sync(struct env *env, const char *name, uint64_t size, struct env_file **file)
 {
-    return env_uv_file_create((struct env_uv *)env, name, size, file);
+    return env_uv_file_create((struct env_uv *)env, name, size, false, file);
 }
 
 static enum env_status read_sync(struct env *env, struct env_file *file, uint64_t offset, void *buf, size_t len)
