@@ -7,6 +7,12 @@ if(LOCKSTEP_HAS_MOLD)
     add_link_options(-fuse-ld=mold LINKER:--no-threads) # the build runs a job on every core already
 endif()
 
+add_library(tsan_threads OBJECT tsan_threads.c)
+target_link_libraries(tsan_threads PRIVATE lockstep_flags)
+if(LOCKSTEP_SANITIZE STREQUAL thread)
+    target_link_libraries(lockstep-sync PRIVATE tsan_threads)
+endif()
+
 add_test(NAME cmake_refuses_old_raft COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR}
     -DWORK=${CMAKE_CURRENT_BINARY_DIR}/old-raft -P ${CMAKE_CURRENT_SOURCE_DIR}/cmake/refuses_old_raft.cmake)
 
