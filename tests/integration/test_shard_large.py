@@ -109,12 +109,13 @@ def the_first_shard_counts_its_keys_while_they_change(cluster):
         for first in range(0, count, 1000):
             client.call("MSET", *(word for i in range(first, first + 1000) for word in ("k%d" % i, "v")))
     second, in_slot = cluster.new_shard(), sum(key_slot("k%d" % i) == 7 for i in range(count))
+    leader.call("CONFIG", "SET", "shard-move-rate", 1)
     stop = threading.Event()
 
     def change():
         with leader.client() as client:
             while not stop.is_set():
-                client.write_all([("SET", "k%d" % random.randrange(count), random.random()) for _ in range(50)])
+                client.write_all([("SET", "k%d" % random.randrange(count), random.randrange(10)) for _ in range(50)])
 
     writer = threading.Thread(target=change)
     writer.start()
@@ -122,11 +123,15 @@ def the_first_shard_counts_its_keys_while_they_change(cluster):
         cluster.admin("ADD", second.name, *second.leader().call("LOCKSTEP", "SHARD", "SELF"))
         cluster.shards.append(second)
         expect_equal(leader.call("CLUSTER", "COUNTKEYSINSLOT", 7), in_slot, "keys of a slot, right after the addition")
-        cluster.rebalance()
+        wait_for(lambda: cluster.admin("MOVE", "0-8191", second.name), what="the shards to be on")
+        planned = wait_for(lambda: cluster.status()["bytes_planned"], what="a plan")
+        leader.call("CONFIG", "SET", "shard-move-rate", 0)
+        cluster.wait_idle()
     finally:
         stop.set()
         writer.join()
-    keys = [row["keys"] for row in cluster.status()["shards"]]
-    expect(sum(keys) == count and min(keys) > 0.45 * count, "keys of the shards: %r", keys)
+    rows = cluster.status()["shards"]
+    expect_equal(sum(row["keys"] for row in rows), count, "keys of both shards")
+    expect_equal(planned, rows[1]["bytes"], "bytes that were planned to move")
     expect_equal([node.info("all")["shard_moves_aborted"] for node in cluster.first.nodes], ["0"] * 3, "aborted moves")
     expect_same_content(cluster.first)

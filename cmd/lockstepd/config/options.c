@@ -94,8 +94,8 @@ static const struct config_option options[] = {
      "manual: slots move between shards only on request. auto: the cluster also moves them when its shards have been "
      "out of balance for some minutes."},
     {"shard-move-rate", CONFIG_SIZE64, FIELD(shard_move_rate), 0, TIB, "16mb", CONFIG_CLUSTER,
-     "Data that a shard sends per second when its slots move. A lower rate slows clients down less and takes longer. A "
-     "move exceeds it to catch up with writes. 0: no limit."},
+     "Most data that a shard sends per second when its slots move. A lower rate slows clients down less and takes "
+     "longer. A move exceeds it to catch up with writes. 0: no limit."},
     {"election-timeout-ms", CONFIG_NUMBER32, FIELD(election_timeout_ms), 20, 60000, "300", CONFIG_FIXED,
      "Without a leader for one to two times this many milliseconds, the nodes elect a new one. For new groups: "
      "lockstep group set changes it later."},

@@ -68,11 +68,13 @@ static bool has_open_attempt(const struct job *job)
     return false;
 }
 
-/* A shard without slots may be down if it is to be removed, or if it is not concerned. */
+/* A shard without slots may be down if it is to be removed, or if it is not concerned. While the first shard counts its
+ * keys, it reports all slots, but too few bytes. */
 static bool can_plan(const struct job *job, const struct goal *goal, char message[GOAL_MESSAGE_BYTES])
 {
     const bool is_settled = survey_is_complete(job->survey) && survey_is_quiet(job->survey) && !has_open_attempt(job);
-    const uint64_t needed = goal->kind == GOAL_MOVE ? bit(goal->target) : ~goal->leaving;
+    const uint64_t first = survey_of(job->survey, 0) != NULL ? bit(0) : 0;
+    const uint64_t needed = goal->kind == GOAL_MOVE ? bit(goal->target) | first : ~goal->leaving;
 
     if (find_absent(job, is_settled ? needed : UINT64_MAX, message)) {
         return false;
