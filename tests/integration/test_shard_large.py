@@ -122,8 +122,8 @@ def the_first_shard_counts_its_keys_while_they_change(cluster):
     try:
         cluster.admin("ADD", second.name, *second.leader().call("LOCKSTEP", "SHARD", "SELF"))
         cluster.shards.append(second)
-        expect_equal(leader.call("CLUSTER", "COUNTKEYSINSLOT", 7), in_slot, "keys of a slot, right after the addition")
         wait_for(lambda: cluster.admin("MOVE", "0-8191", second.name), what="the shards to be on")
+        expect_equal(leader.call("CLUSTER", "COUNTKEYSINSLOT", 7), in_slot, "keys of a slot, right after the addition")
         planned = wait_for(lambda: cluster.status()["bytes_planned"], what="a plan")
         leader.call("CONFIG", "SET", "shard-move-rate", 0)
         cluster.wait_idle()
