@@ -1,5 +1,7 @@
-/* For lockstep-sync under ThreadSanitizer. librdkafka starts its threads with thrd_create, which the sanitizer does not
- * intercept, and a thread that it has not seen start crashes in its first intercepted call. These go through pthreads. */
+/* For lockstep-sync under ThreadSanitizer. librdkafka uses C11 threads, which the sanitizer does not intercept: a
+ * thread that it has not seen start crashes, and what a mutex hands over looks like a race. These functions go through
+ * pthreads, whose types are the same in glibc. */
+#include <errno.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -44,4 +46,34 @@ int thrd_join(thrd_t thread, int *result)
         *result = (int)(intptr_t)value;
     }
     return thrd_success;
+}
+
+static int status_of(int error)
+{
+    return error == 0 ? thrd_success : error == ETIMEDOUT ? thrd_timedout : thrd_error;
+}
+
+int mtx_lock(mtx_t *mutex)
+{
+    return status_of(pthread_mutex_lock((pthread_mutex_t *)mutex));
+}
+
+int mtx_unlock(mtx_t *mutex)
+{
+    return status_of(pthread_mutex_unlock((pthread_mutex_t *)mutex));
+}
+
+void mtx_destroy(mtx_t *mutex)
+{
+    (void)pthread_mutex_destroy((pthread_mutex_t *)mutex);
+}
+
+int cnd_wait(cnd_t *condition, mtx_t *mutex)
+{
+    return status_of(pthread_cond_wait((pthread_cond_t *)condition, (pthread_mutex_t *)mutex));
+}
+
+int cnd_timedwait(cnd_t *restrict condition, mtx_t *restrict mutex, const struct timespec *restrict until)
+{
+    return status_of(pthread_cond_timedwait((pthread_cond_t *)condition, (pthread_mutex_t *)mutex, until));
 }

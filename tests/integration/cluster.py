@@ -35,6 +35,12 @@ def lockstepd_path():
     return os.environ.get("LOCKSTEPD") or os.path.join(ROOT, "build", "lockstepd")
 
 
+def sanitizer():
+    """That of the server under test, "asan" or "tsan"; or None."""
+    preset = os.path.basename(os.path.dirname(lockstepd_path()))
+    return preset if preset in ("asan", "tsan") else None
+
+
 def lockstep_path():
     """The operator's command line, beside the server."""
     return os.environ.get("LOCKSTEP") or os.path.join(os.path.dirname(lockstepd_path()), "lockstep")
@@ -48,6 +54,8 @@ class Timeout(AssertionError):
 
 
 PATIENCE = 60.0  # seconds: what comes true comes true long before, on any machine; only a failure takes this long
+if sanitizer() == "tsan":
+    PATIENCE *= 5  # its programs are about twenty times slower
 
 
 retries = []  # a reason for each retry of this process; run.py prints and counts them

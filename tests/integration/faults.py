@@ -12,7 +12,7 @@ import os
 import re
 import struct
 
-from cluster import ROOT, lockstepd_path
+from cluster import ROOT, lockstepd_path, sanitizer
 from harness import Skip
 
 SOURCE = os.path.join(ROOT, "jepsen", "faults", "faults.c")
@@ -68,7 +68,7 @@ class FaultyDisks:
     def __init__(self, cluster):
         if not os.path.exists(LIBRARY):
             raise Skip("no %s: build the target lockstep_faults" % LIBRARY)
-        if os.path.basename(BUILD) in ("asan", "tsan"):
+        if sanitizer():
             raise Skip("nothing can be preloaded in front of a sanitizer")
         self.disks = {node.id: Disk(os.path.join(cluster.dir, "faults-%d" % node.id)) for node in cluster.nodes}
 

@@ -3,8 +3,8 @@
 import threading
 import time
 
-from cluster import Cluster, RespError
-from harness import CALM_S, Pulse, attempts, cluster_test, expect, expect_equal, expect_same_content, settled, test
+from cluster import Cluster, RespError, sanitizer
+from harness import CALM_S, Pulse, Skip, attempts, cluster_test, expect, expect_equal, expect_same_content, settled, test
 
 KEYS = 1500000
 PAIRS = 50000  # of one MSET
@@ -57,6 +57,8 @@ def expect_stays(cluster, name, *command, restore=None):
 @test
 def long_commands_keep_the_leader():
     """KEYS, SCAN, MSET and DEL with a million keys, and writes of large values, at an election timeout of 300 ms."""
+    if sanitizer() == "tsan":
+        raise Skip("it bounds the CPU time of a loop iteration, which ThreadSanitizer multiplies")
     with Cluster(3, flags=["--election-timeout-ms", "300", "--maxmemory", "2gb"]) as cluster:
         fill(cluster.leader())
         expect_equal(expect_stays(cluster, "KEYS", "KEYS", "nosuch*"), [], "KEYS")

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 
 from cleanup import cleaned_up
-from cluster import Cluster, RespError, lockstepd_path, wait_for
+from cluster import Cluster, RespError, sanitizer, wait_for
 from faults import ONLY_LOG, FaultyDisks
 from harness import Skip, expect, expect_error, expect_refuses_start, expect_same_content, test
 from test_backup import LOCKSTEP, addr, run
@@ -20,7 +20,7 @@ GROWN = 536870911  # offset of the last byte that a value may have
 @contextlib.contextmanager
 def address_space(size):
     """Processes started inside may use so much, as after `ulimit -v`."""
-    if os.path.basename(os.path.dirname(lockstepd_path())) in ("asan", "tsan"):
+    if sanitizer():
         raise Skip("a sanitizer needs terabytes of address space")
     before = resource.getrlimit(resource.RLIMIT_AS)
     resource.setrlimit(resource.RLIMIT_AS, (size, before[1]))
