@@ -1,4 +1,4 @@
-"""Large collections move to another shard while clients change them."""
+"""Moves that take long, while clients change the keys: large collections, many keys, and a low rate."""
 
 import json
 import random
