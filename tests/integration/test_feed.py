@@ -172,10 +172,18 @@ class Consumer(threading.Thread):
                 except (OSError, EOFError):
                     pass
                 except RespError as error:
-                    if error.code != "LOADING":
+                    if error.code != "LOADING" and not (error.code == "COMPACTED" and self.may_lack_changes(node)):
                         raise
         except Exception as error:
             self.failure = error
+
+    def may_lack_changes(self, node):
+        """A node that was behind may have installed a snapshot. Then another one must have the changes."""
+        def has_installed(each):
+            with open(each.log_path, "rb") as log:
+                return re.search(rb"installed the snapshot of index \d+ in place", log.read())
+
+        return has_installed(node) and not all(map(has_installed, self.cluster.nodes))
 
 
 def write_transfers(cluster, number, stop, acked):
