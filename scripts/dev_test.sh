@@ -41,6 +41,7 @@ part_fuzz() {
 
 part_integration() {
     local jobs=$((3 * $(nproc))) # most tests wait more than they compute
+    [ "$preset" != tsan ] || jobs=$(nproc) # there they compute, and starved nodes miss their time limits
     local options=(--jobs $((jobs < 12 ? jobs : 12)))
     [ "$SUITE" = all ] || options+=("--$SUITE")
     # a server with bugs, for the test of what finds them, and what stands between a server and its disk

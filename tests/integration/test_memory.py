@@ -17,11 +17,15 @@ MIB = 1 << 20
 GROWN = 536870911  # offset of the last byte that a value may have
 
 
+def need_address_limits():
+    if sanitizer():
+        raise Skip("a sanitizer needs terabytes of address space")
+
+
 @contextlib.contextmanager
 def address_space(size):
     """Processes started inside may use so much, as after `ulimit -v`."""
-    if sanitizer():
-        raise Skip("a sanitizer needs terabytes of address space")
+    need_address_limits()
     before = resource.getrlimit(resource.RLIMIT_AS)
     resource.setrlimit(resource.RLIMIT_AS, (size, before[1]))
     try:
@@ -267,6 +271,7 @@ def groups_share_the_default_limit():
 @test
 def a_node_that_cannot_hold_the_data_says_so():
     """It ends before it loads the snapshot, and names the ways out. The others go on."""
+    need_address_limits()
     with Cluster(3, flags=["--maxmemory", "600mb"]) as cluster:
         with cluster.leader().client() as client:
             client.write_all([["SET", "k%d" % i, b"v" * (10 * MIB)] for i in range(30)])
@@ -286,6 +291,7 @@ def a_node_that_cannot_hold_the_data_says_so():
 def tools_without_memory_say_so():
     """`restore`, `recover` and `verify` with less memory than the data takes: they name the reason, call nothing damaged,
     and leave nothing behind."""
+    need_address_limits()
     with Cluster(1, flags=["--maxmemory", "600mb"]) as cluster:
         node, backup, target = cluster.nodes[0], cluster.dir + "/backup", cluster.dir + "/new"
         with node.client() as client:
