@@ -26,6 +26,11 @@ def write(client, numbers):
                 json.dumps([[str(word) for word in words] for words in commands]))
 
 
+def lift_rate(cluster):
+    """A shard that is busy with the move may confirm it too late, which gives -INCOMPLETE."""
+    wait_for(lambda: cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0), what="all shards to confirm the rate")
+
+
 class Writer(threading.Thread):
     """Until its node sends it to another shard."""
 
@@ -96,7 +101,7 @@ def a_slow_move_keeps_up_with_writes(cluster):
     for key in keys:
         source.call("SET", key, b"b" * LONG)
     wait_for(lambda: sent() > before + LONG, what="the changes of the first batch's keys")
-    cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0)
+    lift_rate(cluster)
     cluster.wait_idle()
     expect(all(cluster.first.leader().call("GET", key) == b"b" * LONG for key in keys), "the values differ")
 
@@ -125,7 +130,7 @@ def the_first_shard_counts_its_keys_while_they_change(cluster):
         wait_for(lambda: cluster.admin("MOVE", "0-8191", second.name), what="the shards to be on")
         expect_equal(leader.call("CLUSTER", "COUNTKEYSINSLOT", 7), in_slot, "keys of a slot, right after the addition")
         planned = wait_for(lambda: cluster.status()["bytes_planned"], what="a plan")
-        leader.call("CONFIG", "SET", "shard-move-rate", 0)
+        lift_rate(cluster)
         cluster.wait_idle()
     finally:
         stop.set()
