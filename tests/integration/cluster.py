@@ -53,9 +53,9 @@ class Timeout(AssertionError):
     """A condition did not come true in time."""
 
 
-PATIENCE = 60.0  # seconds: what comes true comes true long before, on any machine; only a failure takes this long
-if sanitizer() == "tsan":
-    PATIENCE *= 5  # its programs are about twenty times slower
+SLOWDOWN = 5 if sanitizer() == "tsan" else 1  # for time limits; its programs compute about twenty times as long
+# Seconds. What comes true comes true long before, on any machine; only a failure takes this long.
+PATIENCE = 60.0 * SLOWDOWN
 
 
 retries = []  # a reason for each retry of this process; run.py prints and counts them

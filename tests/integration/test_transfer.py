@@ -6,7 +6,7 @@ import subprocess
 import threading
 import time
 
-from cluster import PATIENCE, UNSETTLED, Client, Cluster, RespError, lockstep_path, wait_for
+from cluster import PATIENCE, SLOWDOWN, UNSETTLED, Client, Cluster, RespError, lockstep_path, wait_for
 from harness import CALM_S, TRIES, Pulse, TimedLoad, attempts, expect, expect_equal, expect_error, test, undisturbed
 
 
@@ -75,7 +75,7 @@ def refusals(load):
     return load.errors(load.writers)
 
 
-def hand_over(cluster, load, act):
+def hand_over(cluster, load, act, calm_s=CALM_S):
     """act() makes the leader hand over under load. Returns (longest time without a write, the same for a time without a
     transfer, errors of writers), or None if there was another election, or a node or all writes stood still for long: then
     it says nothing about the transfer."""
@@ -90,7 +90,7 @@ def hand_over(cluster, load, act):
     new, new_term = cluster.reign()
     more = {code: count - errors.get(code, 0) for code, count in refusals(load).items() if count > errors.get(code, 0)}
     gap, noise = load.longest_gap(begin, end), load.longest_gap(before, begin)
-    if new_term != term + 1 or max(gap, noise, load.pulse.longest(before, time.monotonic())) >= CALM_S:
+    if new_term != term + 1 or max(gap, noise, load.pulse.longest(before, time.monotonic())) >= calm_s:
         return None
     expect(new is not old, "leadership did not move, the term did")
     return gap, noise, more
@@ -175,14 +175,14 @@ def stopping_leader_hands_over(options):
 
     def stop_and_start():
         stopped.clear()
-        result = hand_over(cluster, load, stop)
+        result = hand_over(cluster, load, stop, calm_s)
         if result is not None:
             expect("handing leadership" in stopped[0].log_text(), "no transfer in the log of %r", stopped[0])
         stopped[0].start()
         stopped[0].wait_up()
         return result
 
-    stopped, found = [], []
+    stopped, found, calm_s = [], [], CALM_S * SLOWDOWN
     with Cluster(3) as cluster:
         with TimedLoad(cluster) as load:
             load.wait_acks(200)
@@ -192,7 +192,7 @@ def stopping_leader_hands_over(options):
                     break
         cluster.wait_converged()
         notes = [load.verify(node) for node in cluster.nodes]
-    expect_equal(len(found), options.rounds_or(3), "times that the leader handed over within %.0f ms" % (1000 * CALM_S))
+    expect_equal(len(found), options.rounds_or(3), "times that the leader handed over within %.0f ms" % (1000 * calm_s))
     unknown = [errors for _, _, errors in found if "UNKNOWN" in errors]
     expect_equal(unknown, [], "unknown outcomes")
     return "no write for %s ms; %s" % (", ".join("%.0f" % (1000 * gap) for gap, _, _ in found), notes[0])
