@@ -28,7 +28,7 @@ def write(client, numbers):
 
 def lift_rate(cluster):
     """A shard that is busy with the move may confirm it too late, which gives -INCOMPLETE."""
-    wait_for(lambda: cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0), what="all shards to confirm the rate")
+    wait_for(lambda: cluster.first.leader().call("CONFIG", "SET", "shard-move-rate", 0), what="all shards to confirm")
 
 
 class Writer(threading.Thread):
