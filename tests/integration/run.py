@@ -24,6 +24,7 @@ sys.path.insert(0, HERE)
 
 import cluster  # noqa: E402
 import harness  # noqa: E402
+import races  # noqa: E402
 
 
 TEST_S_MAX = 1500
@@ -76,7 +77,8 @@ def run_one(name, function, options):
     signal.signal(signal.SIGALRM, end_test)
     signal.alarm(TEST_S_MAX if options.rounds is None else 0)
     try:
-        note = harness.call_test(function, options) or ""
+        with races.no_races():
+            note = harness.call_test(function, options) or ""
     except harness.Skip as skip:
         verdict, note = "skip", str(skip)
     except KeyboardInterrupt:
