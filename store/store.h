@@ -154,6 +154,8 @@ size_t store_batch_bytes(const struct store_batch *batch);
  * empties the batch. A batch without commands gives a tick: an entry that only moves time. */
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len) __attribute__((warn_unused_result));
+/* Replace the cluster time of a sealed entry. */
+void store_entry_set_time(void *data, uint64_t time_ms);
 
 /* Check an entry's version and structure completely: after STORE_OK apply can't fail. */
 enum store_status store_entry_check(const void *data, size_t len) __attribute__((warn_unused_result));

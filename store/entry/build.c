@@ -305,6 +305,11 @@ struct store_record *store_record_new(const struct store_request *request)
     return record;
 }
 
+void store_entry_set_time(void *data, uint64_t time_ms)
+{
+    entry_store64((uint8_t *)data + 8, time_ms);
+}
+
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len)
 {
@@ -321,7 +326,7 @@ enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, 
     batch->data[2] = (uint8_t)(level > 1 ? level : 0);
     batch->data[3] = (uint8_t)(level >> 8);
     entry_store32(batch->data + 4, batch->count);
-    entry_store64(batch->data + 8, time_ms);
+    store_entry_set_time(batch->data, time_ms);
     assert(store_entry_check(batch->data, bytes) == STORE_OK);
     *data = batch->data;
     *len = bytes;

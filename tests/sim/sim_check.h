@@ -55,7 +55,7 @@ void sim_check_installed(struct sim_check *check, unsigned node, const struct si
 /* Node `id` leads the term, or another node says so: it goes there with its clients' commands. At most one leader per
  * term. */
 void sim_check_leads(struct sim_check *check, uint64_t id, uint64_t term);
-/* A leader has written a time into an entry. Cluster time must not be ahead of all working clocks, and must not run
+/* A leader proposes an entry at this time. Cluster time must not be ahead of all working clocks, and must not run
  * faster than real time by more than the slew; unless the node has seen no entry with a time since it started
  * (`fresh`). */
 void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, bool fresh);

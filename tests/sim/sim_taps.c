@@ -1,8 +1,10 @@
 #include "tests/sim/sim_taps.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/executor/writes/batch.h"
 #include "consensus/replica/internal.h"
 #include "tests/sim/sim_clocks.h"
 
@@ -57,7 +59,8 @@ enum replica_status tap_propose(struct replica *replica, void *data, size_t len,
 {
     struct sim_tapped *tapped = tapped_new(replica);
     struct sim_node *node = tapped->node;
-    const uint64_t time_ms = store_entry_time_ms(data, len);
+    const struct exec_batch *batch = proposal->data; /* NULL: a part of the effects of scripts */
+    const uint64_t time_ms = store_entry_time_ms(data, len), clock_ms = replica->clock.base_time_us / 1000;
 
     tapped->own_proposal = proposal;
     tapped->proposal = (struct proposal){.data = tapped, .unknown = unknown_cb};
@@ -66,7 +69,12 @@ enum replica_status tap_propose(struct replica *replica, void *data, size_t len,
         tapped_free(tapped);
         return status;
     }
-    sim_check_stamp(node->check, node->position, time_ms, !node->saw_time);
+    const bool has_effects = batch == NULL || batch->effects != NULL; /* these have the time at which they began */
+    if (has_effects ? time_ms > clock_ms : time_ms != clock_ms) {
+        sim_world_violation(node->check->world, "cluster time", "node %u proposes at %" PRIu64 " an entry of %" PRIu64,
+                            node->position + 1, clock_ms, time_ms);
+    }
+    sim_check_stamp(node->check, node->position, clock_ms, !node->saw_time);
     node->saw_time = true;
     return status;
 }

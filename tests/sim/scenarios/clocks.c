@@ -1,3 +1,4 @@
+#include "consensus/replica/internal.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_settings.h"
 
@@ -149,6 +150,38 @@ static void time_one_behind(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
+static bool refuses_entries(struct sim_cluster *cluster, void *replica)
+{
+    (void)cluster;
+    return replica_transfer_is_ready(replica) || replica_core_transferee(replica) != 0;
+}
+
+/* A write waits at the leader, which hands over to a node that stands still. If its entry had the time at which the
+ * wait began, a lifetime would be shorter by the wait, and the followers would set their cluster time back. */
+static void time_waited(struct sim_cluster *cluster)
+{
+    sim_workload_stop(&cluster->workload);
+    sim_cluster_expect(cluster, has_no_lifetimes, NULL, 2 * SIM_TTL_MAX_MS * MS, "liveness",
+                       "keys with a lifetime expire, so that no tick waits before the write");
+    (void)write_now(cluster);
+    sim_cluster_run(cluster, cluster->election_timeout_us);
+    struct sim_node *leader = &cluster->nodes[step_leader(cluster)], *target = &cluster->nodes[step_follower(cluster)];
+    const uint64_t term = replica_term(leader->replica);
+
+    sim_node_pause(target, 4 * cluster->election_timeout_us);
+    sim_node_transfer(leader, target->id);
+    sim_cluster_expect(cluster, refuses_entries, leader->replica, 2 * cluster->election_timeout_us, "liveness",
+                       "the leader is ready to hand over");
+    const uint64_t asked_us = cluster->world->now_us;
+    const struct moment written = write_now(cluster);
+    const uint64_t waited_ms = (written.now_us - asked_us) / 1000;
+    step_require(cluster, replica_term(leader->replica) == term && waited_ms * 1000 > cluster->election_timeout_us / 2,
+                 "the write waits until the leader gives up the transfer");
+    step_require(cluster, replica_cluster_time(leader->replica) - written.time_ms < waited_ms / 2,
+                 "an entry has the time at which it was proposed");
+    sim_workload_start(&cluster->workload);
+}
+
 static void time_stall(struct sim_cluster *cluster)
 {
     for (unsigned round = 0; round < 5 && !cluster->world->violated; round++) {
@@ -265,6 +298,8 @@ const struct sim_scenario sim_scenarios_clocks[] = {
      time_one_behind},
     {"clock-seems-late", "a leader's paused clock makes its last entry seem late: time doesn't jump", 3, 0,
      time_seems_late},
+    {"clock-waited", "a write waits for a transfer that fails: its entry has the time after the wait", 3, 0,
+     time_waited},
     {"clock-slow-leader", "the leader's clock is too slow; then the leader is isolated", 3, 0, slow_leader},
     {"clock-stopped", "the leader's clock stops; then the leader is isolated", 3, 0, stopped_leader},
     {"clock-fast-voter", "a voter's clock is too fast; then the leader is isolated", 3, 0, fast_voter},

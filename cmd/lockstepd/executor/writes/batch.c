@@ -82,6 +82,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level)
 {
     if (batch->data != NULL) {
+        store_entry_set_time(batch->data, time_ms);
         return true;
     }
     batch->count = store_batch_count(&batch->commands);

@@ -59,7 +59,8 @@ void batch_free(struct exec_batch *batch);
 /* Add a write with its command. STORE_FULL: the entry takes no more. After an error the request is untouched. */
 enum store_status batch_add(struct exec_batch *batch, struct exec_request *request, const struct store_request *input)
     __attribute__((warn_unused_result));
-/* Finish the entry, unless that has been done. False: out of memory. */
+/* Finish the entry. One that is finished only gets the new time: followers set their cluster time by a new entry, so it
+ * must not bear that of an attempt that the replica refused. False: out of memory. */
 bool batch_seal(struct exec_batch *batch, uint64_t time_ms, unsigned feature_level);
 /* A command may have waited for so long that the reply of its first run may be gone, and it could run a second time.
  * Have such commands ask for the reply of the first run instead. If there is none, they reply -UNKNOWN. The batch has
