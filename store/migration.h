@@ -12,7 +12,7 @@ struct store_migration;
 
 struct store_migration_progress {
     bool is_broken;         /* the content was replaced or flushed, or memory is exhausted: abort the move */
-    bool has_walked;        /* every key was encoded at least once */
+    bool has_walked;        /* every key was encoded at least once, and only the backlog is left */
     uint64_t backlog_bytes; /* an estimate of the changes that are still to be encoded; 0 only if there are none */
     uint64_t keys, bytes;   /* encoded so far */
 };

@@ -31,6 +31,8 @@
 /* The walk leaves every other step to a longer backlog, and all steps to more large values that it has met. */
 #define BACKLOG_BYTES_SHORT ((uint64_t)1024 * 1024)
 #define UNWALKED_MAX 64u
+/* Fewer changes of a large value are left to the backlog. */
+#define PASS_BYTES_MIN ((uint64_t)128 * 1024)
 /* The target enlarges its table for so many keys or more. */
 #define RESERVE_KEYS_MIN 1024u
 #define POSITION_END (TABLE_CURSOR_END * (DATABASE_RECEIPTS + 1)) /* a shard has no cells */
@@ -141,16 +143,20 @@ static struct tracked *track(struct store_migration *m, unsigned database, struc
     return tracked;
 }
 
+/* An estimate of what the target lacks of `key`, which may be NULL. */
+static uint64_t bytes_left(const struct tracked *tracked, const struct key *key)
+{
+    return key == NULL              ? 0
+           : tracked->delta != NULL ? delta_left(tracked->delta, key)
+           : tracked->pages.len > 0 ? pages_left(&tracked->pages, key_value(key).iov_len)
+                                    : key_value_bytes(key);
+}
+
 /* Something is to be sent of `key`; NULL: its removal. What the walk has met is no change, and hardly counts. */
 static void enqueue(struct store_migration *m, struct tracked *tracked, const struct key *key)
 {
-    uint64_t bytes = 0;
+    const uint64_t bytes = tracked->unwalked_bytes == 0 ? bytes_left(tracked, key) : 0;
 
-    if (key != NULL && tracked->unwalked_bytes == 0) {
-        bytes = tracked->delta != NULL   ? delta_left(tracked->delta, key)
-                : tracked->pages.len > 0 ? pages_left(&tracked->pages, key_value(key).iov_len)
-                                         : key_value_bytes(key);
-    }
     backlog_push(&m->backlog, tracked, BATCH_RECORD_BYTES + tracked->name.iov_len + bytes);
 }
 
@@ -225,6 +231,16 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
     return is_equal;
 }
 
+/* The walk has sent a large value once, and `left` bytes have changed meanwhile. As a backlog they would go in a burst.
+ * So the walk makes another pass, as long as each is at most half of the last. */
+static void end_pass(struct store_migration *m, struct tracked *tracked, uint64_t left)
+{
+    const bool repeats = left >= PASS_BYTES_MIN && left <= tracked->pass_bytes / 2;
+
+    tracked->pass_bytes = tracked->unwalked_bytes = repeats ? left : 0;
+    m->n_unwalked -= !repeats;
+}
+
 static void backlog_step(struct store_migration *m)
 {
     struct tracked *tracked = backlog_pop(&m->backlog);
@@ -236,10 +252,10 @@ static void backlog_step(struct store_migration *m)
     const bool is_equal = add_of_key(m, tracked, key);
 
     m->work -= 2 * KEY_WORK;
-    if (tracked->unwalked_bytes > 0) {
-        const bool is_walked = is_equal || m->bytes - before >= tracked->unwalked_bytes;
-        tracked->unwalked_bytes -= is_walked ? tracked->unwalked_bytes : m->bytes - before;
-        m->n_unwalked -= is_walked;
+    if (!is_equal && tracked->unwalked_bytes > m->bytes - before) {
+        tracked->unwalked_bytes -= m->bytes - before;
+    } else if (tracked->unwalked_bytes > 0) {
+        end_pass(m, tracked, is_equal ? 0 : bytes_left(tracked, key));
     }
     if (!is_equal) {
         enqueue(m, tracked, key);
@@ -300,7 +316,7 @@ static bool walk_cb(void *ctx, struct key *key)
     }
     struct tracked *tracked = track(m, database, key_name(key), keyspace_hash(m->store, key_name(key)));
     if (tracked != NULL) {
-        tracked->unwalked_bytes = key_value_bytes(key);
+        tracked->pass_bytes = tracked->unwalked_bytes = key_value_bytes(key);
         m->n_unwalked++;
         enqueue(m, tracked, key);
     }

@@ -194,6 +194,42 @@ START_TEST(a_busy_large_value_is_sent_once)
 }
 END_TEST
 
+/* Sends a string or a hash of 16 MB, and overwrites `bytes` of it before each step. Gives the backlog after the walk.
+ */
+static uint64_t walk_while_overwriting(bool is_string, unsigned bytes)
+{
+    struct store_migration_progress progress = {0};
+    const char *format = is_string ? "setrange a %u #%u" : "hset a %u #%u";
+    const unsigned n = 16000000 / bytes;
+
+    for (unsigned i = 0; i < n; i++) {
+        say(&source, format, i * bytes, bytes);
+    }
+    moving_begin(&m, SLOT_A);
+    for (unsigned step = 0; !progress.has_walked; step++) {
+        ck_assert_uint_lt(progress.backlog_bytes, 100);
+        say(&source, format, step * 7 % n * bytes, bytes - 1);
+        (void)moving_step(&m);
+        store_migration_progress(m.migration, &progress);
+    }
+    return progress.backlog_bytes;
+}
+
+START_TEST(what_changes_while_a_large_value_is_sent_is_part_of_the_walk)
+{
+    ck_assert_uint_lt(walk_while_overwriting(_i == 0, 4096), 2 * BATCH_BYTES + 100);
+    moving_complete(&m);
+}
+END_TEST
+
+START_TEST(writers_that_outrun_the_walk_leave_a_backlog)
+{
+    ck_assert_uint_gt(walk_while_overwriting(_i == 0, 65536), 4000000);
+    ck_assert_uint_lt(m.bytes, 2 * 16000000);
+    moving_complete(&m);
+}
+END_TEST
+
 /* --- What goes wrong ---------------------------------------------------------------------------------------------- */
 
 START_TEST(a_lost_change_is_noticed)
@@ -418,6 +454,8 @@ int main(void)
     tcase_add_test(tests, a_ledger_is_protected_only_where_it_is_owned);
     tcase_add_test(tests, many_keys_move_and_their_leftovers_go);
     tcase_add_loop_test(tests, a_busy_large_value_is_sent_once, 0, sizeof large / sizeof large[0]);
+    tcase_add_loop_test(tests, what_changes_while_a_large_value_is_sent_is_part_of_the_walk, 0, 2);
+    tcase_add_loop_test(tests, writers_that_outrun_the_walk_leave_a_backlog, 0, 2);
     tcase_add_loop_test(tests, a_lost_change_is_noticed, 0, 6);
     tcase_add_loop_test(tests, a_flush_or_a_snapshot_breaks_the_migration, 0, 3);
     tcase_add_test(tests, a_long_string_may_be_flushed_and_come_back_short);
