@@ -1,4 +1,6 @@
 /* Scenarios of what must go on while a shard is busy, slow or away. The election timeout is 300 ms. */
+#include <stdio.h>
+
 #include "tests/sim/transactions/traps.h"
 
 #define SHA_OF_RETURN_1 "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
@@ -74,6 +76,65 @@ static void cross_guarded_read_moves(struct sim_cluster *first)
     cross_step_finish(&across, "0");
 }
 
+#define BUSY_CLIENTS 6u
+#define BUSY_SCRIPTS 40u
+
+/* Scripts with declared and undeclared keys, at the coordinator and at other nodes. Each client counts in its own key.
+ */
+static void start_backlog(struct sharded *s, struct pipeline *p, unsigned i)
+{
+    char line[128];
+
+    pipeline_connect(p, i < 2 ? shard_step_leader(s, SHARD_A) : shard_step_follower(s, i < 4 ? SHARD_A : SHARD_C),
+                     false);
+    (void)snprintf(line, sizeof line, "EVAL return`redis.call('incr','{b}%u') %s", i, i % 2 ? "1 {a}k" : "2 {a}k {b}k");
+    while (p->n_sent < BUSY_SCRIPTS) {
+        cross_step_send(p, line);
+    }
+}
+
+static void expect_soon(struct sharded *s, struct node *process, const char *lines, const char *reply)
+{
+    struct pipeline p;
+
+    cross_step_start(&p, process, lines);
+    shard_step_run(s, 300 * MS);
+    shard_step_require(s, p.n_replies == p.n_sent, "a write in the first shard does not wait for the backlog");
+    cross_step_finish(&p, reply);
+}
+
+static void cross_coordinator_overloaded(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline busy[BUSY_CLIENTS];
+    unsigned n_replies = 0;
+
+    s->network.delay_us = 10 * MS;
+    for (unsigned i = 0; i < BUSY_CLIENTS; i++) {
+        start_backlog(s, &busy[i], i);
+    }
+    shard_step_run(s, 100 * MS);
+    expect_soon(s, shard_step_leader(s, SHARD_A), "INCR {A}n", "1");
+    expect_soon(s, shard_step_follower(s, SHARD_A), "INCR {A}n", "2");
+    cross_step_begin_move(s, "{A}", SHARD_C);
+    cross_step_await_move(s, "{A}", SHARD_C);
+    cross_step_begin_move(s, "{A}", SHARD_A);
+    cross_step_await_move(s, "{A}", SHARD_A);
+    for (unsigned i = 0; i < BUSY_CLIENTS; i++) {
+        shard_step_require(s, busy[i].n_replies > 0, "connections take turns");
+        n_replies += busy[i].n_replies;
+    }
+    shard_step_require(s, n_replies < BUSY_CLIENTS * BUSY_SCRIPTS, "the moves end before the backlog");
+    for (unsigned i = 0; i < BUSY_CLIENTS; i++) {
+        pipeline_finish(&busy[i]);
+        for (unsigned k = 0; k < BUSY_SCRIPTS; k++) {
+            char count[16];
+            (void)snprintf(count, sizeof count, "%u", k + 1);
+            pipeline_require(&busy[i], k, count);
+        }
+    }
+}
+
 const struct sim_scenario sim_scenarios_cross_availability[] = {
     {"cross-script-cache", "SCRIPT LOAD and FLUSH meet a participant's trial", 1, 2, cross_script_cache},
     {"cross-participant-slow", "each commit of a participant takes longer than the election timeout", 1, 2,
@@ -81,5 +142,7 @@ const struct sim_scenario sim_scenarios_cross_availability[] = {
     {"cross-read-uncoordinated", "a read over two shards meets a write while the first shard is away", 1, 2,
      cross_read_without_coordinator},
     {"cross-guarded-read-moves", "a read with CHECK waits for a slot that then leaves", 1, 2, cross_guarded_read_moves},
+    {"cross-coordinator-overloaded", "writes and moves of the first shard meet a backlog of many seconds", 3, 6,
+     cross_coordinator_overloaded},
     {0},
 };

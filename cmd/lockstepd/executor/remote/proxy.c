@@ -25,6 +25,7 @@ struct proxy {
     uint64_t remote_id;
     struct reply_queue *out;
     bool stopped;         /* its own node said STOP */
+    bool is_outdated;     /* a request has ended with EXEC_OTHER_PREFIXES */
     struct list holding;  /* in proxies.holding: the proxy outlives its requests */
     uint64_t busy_due_us; /* of the next WIRE_BUSY; 0: no request has waited for a shard */
     /* The reply that is being given. */
@@ -41,6 +42,7 @@ struct proxy_request {
     uint64_t came_us;            /* ... which came then */
     uint64_t number;             /* that the other node gave the request */
     struct store_tag tag;        /* for request.tag */
+    bool has_agreed;             /* this node has had the prefixes and slots of `route` */
 };
 
 /* --- Sessions ----------------------------------------------------------------------------------------------------- */
@@ -288,6 +290,7 @@ static void end_cb(struct exec_request *request)
     struct proxy *p = (struct proxy *)request->session;
     struct executor *ex = p->session.executor;
 
+    p->is_outdated = p->is_outdated || request->outcome == EXEC_OTHER_PREFIXES;
     if (p->item != SIZE_MAX) {
         reply_end(ex, p, (struct proxy_request *)request);
     }
@@ -338,10 +341,25 @@ static enum exec_outcome judge_user(const struct executor *ex, const struct prox
     return rules == EXECUTOR_RULES_NEWER && can_retry && !PLANT(PLANT_STALE_USER) ? EXEC_STALE_USER : EXEC_UNDECIDED;
 }
 
+/* A request in the coordinator's backlog would lose its position with each move of any slot, if it went back to its
+ * node. So this node judges its keys alone, until a request of the session does go back. */
+static enum exec_outcome judge_ownership(struct executor *ex, struct proxy_request *q, const struct store_request *in)
+{
+    struct proxy *p = (struct proxy *)q->request.session;
+    const bool judges_alone = q->has_agreed && p->busy_due_us != 0 && !p->is_outdated && ex->ownership.is_sharded &&
+                              ownership_allow_read(ex, in);
+    const enum exec_outcome outcome =
+        ownership_judge_forwarded(ex, &q->request, in, judges_alone ? ex->ownership.digest : q->route.prefixes);
+
+    q->has_agreed = q->has_agreed || outcome == EXEC_UNDECIDED;
+    p->is_outdated = p->is_outdated || outcome == EXEC_OTHER_PREFIXES;
+    return outcome;
+}
+
 enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request, const struct store_request *in,
                               const struct exec_route *route)
 {
-    const struct proxy_request *q = (const struct proxy_request *)request;
+    struct proxy_request *q = (struct proxy_request *)request;
     const struct reply_queue *out = ((const struct proxy *)request->session)->out;
 
     if (route->node != ex->config.id || route->term != q->route.term) {
@@ -364,9 +382,8 @@ enum exec_outcome proxy_judge(struct executor *ex, struct exec_request *request,
     if (route_awaits_log(ex)) {
         return EXEC_NOT_READY;
     }
-    const enum exec_outcome outcome = ex->ownership.judges || q->route.prefixes != 0
-                                          ? ownership_judge_forwarded(ex, request, in, q->route.prefixes)
-                                          : EXEC_UNDECIDED;
+    const enum exec_outcome outcome =
+        ex->ownership.judges || q->route.prefixes != 0 ? judge_ownership(ex, q, in) : EXEC_UNDECIDED;
     return outcome == EXEC_UNDECIDED ? judge_user(ex, q, in) : outcome;
 }
 
@@ -412,6 +429,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     q->request.reads_reply = wire->recorded;
     q->request.reach = (uint8_t)wire->reach;
     q->route = *frame->route;
+    q->has_agreed = false;
     q->came_us = frame->now_us;
     q->number = wire->number;
     ex->stats.forwarded_in++;

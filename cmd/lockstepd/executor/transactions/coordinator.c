@@ -67,6 +67,18 @@ void coordinator_batch_ends(struct executor *ex)
     }
 }
 
+bool coordinator_ends_round(struct executor *ex)
+{
+    struct coordinator *c = &ex->transactions->coordinator;
+    const bool has_backlog = !list_empty(&ex->writes.queue);
+
+    if (c->full_us == 0 || (has_backlog && exec_now_us(ex) < c->full_us)) {
+        return false;
+    }
+    c->full_us = 0;
+    return has_backlog;
+}
+
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
 /* The trial can't go on because of one of its requests. While several have run it is unknown which, so the batch is
@@ -128,7 +140,7 @@ static bool share_batch(struct executor *ex)
     if (c->batch == NULL && find_horizon(ex, &c->id)) {
         c->batch = ex->scripts.batch;
         c->batch->is_shared = true;
-        c->full_us = exec_now_us(ex) + txn_timeout_us(ex) / COORDINATOR_TIMEOUT_PART;
+        c->full_us = c->full_us != 0 ? c->full_us : exec_now_us(ex) + txn_timeout_us(ex) / COORDINATOR_TIMEOUT_PART;
         c->alive_us = exec_now_us(ex) + txn_timeout_us(ex) / TXN_REPEATS;
     }
     return c->batch != NULL;

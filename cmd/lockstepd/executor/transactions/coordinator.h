@@ -12,8 +12,9 @@
 
 /* A batch takes no further request after so many round trips. */
 #define COORDINATOR_ROUND_TRIPS_MAX 64u
-/* ... or after this part of an election timeout. Each step of a move waits for one trial, and all of them must fit into
- * the two election timeouts for which slots stay frozen. */
+/* ... or after this part of an election timeout. So long is a *round* of batches, after which other writes pass the
+ * backlog. Each step of a move waits for one round, and all of them must fit into the two election timeouts for which
+ * slots stay frozen. */
 #define COORDINATOR_TIMEOUT_PART 8u
 
 /* What the coordinator knows of one participant of the batch. */
@@ -34,7 +35,7 @@ struct coordinator {
     uint64_t participants, awaited, voted;
     uint64_t failed;
     unsigned round_trips, requests;
-    uint64_t full_us;  /* from then on it takes no further request */
+    uint64_t full_us;  /* the end of the round; 0: none has begun */
     uint64_t alive_us; /* when the participants are told next that the batch still runs */
     struct coordinator_part parts[STORE_SHARDS_MAX];
 };
@@ -55,6 +56,8 @@ void coordinator_receive(struct executor *ex, unsigned shard, uint64_t node, con
 void coordinator_link_lost(struct executor *ex, unsigned shard, uint64_t node);
 void coordinator_turn(struct executor *ex);
 void coordinator_batch_ends(struct executor *ex);
+/* Between two batches. True, once: the round is over, and a backlog is left. */
+bool coordinator_ends_round(struct executor *ex);
 /* Ask the leader of a silent shard to report when it is ready. */
 void coordinator_probe(struct executor *ex, unsigned shard);
 

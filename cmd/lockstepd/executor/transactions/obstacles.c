@@ -52,13 +52,12 @@ struct verdict {
     enum exec_outcome outcome;
 };
 
-static void judge_key_cb(void *ctx, struct iovec key, unsigned use)
+static void judge_slot_cb(void *ctx, unsigned slot)
 {
     struct verdict *v = ctx;
 
-    (void)use;
     if (v->outcome == EXEC_UNDECIDED) {
-        v->outcome = judge_slot(v->executor, store_key_slot(v->executor->config.store, key));
+        v->outcome = judge_slot(v->executor, slot);
     }
 }
 
@@ -78,15 +77,7 @@ enum exec_outcome obstacles_judge(const struct executor *ex, const struct exec_r
     if (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED) {
         return EXEC_SEVERAL_SLOTS;
     }
-    for (unsigned i = 0; i < in->n_watches; i++) {
-        judge_key_cb(&v, in->watches[i].key, 0);
-    }
-    for (unsigned i = 0; i < store_request_count(in); i++) {
-        const struct store_request one = store_request_at(in, i);
-        if (one.command != NULL) {
-            (void)store_command_keys(one.command, one.argv, one.argc, judge_key_cb, &v);
-        }
-    }
+    store_request_each_slot(ex->config.store, in, judge_slot_cb, &v);
     return v.outcome;
 }
 

@@ -77,8 +77,31 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
     }
 }
 
-/* Build the sealed batch anew, of the requests that stay. */
-static void sift(struct exec_batch *batch, const struct store_failure *failure)
+/* Commands of nodes can't be parked. */
+static bool may_requeue(const struct exec_request *write, const struct store_request *in)
+{
+    return write->reach != EXEC_REACH_SLOT && batch_needs_trial(write, in) && !write->session->is_internal &&
+           !write->only_here;
+}
+
+/* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
+static void requeue(struct exec_request *write, const struct store_request *in, struct list *firsts)
+{
+    if (!would_overtake(write)) {
+        list_push(firsts, &write->link);
+    }
+    if (write->session->is_proxy) {
+        (void)proxy_await_shard(write, exec_now_us(write->session->executor));
+    }
+    write->patience_us = write->awaited != 0 ? write->patience_us : 0;
+    write->clears = 0;
+    (void)exec_keep_record(write, in);
+    queue_report(write, EXEC_BEHIND);
+}
+
+/* Build the sealed batch anew, of the requests that stay. With `firsts`, those that may cross shards leave, and the
+ * list gets the first one of each session. */
+static void sift(struct exec_batch *batch, const struct store_failure *failure, struct list *firsts)
 {
     struct store_entry_reader reader;
     struct exec_request *request;
@@ -98,6 +121,8 @@ static void sift(struct exec_batch *batch, const struct store_failure *failure)
             list_push(&batch->requests, &request->link);
         } else if (reader.no_memory || !store_entry_next(&reader)) {
             queue_refuse(request, ERROR_NO_MEMORY);
+        } else if (firsts != NULL && (may_requeue(request, &reader.request) || would_overtake(request))) {
+            requeue(request, &reader.request, firsts);
         } else {
             const bool is_blamed = failure != NULL && (i++ == failure->request || PLANT(PLANT_REFUSAL_SPREADS));
             sift_write(batch, request, &reader.request, is_blamed ? failure : NULL);
@@ -107,14 +132,11 @@ static void sift(struct exec_batch *batch, const struct store_failure *failure)
     free(data);
 }
 
-void rerun_prepare(struct executor *ex, const struct store_failure *failure)
+static void sift_all(struct executor *ex, const struct store_failure *failure, struct list *firsts)
 {
     struct writes *w = &ex->writes;
 
     assert(w->open == NULL);
-    assert(!list_empty(&w->queue));
-    LIST_OWNER(w->queue.next, struct exec_batch, link)->run_max =
-        failure->kind == STORE_FAILURE_LATER ? failure->request : 0;
     for (struct list *l = w->queue.next, *next; l != &w->queue; l = next, failure = NULL) {
         struct exec_batch *batch = LIST_OWNER(l, struct exec_batch, link);
         next = l->next;
@@ -127,10 +149,32 @@ void rerun_prepare(struct executor *ex, const struct store_failure *failure)
             batch_fail(batch, ERROR_NO_MEMORY);
             continue;
         }
-        sift(batch, failure);
+        sift(batch, failure, firsts);
         w->queue_bytes += batch->bytes;
         if (list_empty(&batch->requests)) {
             writes_withdraw(ex, batch);
         }
+    }
+}
+
+void rerun_prepare(struct executor *ex, const struct store_failure *failure)
+{
+    assert(!list_empty(&ex->writes.queue));
+    LIST_OWNER(ex->writes.queue.next, struct exec_batch, link)->run_max =
+        failure->kind == STORE_FAILURE_LATER ? failure->request : 0;
+    sift_all(ex, failure, NULL);
+}
+
+void rerun_requeue(struct executor *ex)
+{
+    struct exec_request *first;
+    struct list firsts;
+
+    assert(ex->scripts.batch == NULL);
+    list_init(&firsts);
+    sift_all(ex, NULL, &firsts);
+    while ((first = exec_first(&firsts)) != NULL) {
+        list_remove(&first->link);
+        queue_make_due(first->session);
     }
 }

@@ -247,6 +247,17 @@ static void queue_put_back(struct writes *w, struct exec_batch *batch)
     w->queue_bytes += batch->bytes;
 }
 
+/* Between two batches. */
+static void requeue_if_lagging(struct executor *ex)
+{
+    if (transactions_are_on(ex) && coordinator_ends_round(ex)) {
+        if (ex->writes.open != NULL) {
+            close_open(&ex->writes);
+        }
+        rerun_requeue(ex);
+    }
+}
+
 static void rerun_if_failed(struct executor *ex)
 {
     struct store_failure failure;
@@ -256,6 +267,9 @@ static void rerun_if_failed(struct executor *ex)
             close_open(&ex->writes);
         }
         rerun_prepare(ex, &failure);
+        if (failure.kind != STORE_FAILURE_LATER) { /* a batch that was cut must run as it is */
+            requeue_if_lagging(ex);
+        }
         executor_turn_again(ex);
     }
 }
@@ -356,6 +370,7 @@ void writes_propose(struct executor *ex)
             rerun_if_failed(ex);
             break;
         }
+        requeue_if_lagging(ex);
     }
     if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && may_close(ex)) {
         executor_turn_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
