@@ -6,6 +6,7 @@
 #include "net/conn.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "net/shared.h"
 
@@ -215,6 +216,26 @@ struct resp_buffer *conn_output(struct conn *conn)
 void conn_write(struct conn *conn, const void *data, size_t len)
 {
     resp_buffer_append(conn_output(conn), data, len);
+}
+
+void conn_write_bulk(struct conn *conn, struct iovec string)
+{
+    char head[RESP_HEAD_MAX];
+    struct iovec pieces[] = {
+        {head, (size_t)snprintf(head, sizeof head, "$%zu\r\n", string.iov_len)}, string, {"\r\n", 2}};
+    const size_t len = pieces[0].iov_len + string.iov_len + 2;
+    size_t sent = 0;
+    if (conn->carrier == NULL && conn->state == CONN_OPEN && !conn->held && outgoing_len(&conn->output) == 0 &&
+        !conn->output.bytes.failed && len <= conn->server->config.output_bytes_max && reclaim(conn)) {
+        sent = transport_try_send(&conn->transport, pieces, 3, len);
+        conn->server->stats.bytes_out += sent;
+    }
+    struct resp_buffer *output = conn_output(conn);
+    for (unsigned i = 0; i < 3; i++) {
+        const size_t skipped = sent < pieces[i].iov_len ? sent : pieces[i].iov_len;
+        resp_buffer_append(output, (const char *)pieces[i].iov_base + skipped, pieces[i].iov_len - skipped);
+        sent -= skipped;
+    }
 }
 
 void conn_write_shared(struct conn *conn, struct shared *shared)

@@ -108,6 +108,8 @@ void conn_write(struct conn *conn, const void *data, size_t len);
 /* The same without a copy: takes a reference until the bytes are sent. They count once in server_stats.memory, and for
  * each connection against output_bytes_max. */
 void conn_write_shared(struct conn *conn, struct shared *shared);
+/* Send a long bulk string, which is borrowed until return. Only what the socket can't take at once is copied. */
+void conn_write_bulk(struct conn *conn, struct iovec string);
 /* The memory of the connection may have changed: bring the sum of all up to date. May call `crowded`. */
 void conn_count(struct conn *conn);
 /* The output buffer, for writing a reply in place. Ask for it anew for each reply: this call also checks the limits,

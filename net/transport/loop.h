@@ -54,6 +54,8 @@ void transport_choose_plain(struct transport *transport);
 void transport_read(struct transport *transport);
 /* write.c: send what is left, as far as the socket and this turn allow. */
 void transport_write(struct transport *transport);
+/* See transport_try_send. */
+size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len);
 /* Send what TLS has to send, as far as the socket takes it now. Returns 0, EAGAIN or another errno. */
 int transport_write_sealed(struct transport *transport);
 /* Let transports send that had to wait for the next turn. */

@@ -208,6 +208,16 @@ void transport_send(struct transport *transport)
         transport_await_sent(transport); /* the owner's loop makes no reports that are not urgent */
 }
 
+size_t transport_try_send(struct transport *transport, struct iovec *pieces, unsigned n, size_t len)
+{
+    assert(transport_unsent(transport) == 0);
+    const size_t sent =
+        is_threaded(transport) || transport->is_leaving ? 0 : transport_write_now(transport, pieces, n, len);
+    if (sent > 0)
+        traffic_count(transport, sent);
+    return sent;
+}
+
 void transport_await_sent(struct transport *transport)
 {
     if (transport_unsent(transport) > 0)

@@ -137,6 +137,9 @@ void transport_fini(struct transport *transport);
 /* The socket is borrowed until TRANSPORT_LEFT. */
 void transport_open(struct transport *transport, int fd);
 void transport_give_credit(struct transport *transport, uint32_t bytes);
+/* While nothing is lent: send from the caller's memory, if that is possible at once. Returns how many of the `len`
+ * bytes were sent. The next transport_send meets any error. */
+size_t transport_try_send(struct transport *transport, struct iovec *pieces, unsigned n, size_t len);
 /* Send `lent`, which is not empty. */
 void transport_send(struct transport *transport);
 /* If transport_unsent is above 0 after this call, TRANSPORT_SENT comes as soon as it is 0. */

@@ -126,6 +126,15 @@ void transport_write(struct transport *transport)
         transport_fail(transport, error);
 }
 
+size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len)
+{
+    if (transport->tls != NULL || transport->state == TRANSPORT_BROKEN || len > WRITE_BYTES_MAX ||
+        !has_turn(transport->loop))
+        return 0;
+    (void)transmit(transport, pieces, n, &len);
+    return len;
+}
+
 void transport_loop_write(struct transport_loop *loop)
 {
     while (!list_empty(&loop->waiting) && has_turn(loop)) {

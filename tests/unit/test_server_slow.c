@@ -247,6 +247,30 @@ START_TEST(shared_and_own_bytes_keep_their_order_for_a_slow_client)
 }
 END_TEST
 
+/* The socket takes the first strings whole, then one in part, and then none. */
+START_TEST(borrowed_strings_arrive_whole_though_their_memory_changes)
+{
+    static char string[300001];
+    struct resp_buffer expected = {0};
+    struct server_stats stats;
+    size_t at = 0;
+    start();
+    const int fd = client_new();
+    RUN_UNTIL(n_sessions == 1);
+    for (int i = 0; i < 60; i++) {
+        memset(string, 'A' + i, sizeof string);
+        conn_write_bulk(sessions[0].conn, (struct iovec){string, sizeof string});
+        resp_write_bulk(&expected, string, sizeof string);
+    }
+    ck_assert_uint_gt(conn_output_bytes(sessions[0].conn), 0);
+    while (at < expected.len)
+        receive_some(fd, &expected, &at);
+    server_stats(f.server, &stats);
+    ck_assert_uint_eq(stats.bytes_out, expected.len);
+    resp_buffer_fini(&expected);
+}
+END_TEST
+
 /* No client reads. `_i` 1: the limit for all is reached, and 2: that for each. */
 START_TEST(shared_bytes_count_once_for_all_and_in_full_for_each)
 {
@@ -281,6 +305,7 @@ END_TEST
 static void add(TCase *tcase, bool threaded)
 {
     tcase_add_test(tcase, shared_and_own_bytes_keep_their_order_for_a_slow_client);
+    tcase_add_test(tcase, borrowed_strings_arrive_whole_though_their_memory_changes);
     tcase_add_loop_test(tcase, shared_bytes_count_once_for_all_and_in_full_for_each, 0, 3);
     tcase_add_test(tcase, close_while_output_is_being_written);
     tcase_add_test(tcase, close_after_write_waits_for_a_slow_client);

@@ -1,10 +1,14 @@
 #include "cmd/lockstepd/executor/render.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "store/arg.h"
+
+/* From this size on, a copy costs more than a system call. */
+#define LONG_STRING_BYTES ((size_t)32 * 1024)
 
 static struct render *render_of(struct store_reply *r)
 {
@@ -38,7 +42,13 @@ static void render_boolean(struct store_reply *r, bool value)
 
 static void render_bulk(struct store_reply *r, const void *data, size_t len)
 {
-    resp_write_bulk(render_of(r)->out, data, len);
+    struct render *render = render_of(r);
+    if (len >= LONG_STRING_BYTES && render->long_string != NULL) {
+        *render->long_string = (struct iovec){(void *)(uintptr_t)data, len};
+        render->moved += len + (size_t)snprintf(NULL, 0, "$%zu\r\n\r\n", len);
+        return;
+    }
+    resp_write_bulk(render->out, data, len);
 }
 
 static void render_null(struct store_reply *r)

@@ -12,10 +12,12 @@ struct render {
     struct resp_buffer *out;     /* borrowed */
     int proto;                   /* 2 or 3 */
     struct error_counts *errors; /* optional: errors are counted there. NULL after render_init */
+    /* Optional, if the reply is one string that outlives the call: a long one is noted there, and not rendered. */
+    struct iovec *long_string;
     /* private */
     unsigned n_open;
     size_t open[STORE_OPEN_MAX]; /* where the elements of open aggregates begin in `out` */
-    size_t moved;                /* by render_move */
+    size_t moved;                /* by render_move, or to `long_string` */
     size_t bulk_left;            /* bytes that the string in pieces still lacks */
 };
 extern const struct store_reply_ops render_ops;
@@ -28,6 +30,7 @@ static inline void render_init(struct render *render, struct resp_buffer *out, i
     render->n_open = 0;
     render->moved = 0;
     render->errors = NULL;
+    render->long_string = NULL;
 }
 
 /* The reply goes on in another buffer, which begins with the bytes of the old one from `begin` on. No aggregate was

@@ -43,11 +43,16 @@ static bool read_at_once(struct session *s, const struct store_command *command,
     const size_t begin = out->len;
     render_init(&s->render, out, s->proto);
     s->render.errors = &s->owner->errors;
-    if (executor_read_local(s->at->executor, &s->at->exec, command, argv, argc, &s->render.reply)) {
-        return true;
+    struct iovec value = {0};
+    s->render.long_string = strcmp(command->name, "get") == 0 ? &value : NULL;
+    const bool is_read = executor_read_local(s->at->executor, &s->at->exec, command, argv, argc, &s->render.reply);
+    s->render.long_string = NULL;
+    if (!is_read) {
+        out->len = begin; /* it may have been given up half-way */
+    } else if (value.iov_len > 0) {
+        conn_write_bulk(s->conn, value);
     }
-    out->len = begin; /* it may have been given up half-way */
-    return false;
+    return is_read;
 }
 
 static void submit(struct session *s, const struct store_command *command, const struct iovec *argv, unsigned argc)

@@ -346,6 +346,11 @@ void conn_write(struct conn *conn, const void *data, size_t len)
     resp_buffer_append(conn_output(conn), data, len);
 }
 
+void conn_write_bulk(struct conn *conn, struct iovec string)
+{
+    resp_write_bulk(conn_output(conn), string.iov_base, string.iov_len);
+}
+
 void conn_write_shared(struct conn *conn, struct shared *shared)
 {
     conn_write(conn, shared->bytes.data, shared->bytes.len);
