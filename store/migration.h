@@ -40,6 +40,7 @@ struct store_leftovers {
     /* public: `lockstep.slots drop`, with names that are borrowed until the next entry; argc is 0 if none was found */
     unsigned argc;
     struct iovec argv[3 + STORE_LEFTOVERS_MAX];
+    uint64_t bytes; /* that these keys count in store_memory */
     /* private */
     unsigned database;
     uint64_t cursor;

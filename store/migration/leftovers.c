@@ -3,14 +3,16 @@
 #include <stdio.h>
 
 #include "store/arg.h"
+#include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/migration.h"
 #include "store/slots/table.h"
 
 #define HEAD_WORDS 3u
-/* Of one call: keys and segments that it looks at, and bytes of the names that it finds. */
+/* Of one call: keys and segments that it looks at, and bytes of the names and keys that it finds. */
 #define LOOKS_MAX 2048u
 #define NAME_BYTES_MAX ((size_t)32 * 1024)
+#define KEY_BYTES_MAX ((uint64_t)256 * 1024)
 /* Room for the keys that the walk visits after it was told to stop. Any further ones are found by the next walk. */
 #define SPARE_WORDS 8u
 
@@ -23,7 +25,7 @@ struct search {
 
 static bool goes_on(const struct search *search)
 {
-    return search->looks < LOOKS_MAX && search->bytes < NAME_BYTES_MAX &&
+    return search->looks < LOOKS_MAX && search->bytes < NAME_BYTES_MAX && search->found->bytes < KEY_BYTES_MAX &&
            search->found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX - SPARE_WORDS;
 }
 
@@ -36,6 +38,7 @@ static bool search_cb(void *ctx, struct key *key)
     search->looks++;
     if (slots_state_of(search->slots, name) == STORE_SLOT_AWAY && found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX) {
         found->argv[found->argc++] = name;
+        found->bytes += mutation_logical_bytes(key);
         search->bytes += name.iov_len;
     }
     return goes_on(search);
@@ -52,6 +55,7 @@ bool store_leftovers_next(const struct store *store, struct store_leftovers *fou
 
     assert(!store->applying);
     found->argc = 0;
+    found->bytes = 0;
     while (found->database < STORE_DATABASES && slots_hidden(store, found->database).keys == 0) {
         found->database++;
         found->cursor = 0;

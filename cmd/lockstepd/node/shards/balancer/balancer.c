@@ -21,6 +21,7 @@
 #define WORKING_MS 50u
 #define PAUSED_MS 500u
 #define WATCHING_MS 10000u /* with `shard-balance auto` */
+#define LONG_MOVE_BYTES ((uint64_t)1 << 20)
 /* Of the status for the console */
 #define FRESH_MS 1000u
 #define RECENT_MS 15000u
@@ -268,14 +269,33 @@ static void work(struct balancer *b)
     }
 }
 
+/* True if the last round found moves, and each had much left to send. */
+static bool moves_are_long(const struct balancer *b)
+{
+    bool has_long = false;
+
+    for (unsigned i = 0; i < b->n_parts * STORE_SHARDS_MAX; i++) {
+        const struct surveyed *s = survey_of(&b->parts[i / STORE_SHARDS_MAX].survey, i % STORE_SHARDS_MAX);
+        if (s == NULL || s->report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE ||
+            s->report.numbers[REPORT_MOVE_TARGET] == i % STORE_SHARDS_MAX) {
+            continue;
+        }
+        if (s->report.numbers[REPORT_MOVE_BYTES] < s->report.numbers[REPORT_MOVE_BYTES_SENT] + LONG_MOVE_BYTES) {
+            return false;
+        }
+        has_long = true;
+    }
+    return has_long;
+}
+
 static bool is_round_due(const struct balancer *b)
 {
+    if (!goal_is_active(&b->goal)) {
+        return is_watching(b);
+    }
     /* A round costs each leader about 1 ms, which its clients notice. The end of a long move comes as news. */
-    const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS;
-    const uint64_t rest_ms = waits ? PAUSED_MS : WORKING_MS;
-
-    return goal_is_active(&b->goal) ? b->has_news || now_ms(b) - b->parts[0].survey.begun_ms >= rest_ms
-                                    : is_watching(b);
+    const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS || moves_are_long(b);
+    return b->has_news || now_ms(b) - b->parts[0].survey.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
 }
 
 /* Does this node work as the balancer? */

@@ -5,16 +5,19 @@
 #define ROW_VALUE_MAX (((uint64_t)1 << 40) - 1)
 
 /* Unsigned LEB128. */
-static void put(struct resp_buffer *out, uint64_t number)
+static inline void put(struct resp_buffer *out, uint64_t number)
 {
-    uint8_t bytes[10];
+    uint8_t *bytes = (uint8_t *)resp_buffer_reserve(out, 10);
     size_t n = 0;
 
+    if (bytes == NULL) {
+        return;
+    }
     for (; number >= 0x80; number >>= 7) {
         bytes[n++] = (uint8_t)(number | 0x80);
     }
     bytes[n++] = (uint8_t)number;
-    resp_buffer_append(out, bytes, n);
+    out->len += n;
 }
 
 static uint8_t take_byte(struct report_reader *reader)

@@ -115,7 +115,8 @@ static void sum_load(const struct reporter *r, uint64_t load[KEY_SLOTS])
     memset(load, 0, KEY_SLOTS * sizeof *load);
     for (const struct heard *heard = r->heard; heard < r->heard + REPLICA_SERVERS_MAX; heard++) {
         struct report_reader reader = {.rest = {heard->rows.data, heard->rows.len}};
-        while (now_us(r) - heard->at_us < HEARD_US && report_read_row(&reader, &row)) {
+        const bool is_recent = now_us(r) - heard->at_us < HEARD_US;
+        while (is_recent && report_read_row(&reader, &row)) {
             load[row.slot] += row.load;
         }
     }

@@ -21,6 +21,9 @@
 /* While the target's clock catches up, `open` is sent again at once, for so long. Other errors wait for a tick. */
 #define OPEN_EARLY_US_MAX 200000u
 #define DROPS_IN_FLIGHT_MAX 2u
+/* Keys are dropped at so many times `shard-move-rate`: that takes less work than to send them. */
+#define DROP_RATE_FACTOR 4u
+#define DROP_REST_US_MAX 100000u
 
 struct mover {
     struct node *node;
@@ -39,6 +42,7 @@ struct mover {
     uint64_t confirmed_epoch;       /* the target knows the outcome of that move */
     struct store_leftovers leftovers;
     unsigned drops; /* in flight */
+    uint64_t drop_due_us;
 };
 
 static struct group *group_of(const struct mover *mover)
@@ -236,8 +240,15 @@ static void drop_leftovers(struct mover *mover)
         move_of(mover)->stage == STORE_MOVE_GIVEN || executor_uses_store(group_executor(group_of(mover)))) {
         return;
     }
+    const uint64_t now_us = group_now_us(group_of(mover)), rate = node_config(mover->node)->shard_move_rate;
+    if (now_us < mover->drop_due_us) {
+        executor_turn_at(group_executor(group_of(mover)), mover->drop_due_us);
+        return;
+    }
     const bool goes_on = store_leftovers_next(store, found);
     if (found->argc > 0) {
+        const uint64_t rest_us = rate != 0 ? found->bytes * 1000000 / DROP_RATE_FACTOR / rate : 0;
+        mover->drop_due_us = now_us + (rest_us < DROP_REST_US_MAX ? rest_us : DROP_REST_US_MAX);
         mover->drops++;
         move_call_own(mover->shards, found->argv, found->argc, &(struct move_call){.done = dropped_cb, .ctx = mover});
     }
