@@ -19,6 +19,7 @@ foreach(type RELEASE RELWITHDEBINFO MINSIZEREL)
     string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_${type} "${CMAKE_C_FLAGS_${type}}")
 endforeach()
 
+include(cmake/pgo.cmake)
 include(cmake/testing.cmake)
 include(cmake/deps.cmake)
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes a Debian package from a finished build, and prints its path: deb.sh BUILD-DIRECTORY [lockstep | lockstep-sync]
+# Makes a Debian package from a finished build, and prints its path:
+#     deb.sh BUILD-DIRECTORY [lockstep | lockstep-sync] [OUTPUT-DIRECTORY]
 # Times are those of the last commit, or SOURCE_DATE_EPOCH, so equal programs give an equal package.
 set -euo pipefail
 umask 022
@@ -7,6 +8,7 @@ umask 022
 BUILD=$(cd "$1" && pwd)
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 NAME=${2:-lockstep}
+OUTPUT=${3:-$BUILD/package}
 case $NAME in
 lockstep) FILES=$ROOT/deploy/debian COMPONENT=() ;;
 lockstep-sync) FILES=$ROOT/deploy/debian/sync COMPONENT=(--component sync) ;;
@@ -61,10 +63,10 @@ fill_control() { # VERSION ARCHITECTURE
 version=$("$BUILD/lockstep" --version)
 version=${version#lockstep }
 architecture=$(dpkg --print-architecture)
-package=$BUILD/package/${NAME}_${version}_$architecture.deb
+package=$OUTPUT/${NAME}_${version}_$architecture.deb
 fill_tree
 fill_control "$version" "$architecture"
-mkdir -p "$BUILD/package"
+mkdir -p "$OUTPUT"
 dpkg-deb --root-owner-group -Zxz --build "$TREE" "$WORK/package.deb" >/dev/null
 mv "$WORK/package.deb" "$package"
 echo "$package"

@@ -7,6 +7,7 @@
 #
 # --report adds the long parts (profile, memory-limit, expiry, shards, move, merge, sync), and writes all
 # tables into docs/BENCHMARKS.md and README.md. With --parts, such as --parts main, it rewrites only those.
+# It measures the build of the packages (./dev build pgo).
 # ./dev bench --options lists all options, parts and scenarios.
 
 dev_bench() {
@@ -14,5 +15,9 @@ dev_bench() {
     if [ "${1:-}" = --options ]; then exec python3 tests/bench/run.py --help; fi
     run_command deps build raft bench
     run_command build release lockstepd lockstep lockstep-sync floor
+    if [[ " $* " == *" --report "* && " $*" != *" --lockstepd"* && -z ${LOCKSTEPD:-} ]]; then
+        run_command build --programs pgo lockstepd lockstep lockstep-sync
+        export LOCKSTEPD=$BUILD/pgo/lockstepd
+    fi
     exec python3 tests/bench/run.py "$@"
 }

@@ -7,10 +7,11 @@
 # image   build/package/lockstep_VERSION_ARCHITECTURE.oci.tar, an OCI image of Debian 13 with both
 #         packages. It needs no container runtime, but root or user namespaces. On another system
 #         than Debian 13 it needs root or sudo, and builds the programs again (./dev bare dockerfile).
-# test    makes all, runs clusters from them, installs the Helm chart in a Kubernetes without
-#         machines, and checks the alerts and the dashboard in deploy/. Not a part of ./dev test:
-#         the first run takes some minutes.
+# test    makes all, runs the process tests on their build, runs clusters from them, installs the Helm
+#         chart in a Kubernetes without machines, and checks the alerts and the dashboard in deploy/.
+#         Not a part of ./dev test: it takes many minutes.
 #
+# The programs are those of ./dev build pgo, which trains the server on loopback.
 # Without an argument, makes the packages and the image. Equal programs give equal files: their times
 # are those of the last commit, or SOURCE_DATE_EPOCH. The image's base is kept in build/package/image/
 # for a week; delete base.tar to get newer packages of Debian.
@@ -80,13 +81,14 @@ package_kubernetes() {
 package_test() { # NAME
     local venv=$PACKAGES/venv
     run_command deps test package-test
+    run_command test --preset pgo
     package_helm
     package_kubernetes
     if ! [ -x "$venv/bin/kubernetes-validate" ]; then
         python3 -m venv "$venv"
         "$venv/bin/pip" install --quiet kubernetes-validate==1.37.0
     fi
-    exec "$venv/bin/python" "$ROOT/tests/package/run.py" "$1"
+    LOCKSTEPD=$BUILD/pgo/lockstepd exec "$venv/bin/python" "$ROOT/tests/package/run.py" "$1"
 }
 
 dev_package() {
@@ -95,12 +97,12 @@ dev_package() {
         case $part in deb | image | test) ;; *) die "unknown argument '$part'; see ./dev package --help" ;; esac
     done
     run_command deps sync package
-    run_command build --programs release lockstepd lockstep manual manual_sync
+    run_command build --programs pgo lockstepd lockstep manual manual_sync
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$ROOT" log -1 --format=%ct 2>/dev/null || echo 0)}
     export SOURCE_DATE_EPOCH
-    name=$("$ROOT/scripts/deb.sh" "$BUILD")
+    name=$("$ROOT/scripts/deb.sh" "$BUILD/pgo" lockstep "$PACKAGES")
     say "made ${name#"$ROOT"/}"
-    sync=$("$ROOT/scripts/deb.sh" "$BUILD" lockstep-sync)
+    sync=$("$ROOT/scripts/deb.sh" "$BUILD/pgo" lockstep-sync "$PACKAGES")
     say "made ${sync#"$ROOT"/}"
     name=${name%.deb}
     [ "$parts" = " deb " ] || package_image "$name" "$sync"

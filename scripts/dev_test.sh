@@ -8,7 +8,8 @@
 #
 # By default the slow tests are left out: the simulator's scenarios and planted bugs, and the
 # integration tests that tests/integration/slow.txt names. --all adds them; --slow runs only them.
-# --preset tests another build than release: asan, tsan or debug (./dev help build).
+# --preset tests another build than release: asan, tsan, debug or pgo (./dev help build). With pgo,
+# only integration and conformance run.
 #
 # The summary names every test that was skipped or has retried a step. The last line is
 # "N passed, N failed", and the exit code is 1 if a test failed. Logs are in build/test-logs/.
@@ -45,7 +46,13 @@ part_integration() {
     local options=(--jobs $((jobs < 12 ? jobs : 12)))
     [ "$SUITE" = all ] || options+=("--$SUITE")
     # a server with bugs, for the test of what finds them, and what stands between a server and its disk
-    run_command build --lenient "$preset" lockstepd_planted lockstep_faults || return 1
+    if [ "$preset" = pgo ]; then # there, each further server would take minutes to link
+        run_command build --lenient release lockstepd_planted lockstep_faults lockstepd_next_level || return 1
+        (cd "$BUILD" && cp --parents lockstepd_planted lockstep_faults.so tests/integration/lockstepd_next_level pgo) ||
+            return 1
+    else
+        run_command build --lenient "$preset" lockstepd_planted lockstep_faults || return 1
+    fi
     python3 "$ROOT/tests/integration/run.py" "${options[@]}"
 }
 
@@ -83,6 +90,7 @@ dev_test() {
     done
     [ "$preset" = release ] || DIR=$BUILD/$preset
     [ "$SUITE" != slow ] || known=$PARTS_WITH_SLOW_TESTS
+    [ "$preset" != pgo ] || known=integration${known#*integration}
     [ ${#parts[@]} -gt 0 ] || read -ra parts <<<"$known"
     for part in "${parts[@]}"; do
         [[ " $known " == *" $part "* ]] || die "no part '$part' in this suite; there are: $known"
@@ -90,7 +98,11 @@ dev_test() {
     export LOCKSTEPD=$DIR/lockstepd TSAN_OPTIONS="suppressions=$ROOT/tests/tsan.supp ${TSAN_OPTIONS:-}"
     run_command deps
     [ "$SUITE" = quick ] || [[ " ${parts[*]} " != *" integration "* ]] || run_command deps kafka
-    run_command build --lenient "$preset"
+    if [ "$preset" = pgo ]; then
+        run_command build --programs pgo lockstepd lockstep manual manual_sync
+    else
+        run_command build --lenient "$preset"
+    fi
     mkdir -p "$DIR/test-logs"
     [[ " ${parts[*]} " != *" conformance "* ]] || begin_conformance
     for part in "${parts[@]}"; do

@@ -174,8 +174,8 @@ def peers(args: Any) -> dict[str, str]:
     return {name: path for name, path in (("valkey", args.valkey), ("redis", args.redis)) if path}
 
 
-MAIN_PARTS = {"loads": loads.measure_loads, "threads": loads.measure_threads, "tail": loads.measure_tail,
-              "memory": measure_memory, "failover": measure_failover}
+MAIN_PARTS = {"loads": loads.measure_loads, "sizes": loads.measure_sizes, "threads": loads.measure_threads,
+              "tail": loads.measure_tail, "memory": measure_memory, "failover": measure_failover}
 PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_memory_limit, "expiry": measure_expiry,
                       "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
                       "sync": sync_cost.measure}  # these take minutes
@@ -183,7 +183,7 @@ PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_me
 
 def conditions(args: Any) -> dict[str, Any]:
     programs = {"lockstep": lockstepd_path(), "etcd": shutil.which("etcd"), **peers(args)}
-    return {"machine": machine(args.dir),
+    return {"machine": machine(args.dir), "build": systems.build_of(lockstepd_path()),
             "versions": {name: ".".join(map(str, systems.version_of(path)[1])) for name, path in programs.items() if path},
             "settings": {"rounds": args.rounds, "seconds": args.time, "keys": loads.KEYS, "elements": args.elements}}
 

@@ -30,7 +30,8 @@ def functions_by_library() -> dict[str, str]:
     library_of = {}
     for name in LIBRARIES:
         listing = subprocess.check_output(["nm", "--defined-only", f"{ROOT}/build/{name}/liblockstep_{name}.a"], text=True)
-        library_of |= {words[2]: name for words in map(str.split, listing.splitlines()) if len(words) == 3}
+        library_of |= {words[2].partition(".")[0]: name for words in map(str.split, listing.splitlines())
+                       if len(words) == 3}
     return library_of
 
 
@@ -38,7 +39,7 @@ def part_of(chain: list[tuple[str, str]], library_of: dict[str, str]) -> str:
     """`chain` has the function and the file of each frame, the innermost first."""
     function, file = chain[0]
     if "kernel" not in file:
-        return library_of.get(function, "user") if "lockstepd" in file else "user"
+        return library_of.get(function.partition(".")[0], "user") if "lockstepd" in file else "user"
     return next((part for part, marks in KERNEL_PARTS.items() if any(name.startswith(marks) for name, _ in chain)), "kernel")
 
 

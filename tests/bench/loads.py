@@ -1,4 +1,4 @@
-"""The parts "loads", "threads" and "tail" of the comparison: the same loads on several systems, in interleaved rounds.
+"""The parts "loads", "sizes", "threads" and "tail" of the comparison: equal loads on several systems, in interleaved rounds.
 
 In each round all systems start on empty data, and get each load one right after the other, in an order that rotates. The
 speed of a virtual machine drifts within seconds, so the runs that a ratio compares must be close together."""
@@ -29,6 +29,9 @@ class Load(NamedTuple):
     connections: int = 50
     depth: int = 16
     fill: str = SET  # is sent once for each key before the first load that needs it
+    size: int = 64  # of {value}
+    keys: int = KEYS
+    distribution: str = "uniform"
 
 
 class Contender(NamedTuple):
@@ -50,9 +53,17 @@ TYPES = [Load("HGET", ["HGET hash {key}"], fill=HSET), Load("HSET", [HSET], fill
          Load("XADD", ["XADD stream MAXLEN ~ 1000 * field {value}"]),
          Load("EVAL of SET and GET", ["EVAL redis.call('SET',KEYS[1],ARGV[1])return(redis.call('GET',KEYS[1])) "
                                       "1 {key} {value}"])]
-TRANSFER = Load("LEDGER.TRANSFER", [ledger.RANDOM], fill="LEDGER.OPEN")
+TRANSFER = Load("LEDGER.TRANSFER", [ledger.RANDOM], fill="LEDGER.OPEN", keys=ledger.ACCOUNTS)
 LOADS = [*STRINGS, *TYPES, TRANSFER]
-ALL_LOADS = [*LOADS, MANY_GET, MANY_SET]
+SIZES = [Load(f"{command.split()[0]} of {kilobytes} KB" + ", pipelined" * (depth > 1), [command], depth=depth,
+              size=kilobytes * 1000, keys=16000 // kilobytes)
+         for kilobytes, depth in ((1, 16), (16, 1), (100, 1)) for command in ("GET {key}", SET)]
+# The large values alone are more than twice the limit, so the cache is full from the start.
+CACHE_FLAGS = ["--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"]
+CACHE = Load("cache mix", [*["GET s{key}"] * 8, f"SET s{{key}} {'s' * 100} EX 1", *["GET m{key}"] * 3,
+                           f"SET m{{key}} {'m' * 1000} EX 60", *["GET {key}"] * 2, SET + " EX 600"],
+             depth=1, fill=SET + " EX 600", size=16000, keys=10000, distribution="zipf")
+ALL_LOADS = [*LOADS, MANY_GET, MANY_SET, *SIZES, CACHE]
 
 
 # --- One run ----------------------------------------------------------------------------------------------------------
@@ -64,7 +75,8 @@ def send(args: Any, system: Any, port: int, each: Load, seed: int, connected: Ca
         return json_of([args.etcdbench, "-endpoints", system.endpoints, "-clients", each.connections, "-keys", KEYS,
                         "-time", seconds, "-warmup", seconds / 4])
     return load(args, f"{HOST}:{port}", "-c", each.connections, "-P", each.depth, "--time", seconds, "--seed", seed,
-                "--keys", ledger.ACCOUNTS if each is TRANSFER else KEYS, *(["--wait", system.wait] if system.wait else []),
+                "--keys", each.keys, "--size", each.size, "--dist", each.distribution,
+                *(["--wait", system.wait] if system.wait else []),
                 *(word for command in each.commands for word in ("--command", command)),
                 env=system.client_environment(), connected=connected)
 
@@ -96,8 +108,9 @@ def fill(args: Any, system: Any, each: Load) -> None:
     if each is TRANSFER:
         ledger.open_accounts(system.cluster.leader())
     elif not isinstance(system, systems.Etcd | systems.Floor):
-        result = load(args, f"{HOST}:{system.server()[0]}", "-c", 4, "-P", 256, "--dist", "sequential", "--keys", KEYS,
-                      "--requests", KEYS, "--command", each.fill, env=system.client_environment())
+        result = load(args, f"{HOST}:{system.server()[0]}", "-c", 4, "-P", max(1, 16384 // each.size), "--size", each.size,
+                      "--dist", "sequential", "--keys", each.keys, "--requests", each.keys, "--command", each.fill,
+                      env=system.client_environment())
         if result["errors"]:
             raise RuntimeError(f"filling for {each.name}: {result['first_error']}")
     system.settle()
@@ -114,8 +127,8 @@ def run_round(args: Any, chosen: dict[str, Contender], directory: str, number: i
             targets = []
             for name in (name for name, contender in chosen.items() if each in contender.loads):
                 targets += [name, name + "-follower"] if each in chosen[name].forwarded else [name]
-                if (name, each.fill) not in filled:
-                    filled.add((name, each.fill))
+                if (name, each.fill, each.size) not in filled:
+                    filled.add((name, each.fill, each.size))
                     fill(args, started[name], each)
             for i in range(len(targets)):
                 target = targets[(i + number) % len(targets)]
@@ -161,6 +174,16 @@ def measure_loads(args: Any) -> Results:
         "lockstep-tls": Contender(partial(lockstep, certificates=tls), STRINGS),
         "floor-tls": Contender(partial(floor, certificates=tls), [PLAIN_GET]),
     }, args.dir)
+
+
+def measure_sizes(args: Any) -> Results:
+    def rounds(loads: list[Load], flags: list[str]) -> Results:
+        peers = {name: path and Contender(partial(systems.Redis, binary=path, durable=True, flags=flags), loads)
+                 for name, path in (("valkey", args.valkey), ("redis", args.redis))}
+        return run_rounds(args, {"lockstep": Contender(partial(systems.Lockstep, flags=args.flag + flags), loads), **peers},
+                          args.dir)
+
+    return rounds(SIZES, []) | rounds([CACHE], CACHE_FLAGS)
 
 
 def measure_threads(args: Any) -> Results:

@@ -23,7 +23,7 @@ PART = re.compile(r"(<!-- measured: (\w+) -->\n).*?(<!-- end -->\n)", re.S)
 GET, SET, KILL = "GET", "SET", "the leader is killed (`kill -9`)"  # what the README quotes
 PEERS = ("valkey", "redis")
 BUSY_MAX = 0.15
-LOAD_PARTS = ("loads", "threads", "tail")
+LOAD_PARTS = ("loads", "sizes", "threads", "tail")
 NOT_MEASURED = "Not measured yet.\n"
 
 CPU_BESIDE = {"GET, pipelined": "valkey", GET: "floor", "SET, pipelined": "valkey", SET: "valkey",
@@ -124,6 +124,7 @@ def conditions(data: Data) -> str:
 
     def versions(each: Data) -> str:
         return "Versions: " + ", ".join(f"{name_of(data, name).split()[0]} {version}"
+                                        + f" ({each['build']})" * (name == "lockstep")
                                         for name, version in each["versions"].items())
 
     def rounds(each: Data) -> str:
@@ -173,6 +174,14 @@ def cpu_paths(data: Data) -> str:
             rows.append([f"{title} ÷ {'the floor' if other == 'floor' else name_of(data, other)}", *cells,
                          figure(runs, "lockstep-tls", "cpu")])
     return table(["CPU time", "at the leader", "through a follower", "with TLS", "with TLS, µs"], rows)
+
+
+def value_sizes(data: Data) -> str:
+    return table(["load", *("CPU time " + peer for peer in beside_peers(data)), "leader, µs",
+                  "throughput " + beside_peers(data)[0], "commands/s"],
+                 [[title, *(cell(ratios(runs, "lockstep", peer, "cpu"), False) for peer in PEERS),
+                   figure(runs, "lockstep", "cpu"), cell(ratios(runs, "lockstep", "valkey", "rate"), True),
+                   figure(runs, "lockstep", "rate")] for title, runs in data.get("sizes", {}).items()])
 
 
 def threads(data: Data) -> str:
@@ -401,7 +410,8 @@ def baseline(data: Data) -> str:
 
 SECTIONS = {conditions: "Conditions", throughput: "Throughput", durability: "Throughput beside other kinds of durability",
             cpu: "CPU time per command", cpu_paths: "CPU time through a follower, and with TLS", threads: "I/O threads",
-            profile: "Where the CPU time goes", latency: "Latency in ms, median / p99",
+            value_sizes: "Larger values, and a cache", profile: "Where the CPU time goes",
+            latency: "Latency in ms, median / p99",
             memory: "Memory", memory_limit: "A full node", expiry: "Mass expiry", failover: "Failover",
             shards: "Shards: CPU time per command of the cluster", shard_totals: "Shards: all nodes together",
             shard_capacity: "Shards: capacity", move: "A move", merge_latency: "Merge keys: latency",

@@ -34,6 +34,7 @@ import stall  # noqa: E402
 import sweep  # noqa: E402
 import sync_cache  # noqa: E402
 import sync_ledger  # noqa: E402
+import systems  # noqa: E402
 import values  # noqa: E402
 from cluster import RespError, lockstepd_path  # noqa: E402
 from meters import load, say  # noqa: E402
@@ -90,7 +91,7 @@ def arguments():
     parser.add_argument("--memory-dir", default="/dev/shm", help="a tmpfs, for the part tail (default /dev/shm)")
     parser.add_argument("--ports", help="range to take ports from (default 21300-21999)")
     parser.add_argument("--lockstep", default=os.path.join(ROOT, "build", "lockstep"), help="the load generator")
-    parser.add_argument("--lockstepd", help="the server (default build/lockstepd)")
+    parser.add_argument("--lockstepd", help="the server (default build/lockstepd; with --report build/pgo/lockstepd)")
     parser.add_argument("--json", metavar="FILE", help="keep all figures")
     parser.add_argument("--stall-time", type=float, default=60.0, help="seconds the follower is stopped (default 60)")
     parser.add_argument("--gigabyte-keys", type=int, default=10000000, help="keys of that scenario (default 10000000)")
@@ -103,7 +104,8 @@ def arguments():
     parser.add_argument("--move-mb", type=int, help="data in the part move, which needs 7 times as much memory "
                         "(default 2000)")
     parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
-    parser.add_argument("--parts", default="", help="comma list; of compare: main (loads threads tail memory failover) "
+    parser.add_argument("--parts", default="", help="comma list; of compare: "
+                        "main (loads sizes threads tail memory failover) "
                         "profile memory-limit expiry shards move merge sync (default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
@@ -156,6 +158,7 @@ def main():
     for program in (args.lockstep, lockstepd_path()):
         if not os.access(program, os.X_OK):
             raise RuntimeError("%s is missing: ./dev build" % program)
+    say("measuring %s (%s)" % (lockstepd_path(), systems.build_of(lockstepd_path())))
     if args.scenario in ("ledger", "messages"):
         return SCENARIOS[args.scenario].run(args, say, load)
     if args.scenario != "compare":

@@ -43,21 +43,28 @@ class Meter(cost.Meter):
         return cpu_us_of_pid(self.pid)
 
 
-def meter_of(system: Any, elements: int) -> Meter:
-    port, process = system.server()
+def rows() -> list[str]:
+    return cost.rows() + ROWS.strip().replace("\n", "|").split("|")
+
+
+def meter_of(port: int, process: Any, elements: int) -> Meter:
     meter = Meter(SimpleNamespace(port=port, process=process))
     meter.fill(elements)
     meter.client.call("EVAL", FILL, 0)
     return meter
 
 
+def prepare(meter: Meter, row: str) -> bytes:
+    """Undoes what earlier rows left, and returns the request, which includes the row's setup."""
+    meter.client.call("DEL", "tmp")
+    meter.client.call("SET", "n", 1)
+    return b"".join(Client.encode(*command) for command in cost.commands_of(row.replace("=>", "REPLACE;")))
+
+
 def measure(meters: list[Meter], row: str, rounds: int) -> list[float] | None:
-    """The median cost at each server. None: one refuses the row. A row's setup is measured with it."""
-    commands = cost.commands_of(row.replace("=>", "REPLACE;"))
-    request = b"".join(Client.encode(*command) for command in commands)
+    """The median cost at each server. None: one refuses the row."""
     for meter in meters:
-        meter.client.call("DEL", "tmp")
-        meter.client.call("SET", "n", 1)
+        request = prepare(meter, row)
     first = [spent for meter in meters if (spent := meter.spend(request, 100)) is not None]
     if len(first) < len(meters):
         return None
@@ -67,12 +74,11 @@ def measure(meters: list[Meter], row: str, rounds: int) -> list[float] | None:
 
 
 def run(args: Any, say: Callable[[str], None]) -> int:
-    rows = [row for row in cost.rows() + ROWS.strip().replace("\n", "|").split("|") if args.only in row]
     valkey = find_peer("valkey", args.valkey, required=True)
     with (Lockstep(os.path.join(args.dir, "sweep"), nodes=1, flags=args.flag) as own,
           Redis(os.path.join(args.dir, "sweep-valkey"), valkey, durable=True) as peer):
-        meters = [meter_of(system, args.elements) for system in (own, peer)]
-        costs = {row: measure(meters, row, args.rounds) for row in rows}
+        meters = [meter_of(*system.server(), args.elements) for system in (own, peer)]
+        costs = {row: measure(meters, row, args.rounds) for row in rows() if args.only in row}
         for meter in meters:
             meter.close()
     ranked = sorted((pair[0] / pair[1], row, *pair) for row, pair in costs.items() if pair)
@@ -84,7 +90,7 @@ def run(args: Any, say: Callable[[str], None]) -> int:
         reason = next((why for names, why in REASONS.items() if row.startswith(names)), None)
         unexplained += ratio > FACTOR and reason is None
         say(f"{row:<72}{own_us:10.2f}{peer_us:10.2f}{ratio:7.2f}" + (f"  {reason or 'NO REASON'}" if ratio > FACTOR else ""))
-    say(f"Refused by one of the servers: {', '.join(row for row in rows if not costs[row]) or 'none'}")
+    say(f"Refused by one of the servers: {', '.join(row for row in costs if not costs[row]) or 'none'}")
     say(f"{len(ranked)} rows, median ratio {statistics.median(row[0] for row in ranked):.2f}; "
         f"{sum(row[0] > FACTOR for row in ranked)} above {FACTOR}, {unexplained} of them without a reason")
     return 1 if unexplained else 0

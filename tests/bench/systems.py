@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 import urllib.request
+from pathlib import Path
 
 from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
 
@@ -25,6 +26,13 @@ def version_of(path):
     if match is None:
         raise RuntimeError("%s --version does not print a version" % path)
     return match[1], tuple(int(number) for number in match.groups()[1:])
+
+
+def build_of(path: str) -> str:
+    """How a lockstepd was optimised, according to its build directory."""
+    cache = Path(path).resolve().with_name("CMakeCache.txt")
+    settings = dict(re.findall(r"^(\w+):\w+=(.*)", cache.read_text(encoding="utf-8") if cache.exists() else "", re.M))
+    return "PGO and LTO" if settings.get("LOCKSTEP_PGO") == "use" else settings.get("CMAKE_BUILD_TYPE", "unknown build")
 
 
 def find_peer(name, path, required):

@@ -22,7 +22,7 @@ CONNECTORS = "connectors=" + json.dumps([
     {"name": "plain", "config": CONFIG, "replicas": 0, "podAnnotations": {"a": "b"}}])
 SECRETS = {"password": "of-lockstep", "shop": "of-postgres"}
 SERVERS = """
-cd; PATH=%s/build:$PATH; mkdir config secret
+cd; PATH=%s/build/pgo:$PATH; mkdir config secret
 echo 127.0.0.1 lockstep.default.svc >>/etc/hosts
 lockstep cert init tls; lockstep cert add tls 1 lockstep.default.svc
 cp tls/node-1.crt tls/tls.crt; cp tls/node-1.key tls/tls.key

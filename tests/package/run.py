@@ -127,7 +127,7 @@ def unit_is_good():
 
 def completed(*words):
     """What the shell offers for the last of these words."""
-    script = ('. "%s/deploy/lockstep.bash-completion"; PATH="%s/build:$PATH"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1));'
+    script = ('. "%s/deploy/lockstep.bash-completion"; PATH="%s/build/pgo:$PATH"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1));'
               ' _lockstep; echo "${COMPREPLY[*]}"' % (ROOT, ROOT))
     return subprocess.run(["bash", "-c", script, "bash"] + list(words), stdout=subprocess.PIPE, check=True,
                           text=True).stdout.split()
@@ -249,7 +249,7 @@ def chart_with_certificates():
         image = Image(NAME + ".oci.tar", directory)
         pods = [pod_of(machine, image, documents, names_of(documents, 3)) for machine in machines]
         names = " ".join("%s.%s" % (pod.name, NODES) for pod in pods)
-        succeed(machines[0], "cd %s; build=%s/build; $build/lockstep cert init ca; $build/lockstep cert add ca 1 %s"
+        succeed(machines[0], "cd %s; build=%s/build/pgo; $build/lockstep cert init ca; $build/lockstep cert add ca 1 %s"
                 % (directory, ROOT, names))
         for pod in pods:
             pod.mount("/tls", {"ca.crt": directory + "/ca/ca.crt", "tls.crt": directory + "/ca/node-1.crt",

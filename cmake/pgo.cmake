@@ -1,0 +1,17 @@
+# Profile-guided and link-time optimisation with gcc. `./dev build pgo` runs both stages, and the training between them.
+set(LOCKSTEP_PGO "" CACHE STRING "generate: programs that write a profile; use: optimise with the profile beside the objects")
+
+if(LOCKSTEP_PGO STREQUAL generate)
+    add_compile_options(-fprofile-generate)
+    add_link_options(-fprofile-generate)
+elseif(LOCKSTEP_PGO STREQUAL use)
+    # Code that the training does not reach is optimised as without a profile, not for size. Threads update the
+    # counters without locks, which -fprofile-correction allows for.
+    add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto)
+    # The linker compiles, so it needs the options on which correct results depend.
+    add_link_options(-flto=auto --param=hot-bb-count-ws-permille=999 -fno-strict-aliasing -ffp-contract=off)
+    set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
+    set(CMAKE_RANLIB ${CMAKE_C_COMPILER_RANLIB})
+elseif(NOT LOCKSTEP_PGO STREQUAL "")
+    message(FATAL_ERROR "LOCKSTEP_PGO is generate, use or empty, not '${LOCKSTEP_PGO}'")
+endif()
