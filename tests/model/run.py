@@ -8,6 +8,8 @@ visits every state. Each broken rule must have one. And what the protocol is for
 must be found possible, since a model in which nothing happens holds too. --trace prints the steps of each example (a
 shortest one); --deep adds searches with wider bounds, minutes and up to 2 GiB each. NAME selects the searches whose name
 or flags contain it. Ends with "N passed, N failed". Needs spin and a C compiler.
+
+The model of moves of merged keys is searched at random instead, with fixed seeds.
 """
 import argparse
 import concurrent.futures
@@ -20,6 +22,8 @@ import subprocess
 import sys
 import tempfile
 import time
+
+import merge_move
 
 MODELS = pathlib.Path(__file__).resolve().parent
 MEMORY_MIB = 4000
@@ -119,6 +123,15 @@ CASES += [dataclasses.replace(case, model="recovery.pml") for case in (
     Case(BROKEN, "recovery: an aborted move wins", "CURRENT ABORT_UNSEEN"),
     Case(POSSIBLE, "recovery: a source takes a slot back", "REACH_TAKE_BACK"),
 )]
+CASES += [dataclasses.replace(case, model="merge_move.py") for case in (
+    Case(HOLDS, "merged: regions move by themselves", ""),
+    Case(BROKEN, "merged: a peer lacks slots", "ANY_SLOTS"),
+    Case(BROKEN, "merged: the target keeps its vector", "VECTOR_STAYS"),
+    Case(BROKEN, "merged: contexts are left behind", "CONTEXTS_STAY"),
+    Case(BROKEN, "merged: a frozen source merges", "FROZEN_MERGES"),
+    Case(BROKEN, "merged: a ready target merges", "READY_MERGES"),
+    Case(BROKEN, "merged: the target repeats stamps", "STAMPS_REPEAT"),
+)]
 
 
 @dataclasses.dataclass
@@ -182,6 +195,10 @@ def judge(case, said, where):
 
 
 def search(case):
+    if case.model == "merge_move.py":
+        began = time.monotonic()
+        states, trail = merge_move.search(case.flags)
+        return Outcome(bool(trail) == (case.kind == BROKEN), f"{states:,}", time.monotonic() - began, trail=trail)
     with tempfile.TemporaryDirectory(prefix="lockstep-model-") as name:
         where = pathlib.Path(name)
         timeout = TIMEOUT_DEEP_S if case.deep else TIMEOUT_S
