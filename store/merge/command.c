@@ -42,9 +42,6 @@ static const char *run_become(struct store_call *call)
     if (call->argc != 3 || !origin_parse(call->argv[2], &origin) || origin == 0) {
         return SYNTAX;
     }
-    if (store->slots != NULL) {
-        return "ERR a group of a shard can't merge";
-    }
     struct merge *merge = store->merge != NULL ? store->merge : merge_new(store);
     const uint32_t earlier = merge->origin;
     if (origin == earlier) {

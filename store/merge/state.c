@@ -228,7 +228,7 @@ bool merge_load(struct store *store)
     if (state == NULL) {
         return database_table(store, DATABASE_CELLS)->n_keys == 0;
     }
-    return store->slots == NULL && state_read(merge_new(store), key_value(state));
+    return state_read(merge_new(store), key_value(state));
 }
 
 /* --- What the owner may ask --------------------------------------------------------------------------------------- */
