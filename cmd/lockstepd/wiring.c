@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/node/merge/list_snapshot.h"
 #include "cmd/lockstepd/node/shards/balancer/balancer.h"
 #include "cmd/lockstepd/node/shards/move/move.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
@@ -31,7 +32,8 @@ static bool attach_cb(struct sessions *sessions)
     sessions->balancer = balancer_attach(sessions->node);
     sessions->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
     return sessions->balancer != NULL && sessions->overview->poll != NULL && redirects_attach(sessions) &&
-           copies_attach(sessions) && relay_attach(sessions) && forward_attach(sessions);
+           copies_attach(sessions) && relay_attach(sessions) && forward_attach(sessions) &&
+           list_snapshot_attach(sessions->node);
 }
 
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
