@@ -117,6 +117,10 @@ bool executor_has_leader(const struct executor *executor)
     (void)executor;
     return fake_is_led;
 }
+uint64_t executor_leaderless_us(const struct executor *executor)
+{
+    return executor_has_leader(executor) ? 0 : UINT64_MAX;
+}
 bool executor_awaits_leader(const struct executor *executor)
 {
     (void)executor;

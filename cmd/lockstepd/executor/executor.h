@@ -105,6 +105,8 @@ void executor_frame_arriving(struct executor *executor, uint64_t peer);
 bool executor_has_leader(const struct executor *executor);
 /* It does not, but requests still wait for a leader instead of getting an error. */
 bool executor_awaits_leader(const struct executor *executor);
+/* For how long it has known none; 0: it knows one. */
+uint64_t executor_leaderless_us(const struct executor *executor);
 
 /* Call these two at the end of each loop turn, before and after replica_turn_end: first the executor proposes what was
  * submitted, then it sends the replies to reads that the replica has confirmed. */

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/health/steady.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "net/http/http_keys.h"
@@ -36,6 +37,7 @@ struct health {
         struct service member; /* this node reaches the leader, and has caught up with it */
         bool is_home;          /* of this node's region */
         bool has_caught_up;    /* since the start */
+        bool is_excused;       /* it does not count for /ready */
         uint64_t progress_ms;  /* when it last loaded data or reached a leader; at first, the start */
     } groups[GROUPS_MAX];
     bool leaving;
@@ -122,6 +124,21 @@ static void follow_certificate(struct health *h)
     }
 }
 
+/* A region that is cut off stays ready for its merge keys. So a group without a leader is excused until it is ready
+ * again: otherwise all nodes of the region would fail the check together when the cut heals. */
+static void excuse_if_cut_off(struct health *h, unsigned i, uint64_t now_ms)
+{
+    struct group *group = node_group(h->node, i), *own = autonomy_group(h->node);
+    const bool is_cut_off = !executor_has_leader(group_executor(group)) &&
+                            (h->groups[i].has_caught_up || now_ms - h->groups[i].progress_ms >= STEADY_DOWN_MS);
+
+    if (own == NULL || own == group || (h->groups[i].member.trouble == NULL && h->groups[i].member.steady.ready)) {
+        h->groups[i].is_excused = false;
+    } else if (is_cut_off && executor_has_leader(group_executor(own))) {
+        h->groups[i].is_excused = true;
+    }
+}
+
 static void timer_cb(uv_timer_t *timer)
 {
     struct health *h = timer->data;
@@ -143,6 +160,7 @@ static void timer_cb(uv_timer_t *timer)
         }
         h->groups[i].is_home =
             group_merges(group) ? !merge_group_is_foreign(h->node, group) : is_home(node_config(h->node), group);
+        excuse_if_cut_off(h, i, now_ms);
     }
 }
 
@@ -188,7 +206,7 @@ static bool awaits_catching_up(const struct health *h, unsigned i)
     struct group *group = node_group(h->node, i);
     const bool needs_vote = replica_is_loading(group_replica(group)) || replica_is_voter(group_replica(group));
 
-    return !h->groups[i].has_caught_up && needs_vote && !group_is_retired(group) &&
+    return !h->groups[i].has_caught_up && !h->groups[i].is_excused && needs_vote && !group_is_retired(group) &&
            !merge_group_is_foreign(h->node, group) && uv_now(h->timer.loop) - h->groups[i].progress_ms < STEADY_DOWN_MS;
 }
 
@@ -199,7 +217,7 @@ static struct http_answer ready_page(const struct health *h)
     bool found = false;
 
     for (unsigned i = 0; i < node_groups(h->node) && i < GROUPS_MAX; i++) {
-        if (h->groups[i].is_home && (!found || !h->groups[i].member.steady.ready)) {
+        if (h->groups[i].is_home && !h->groups[i].is_excused && (!found || !h->groups[i].member.steady.ready)) {
             worst = i;
             found = true;
         }

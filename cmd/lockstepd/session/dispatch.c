@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/session/waiting/spend.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/groups/keys.h"
+#include "cmd/lockstepd/session/groups/reload.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
@@ -280,6 +281,9 @@ static bool execute(struct session *s, const struct client_request *r, struct re
 {
     const struct command_entry *entry = r->entry;
 
+    if (s->owner->has_merge_groups && (entry->row->flags & COMMAND_SCRIPT) != 0 && reload_answers(s, r, out)) {
+        return true;
+    }
     if (s->owner->is_sharded && s->remote == NULL && s->owner->takes_shared != NULL &&
         s->owner->takes_shared(s, r, out)) {
         return true;
@@ -399,8 +403,7 @@ static bool find_destination(struct session *s, struct client_request *r)
             return false;
         }
     }
-    return r->refusal != NULL || node_groups(s->owner->node) == 1 || keys_select_group(s, r) ||
-           !dispatch_later(s, r, dispatch_again);
+    return r->refusal != NULL || node_groups(s->owner->node) == 1 || keys_select_group(s, r);
 }
 
 static void route_slowly(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)

@@ -2,6 +2,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/again.h"
@@ -73,6 +74,9 @@ bool login_asks_leader(struct call *call, struct iovec name, struct iovec passwo
     if (call->in_exec || call->is_last_try || user == NULL || user->revision == 0 ||
         !rights_may_be_old(owner->rights) || !executor_has_leader(owner->executor) || !acl_user_fits(user, password)) {
         return false;
+    }
+    if (autonomy_group(owner->node) != NULL) {
+        return login_waits(call); /* the region may just have been cut off, and a read would wait for long */
     }
     struct login *login = wait_new(call->session, sizeof *login, call->argv, call->argc);
     if (login != NULL) {

@@ -66,6 +66,11 @@ uint64_t route_patience_us(const struct executor *ex)
     return 1000 * (long_ms > ex->config.forward_timeout_ms ? long_ms : ex->config.forward_timeout_ms);
 }
 
+uint64_t executor_leaderless_us(const struct executor *ex)
+{
+    return route_leader(ex) == 0 && ex->route.leaderless_us != 0 ? exec_now_us(ex) - ex->route.leaderless_us : 0;
+}
+
 uint64_t route_leaderless_deadline_us(const struct executor *ex)
 {
     return ex->route.leaderless_us + route_patience_us(ex);

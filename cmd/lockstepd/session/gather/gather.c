@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/operation.h"
 #include "cmd/lockstepd/session/gather/reducers.h"
@@ -91,14 +92,16 @@ static struct group *group_of(const struct gather *g)
     return destination_group_at(g->wait.session->owner->node, g->reduction.position);
 }
 
-/* A region that is cut off must still load scripts for its merge keys. So groups that are out of reach are left out of
- * SCRIPT LOAD and EXISTS. They reply NOSCRIPT later, and clients load the script again. */
+/* A region that is cut off must still load scripts for its merge keys, and see its functions. So these subcommands
+ * leave out the groups that are out of reach. Those reply NOSCRIPT later, and clients load the script again. */
 static bool may_leave_out(const struct gather *g)
 {
-    const struct group *own = merge_group_own(g->wait.session->owner->node);
+    static const char *const partial[] = {"exists", "show", "list", "dump", "stats", "kill", "help"};
+    const struct group *own = autonomy_group(g->wait.session->owner->node);
 
-    return own != NULL && group_of(g) != own && strcmp(g->command->name, "script") == 0 &&
-           (arg_is(g->wait.argv[1], "load") || arg_is(g->wait.argv[1], "exists"));
+    return own != NULL && group_of(g) != own && (g->command->flags & COMMAND_SCRIPT) != 0 &&
+           (arg_is_one_of(g->wait.argv[1], partial, sizeof partial / sizeof partial[0]) ||
+            (strcmp(g->command->name, "script") == 0 && arg_is(g->wait.argv[1], "load")));
 }
 
 /* The read before a lost flush fails too, with an error that says "not executed". */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "store/scan_position.h"
 
@@ -30,6 +31,25 @@ static bool next_name(const struct reduction *r, size_t *at, struct iovec *name)
     name->iov_base = r->bytes.data + *at + sizeof name->iov_len;
     *at += sizeof name->iov_len + name->iov_len;
     return true;
+}
+
+/* The position of the first group that may have keys of this pattern. The region's merge group is the last. */
+static unsigned first_position_for(const struct reduction *r, struct iovec pattern)
+{
+    struct node *node = r->wait->session->owner->node;
+    const char *text = pattern.iov_base;
+    struct iovec literal = {pattern.iov_base, 0};
+
+    while (literal.iov_len < pattern.iov_len && strchr("*?[\\", text[literal.iov_len]) == NULL) {
+        literal.iov_len++;
+    }
+    return autonomy_covers(node, literal) ? destination_position_of(node, autonomy_group(node)) : 0;
+}
+
+static void begin_keys(struct reduction *r)
+{
+    r->position = first_position_for(r, r->wait->argv[1]);
+    r->is_complete = r->position > 0;
 }
 
 static bool take_keys(struct reduction *r, struct reply_view *reply)
@@ -77,6 +97,17 @@ static bool take_scan(struct reduction *r, struct reply_view *reply)
     return take_keys(r, reply);
 }
 
+/* Each option has a value, and the last MATCH counts. */
+static struct iovec scan_pattern(const struct wait *wait)
+{
+    struct iovec pattern = arg_of("*");
+
+    for (unsigned i = 2; i + 1 < wait->argc; i += 2) {
+        pattern = arg_is(wait->argv[i], "match") ? wait->argv[i + 1] : pattern;
+    }
+    return pattern;
+}
+
 /* A cursor has the position of its group above the position in that group. The first group judges any other text. */
 static void begin_scan(struct reduction *r)
 {
@@ -85,6 +116,8 @@ static void begin_scan(struct reduction *r)
     r->cursor = STORE_SCAN_END;
     r->is_complete = true;
     if (arg_digits(r->wait->argv[1], &cursor) && cursor / STORE_SCAN_END < r->n_groups) {
+        const uint64_t first = first_position_for(r, scan_pattern(r->wait)) * STORE_SCAN_END;
+        cursor = cursor < first ? first : cursor;
         r->position = (unsigned)(cursor / STORE_SCAN_END);
         r->from = cursor % STORE_SCAN_END;
         (void)snprintf(r->cursor_text, sizeof r->cursor_text, "%" PRIu64, cursor % STORE_SCAN_END);
@@ -244,7 +277,7 @@ static void finish_first(const struct reduction *r, struct resp_buffer *out)
 const struct reducer *reducer_find(const struct store_command *command, struct iovec subcommand)
 {
     static const struct reducer reducers[] = {
-        {"keys", NULL, NULL, take_keys, finish_keys, NULL},
+        {"keys", NULL, begin_keys, take_keys, finish_keys, NULL},
         {"scan", NULL, begin_scan, take_scan, finish_scan, NULL},
         {"dbsize", NULL, NULL, take_number, finish_number, NULL},
         {"randomkey", NULL, begin_random, take_random, finish_random, NULL},

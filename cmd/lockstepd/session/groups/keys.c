@@ -4,12 +4,14 @@
 
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
+#include "cmd/lockstepd/session/watch.h"
 #include "consensus/plant.h"
 
 struct destination_keys keys_locate(const struct session *s, const struct store_request *request)
@@ -65,26 +67,93 @@ struct group *keys_channel_group(struct session *s, const struct client_request 
     return keys.merge && group_merges(keys.group) ? keys.group : NULL;
 }
 
-/* NULL: it enters no group now. */
-static struct group *group_of(struct session *s, struct client_request *request)
+/* --- Choosing the group ------------------------------------------------------------------------------------------- */
+
+struct choice {
+    struct group *group; /* NULL: the request enters no group now */
+    bool is_movable;     /* the region's merge group could execute it instead */
+};
+
+/* For a command of the store that names no key. The record of IDMP stays in its group. */
+static bool is_movable(const struct store_command *command)
+{
+    return (command->flags & (COMMAND_GUARD | COMMAND_ALL_KEYS)) == 0 &&
+           ((command->flags & COMMAND_SCRIPT) != 0 || (command->flags & (COMMAND_READ | COMMAND_WRITE)) == 0);
+}
+
+/* multi_group does not tell a transaction without keys from one in the first group, and with shards it knows no keys.
+ */
+static struct choice choose_for_exec(struct session *s, const struct client_request *exec)
+{
+    struct choice choice = {.group = multi_group(s)};
+
+    if (!s->owner->has_merge_groups || choice.group != s->owner->first_group || watch_group(s) != NULL ||
+        exec->argc > 1 || strcmp(exec->entry->name, "exec") != 0) {
+        return choice;
+    }
+    choice.is_movable = true;
+    for (unsigned i = 0; i < multi_count(s); i++) {
+        const struct store_queued q = multi_command(s, i);
+        const struct command_entry *entry = command_table_find(s->owner->commands, q.argv->iov_base, q.argv->iov_len);
+        if (!entry->stored || !store_command_arity_ok(entry->row, q.argc)) { /* after -OOM, only a name is queued */
+            continue;
+        }
+        struct group *group =
+            keys_locate(s, &(struct store_request){.command = entry->row, .argv = q.argv, .argc = q.argc}).group;
+        if (group != NULL) {
+            return (struct choice){.group = session_forwards(s) ? group : multi_group(s)};
+        }
+        group = keys_channel_group(s, &(struct client_request){.entry = entry, .argv = q.argv, .argc = q.argc});
+        choice.group = group != NULL ? group : choice.group;
+        choice.is_movable = choice.is_movable && is_movable(entry->row);
+    }
+    return choice;
+}
+
+static struct choice choose(struct session *s, struct client_request *request)
 {
     const struct command_entry *entry = request->entry;
     struct group *group;
 
     if (s->in_multi) {
-        return (entry->row->flags & COMMAND_IN_MULTI) != 0 ? multi_group(s) : NULL;
+        return (entry->row->flags & COMMAND_IN_MULTI) != 0 ? choose_for_exec(s, request) : (struct choice){0};
     }
     if (gather_spans_groups(s, entry->row) || strcmp(entry->name, "exec") == 0) {
-        return NULL;
+        return (struct choice){0};
     }
     request->refusal = keys_check(s, request, &group);
-    return group != NULL ? group : entry->run == NULL ? s->owner->first_group : keys_channel_group(s, request);
+    group = group != NULL ? group : keys_channel_group(s, request);
+    if (group != NULL) {
+        return (struct choice){.group = group};
+    }
+    if (entry->run == NULL) {
+        return (struct choice){s->owner->first_group, is_movable(entry->row)};
+    }
+    /* PUBLISH follows the connection's writes. PING needs no leader, but would get -LOADING. */
+    return (struct choice){s->at->group, (entry->row->flags & COMMAND_LOGGED) != 0 ||
+                                             (entry->stored && replica_is_loading(group_replica(s->at->group)))};
 }
 
-bool keys_select_group(struct session *s, struct client_request *request)
+static bool has_leader_cb(const struct wait *wait)
 {
-    struct group *group = group_of(s, request);
+    return executor_has_leader(wait->session->at->executor);
+}
 
+/* An ordinary election moves no request: that could reorder messages. False: out of memory. */
+static bool await_election(struct session *s, struct client_request *request)
+{
+    if (!dispatch_later(s, request, dispatch_again)) {
+        return false;
+    }
+    s->wait->is_ready = has_leader_cb;
+    s->wait->looks = true; /* the client is not blocked */
+    s->wait->deadline_ms = uv_now(s->owner->loop) + autonomy_grace_ms(s->at->group);
+    return true;
+}
+
+/* As keys_select_group. */
+static bool enter(struct session *s, struct client_request *request, struct group *group)
+{
     if (group == NULL || group == s->at->group || request->refusal != NULL) {
         return true;
     }
@@ -92,10 +161,25 @@ bool keys_select_group(struct session *s, struct client_request *request)
         (void)executor_command(group_executor(group), request->argv, request->argc, EXECUTOR_FOLLOW);
     }
     if (s->replies.n_pending > 0 && !session_forwards(s)) {
-        return false;
+        return !dispatch_later(s, request, dispatch_again);
     }
     struct session_part *part = parts_get(s, group);
     request->refusal = part == NULL ? ERROR_NO_MEMORY : NULL;
     s->at = part != NULL ? part : s->at;
     return true;
+}
+
+bool keys_select_group(struct session *s, struct client_request *request)
+{
+    const struct choice choice = choose(s, request);
+    struct group *own = choice.is_movable ? autonomy_group(s->owner->node) : NULL;
+
+    if (own == NULL || own == choice.group || executor_is_draining(group_executor(own))) {
+        return enter(s, request, choice.group);
+    }
+    if (autonomy_skips(s->owner->node, choice.group) || replica_is_loading(group_replica(choice.group))) {
+        return enter(s, request, own);
+    }
+    return enter(s, request, choice.group) &&
+           (request->refusal != NULL || executor_has_leader(s->at->executor) || !await_election(s, request));
 }

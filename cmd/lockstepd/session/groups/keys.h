@@ -11,9 +11,9 @@ struct destination_keys keys_locate(const struct session *session, const struct 
 const char *keys_check(struct session *session, const struct client_request *request, struct group **group);
 /* The merge group of this region, if the request publishes to a channel with a merge prefix; else NULL. */
 struct group *keys_channel_group(struct session *session, const struct client_request *request);
-/* Sets session.at to the group of a valid request, if it has one, or else `request->refusal`. False: the request must
- * come again after the earlier ones, which are in another group. Only then is it admitted: CLIENT PAUSE applies, and
- * the lifetime of IDMP begins. */
+/* Sets session.at to the group of a valid request, if it has one, or else `request->refusal`. False: the request is
+ * kept, and comes again after the earlier ones, which are in another group, or after an election. Only then is it
+ * admitted: CLIENT PAUSE applies, and the lifetime of IDMP begins. */
 bool keys_select_group(struct session *session, struct client_request *request);
 
 #endif

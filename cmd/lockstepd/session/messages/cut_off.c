@@ -1,7 +1,9 @@
 #include "cmd/lockstepd/session/messages/cut_off.h"
 
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
+#include "cmd/lockstepd/session/messages/tracking_options.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/plant.h"
 
@@ -57,11 +59,23 @@ static bool has_old_copies(const struct session *s)
     return part != NULL;
 }
 
-/* With BCAST, other connections read for the program. So nobody knows what it keeps. */
+/* With BCAST, other connections read for the program. So it may keep any key under its prefixes. */
+static bool has_old_prefixes(const struct session *s)
+{
+    const struct tracking_scope *scope = tracking_scope_of(s);
+    struct group *own = autonomy_group(s->owner->node);
+    bool has = own == NULL || is_old(own) || scope->n_prefixes == 0;
+
+    for (unsigned i = 0; i < scope->n_prefixes && !has; i++) {
+        has = !autonomy_covers(s->owner->node, scope->prefixes[i]);
+    }
+    return has;
+}
+
 static void tell_of_old_copies(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
-        if (s->tracking != NULL && (tracking_is_bcast(s) || has_old_copies(s))) {
+        if (s->tracking != NULL && (tracking_is_bcast(s) ? has_old_prefixes(s) : has_old_copies(s))) {
             tracking_tell_all(s);
         }
     }

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/messages/cut_off.h"
 #include "cmd/lockstepd/session/messages/listen.h"
@@ -320,8 +321,13 @@ static void reply_subscription(const struct call *call, enum subscription_kind k
 
 static bool all_have_caught_up(struct sessions *owner, uint64_t since_us)
 {
+    bool all = true;
+
     (void)since_us;
-    return node_count_groups(owner->node, has_caught_up) == node_groups(owner->node);
+    for (unsigned i = 0; i < node_groups(owner->node) && all; i++) {
+        all = has_caught_up(node_group(owner->node, i)) || autonomy_skips(owner->node, node_group(owner->node, i));
+    }
+    return all;
 }
 
 /* False: the command runs again later, or the error has been replied. A group without a leader does not stop clients
@@ -335,7 +341,7 @@ static bool may_subscribe(struct call *call)
 
     if (cut_off_for_good(owner)) {
         call_error(call, ERROR_REMOVED);
-    } else if (behind > 0 && again_later(call, &again)) {
+    } else if (!all_have_caught_up(owner, 0) && again_later(call, &again)) {
         return false;
     } else if (behind == node_groups(owner->node)) {
         call_error(call, ERROR_LOADING);

@@ -181,9 +181,11 @@ bool remote_has_stand_in(const struct remote *r)
     return r->stand_in != NULL;
 }
 
+/* Merge keys are served without the first group, whose log may be replayed only when a cut heals. */
 static bool is_fit(const struct sessions *owner)
 {
-    return !executor_is_draining(owner->executor) && !replica_is_loading(group_replica(owner->first_group)) &&
+    return !executor_is_draining(owner->executor) &&
+           (owner->has_merge_groups || !replica_is_loading(group_replica(owner->first_group))) &&
            !owner->rights->is_ignorant &&
            ((!owner->is_outside && !cut_off_for_good(owner)) || PLANT(PLANT_RETIRED_DENIES));
 }

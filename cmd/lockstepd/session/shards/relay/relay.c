@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/census.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/shards/relay/source.h"
@@ -232,6 +233,9 @@ static bool is_answered_cb(void *ctx, uint64_t question)
     bool all = true;
 
     for (const struct relay *r = ctx; r != NULL; r = r->next) {
+        if (autonomy_skips(r->sessions->node, shards_group(r->own))) {
+            continue; /* after a restart, no replica in this region can answer */
+        }
         for (unsigned number = 0; number < STORE_SHARDS_MAX && all; number++) {
             all = r->shards[number] == NULL || has_answered(r->shards[number], question);
         }

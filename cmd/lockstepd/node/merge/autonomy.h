@@ -1,0 +1,18 @@
+/* Regional autonomy: a region with a merge group serves its clients without the other groups, as far as their requests
+ * allow. These functions say when. In a region without a merge group, none of them holds. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_AUTONOMY_H
+#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_AUTONOMY_H
+
+#include "cmd/lockstepd/node/node.h"
+
+/* The merge group of this node's region, unless it has ended; else NULL. */
+struct group *autonomy_group(struct node *node);
+/* For how much longer an ordinary election could explain that the group has no leader. */
+uint64_t autonomy_grace_ms(struct group *group);
+/* True if it is another group than that merge group, and has been without a leader beyond that time. */
+bool autonomy_skips(struct node *node, struct group *group);
+/* True if that merge group has all keys that begin with `prefix`. Merge prefixes are permanent, so a stale replica
+ * can't make this true wrongly. */
+bool autonomy_covers(struct node *node, struct iovec prefix);
+
+#endif
