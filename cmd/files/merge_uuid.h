@@ -1,6 +1,6 @@
-/* Uuids of merge groups (docs/internals/MERGE.md). All merge groups of a cluster share the first bytes of
- * their uuids, and the rest is the origin. A merge group that has ended has a *tombstone* as its successor: a fixed
- * beginning, and then its origin. No group has such a uuid. Pure. */
+/* Uuids of merge groups (docs/internals/MERGE.md). Bytes 0 to 7 are the hash seed of all merge groups of a cluster, 8
+ * to 11 tell its shards apart, and the rest is the origin, which a region has in all shards. A merge group that has
+ * ended has a *tombstone* as its successor: a fixed beginning, and then its origin. No group has such a uuid. Pure. */
 #ifndef LOCKSTEP_FILES_MERGE_UUID_H
 #define LOCKSTEP_FILES_MERGE_UUID_H
 

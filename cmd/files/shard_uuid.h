@@ -1,7 +1,7 @@
 /* The uuid of a further shard, which is any but the first. Bytes 0 to 7 are those of the first shard's uuid, and name
  * the cluster. Bytes 8 to 11 are a hash of them, and mark the uuid as that of a further shard. The rest tells shards
  * apart. So every node of the shard, also one that joins it later, knows from the uuid alone that it must not serve
- * before the shard is admitted. Pure. */
+ * before the shard is admitted. Merge groups have no such mark (merge_uuid.h). Pure. */
 #ifndef LOCKSTEP_FILES_SHARD_UUID_H
 #define LOCKSTEP_FILES_SHARD_UUID_H
 
@@ -13,6 +13,8 @@
 #define SHARD_CLUSTER_BYTES 8u
 /* From this feature level on, a sharded cluster takes new groups: all nodes name a group by its name. */
 #define SHARD_LEVEL_NEW_GROUPS 9u
+/* From this one on, it takes merge groups. */
+#define SHARD_LEVEL_MERGE 9u
 /* A group that takes the place of a lost one keeps so many bytes of its uuid, also in the first shard. */
 #define SHARD_KEPT_BYTES 12u
 

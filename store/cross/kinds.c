@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "store/commands/call.h"
+#include "store/merge.h"
 #include "store/script/engine.h"
 
 /* --- Probes ------------------------------------------------------------------------------------------------------- */
@@ -260,6 +261,11 @@ static void run_element(const struct cross_call *call)
 void cross_spread(const struct cross_call *call)
 {
     const struct store_command *command = call->request.command;
+    const char *refusal = store_merge_refusal(call->scripts->store, &call->request);
+    if (refusal != NULL) { /* the shards would see only parts, which may be allowed */
+        eval_reply_error(call->reply, refusal);
+        return;
+    }
     switch (command->cross) {
     case CROSS_SPLIT:
         run_split(call);

@@ -141,7 +141,7 @@ static const struct row {
     struct rule rule;
     void (*refine)(struct rule *rule, const struct iovec *argv, unsigned argc);
 } rows[] = {
-    {"lockstep.slots lockstep.arrive ", {.follow = FOLLOW_REFUSED}, NULL},
+    {"", {.follow = FOLLOW_REFUSED}, NULL},
     {"cancelfills ", {.follow = FOLLOW_NOTHING}, NULL},
     /* Strings */
     {"set ", {.follow = FOLLOW_REPLACE}, refine_set},
@@ -166,7 +166,7 @@ static const struct row {
     {"restore ", {.follow = FOLLOW_REPLACE}, refine_restore},
     {"sort ", {.follow = FOLLOW_NOTHING}, refine_sort},
     {"sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore zrangestore geosearchstore georadius "
-     "georadiusbymember ",
+     "georadiusbymember lockstep.put ",
      {.follow = FOLLOW_REPLACE},
      NULL},
     /* Hashes */

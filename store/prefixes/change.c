@@ -14,6 +14,9 @@
 #define PREFIX 2u /* argument: the prefix */
 #define PAIRS 3u  /* argument: the first pair of prefix and group, for `open`, or the revision before the pairs */
 
+/* From this feature level on, a shard takes merge prefixes. */
+#define SHARDED_MERGE_LEVEL 9u
+
 /* --- What a change depends on ------------------------------------------------------------------------------------- */
 
 /* The row of the next shorter prefix, which decides about keys that have no row of their own. */
@@ -301,7 +304,8 @@ static void give(struct store_call *call)
     uint64_t floor = 0, token = 0;
     if (call->argc == 6) {
         reply_syntax_error(call);
-    } else if (store_is_sharded(call->store) && (call->argc == 5 || store_merge_rules_of(row.group) != 0)) {
+    } else if (store_is_sharded(call->store) &&
+               (call->argc == 5 || (store_merge_rules_of(row.group) != 0 && call->level < SHARDED_MERGE_LEVEL))) {
         reply_error(call, STORE_PREFIXES_SHARDED);
     } else if ((call->argc == 5 || read_counters(call, 5, &floor, &token)) && check_row(call, &row) &&
                find_frozen(call, &frozen) && check_empty(call, row.prefix)) {
@@ -489,6 +493,7 @@ static void follow(struct store_call *call)
     for (unsigned i = ROWS; i < call->argc; i += 2) {
         struct store_prefix row = row_of_pair(call->argv + i);
         row.revision = frozen.revision;
+        row.state = store->merge != NULL && store_merge_rules_of(row.group) != 0 ? STORE_PREFIX_OPEN : row.state;
         prefixes_put(&table, &row);
     }
     if (freezes) {
@@ -527,8 +532,8 @@ void cmd_prefix(struct store_call *call)
         {"give", 5, 7, give, FIRST_SHARD},
         {"open", 3, UINT32_MAX, open_prefix, NO_SHARD},
         {"receive", 5, UINT32_MAX, receive, FIRST_SHARD},
-        {"merge", 6, UINT32_MAX, receive, NO_SHARD},
-        {"empty", 3, 3, empty, NO_SHARD},
+        {"merge", 6, UINT32_MAX, receive, FIRST_SHARD},
+        {"empty", 3, 3, empty, FIRST_SHARD},
         {"take", 4, 4, take, FIRST_SHARD},
         {"first", 4, UINT32_MAX, first, NO_SHARD},
         {"copy", 4, UINT32_MAX, copy, NO_SHARD},

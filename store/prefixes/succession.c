@@ -47,7 +47,7 @@ bool store_succession_hold(struct store *store)
     char prefix[STORE_PREFIX_BYTES_MAX] = ""; /* a row can't be replaced by one that borrows from it */
     struct store_prefix held = {.prefix = {prefix, 0}, .state = STORE_PREFIX_FROZEN, .until_ms = STORE_PREFIX_HELD},
                         row;
-    if (!follows_first_shard(store)) {
+    if (!follows_first_shard(store) || store->merge != NULL) { /* a merge group gives no prefix away */
         return true;
     }
     bool ok = prefixes_find(&store->prefixes, held.prefix, &row) || put(store, held);

@@ -10,6 +10,7 @@
 #include "store/entry/format.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
+#include "store/merge/hooks.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
 
@@ -114,6 +115,10 @@ void store_prepared_resolve(struct store *store, bool commits)
     if (store_prepared(store) != NULL) {
         store->level = entry_header_load(store_prepared(store)->effects.iov_base).level;
         prepared_end(store, commits && !STORE_PLANT(STORE_PLANT_CUT_IGNORES_LOCK));
+        if (store->merge != NULL) {
+            merge_record_end(store);
+            merge_entry_end(store);
+        }
     }
 }
 

@@ -9,7 +9,6 @@ import tarfile
 from cluster import HOST, Cluster, RespError, lockstep_path, wait_for
 from harness import expect, expect_equal, expect_error, test
 from merge import REGIONS, Merged
-from shards import ShardedCluster
 from test_releases import RELEASES, stored
 
 LIBRARY = "#!lua name=%s\nredis.register_function('%s', function(keys) return redis.call('INCR', keys[1]) end)"
@@ -53,8 +52,6 @@ def prefix_merge_adds_groups_and_is_repeatable():
                               (["group", "set", "us+", "survives", "region"], "its own region"),
                               (["region", "move", "us+", "eu"], "its own region")):
             expect(reason in cluster.run(*words, code=1), "the refusal of %r", words)
-        with eu.client() as client:
-            expect("merge prefixes" in expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD"), "the refusal of a shard")
         asia.call("SET", "cart:us:1", "at home")
         expect_equal(us.call("GET", "cart:us:1"), b"at home", "a longer prefix of another group")
         cluster.cut("asia")
@@ -68,16 +65,6 @@ def regions_that_would_share_a_merge_group_are_refused():
         expect("first 15 characters" in cluster.run("prefix", "merge", "cart:", code=1), "the reason")
     with Cluster(1) as cluster, cluster.nodes[0].client() as client:
         expect("no regions" in expect_error(client, "ERR", "LOCKSTEP", "PREFIX", "MERGE", "cart:"), "the reason")
-
-
-@test
-def merge_prefixes_are_refused_with_shards():
-    with ShardedCluster(regions=("eu",)) as cluster:
-        node = cluster.first.nodes[0]
-        run = subprocess.run([lockstep_path(), "prefix", "merge", "cart:", "--addr", "%s:%d" % (HOST, node.port)],
-                             capture_output=True, text=True)
-        expect(run.returncode == 1 and "several shards" in run.stderr, run.stdout + run.stderr)
-        expect_equal(len(node.status()["groups"]), 1, "groups after the refusal")
 
 
 @test

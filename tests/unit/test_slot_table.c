@@ -59,7 +59,7 @@ static const struct {
     {FIRST FREEZE_PREFIX "; " DO "begin 1 5", "-" STORE_PREFIX_BUSY, false},
     {FIRST DO "begin 1 5; " FREEZE_PREFIX, "-" STORE_PREFIX_SLOTS_MOVE, false},
     {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us", "-" STORE_PREFIXES_SHARDED, false},
-    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 + 9 9", "-" STORE_PREFIXES_SHARDED, false},
+    {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 + 9 9", "+OK", true},
     {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us 9", SYNTAX, false},
     {FIRST FREEZE_PREFIX "; lockstep.prefix give a: 2 us 9 9", "+OK", true},
     {FOLLOW("9", "''") "; " DO "join 1", "+OK", true},

@@ -36,7 +36,9 @@ static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
                                  "\n"
                                  "The longest prefix of a key decides. A prefix can be given away once, and only\n"
                                  "while no key begins with it. Later, move its group to another region instead:\n"
-                                 "lockstep region move. With several shards, merge is refused.\n"
+                                 "lockstep region move.\n"
+                                 "With several shards, the first one has all slots of the first merge prefix, until\n"
+                                 "lockstep shard rebalance spreads them.\n"
                                  "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30)\n"
                                  "  --json                  print the list as one JSON object, also after a change\n"
                                  "  --yes                   merge: don't ask at a terminal\n"
@@ -251,6 +253,26 @@ static bool is_agreed(const char *prefix)
     return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
 }
 
+static bool lacks_group(const char *reply)
+{
+    return strstr(reply, "a merge group is missing") != NULL;
+}
+
+/* The first shard hears of the others' new groups a moment after they have them. */
+static bool ask_with_groups(const struct prefix_options *o, int argc, const char *const *words,
+                            char reply[LEADER_REPLY_MAX])
+{
+    const time_t until = time(NULL) + (time_t)o->wait_s;
+
+    while (!ask(o, argc, words, reply)) {
+        if (!lacks_group(reply) || time(NULL) > until) {
+            return false;
+        }
+        pause_ms(100);
+    }
+    return true;
+}
+
 /* `operands` are the prefix and its rules. The first request finds all obstacles before any node restarts. */
 static int merge(const struct prefix_options *o, int n, char **operands)
 {
@@ -265,14 +287,14 @@ static int merge(const struct prefix_options *o, int n, char **operands)
     }
     memcpy(words + 3, operands, (size_t)n * sizeof *words);
     const bool is_given = ask(o, 3 + n, words, reply);
-    const bool lacks = !is_given && strstr(reply, "a merge group is missing") != NULL;
+    const bool lacks = !is_given && lacks_group(reply);
     if (lacks) {
         fprintf(stderr, "adding a merge group for each region: the nodes restart, one after the other\n");
     }
-    if ((is_given || lacks) && !groups_add(&all, "prefix")) { /* other nodes may lack what that one has */
+    if ((is_given || lacks) && !groups_add(&all)) { /* other nodes may lack what that one has */
         return EXIT_FAILED;
     }
-    if (!(is_given || lacks) || !ask(o, 3 + n, words, reply)) {
+    if (!(is_given || lacks) || !ask_with_groups(o, 3 + n, words, reply)) {
         fprintf(stderr, "lockstep prefix: %s: %s\n", operands[0], leader_reason(reply));
         return EXIT_FAILED;
     }

@@ -7,6 +7,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+
 #define AVOID_MS 1000u
 #define PROBES_PER_TIMEOUT 4u
 #define STALL_MS_MIN (3 * ROUTER_TICK_MS)
@@ -199,8 +201,11 @@ bool choice_make(struct router *router, const struct destination *to, uint64_t s
         if (!shard->members[i].is_linked || !in_group->members[i].is_linked || router_is_self(router, name)) {
             continue;
         }
-        const unsigned place =
-            strcmp(shard->members[i].region, own_region(router)) == 0 ? RANK_NEAR_LEADER : RANK_LEADER;
+        const bool is_near = strcmp(shard->members[i].region, own_region(router)) == 0;
+        if (!is_near && shard->members[i].region[0] != '\0' && group_merges(to->group)) {
+            continue; /* it serves the merge group of its own region */
+        }
+        const unsigned place = is_near ? RANK_NEAR_LEADER : RANK_LEADER;
         const unsigned rank = rank_of(router, to->group, name, place + (name.id != in_group->leader));
         if (rank >= best_rank) {
             n = rank > best_rank ? 0 : n;

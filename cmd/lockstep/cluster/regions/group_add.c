@@ -16,6 +16,7 @@
 
 #include "cmd/files/new_group.h"
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstep/cluster/regions/origins.h"
 #include "cmd/lockstep/cluster/regions/steps.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
@@ -251,6 +252,9 @@ static void want(struct addition *a, const char *name, const char *home)
     if (new_group_uuid(uuid)) {
         hex_format(w->uuid, uuid, sizeof uuid);
     }
+    if (origins_find(a->options->origins, name) != NULL) {
+        origins_share(a->options->origins, name, w->uuid);
+    }
 }
 
 /* When the cluster is seen for the first time. */
@@ -299,15 +303,23 @@ static enum result step(void *ctx)
     return result == DONE ? follow(a) : result;
 }
 
-bool groups_add(const struct group_add_options *options, const char *command)
+static const char *command_of(const struct group_add_options *options)
+{
+    return options->name != NULL ? "group" : "prefix";
+}
+
+static bool add_in_shard(const struct group_add_options *options)
 {
     static struct addition a; /* too large for the stack */
 
     a = (struct addition){.options = options};
     const enum result result = steps_run(step, &a, a.text, options->wait_s);
+    if (result == DONE) {
+        origins_note(options->origins, &a.regions);
+    }
     cluster_view_free(&a.view);
     if (result != DONE) {
-        fprintf(stderr, "lockstep %s: not done yet: %s\n", command, a.text);
+        fprintf(stderr, "lockstep %s: not done yet: %s\n", command_of(options), a.text);
     }
     return result == DONE;
 }
@@ -325,7 +337,7 @@ static int check_shard_cb(const void *ctx, const struct seeds *seeds, const char
     }
     const bool answers = node_status_first(seeds, options->timeout_ms, &status, &at, error);
     if (!answers || status.feature_level < SHARD_LEVEL_NEW_GROUPS) {
-        fprintf(stderr, "lockstep group: shard %s: %s\n", shard,
+        fprintf(stderr, "lockstep %s: shard %s: %s\n", command_of(options), shard,
                 answers ? "new groups need feature level 9: upgrade all nodes, then run lockstep upgrade" : error);
         return EXIT_FAILED;
     }
@@ -344,7 +356,24 @@ static int add_in_shard_cb(const void *ctx, const struct seeds *seeds, const cha
         options.without = strcmp(shard, named) == 0 ? options.without : 0;
     }
     options.seeds = seeds;
-    return groups_add(&options, "group") ? EXIT_OK : EXIT_FAILED;
+    return add_in_shard(&options) ? EXIT_OK : EXIT_FAILED;
+}
+
+bool groups_add(const struct group_add_options *options)
+{
+    struct origins origins = {.n = 0};
+    struct group_add_options shared = *options;
+    const struct shard_visit add = {.command = command_of(options),
+                                    .seeds = options->seeds,
+                                    .timeout_ms = options->timeout_ms,
+                                    .run = add_in_shard_cb,
+                                    .ctx = &shared};
+    struct shard_visit check = add;
+
+    shared.origins = &origins;
+    check.run = check_shard_cb;
+    check.is_quiet = check.goes_on = true;
+    return shard_list_visit(&check) == EXIT_OK && shard_list_visit(&add) == EXIT_OK;
 }
 
 int group_add(const struct group_add_options *options)
@@ -354,15 +383,7 @@ int group_add(const struct group_add_options *options)
                 "lockstep group: only merge groups have a '+' in their names: `lockstep prefix merge` adds them\n");
         return EXIT_FAILED;
     }
-    const struct shard_visit add = {.command = "group",
-                                    .seeds = options->seeds,
-                                    .timeout_ms = options->timeout_ms,
-                                    .run = add_in_shard_cb,
-                                    .ctx = options};
-    struct shard_visit check = add;
-    check.run = check_shard_cb;
-    check.is_quiet = check.goes_on = true;
-    if (shard_list_visit(&check) != EXIT_OK || shard_list_visit(&add) != EXIT_OK) {
+    if (!groups_add(options)) {
         return EXIT_FAILED;
     }
     printf("done: all nodes have the group %s. Give it prefixes: lockstep prefix give PREFIX %s\n", options->name,

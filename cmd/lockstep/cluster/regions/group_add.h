@@ -4,14 +4,17 @@
 
 #include "cmd/lockstep/options.h"
 
+struct origins;
+
 struct group_add_options {
     const struct seeds *seeds;
     unsigned timeout_ms, wait_s; /* tries for so long without progress */
     const char *name, *home;     /* NULL: the merge groups of all regions */
     uint64_t without;            /* the group has begun on this node, which is lost for good; 0: none is */
+    struct origins *origins;     /* private: of the shards that were visited */
 };
-/* False: the reason has been printed, after the name of the command. */
-bool groups_add(const struct group_add_options *options, const char *command);
+/* In all shards. False: the reason has been printed. */
+bool groups_add(const struct group_add_options *options);
 /* The command. Returns the exit code. */
 int group_add(const struct group_add_options *options);
 

@@ -288,7 +288,7 @@ static void run_give(struct call *call)
     if (to == NULL) {
         return; /* the error has been written */
     }
-    if (shard_uuid_is_further(group_uuid(from))) {
+    if (node_is_in_further_shard(node)) {
         refer_to_first_shard(call, from);
     } else if (group_merges(to)) {
         call_error(call, "ERR all merge groups have the same prefixes: use `lockstep prefix merge`");
@@ -322,7 +322,8 @@ static bool read_rules(struct call *call, struct give_wait *what)
     return true;
 }
 
-/* Can each region have its merge group? Notes one that this node lacks. False: answered. */
+/* Can each region have its merge group? Notes one that this node or a shard lacks, or that has ended. False: answered.
+ */
 static bool check_regions(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;
@@ -345,8 +346,8 @@ static bool check_regions(struct call *call, struct give_wait *what)
                        region_of(info.servers[first].address), region, name);
             return false;
         }
-        const struct group *group = node_group_named(node, arg_of(name));
-        if (first == i && (group == NULL || group_is_retired(group))) { /* it may have ended */
+        struct group *group = node_group_named(node, arg_of(name));
+        if (first == i && (group == NULL || group_is_retired(group) || is_being_added(call->session->owner, group))) {
             memcpy(what->lacks, name, sizeof name);
             n_groups += group == NULL;
         }
@@ -396,6 +397,18 @@ static void merge_new(struct call *call, struct give_wait *what)
     }
 }
 
+/* A shard whose level is not known refuses its merge groups itself. */
+static bool have_level(const struct sessions *owner)
+{
+    bool have = replica_feature_level_may_be(group_replica(owner->first_group), SHARD_LEVEL_MERGE);
+
+    for (unsigned i = 1; i < STORE_SHARDS_MAX && have; i++) {
+        const struct shard *shard = shards_get(owner->shards, i);
+        have = shard == NULL || shard->level == 0 || shard->level >= SHARD_LEVEL_MERGE;
+    }
+    return have;
+}
+
 static void run_merge(struct call *call)
 {
     struct sessions *owner = call->session->owner;
@@ -405,7 +418,11 @@ static void run_merge(struct call *call)
 
     if (group_name(owner->first_group)[0] == '\0') {
         call_error(call, "ERR this cluster has no regions, so there is nothing to merge: every node writes all keys");
-    } else if (owner->is_sharded || owner->is_outside) {
+    } else if (owner->is_outside) {
+        call_error(call, ERROR_OUTSIDE);
+    } else if (node_is_in_further_shard(owner->node)) {
+        refer_to_first_shard(call, node_group_of_key(owner->node, call->argv[3]));
+    } else if (owner->is_sharded && !have_level(owner)) {
         call_error(call, ERROR_MERGE_SHARDS);
     } else if (!read_rules(call, &what) || !check_regions(call, &what)) {
         return;

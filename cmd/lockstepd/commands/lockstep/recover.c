@@ -80,7 +80,8 @@ static void record(struct call *call, enum successor_step step, const char *uuid
     }
 }
 
-/* CLOSE old-uuid new-uuid home */
+/* CLOSE old-uuid new-uuid home. REPLACE is the same for a merge group that may have a leader: it needs the origin
+ * of its successor in another shard. */
 static void run_close(struct call *call, const char *uuid)
 {
     char successor[UUID_TEXT_BYTES], home[CONFIG_REGION_MAX + 1], value[UUID_TEXT_BYTES + CONFIG_REGION_MAX + 1];
@@ -96,7 +97,8 @@ static void run_close(struct call *call, const char *uuid)
     /* In a circle of groups, nodes would replace their copies forever. */
     if (successor_comes_after(call->session->owner->node, new, old)) {
         call_error(call, ERROR_NOT_NEWER, successor);
-    } else if (is_sharded && memcmp(old, new, SHARD_CLUSTER_BYTES + sizeof(uint32_t)) != 0) {
+    } else if (is_sharded && !merge_uuid_is_tombstone(new) &&
+               memcmp(old, new, SHARD_CLUSTER_BYTES + sizeof(uint32_t)) != 0) {
         call_error(call, "ERR with several shards the new uuid must begin with the same 12 bytes as the old one: use "
                          "the command line of this version");
     } else if (!may_follow(call->session->owner->node, old, new)) {
@@ -104,7 +106,10 @@ static void run_close(struct call *call, const char *uuid)
                          "a merge group can end: use the command line of this version");
     } else if (!successor_has_room(call->session->owner->node, old, new)) {
         call_error(call, ERROR_MERGE_ORIGINS);
-    } else if (!is_alive(call, old)) {
+    } else if (arg_is(call->argv[2], "replace") &&
+               (!is_merge_uuid(call->session->owner->node, old) || merge_uuid_is_tombstone(new))) {
+        call_error(call, "ERR only a merge group can be replaced while it runs, and only by another one");
+    } else if (arg_is(call->argv[2], "replace") || !is_alive(call, old)) {
         record(call, SUCCESSOR_CLOSE, uuid, value);
     }
 }
@@ -158,7 +163,7 @@ static void record_addition(struct call *call, const struct addition *a)
 }
 
 /* The groups of one name have the same hash seed in all shards, which is the first half of their uuids. So a new one
- * takes that of the cluster. Returns NULL, or an error. */
+ * takes that of the cluster, unless it is a merge group. Returns NULL, or an error. */
 static const char *fit_to_shards(const struct sessions *owner, struct addition *a)
 {
     const uint8_t *shard = shards_uuid(owner->shards);
@@ -169,13 +174,12 @@ static const char *fit_to_shards(const struct sessions *owner, struct addition *
     if (shards_get(owner->shards, 0) == NULL) {
         return NULL;
     }
-    if (store_is_merge_group(a->name)) {
-        return ERROR_MERGE_SHARDS;
-    }
     if (replica_feature_level(group_replica(owner->first_group)) < SHARD_LEVEL_NEW_GROUPS) {
         return "ERR with several shards, new groups need feature level 9: upgrade all nodes, then run lockstep upgrade";
     }
-    memcpy(a->uuid, shard, SHARD_CLUSTER_BYTES + (shard_uuid_is_further(shard) ? sizeof(uint32_t) : 0));
+    if (!store_is_merge_group(a->name)) {
+        memcpy(a->uuid, shard, SHARD_CLUSTER_BYTES + (shard_uuid_is_further(shard) ? sizeof(uint32_t) : 0));
+    }
     return NULL;
 }
 
@@ -199,7 +203,8 @@ static void run_add(struct call *call)
     a.given_up = (uint64_t)lost;
     const bool merges = store_is_merge_group(a.name);
     if (merges) {
-        addition_share_seed(node, a.uuid);
+        addition_share_seed(node, shards_get(call->session->owner->shards, 0) != NULL, a.uuid);
+        addition_avoid_used_origin(node, &a);
     }
     const char *refusal = fit_to_shards(call->session->owner, &a);
     if (refusal != NULL) {
@@ -337,7 +342,7 @@ void run_lockstep_recover(struct call *call)
 
     if (arg_is(call->argv[2], "renew") && call->argc == 3) {
         run_renew(call);
-    } else if (arg_is(call->argv[2], "close") && call->argc == 6 && has_uuid) {
+    } else if ((arg_is(call->argv[2], "close") || arg_is(call->argv[2], "replace")) && call->argc == 6 && has_uuid) {
         run_close(call, uuid);
     } else if (arg_is(call->argv[2], "source") && call->argc == 5 && has_uuid) {
         run_source(call, uuid);

@@ -6,7 +6,6 @@
 
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/balancer/balancer.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
@@ -15,6 +14,7 @@
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/lockstepd/node/shards/balancer/admin.h"
+#include "cmd/files/shard_uuid.h"
 
 static void write_decimal(struct call *call, uint64_t number)
 {
@@ -259,16 +259,22 @@ static void ask_balancer(struct call *call)
     }
 }
 
-/* Also those that are only recorded yet. */
-static bool has_merge_groups(struct node *node)
+/* A new shard begins with the merge groups of this one. Returns NULL, or why none can be added now. */
+static const char *merge_obstacle(struct node *node)
 {
-    struct addition missing[CONFIG_GROUPS_MAX];
-    bool has = node_count_groups(node, group_merges) > 0;
-
-    for (unsigned i = additions_missing(node, missing); i-- > 0;) {
-        has = has || store_is_merge_group(missing[i].name);
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        if (!group_merges(group)) {
+            continue;
+        }
+        if (group_is_retired(group) || !merge_group_has_region(node, group)) {
+            return "ERR a merge group is ending: first run `lockstep region remove` or `region recover` again";
+        }
+        if (!replica_feature_level_may_be(group_replica(group), SHARD_LEVEL_MERGE)) {
+            return ERROR_MERGE_SHARDS;
+        }
     }
-    return has;
+    return NULL;
 }
 
 void run_lockstep_shard(struct call *call)
@@ -283,8 +289,8 @@ void run_lockstep_shard(struct call *call)
         check(call);
     } else if (call->argc - 2 > BALANCER_WORDS_MAX) {
         call_syntax_error(call);
-    } else if (arg_is(call->argv[2], "add") && has_merge_groups(owner->node)) {
-        call_error(call, ERROR_MERGE_SHARDS);
+    } else if (arg_is(call->argv[2], "add") && merge_obstacle(owner->node) != NULL) {
+        call_error(call, "%s", merge_obstacle(owner->node));
     } else if (shards_is_outside(owner->shards)) {
         call_error(call, ERROR_OUTSIDE);
     } else if (call->argc == 3 && arg_is(call->argv[2], "list")) {

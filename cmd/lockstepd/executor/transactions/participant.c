@@ -149,12 +149,24 @@ void participant_batch_ends(struct executor *ex)
     queues_wake(&ex->queues);
 }
 
+bool participant_takes_merges(struct executor *ex)
+{
+    struct participant *p = &ex->transactions->participant;
+
+    p->holds_merges = p->batch != NULL || store_prepared(ex->config.store) != NULL;
+    return !p->holds_merges;
+}
+
 static void begin_if_free(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
 
     if (p->batch != NULL || store_prepared(ex->config.store) != NULL || ex->work.kind == WORK_ENTRY ||
         (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
+        return;
+    }
+    if (p->holds_merges) { /* they go first, or a stream of batches would starve them */
+        executor_turn_again(ex);
         return;
     }
     eviction_look_ahead(ex);

@@ -41,6 +41,7 @@ struct participant {
     struct store_batch_id horizon, committed; /* the highest horizon that has arrived, with its outcome */
     struct store_batch_id prepared;           /* as of the last entry */
     uint64_t ask_us, finish_us;
+    bool holds_merges; /* participant_takes_merges has last returned false */
 };
 
 /* On the scripts' stack, after store_trial_begin: run the frames, and add `prepare` to `entry`. False: the trial was
@@ -55,5 +56,7 @@ void participant_turn(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
 /* An entry was applied, or a snapshot installed. */
 void participant_content_changed(struct executor *ex);
+/* False from the beginning of a trial until `finish`. */
+bool participant_takes_merges(struct executor *ex);
 
 #endif

@@ -75,6 +75,11 @@ void transactions_directory_changed(struct executor *ex)
     }
 }
 
+bool transactions_take_merges(struct executor *ex)
+{
+    return !transactions_are_on(ex) || participant_takes_merges(ex);
+}
+
 void transactions_turn(struct executor *ex)
 {
     if (store_shard(ex->config.store) == 0) {

@@ -38,5 +38,8 @@ bool transactions_receive(struct executor *executor, unsigned shard, uint64_t no
 void transactions_link_lost(struct executor *executor, unsigned shard, uint64_t node);
 /* The list of shards, a leader or an owner has changed. */
 void transactions_directory_changed(struct executor *executor);
+/* Commands of the merger must wait while this leader takes part in a batch. After false, the next batch waits for
+ * another call. */
+bool transactions_take_merges(struct executor *executor);
 
 #endif

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "cmd/files/merge_uuid.h"
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/uuid.h"
@@ -344,9 +345,12 @@ static enum addition_status replace_if_lost(struct node *node, const struct addi
 
 bool addition_is_first(struct node *node, const char *name)
 {
+    struct group *group = find_group(node, name);
     struct addition known;
 
-    return find_group(node, name) != NULL && !find_setting(node, name, &known);
+    /* A further shard may have begun with a merge group that has ended since. */
+    return group != NULL && !find_setting(node, name, &known) &&
+           !successor_is_tombstone(node_first_group(node), group_uuid(group));
 }
 
 bool addition_fits(struct node *node, const char *name)
@@ -382,13 +386,17 @@ bool addition_is_orphaned(struct node *node, unsigned i)
     return group_is_retired(node_first_group(node)) && replica_leader(group_replica(group)) == 0 && is_empty(group);
 }
 
-void addition_share_seed(struct node *node, uint8_t uuid[16])
+void addition_share_seed(struct node *node, bool has_shards, uint8_t uuid[16])
 {
     /* Not random: operators who record the first merge groups at the same moment must get the same. */
-    const XXH128_hash_t drawn = XXH3_128bits(group_uuid(node_first_group(node)), 16);
+    const uint8_t *first = group_uuid(node_first_group(node));
+    XXH128_hash_t drawn = XXH3_128bits(first, 16);
     const void *seed = &drawn;
     struct additions all;
 
+    if (has_shards) {
+        drawn.low64 = XXH3_64bits(first, SHARD_CLUSTER_BYTES);
+    }
     read_all(node, &all);
     for (unsigned i = 0; i < all.n; i++) {
         seed = store_is_merge_group(all.at[i].name) ? all.at[i].uuid : seed;
@@ -397,6 +405,19 @@ void addition_share_seed(struct node *node, uint8_t uuid[16])
         seed = group_merges(node_group(node, i)) ? group_uuid(node_group(node, i)) : seed;
     }
     memcpy(uuid, seed, MERGE_UUID_SHARED);
+}
+
+void addition_avoid_used_origin(struct node *node, struct addition *a)
+{
+    struct addition known;
+    const bool begins_again =
+        node_is_in_further_shard(node) && find_known(node, a->name, &known) && known.source != a->source;
+
+    while (successor_is_recorded(node_first_group(node), a->uuid) ||
+           (begins_again && memcmp(known.uuid, a->uuid, sizeof known.uuid) == 0)) {
+        const uint32_t other = (uint32_t)XXH3_64bits(a->uuid, sizeof a->uuid);
+        memcpy(a->uuid + MERGE_UUID_SHARED, &other, sizeof other);
+    }
 }
 
 enum addition_status addition_record(struct node *node, const struct addition *a, uint64_t *obstacle)

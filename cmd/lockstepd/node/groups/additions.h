@@ -46,8 +46,11 @@ enum addition_status {
 /* Record a new group in the first group, which this node leads. One of the same name that is recorded already stays as
  * it is, unless the node on which it began does not answer, and there is no leader. */
 enum addition_status addition_record(struct node *node, const struct addition *addition, uint64_t *obstacle);
-/* Give the uuid of a new merge group the first 12 bytes that all merge groups have. */
-void addition_share_seed(struct node *node, uint8_t uuid[16]);
+/* Give the uuid of a new merge group the first 12 bytes that all merge groups of this shard have. The first 8 are
+ * equal in all shards. */
+void addition_share_seed(struct node *node, bool has_shards, uint8_t uuid[16]);
+/* A new merge group is offered the origin that it has in another shard. Replaces one that was used in this shard. */
+void addition_avoid_used_origin(struct node *node, struct addition *addition);
 /* Is this one of the groups with which the cluster began? */
 bool addition_is_first(struct node *node, const char *name);
 /* Is a group of this name recorded already, or is there room for one more? */

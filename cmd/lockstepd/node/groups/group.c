@@ -19,6 +19,7 @@
 #include "consensus/messages/message.h"
 #include "store/settings.h"
 #include "store/stamps.h"
+#include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 
 static_assert(CONFIG_REGION_MAX == REGION_NAME_MAX, "the name of a region's group is that of its home");
@@ -448,13 +449,15 @@ static void first_home(const struct group *group, char home[CONFIG_REGION_MAX + 
 {
     struct config_member members[REPLICA_SERVERS_MAX];
     const unsigned n = identity_members(&group->config.identity, members);
-    bool is_region = n == 0 || group->name[0] == '\0' || !group->identity.bootstraps ||
-                     !shard_uuid_is_further(group->identity.cluster);
+    const bool is_region = n == 0 || group->name[0] == '\0' || !group->identity.bootstraps ||
+                           (!shard_uuid_is_further(group->identity.cluster) && !store_is_merge_group(group->name));
 
-    for (unsigned i = 0; i < n; i++) {
-        is_region = is_region || strcmp(members[i].region, group->name) == 0;
-    }
     memcpy(home, is_region ? group->name : members[0].region, CONFIG_REGION_MAX + 1);
+    for (unsigned i = 0; i < n && !is_region; i++) {
+        if (strcmp(members[i].region, group->name) == 0 || region_has_merge_group(members[i].region, group->name)) {
+            memcpy(home, members[i].region, CONFIG_REGION_MAX + 1);
+        }
+    }
 }
 
 /* The members that a new group begins with; returns their number. With regions, those at home vote, and the others

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
@@ -311,6 +312,8 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .config = groups->config.config,
                                          .group = place->group,
                                          .is_stand_in = place->stand_in_dir != NULL,
+                                         .is_in_further_shard =
+                                             shard_uuid_is_further(group_uuid(groups->places[0].group)),
                                          .shares_port = i > 0,
                                          .links_of = groups->n > 1 ? links_of_cb : NULL,
                                          .find_witness = groups->n > 1 ? find_witness_cb : NULL,

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "consensus/wal/slots.h"
 
@@ -66,11 +67,17 @@ static uint64_t distinction(struct env *env, const struct config_member *members
     return XXH3_64bits(text, len);
 }
 
+/* Only a further shard begins with such groups. */
+static bool is_merge_group(const struct identity_config *c)
+{
+    return c->group != NULL && store_is_merge_group(c->group);
+}
+
 /* The folder has been used. */
 static bool adopt(const struct identity_config *c, const struct slots_state *state, uint64_t named,
                   struct identity *identity, char *error)
 {
-    const bool is_shard = shard_uuid_is_further(state->cluster);
+    const bool is_shard = shard_uuid_is_further(state->cluster) || is_merge_group(c);
     /* The uuid of a further shard says nothing of its members. */
     const bool alike =
         is_shard ? c->n_members > 0 || c->shard_of != NULL : memcmp(state->cluster, &named, NAMED_BYTES) == 0;
@@ -114,6 +121,12 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
         return adopt(c, &state, named, identity, error);
     }
     const uint64_t drawn = distinction(env, members, n);
+    if (c->shard_of != NULL && is_merge_group(c)) {
+        /* The nodes may have asked different shards, so the tag of that one must not count. */
+        memcpy(identity->cluster, c->shard_of, sizeof identity->cluster);
+        memcpy(identity->cluster + SHARD_CLUSTER_BYTES, &drawn, MERGE_UUID_SHARED - SHARD_CLUSTER_BYTES);
+        return true;
+    }
     if (c->shard_of != NULL) {
         /* The uuids of restored groups share their first half. */
         const uint64_t of_group = c->group != NULL ? XXH3_64bits(c->group, strlen(c->group)) : 0;

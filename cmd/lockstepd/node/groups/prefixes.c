@@ -10,7 +10,7 @@
 #include "store/libraries.h"
 #include "store/prefixes.h"
 #include "store/reply_record.h"
-#include "cmd/files/shard_uuid.h"
+#include "store/slots.h"
 
 static void changed_cb(void *ctx, const struct reply_element *reply)
 {
@@ -182,13 +182,12 @@ static void look(struct group_prefixes *p)
     }
     if (node_groups(p->node) == 1) {
         argc = lone_words(p, argv, names);
-    } else if (shard_uuid_is_further(group_uuid(group))) {
+    } else if (node_is_in_further_shard(p->node)) {
         return; /* it follows the first shard (node/shards/prefix_copy.h) */
-    } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0) {
+    } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
         argc = first_words(p, argv, names);
     }
-    /* Without its origin a merge group would take writes that never reach other regions. */
-    const bool may_open = !group_merges(group) || store_merge_origin(store) == store_merge_origin_of(group_uuid(group));
+    const bool may_open = !merge_group_lacks_origin(group);
     for (unsigned i = 0; i < node_groups(p->node) && may_open && argc == 0 && !p->changing; i++) {
         struct group *giver = node_group(p->node, i);
         /* Nobody knows all that a lost group has given away. */

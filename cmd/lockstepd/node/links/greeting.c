@@ -8,7 +8,6 @@
 
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
-#include "cmd/files/shard_uuid.h"
 
 bool greeting_address(const struct greeting *g, const struct replica_server *server, struct config_member *member)
 {
@@ -259,7 +258,7 @@ static bool is_for(const struct greeting *g, const struct tls *tls, uint64_t id,
 
     (void)snprintf(name, sizeof name, "node-%" PRIu64, id);
     return tls_peer_is(tls, name) || (host[0] != '\0' && tls_peer_is(tls, host)) ||
-           (shard_uuid_is_further(group_uuid(g->group)) && is_for_node_of_shard(tls, name));
+           (g->is_in_further_shard && is_for_node_of_shard(tls, name));
 }
 
 /* A spare's certificate was made before it got its id. One for any unused id would admit its owner under that id. */

@@ -24,6 +24,7 @@
 struct greeting {
     const struct config *config; /* borrowed, as is the group */
     struct group *group;
+    bool is_in_further_shard;
     /* private */
     char why[HELLO_REASON_BYTES];
 };

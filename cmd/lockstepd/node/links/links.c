@@ -11,7 +11,6 @@
 #include "cmd/lockstepd/node/links/greeting.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
-#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/observe/figures.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "consensus/messages/message.h"
@@ -499,7 +498,8 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         return NULL;
     }
     l->config = *config;
-    l->greeting = (struct greeting){.config = c, .group = config->group};
+    l->greeting =
+        (struct greeting){.config = c, .group = config->group, .is_in_further_shard = config->is_in_further_shard};
     l->peers = open_peers(l);
     if (l->peers == NULL) {
         free(l);
@@ -508,7 +508,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     replica_info(group_replica(config->group), &info);
     /* While a group loads its snapshot, its members are not known yet. Other groups need the port nevertheless. */
     l->listening = info.n_servers > 1 || c->n_members > 1 || c->n_joined > 0 || config->links_of != NULL ||
-                   shard_uuid_is_further(group_uuid(config->group));
+                   config->is_in_further_shard;
     if (l->listening && !config->shares_port && peers_listen(l->peers, c->addresses, c->peer_port, error) != 0) {
         return l; /* the caller sees *error and closes */
     }

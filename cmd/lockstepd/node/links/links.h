@@ -17,6 +17,7 @@ struct node_links_config {
     const struct config *config;
     struct group *group; /* whose frames the links carry */
     bool is_stand_in;    /* `group` is only a stand-in (groups/lost/stand_in.h): no node may link to it */
+    bool is_in_further_shard;
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
     bool shares_port;                                                  /* another one listens */

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_MERGE_GROUPS_H
 #define LOCKSTEP_LOCKSTEPD_NODE_MERGE_MERGE_GROUPS_H
 
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/node.h"
 #include "store/merge.h"
 
@@ -12,6 +13,18 @@ const char *node_region(const struct node *node);
 static inline bool group_merges(struct group *group)
 {
     return store_is_merge_group(group_name(group));
+}
+
+/* The uuid of a merge group does not tell. */
+static inline bool node_is_in_further_shard(struct node *node)
+{
+    return shard_uuid_is_further(group_uuid(node_first_group(node)));
+}
+
+/* Without its origin a merge group must open no prefix: its writes would never reach other regions. */
+static inline bool merge_group_lacks_origin(struct group *group)
+{
+    return group_merges(group) && store_merge_origin(group_store(group)) != store_merge_origin_of(group_uuid(group));
 }
 
 /* The merge group of this node's region. NULL: it has none. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/executor/transactions/transactions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "store/reply_record.h"
@@ -268,12 +269,12 @@ static struct store_merger_view view_of(const struct merging *m)
 {
     struct group *own = m->own->group;
     struct replica *replica = group_replica(own);
-    const struct executor *executor = group_executor(own);
+    struct executor *executor = group_executor(own);
     const bool merges = leads(m->own) && has_origin(m->own) && replica_accepts_growth(replica) && !m->overflows;
     struct store_merger_view view = {.leads = merges ? replica_term(replica) : 0,
                                      .now_ms = merges ? replica_cluster_time(replica) : store_time_ms(group_store(own)),
-                                     .is_busy = executor_uses_store(executor) || lacks_content(own) ||
-                                                !executor_takes_merges(executor),
+                                     .is_busy = !transactions_take_merges(executor) || executor_uses_store(executor) ||
+                                                lacks_content(own) || !executor_takes_merges(executor),
                                      .misses_region = m->misses_region,
                                      .memory_max = m->limits.memory.merged_bytes_max,
                                      .peak_max = m->limits.memory.fatal_bytes};

@@ -197,8 +197,8 @@ static bool write_table(struct shards *shards, const struct shard_list *list)
             return false;
         }
         argv[1] = arg_of("only");
-    } else if (own == 0) {
-        argv[1] = arg_of("first");
+    } else if (own == 0 && (shards_has_list(shards) || store_prefixes_digest(store) != 0)) {
+        argv[1] = arg_of("first"); /* after the first prefixes, which a store with a table would refuse */
     } else if (may_join(shards)) {
         (void)snprintf(number, sizeof number, "%u", own);
         argv[1] = arg_of("join");

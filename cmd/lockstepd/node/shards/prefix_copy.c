@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
 #include "consensus/plant.h"
@@ -98,7 +99,8 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
     static struct iovec words[WORDS_MAX]; /* too large for the stack */
     struct prefix_copy *copy = ctx;
 
-    if (copy->answer != NULL || copy->is_stopped || argc >= WORDS_MAX || !shards_is_further(copy->shards)) {
+    if (copy->answer != NULL || copy->is_stopped || argc >= WORDS_MAX || !shards_is_further(copy->shards) ||
+        merge_group_lacks_origin(group_of(copy))) {
         shard_answer_end(answer);
         return;
     }

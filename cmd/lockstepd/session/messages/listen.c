@@ -11,7 +11,7 @@
 /* The changes of another region's merge group come again in that of this region. Its messages don't. */
 static bool is_heard(const struct listening_group *g, enum store_event event)
 {
-    return !merge_group_is_foreign(g->listening->node, g->group) ||
+    return g->listening->wants_all || !merge_group_is_foreign(g->listening->node, g->group) ||
            (g->listening->wants_messages &&
             (event == STORE_EVENT_PUBLISH || event == STORE_EVENT_SPUBLISH || event == STORE_EVENT_REPLACED));
 }

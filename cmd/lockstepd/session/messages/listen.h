@@ -22,8 +22,8 @@ struct listening {
     void (*changed)(void *ctx, struct group *group, const struct store_change *change);
     void (*settled)(void *ctx, struct group *group); /* as that of struct store_observer; may be NULL */
     executor_added_cb *added; /* optional, and for one listening of a node only: see executor_on_added */
-    bool wants_messages; /* of PUBLISH in other regions' merge groups, and their loss; other changes there are never
-                            heard */
+    bool wants_messages;      /* of PUBLISH in other regions' merge groups, and their loss */
+    bool wants_all;           /* changes of those groups, too */
     void *ctx;
     /* private */
     struct node *node;

@@ -117,15 +117,21 @@ static void try_cb(struct wait *wait)
                                            .user = spender->user});
 }
 
+bool spend_may_wait(const struct session *s, const struct client_request *r)
+{
+    size_t prefix_len;
+
+    return s->owner->has_merge_groups && group_merges(s->at->group) && units_of(r) > 0 &&
+           (routing_merge_rules(s->owner->node, r->argv[1], &prefix_len) & STORE_MERGE_BOUNDED) != 0;
+}
+
 /* Without memory for waiting, the command is executed once. */
 bool spend_takes(struct session *s, const struct client_request *r)
 {
-    const uint64_t units = s->owner->has_merge_groups && group_merges(s->at->group) ? units_of(r) : 0;
+    const uint64_t units = spend_may_wait(s, r) ? units_of(r) : 0;
     struct store_shares shares;
-    size_t prefix_len;
 
-    if (units == 0 || (routing_merge_rules(s->owner->node, r->argv[1], &prefix_len) & STORE_MERGE_BOUNDED) == 0 ||
-        (look(s, r->argv[1], units, &shares) && shares.own / AMPLE_DECREMENTS >= units)) {
+    if (units == 0 || (look(s, r->argv[1], units, &shares) && shares.own / AMPLE_DECREMENTS >= units)) {
         return false;
     }
     struct spender *spender = wait_new(s, sizeof *spender, r->argv, r->argc);

@@ -15,6 +15,8 @@
 struct client_request;
 struct session;
 
+/* Is it a decrement of a bounded counter, in the group of session.at? */
+bool spend_may_wait(const struct session *session, const struct client_request *request);
 /* The request is about to be submitted to the group of session.at. True: it is answered later instead. */
 bool spend_takes(struct session *session, const struct client_request *request);
 

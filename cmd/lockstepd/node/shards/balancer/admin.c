@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/balancer/status.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
 #include "cmd/lockstepd/node/shards/seed.h"
@@ -131,7 +132,10 @@ void admin_layout(struct node *node, char text[ADMIN_LAYOUT_BYTES])
         regions[i] = members[i].region;
     }
     if (end != text) {
-        (void)append_sorted(append_sorted(end, groups, node_groups(node) - 1, ','), regions, n, '/');
+        end = append_sorted(append_sorted(end, groups, node_groups(node) - 1, ','), regions, n, '/');
+    }
+    if (node_count_groups(node, group_merges) > 0) {
+        memcpy(end, ADMIN_LAYOUT_MERGES, sizeof ADMIN_LAYOUT_MERGES);
     }
 }
 

@@ -22,7 +22,10 @@ enum admin_outcome {
     ADMIN_NEEDS_GOAL /* `wanted` is to be stored */
 };
 
-#define ADMIN_LAYOUT_BYTES ((CONFIG_GROUPS_MAX + REPLICA_SERVERS_MAX) * (CONFIG_REGION_MAX + 1))
+/* Ends a layout with merge groups. It keeps out shards of older versions, which would misplace their voters. */
+#define ADMIN_LAYOUT_MERGES "/level-9"
+#define ADMIN_LAYOUT_BYTES                                                                                             \
+    (sizeof ADMIN_LAYOUT_MERGES + (CONFIG_GROUPS_MAX + REPLICA_SERVERS_MAX) * (CONFIG_REGION_MAX + 1))
 /* What must be equal in all shards: "GROUP,.../REGION,...". The first group comes first, and the rest is sorted. "":
  * there are no regions. */
 void admin_layout(struct node *node, char text[ADMIN_LAYOUT_BYTES]);

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/shards/forward/block.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
+#include "cmd/lockstepd/session/waiting/spend.h"
 
 #define TICKS_PER_SECOND 10u
 
@@ -106,7 +107,7 @@ void forward_command(struct session *s, const struct client_request *r, bool nee
     }
     in.command = store_command_as_read(in.command, in.argv, in.argc);
     struct router_input input = submit_input(s, FORWARD_COMMAND, &in, r->slot);
-    input.flags |= needs_session ? ROUTER_NEEDS_SESSION : 0u;
+    input.flags |= needs_session || spend_may_wait(s, r) ? ROUTER_NEEDS_SESSION : 0u;
     submit_routed(s, request, &input);
 }
 

@@ -235,12 +235,13 @@ void relay_source_tick(struct relay_source *s)
     }
 }
 
+/* Positions count changes, so the nodes of all regions must hear the same ones. */
 void relay_source_init(struct relay_source *s, struct sessions *sessions, struct shards *shards)
 {
     *s = (struct relay_source){.sessions = sessions,
                                .shards = shards,
                                .census = subscriptions_census(sessions->subscriptions),
-                               .listening = {.changed = changed_cb, .ctx = s}};
+                               .listening = {.changed = changed_cb, .wants_all = true, .ctx = s}};
     list_init(&s->streams);
 }
 
