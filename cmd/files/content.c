@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/shard_uuid.h"
 #include "store/merge.h"
 #include "store/reply_record.h"
+#include "store/slots.h"
 #include "store/snapshot.h"
 
 #define STEP_BYTES ((size_t)256 << 10)
@@ -273,10 +275,10 @@ bool content_command(struct content *content, const struct iovec *argv, unsigned
     void *entry = NULL;
     size_t len = 0;
 
+    const unsigned level = store_is_sharded(content->store) ? SHARD_LEVEL_MERGE : STORE_LEVEL_MERGE;
     store_batch_init(&batch, COMMAND_BYTES_MAX);
-    const bool is_sealed =
-        store_batch_add(&batch, argv, argc) == STORE_OK &&
-        store_batch_seal(&batch, store_time_ms(content->store), STORE_LEVEL_MERGE, &entry, &len) == STORE_OK;
+    const bool is_sealed = store_batch_add(&batch, argv, argc) == STORE_OK &&
+                           store_batch_seal(&batch, store_time_ms(content->store), level, &entry, &len) == STORE_OK;
     store_batch_fini(&batch);
     const bool ok = is_sealed ? execute(content, entry, len) : fail(content, SNAPSHOT_NO_MEMORY, "out of memory");
     free(entry);

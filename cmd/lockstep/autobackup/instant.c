@@ -61,7 +61,14 @@ static bool read_mark(struct survey *s, const struct surveyed_log *log, uint64_t
            fail(s, log, "its leader or the list of shards has changed");
 }
 
-/* `pause` is the argument of MARK, or NULL. Merge groups promise no order with other groups, so they never pause. */
+/* Merge groups promise no order with other groups, so they need no pause. But those of different shards exchange
+ * slots, and commit transactions together. */
+static bool is_ordered(const struct survey *s, const struct surveyed_log *log)
+{
+    return s->shards != 0 || !group_merges(log->name.group);
+}
+
+/* `pause` is the argument of MARK, or NULL. */
 static bool run_round(struct instant *instant, struct survey *s, const char *pause, bool *is_still)
 {
     unsigned n_ordered = 0, n_grown = 0;
@@ -69,12 +76,12 @@ static bool run_round(struct instant *instant, struct survey *s, const char *pau
 
     for (struct surveyed_log *log = s->logs; ok && log < s->logs + s->n; log++) {
         const char *words[6] = {"LOCKSTEP", "SNAPSHOT", "MARK", pause};
-        ok = send_to(s, log, words, pause != NULL && !group_merges(log->name.group) ? 4 : 3);
+        ok = send_to(s, log, words, pause != NULL && is_ordered(s, log) ? 4 : 3);
     }
     for (unsigned i = 0; ok && i < s->n; i++) {
         const uint64_t before = instant->indexes[i];
         ok = read_mark(s, &s->logs[i], &instant->indexes[i]);
-        if (!group_merges(s->logs[i].name.group)) {
+        if (is_ordered(s, &s->logs[i])) {
             n_ordered++;
             n_grown += instant->indexes[i] != before;
         }

@@ -13,6 +13,7 @@
 #include "consensus/members/region.h"
 #include "store/merge.h"
 
+#define NO_SUCH_REGION "no region of this name has a merge group: lockstep region status shows them"
 #define RETRY_MS 200u
 #define POLL_MS 5u
 #define STUCK_MS 30000u
@@ -69,12 +70,40 @@ static bool is_outside(const struct cluster_view *view)
     return is;
 }
 
+/* NULL, or why the prefix of this owner can't be followed with these options. */
+static const char *check_region(const struct feed_reader *f, const char *owner)
+{
+    if (f->is_connector && group_merges(owner)) {
+        return "--prefix is a merge prefix, whose changes have another order in each region: use `lockstep feed "
+               "--region NAME --exec`, which delivers at least once";
+    }
+    if (group_merges(owner) == (f->region != NULL)) {
+        return NULL;
+    }
+    return f->region != NULL ? "--region is only for merge prefixes: leave it out"
+                             : "each region has its own feed of a merge prefix: name one with --region";
+}
+
+static bool has_group(const struct cluster_view *view, const char *name)
+{
+    char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX];
+    bool has = false;
+
+    for (unsigned i = cluster_view_groups(view, names); i > 0; i--) {
+        has = has || strcmp(names[i - 1], name) == 0;
+    }
+    return has;
+}
+
 /* NULL: `error` says why there is none. */
 static json_t *list_get(struct feed_reader *f, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
 {
     if (f->group[0] == '\0' &&
         !cluster_view_owner(view, f->timeout_ms, f->stream + strlen(FEED_STREAM), f->group, error)) {
         return NULL;
+    }
+    if (group_merges(f->group) && f->region != NULL) {
+        region_merge_group(f->region, f->group);
     }
     json_t *all = shard_list_get(view, f->timeout_ms, error), *own = shard_list_narrow(all, f->group);
     json_decref(all);
@@ -214,7 +243,6 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
 {
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], group[NODE_GROUP_NAME_MAX] = "", error[CONNECTION_ERROR_MAX];
     bool has_merge_groups = false;
-    unsigned n = 0;
 
     for (unsigned i = cluster_view_groups(view, names); i > 0; i--) {
         has_merge_groups = has_merge_groups || store_is_merge_group(names[i - 1]);
@@ -224,36 +252,20 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
         note_error(f, "%s", error);
         return FEED_LOST;
     }
-    if (f->is_connector && group_merges(group)) {
-        note_error(f, "--prefix is a merge prefix, whose changes have another order in each region: use `lockstep "
-                      "feed --region NAME --exec`, which delivers at least once");
+    if (check_region(f, group) != NULL) {
+        note_error(f, "%s", check_region(f, group));
         return FEED_FAILED;
     }
     if (f->is_connector) {
         memcpy(f->group, group, sizeof f->group);
         return cluster_view_choose(view, group, f->error) ? FEED_SOME : FEED_LOST;
     }
-    if ((strchr(group, STORE_MERGE_MARK) != NULL) != (f->region != NULL)) {
-        note_error(f, f->region != NULL ? "--region is only for merge prefixes: leave it out"
-                                        : "each region has its own feed of a merge prefix: name one with --region");
-        return FEED_FAILED;
-    }
     if (f->region == NULL) {
         return FEED_SOME;
     }
-    struct node_group members = {.n_members = 0};
-    for (unsigned i = 0; i < view->n && members.n_members == 0; i++) {
-        members = view->nodes[i].up ? view->nodes[i].status.groups[0] : members;
-    }
-    for (unsigned i = 0; i < view->n; i++) {
-        if (strcmp(node_group_region(&members, view->nodes[i].member.id), f->region) == 0) {
-            view->nodes[n++] = view->nodes[i];
-        }
-    }
-    view->n = n;
     region_merge_group(f->region, group);
-    if (!cluster_view_choose(view, group, error) || n == 0) {
-        note_error(f, "no region of this name has a merge group: lockstep region status shows them");
+    if (!feed_source_narrow(view, group, error)) {
+        note_error(f, NO_SUCH_REGION);
         return FEED_FAILED;
     }
     return FEED_SOME;
@@ -277,7 +289,11 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
     struct cluster_view view;
     enum feed_outcome outcome = FEED_LOST;
     const bool is_new = look(f, &view);
-    if (f->shards != NULL && !f->has_begun) {
+    const char *misuse = is_new && f->shards != NULL ? check_region(f, f->group) : NULL;
+    if (misuse != NULL || (is_new && f->shards != NULL && f->region != NULL && !has_group(&view, f->group))) {
+        note_error(f, "%s", misuse != NULL ? misuse : NO_SUCH_REGION);
+        outcome = FEED_FAILED;
+    } else if (f->shards != NULL && !f->has_begun) {
         outcome = is_new ? begin_in_shards(f) : FEED_LOST;
     } else if (shard_of(f->shards, number) != NULL) {
         outcome = connect_shard(f, number, shard_of(f->shards, number));

@@ -7,6 +7,7 @@
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "consensus/members/region.h"
 
 #define NO_ARGUMENTS "wrong number of arguments"
 #define BLOCK_MS 1000u
@@ -109,6 +110,27 @@ static bool connect_to(struct feed_source *s, const struct cluster_view *view, c
     return true;
 }
 
+bool feed_source_narrow(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX])
+{
+    struct node_group members = {.n_members = 0};
+    unsigned n = 0;
+
+    if (!group_merges(group)) {
+        return cluster_view_choose(view, group, error);
+    }
+    for (unsigned i = 0; i < view->n && members.n_members == 0; i++) {
+        members = view->nodes[i].up ? view->nodes[i].status.groups[0] : members;
+    }
+    for (unsigned i = 0; i < view->n; i++) {
+        if (region_has_merge_group(node_group_region(&members, view->nodes[i].member.id), group)) {
+            view->nodes[n++] = view->nodes[i];
+        }
+    }
+    view->n = n;
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "the region of %.16s has no nodes", group);
+    return cluster_view_choose(view, group, error) && n > 0;
+}
+
 bool feed_source_connect(struct feed_source *s, const struct cluster_view *view)
 {
     return connect_to(s, view, NULL);
@@ -122,7 +144,7 @@ bool feed_source_connect_shard(struct feed_source *s, const json_t *shard)
     bool ok = false;
 
     shard_add_seeds(shard, &seeds);
-    if (!cluster_view_get(&view, &seeds, s->timeout_ms, error) || !cluster_view_choose(&view, s->group, error)) {
+    if (!cluster_view_get(&view, &seeds, s->timeout_ms, error) || !feed_source_narrow(&view, s->group, error)) {
         (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", shard_text(shard, "name"), error);
     } else if (cluster_view_shard(&view) == NULL || !shard_is(shard, "name", cluster_view_shard(&view))) {
         (void)snprintf(s->error, sizeof s->error, "the nodes of shard %.32s don't answer as such",

@@ -46,6 +46,8 @@ struct feed_source {
     uint64_t lost_ms;                       /* when the last answer was lost; 0: a node answers */
 };
 
+/* As cluster_view_choose. For a merge group, only the nodes of its region stay: the others have feeds of their own. */
+bool feed_source_narrow(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX]);
 /* To a node of a cluster with one shard, which `view` shows. False: `error` says why. */
 bool feed_source_connect(struct feed_source *source, const struct cluster_view *view);
 /* The same to redirect-port of a node of this shard of a reply to LOCKSTEP SHARD STATUS. */

@@ -8,6 +8,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/division.h"
+#include "store/merge.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 #include "store/succession.h"
@@ -170,7 +171,9 @@ bool new_shards_take(struct new_shards *shards, struct content *content, struct 
     const char *why = check_source(shards, content, source, slots);
     /* Another hash seed than the source's: a table grows slowly if its keys come in its own order. */
     const uint8_t seed[16] = {(uint8_t)~source->meta.cluster[0]};
-    struct store *store = is_first && why == NULL ? content_store_new(seed) : content->store;
+    const bool merges = store_merge_origin(source->store) != 0; /* its contexts are ranges of hashes */
+    struct store *store =
+        is_first && why == NULL ? content_store_new(merges ? source->meta.cluster : seed) : content->store;
     struct slot_set wanted = {0};
 
     if (why != NULL || store == NULL) {
@@ -265,6 +268,9 @@ bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group
     const unsigned level = shards->together.n > 0 ? STORE_LEVEL_TOGETHER : STORE_LEVEL_SHARDS;
     if (shards->n > 1 && group->settings.feature_level < level) {
         group->settings.feature_level = level;
+    }
+    if (store_is_merge_group(group->name)) {
+        return true; /* it has the uuid of its shard already */
     }
     /* Only the first shard's uuid tells the time. */
     store_succession_raise(store, new_group_first_revision(group->uuid));

@@ -300,7 +300,11 @@ static bool load_set(struct restore *r, struct content *content, char error[POIN
 {
     r->is_divided = true;
     r->loaded.n = 1;
-    return shard_source_load(r->shards, r->set, content, &r->loaded.at[0], error);
+    const bool ok = shard_source_load(r->shards, r->set, content, &r->loaded.at[0], error);
+    if (ok && store_merge_origin(content->store) != 0) {
+        store_merge_dissolve(content->store);
+    }
+    return ok;
 }
 
 static bool load_instant(struct restore *r, struct content *content, char error[POINT_ERROR_MAX])

@@ -10,6 +10,7 @@
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
 #include "cmd/files/merge_uuid.h"
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/files/shard_source.h"
@@ -127,9 +128,8 @@ static bool load_file(struct work *w, unsigned i, const char *path)
 
 static bool is_in_place(struct work *w, unsigned i)
 {
-    (void)snprintf(w->error, sizeof w->error, "%s is a merge group: %s", w->groups[i].name,
-                   i == 0 ? "name the first group first" : "a cluster with merge prefixes can have only one shard");
-    return !store_is_merge_group(w->groups[i].name) || (i > 0 && w->r->shards->n == 1);
+    (void)snprintf(w->error, sizeof w->error, "%s is a merge group: name the first group first", w->groups[i].name);
+    return !store_is_merge_group(w->groups[i].name) || i > 0;
 }
 
 static bool load_instant(struct work *w, unsigned i)
@@ -368,6 +368,7 @@ static bool write_all(struct work *w)
 {
     const struct restore_groups *r = w->r;
     const bool has_shards = r->shards->n > 1 || new_shards_were_there(w->groups[0].content.store);
+    const bool needs_level = r->shards->n > 1 && store_is_merge_group(w->groups[w->n - 1].name); /* they come last */
     uint64_t revisions[NEW_CLUSTER_GROUPS_MAX] = {0};
     bool ok = true;
 
@@ -375,7 +376,9 @@ static bool write_all(struct work *w)
         revisions[i] = store_revision(w->groups[i].content.store);
         if (store_is_merge_group(w->groups[i].name)) { /* its uuid does not tell when it was made */
             store_succession_raise(w->groups[i].content.store, new_group_first_revision(r->cluster->uuid));
-            continue;
+        }
+        if (needs_level && w->groups[i].settings.feature_level < SHARD_LEVEL_MERGE) {
+            w->groups[i].settings.feature_level = SHARD_LEVEL_MERGE;
         }
         ok = !has_shards || new_shards_settle(r->shards, &w->groups[i], i, w->error);
     }
@@ -419,7 +422,7 @@ static bool make(struct work *w)
         choose_uuid(w, i);
         choose_settings(w, i);
     }
-    return restore_merge_groups(r->cluster, w->groups, &w->n, w->error) && write_all(w);
+    return restore_merge_groups(r->cluster, r->shards->own, w->groups, &w->n, w->error) && write_all(w);
 }
 
 /* --- The report --------------------------------------------------------------------------------------------------- */

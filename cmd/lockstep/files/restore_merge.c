@@ -20,7 +20,7 @@
 struct merge_work {
     const struct new_cluster *cluster;
     struct new_cluster_group *groups; /* of the new cluster; the merge groups come last, from `first` on */
-    unsigned n, first;
+    unsigned n, first, shard;
     struct new_cluster_group old[NEW_CLUSTER_GROUPS_MAX]; /* a content that was moved to `groups` has no store */
     unsigned n_old;
     uint32_t origins[NEW_CLUSTER_GROUPS_MAX]; /* of `old`; 0: it never had data */
@@ -112,6 +112,7 @@ static bool add_group(struct merge_work *w, const char *region)
     restore_uuid_of(w->cluster, g.name, g.uuid);
     restore_uuid_of(w->cluster, "+", shared);
     memcpy(g.uuid, w->origins[w->base] != 0 ? base->content.meta.cluster : shared, MERGE_UUID_SHARED);
+    g.uuid[MERGE_UUID_SHARED - 1] ^= (uint8_t)w->shard;
     const unsigned own = find_old(w, g.name);
     g.settings = own < w->n_old ? w->old[own].settings : g.settings;
     g.settings.placement = (struct placement){0};
@@ -216,13 +217,13 @@ struct origins {
     unsigned n;
 };
 
-static void collect_origins(const struct merge_work *w, struct origins *all)
+static void collect_origins(const struct new_cluster_group *groups, unsigned n, struct origins *all)
 {
     struct store_merge_info info;
 
     all->n = 0;
-    for (unsigned i = 0; i < w->n_old; i++) {
-        store_merge_info(w->old[i].content.store, &info);
+    for (unsigned i = 0; i < n; i++) {
+        store_merge_info(groups[i].content.store, &info);
         for (unsigned k = 0; k < info.n_origins; k++) {
             unsigned at = 0;
             while (at < all->n && all->at[at] != info.origins[k].origin) {
@@ -306,7 +307,7 @@ static bool convert(struct merge_work *w)
 {
     static struct origins old;
 
-    collect_origins(w, &old);
+    collect_origins(w->old, w->n_old, &old);
     if (!is_one_cluster(w) || !add_groups(w)) {
         return false;
     }
@@ -323,12 +324,12 @@ static bool convert(struct merge_work *w)
     return record_all(w);
 }
 
-bool restore_merge_groups(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned *n,
-                          char error[POINT_ERROR_MAX])
+bool restore_merge_groups(const struct new_cluster *cluster, unsigned shard, struct new_cluster_group *groups,
+                          unsigned *n, char error[POINT_ERROR_MAX])
 {
     static struct merge_work w; /* too large for the stack */
 
-    w = (struct merge_work){.cluster = cluster, .groups = groups};
+    w = (struct merge_work){.cluster = cluster, .shard = shard, .groups = groups};
     w.error = error;
     take_old(&w, *n);
     const bool ok = w.n_old == 0 || convert(&w);
@@ -336,5 +337,44 @@ bool restore_merge_groups(const struct new_cluster *cluster, struct new_cluster_
         content_fini(&w.old[i].content);
     }
     *n = w.n;
+    return ok;
+}
+
+/* --- A recovered shard -------------------------------------------------------------------------------------------- */
+
+/* The copy of the first group may name merge groups that have ended since. */
+static bool record_endings(struct merge_work *w)
+{
+    struct store_setting setting;
+    char text[64], name[REGION_NAME_MAX + 1];
+    bool ok = true;
+
+    for (unsigned i = 0; ok && store_setting_at(w->groups[0].content.store, i, &setting); i++) {
+        (void)snprintf(text, sizeof text, "%.*s", (int)setting.name.iov_len, (const char *)setting.name.iov_base);
+        if (sscanf(text, "group-%16s", name) == 1 && store_is_merge_group(name) && find_new(w, name) == NULL) {
+            uint8_t tombstone[16] = MERGE_TOMBSTONE;
+            const uint32_t unique = (uint32_t)XXH3_64bits_withSeed(w->groups[0].uuid, sizeof tombstone, i);
+            memcpy(tombstone + MERGE_UUID_SHARED, &unique, sizeof unique);
+            ok = record(w, name, tombstone);
+        }
+    }
+    return ok;
+}
+
+bool restore_merge_origins(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned n,
+                           char error[POINT_ERROR_MAX])
+{
+    static struct merge_work w; /* too large for the stack */
+    static struct origins old;
+
+    w = (struct merge_work){.cluster = cluster, .groups = groups, .n = n};
+    w.error = error;
+    collect_origins(groups, n, &old);
+    bool ok = record_endings(&w);
+    for (struct new_cluster_group *g = groups; ok && g < groups + n; g++) {
+        if (store_is_merge_group(g->name)) {
+            ok = (store_merge_origin(g->content.store) == 0 || fill_group(&w, g, &old)) && record(&w, g->name, g->uuid);
+        }
+    }
     return ok;
 }

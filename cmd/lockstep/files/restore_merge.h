@@ -10,10 +10,14 @@
 /* A uuid that all nodes derive alike, for the group of this name in the new cluster. */
 void restore_uuid_of(const struct new_cluster *cluster, const char *name, uint8_t uuid[16]);
 
-/* Replaces the merge groups among the `*n` groups, which have their settings, by those of the new cluster, and tells
+/* Replaces the merge groups among the `*n` groups, which have their settings, by those of a new shard, and tells
  * the first group's content of them. There is room for NEW_CLUSTER_GROUPS_MAX. Without merge groups nothing changes.
  * False: `error` says why; the caller still releases the contents of `*n` groups. */
-bool restore_merge_groups(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned *n,
-                          char error[POINT_ERROR_MAX]);
+bool restore_merge_groups(const struct new_cluster *cluster, unsigned shard, struct new_cluster_group *groups,
+                          unsigned *n, char error[POINT_ERROR_MAX]);
+/* For a recovered shard, whose groups have their new uuids: each merge group takes its origin and retires all old ones,
+ * and the first group records them. False: `error` says why. */
+bool restore_merge_origins(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned n,
+                           char error[POINT_ERROR_MAX]);
 
 #endif

@@ -11,7 +11,9 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/repository/points.h"
+#include "store/arg.h"
 #include "store/division.h"
+#include "store/merge.h"
 #include "store/prefixes.h"
 #include "store/recovery.h"
 #include "store/settings.h"
@@ -159,7 +161,8 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     struct slot_set held = copy->kept;
     /* Another hash seed than the sources': a table grows slowly if its keys come in its own order. */
     uint8_t seed[16];
-    struct store *store = new_group_uuid(seed) ? content_store_new(seed) : NULL;
+    const bool merges = store_is_merge_group(copy->group->name); /* its contexts are ranges of hashes */
+    struct store *store = new_group_uuid(seed) ? content_store_new(merges ? copy->group->uuid : seed) : NULL;
 
     if (store == NULL) {
         return lost_shard_fail(lost, "out of memory");
@@ -275,6 +278,10 @@ static bool adapt_prefixes(const struct shard_copy *copy, struct lost_shard *los
 
     if (lost->status.n_groups < 2 || (lost->number != 0 && store_prefixes_digest(store) == 0)) {
         return true;
+    }
+    if (store_is_merge_group(copy->group->name)) { /* it gives none away, and opens those that it lacks by itself */
+        return store_succession_away(store, arg_of(""), arg_of(lost->status.groups[0].name)) ||
+               lost_shard_fail(lost, "there are too many prefixes");
     }
     if (!lost_shard_copy_prefixes(lost, copy->group->name, store)) {
         return false;

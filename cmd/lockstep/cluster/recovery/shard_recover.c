@@ -5,10 +5,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/cluster/recovery/shard_copy.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/format.h"
 #include "consensus/env/data_dir.h"
 #include "store/settings.h"
@@ -78,6 +80,10 @@ static bool choose_uuid(struct recovery *r, unsigned i)
     }
     memcpy(uuid, drawn, sizeof drawn);
     memcpy(uuid, model.uuid, i == 0 || r->lost.number != 0 ? SHARD_KEPT_BYTES : SHARD_CLUSTER_BYTES);
+    if (store_is_merge_group(r->groups[i].name)) { /* all of this shard get the same new tag */
+        memcpy(uuid + SHARD_CLUSTER_BYTES, r->groups[0].uuid + SHARD_KEPT_BYTES,
+               MERGE_UUID_SHARED - SHARD_CLUSTER_BYTES);
+    }
     return true;
 }
 
@@ -159,6 +165,9 @@ static bool write_shard(struct recovery *r)
             return lost_shard_fail(lost, "users and options leave no room for the list of shards");
         }
     }
+    if (!restore_merge_origins(&r->nodes, r->groups, r->n, lost->error)) {
+        return false;
+    }
     if (lost->number != 0) {
         fputs("shard " SHARD_FIRST_NAME " admits the new nodes\n", stderr);
         if (!lost_shard_replace(lost, row, r->options->wait_s)) {
@@ -239,6 +248,14 @@ static void advise(const struct recovery *r)
         }
     }
     fputs("When they all have the data, the shard serves, and `lockstep shard status` shows it up.\n", r->out);
+    for (unsigned i = 0; i < r->n; i++) {
+        if (store_is_merge_group(r->groups[i].name)) {
+            fputs("Then run `lockstep region recover`, so that slots of merge prefixes can move again, and\n"
+                  "`lockstep region thaw`, which lists the frozen shares of bounded counters.\n",
+                  r->out);
+            break;
+        }
+    }
 }
 
 static json_t *json_slots(const struct slot_set *slots)

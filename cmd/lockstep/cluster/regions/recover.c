@@ -44,6 +44,7 @@ struct recovery {
         struct ending ending;                 /* of a merge group that gets no new group; else its name is NULL */
         bool has_ended;                       /* a node has said so */
         bool is_outdated;                     /* it ended earlier, and a new group of its name exists */
+        bool is_alive;                        /* it is replaced for the sake of its origin */
     } lost[NODE_GROUPS_MAX];
     unsigned n_lost;
     struct nodes_up up;        /* when the command began */
@@ -331,7 +332,7 @@ static bool is_closed(const struct recovery *r, struct lost_group *lost)
 
 static enum result close_group(struct recovery *r, const struct lost_group *lost)
 {
-    const char *const words[] = {"CLOSE", lost->uuid, lost->successor, lost->home};
+    const char *const words[] = {lost->is_alive ? "REPLACE" : "CLOSE", lost->uuid, lost->successor, lost->home};
 
     return record(r, lost, 4, words);
 }
@@ -679,6 +680,22 @@ static void choose_fate(struct recovery *r, const struct region_group *group, st
     }
 }
 
+/* Has this run of the command given the merge group its origin? */
+static bool has_new_origin(const struct recovery *r, const struct region_group *group)
+{
+    const struct origin *new = origins_find(r->options->successors, group->state->name);
+
+    return new != NULL &&origin_is_of(new, group->state->cluster);
+}
+
+static bool needs_new_origin(const struct recovery *r, const struct region_group *group)
+{
+    const struct origin *found =
+        r->options->living != NULL ? origins_find(r->options->living, group->state->name) : NULL;
+
+    return found != NULL && found->differs && !is_deserted(r, group) && !has_new_origin(r, group);
+}
+
 static void add_lost(struct recovery *r, const struct region_group *group)
 {
     struct lost_group *lost = &r->lost[r->n_lost++];
@@ -699,7 +716,11 @@ static void add_lost(struct recovery *r, const struct region_group *group)
     }
     if (merges) {
         lost->is_outdated = group->outdated != 0;
+        lost->is_alive = !is_lost(r, group);
         choose_fate(r, group, lost);
+    }
+    if (merges && r->options->successors != NULL && !has_new_origin(r, group)) {
+        origins_share(r->options->successors, lost->name, lost->successor);
     }
     if (!ends(lost)) {
         adopt_successor(r, lost); /* the last old copy may be gone at the next look */
@@ -753,6 +774,8 @@ static bool find_all(struct recovery *r, int *code)
         if (is_lost(r, &r->regions.groups[g])) {
             add_lost(r, &r->regions.groups[g]);
             note_silent(r, r->regions.groups[g].state->name);
+        } else if (needs_new_origin(r, &r->regions.groups[g])) {
+            add_lost(r, &r->regions.groups[g]);
         }
         living += r->regions.groups[g].leader != 0;
     }
@@ -801,6 +824,10 @@ static void explain(const struct recovery *r, const struct lost_group *lost)
         printf(lost->is_outdated ? "Some nodes still have an earlier %s, which has ended.\n"
                                  : "%s ends with its region. Writes that no other region has merged will be lost.\n",
                lost->name);
+        return;
+    }
+    if (lost->is_alive) {
+        printf("%s begins again with all its writes. Its shares of bounded counters will be frozen.\n", lost->name);
         return;
     }
     if (group->leader != 0) {
@@ -883,7 +910,7 @@ int region_recover(const struct recover_options *options)
     if (find_all(&r, &code)) {
         bool begins = false;
         for (unsigned i = 0; i < r.n_lost; i++) {
-            begins = begins || regions_group(&r.regions, r.lost[i].name)->leader == 0;
+            begins = begins || r.lost[i].is_alive || regions_group(&r.regions, r.lost[i].name)->leader == 0;
             explain(&r, &r.lost[i]);
         }
         tell_silent_regions(&r);

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 
-#include "cmd/lockstep/cluster/view/node_groups.h"
+#include "cmd/lockstep/cluster/regions/origins.h"
 #include "cmd/lockstep/options.h"
 
 struct recover_options {
@@ -14,9 +14,14 @@ struct recover_options {
     uint64_t without[NODE_GROUP_MEMBERS_MAX];
     unsigned n_without;
     bool yes; /* the operator has confirmed that the lost nodes are stopped */
+    /* Of region_recover_shards; otherwise NULL */
+    struct origins *successors;   /* of merge groups, in the shards that were visited */
+    const struct origins *living; /* groups that differ here are replaced, although they run */
 };
 
-/* Returns the exit code. */
+/* In all shards, whose merge groups then have equal origins. Returns the exit code. */
+int region_recover_shards(const struct recover_options *options);
+/* In the shard of the seeds. Returns the exit code. */
 int region_recover(const struct recover_options *options);
 
 #endif

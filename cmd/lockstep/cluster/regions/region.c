@@ -380,15 +380,6 @@ static int change(const char *command, const struct region_options *o, const str
                                                   .ctx = &(struct change){o, s}});
 }
 
-static int recover_cb(const void *ctx, const struct seeds *seeds, const char *shard)
-{
-    struct recover_options r = *(const struct recover_options *)ctx;
-
-    r.shard = shard;
-    r.seeds = seeds;
-    return region_recover(&r);
-}
-
 /* Nodes with commas between them. False: the reason has been printed. */
 static bool read_without(const char *text, struct recover_options *options, struct node_name *name)
 {
@@ -427,12 +418,7 @@ static int recover(const struct region_options *o)
                                 .yes = o->yes};
 
     if (o->without == NULL) {
-        return shard_list_visit(&(struct shard_visit){.command = "region",
-                                                      .seeds = &o->seeds,
-                                                      .timeout_ms = o->timeout_ms,
-                                                      .goes_on = true,
-                                                      .run = recover_cb,
-                                                      .ctx = &r});
+        return region_recover_shards(&r);
     }
     if (!read_without(o->without, &r, &name)) {
         return EXIT_USAGE;

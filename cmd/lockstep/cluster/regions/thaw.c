@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/files/shard_text.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/terminal.h"
@@ -24,6 +26,8 @@ struct holders {
 
 struct thaw {
     const struct thaw_options *options;
+    const struct seeds *seeds; /* of the shard that is being visited */
+    struct holders sums;       /* over the shards */
     struct cluster_view view;
     struct regions regions;
     struct address node;    /* that has answered last */
@@ -89,7 +93,7 @@ static enum result look(void *ctx)
     const char *to = t->options->to;
     bool exists = false;
 
-    if (!steps_look(t->options->seeds, t->options->timeout_ms, &t->view, &t->regions, t->text)) {
+    if (!steps_look(t->seeds, t->options->timeout_ms, &t->view, &t->regions, t->text)) {
         return WAITS;
     }
     for (unsigned g = 0; g < t->regions.n_groups; g++) {
@@ -149,7 +153,7 @@ static void choose(struct thaw *t)
     const char *whose = t->options->whose;
     char number[16];
 
-    for (const struct holder *h = t->holders.at; h < t->holders.at + t->holders.n; h++) {
+    for (const struct holder *h = t->sums.at; h < t->sums.at + t->sums.n; h++) {
         snprintf(number, sizeof number, "%" PRIu32, h->origin);
         if (strcmp(whose, "all") == 0 || strcmp(whose, h->region) == 0 || strcmp(whose, number) == 0) {
             t->chosen.at[t->chosen.n++] = *h;
@@ -186,7 +190,9 @@ static enum result step(void *ctx)
     enum result result = look(t);
 
     for (unsigned i = 0; i < t->chosen.n && result == DONE; i++) {
-        result = decide(&t->node, t->options->timeout_ms, t->chosen.at[i].origin, t->options->to, t->text);
+        if (holds_units(&t->holders, t->chosen.at[i].origin)) { /* another shard may not know the origin */
+            result = decide(&t->node, t->options->timeout_ms, t->chosen.at[i].origin, t->options->to, t->text);
+        }
     }
     for (unsigned i = 0; i < t->chosen.n && result == DONE; i++) {
         if (holds_units(&t->holders, t->chosen.at[i].origin)) {
@@ -198,20 +204,62 @@ static enum result step(void *ctx)
     return result;
 }
 
+/* --- All shards --------------------------------------------------------------------------------------------------- */
+
+static void add_holders(struct holders *sums, const struct holders *holders)
+{
+    for (const struct holder *h = holders->at; h < holders->at + holders->n; h++) {
+        unsigned i = 0;
+        while (i < sums->n && sums->at[i].origin != h->origin) {
+            i++;
+        }
+        if (i < sums->n) {
+            sums->at[i].units += h->units;
+        } else if (sums->n < STORE_MERGE_ORIGINS_MAX) {
+            sums->at[sums->n++] = *h;
+        }
+    }
+}
+
+/* Lists the shard's frozen shares, and decides about those that are chosen. */
+static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shard)
+{
+    struct thaw *t = *(struct thaw *const *)ctx;
+
+    t->seeds = seeds;
+    const enum result result = steps_run(step, t, t->text, t->options->wait_s);
+    if (result != DONE) {
+        const char *outcome = t->chosen.n == 0 ? "" : result == WAITS ? "not done yet: " : "refused: ";
+        fprintf(stderr, "lockstep region: %s%s%s%s\n", outcome, shard != NULL ? shard : "", shard != NULL ? ": " : "",
+                t->text);
+        return EXIT_FAILED;
+    }
+    if (shard == NULL || strcmp(shard, SHARD_FIRST_NAME) == 0) {
+        t->sums.n = 0; /* a visit begins, perhaps again */
+    }
+    add_holders(&t->sums, &t->holders);
+    return EXIT_OK;
+}
+
 static int run(struct thaw *t)
 {
     const struct thaw_options *o = t->options;
+    const struct shard_visit visit = {.command = "region",
+                                      .seeds = o->seeds,
+                                      .timeout_ms = o->timeout_ms,
+                                      .is_quiet = true,
+                                      .run = shard_cb,
+                                      .ctx = (const void *)&t};
 
-    if (steps_run(look, t, t->text, o->wait_s) != DONE) {
-        fprintf(stderr, "lockstep region: %s\n", t->text);
+    if (shard_list_visit(&visit) != EXIT_OK) {
         return EXIT_FAILED;
     }
-    if (t->holders.n == 0 && (o->whose == NULL || strcmp(o->whose, "all") == 0)) {
+    if (t->sums.n == 0 && (o->whose == NULL || strcmp(o->whose, "all") == 0)) {
         printf("no shares are frozen\n");
         return EXIT_OK;
     }
     if (o->whose == NULL) {
-        print_holders(&t->holders);
+        print_holders(&t->sums);
         return EXIT_OK;
     }
     choose(t);
@@ -225,9 +273,7 @@ static int run(struct thaw *t)
         fprintf(stderr, "lockstep region: nothing was changed\n");
         return EXIT_FAILED;
     }
-    const enum result result = steps_run(step, t, t->text, o->wait_s);
-    if (result != DONE) {
-        fprintf(stderr, "lockstep region: %s: %s\n", result == WAITS ? "not done yet" : "refused", t->text);
+    if (shard_list_visit(&visit) != EXIT_OK) {
         return EXIT_FAILED;
     }
     printf("done: the shares %s%s\n", o->to != NULL ? "belong to " : "are written off", o->to != NULL ? o->to : "");
@@ -242,7 +288,7 @@ int region_thaw(const struct thaw_options *options)
     const int code = run(&t);
     terminal_divert(false);
     if (options->json && code == EXIT_OK) {
-        print_holders_json(&t.holders);
+        print_holders_json(&t.sums);
     }
     cluster_view_free(&t.view);
     return code;
