@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -51,7 +50,7 @@ const char *keys_check(struct session *s, const struct client_request *r, struct
 
     *group = keys.group;
     if (keys.group != NULL && s->is_routed && s->owner->is_sharded && !store_is_sharded(group_store(keys.group)) &&
-        shard_uuid_is_further(group_uuid(keys.group))) {
+        node_is_in_further_shard(keys.node)) {
         return ERROR_TRYAGAIN; /* an added group without its table of slots would accept any key */
     }
     return keys.are_spread ? destination_spread_error(keys.node) : keys.merge ? merge_refusal(s, r, &keys) : NULL;

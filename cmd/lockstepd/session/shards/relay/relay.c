@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/messages/subscribe.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/shards/relay/source.h"
@@ -281,6 +282,13 @@ static bool send_census_cb(void *ctx, uint64_t id, struct iovec frame)
     return peer != NULL && shards_send(r->own, peer->stream.to, pieces, 2);
 }
 
+/* The changes of another region's merge group are notified when this region has merged them. */
+static bool is_for_subscribers(const struct relay *r, const struct relay_head *head)
+{
+    return head->type == RELAY_MESSAGE &&
+           (head->kind != MESSAGE_NOTIFICATION || !merge_group_is_foreign(r->sessions->node, shards_group(r->own)));
+}
+
 /* A mark or a message. */
 static void take_span(struct relay *r, struct peer *peer, const struct relay_head *head, const uint8_t *body,
                       size_t len)
@@ -302,7 +310,7 @@ static void take_span(struct relay *r, struct peer *peer, const struct relay_hea
     }
     if (!subscriptions_need_relay(subscriptions, false)) {
         relay_merge_skip(merge, head->last);
-    } else if (relay_merge_take(merge, head->after, head->last) && head->type == RELAY_MESSAGE) {
+    } else if (relay_merge_take(merge, head->after, head->last) && is_for_subscribers(r, head)) {
         char *at = (char *)(uintptr_t)body;
         subscriptions_relayed(subscriptions, (enum message_kind)head->kind, (struct iovec){at, head->channel_bytes},
                               (struct iovec){at + head->channel_bytes, len - head->channel_bytes});
