@@ -8,6 +8,10 @@ elseif(LOCKSTEP_PGO STREQUAL use)
     # Code that the training does not reach is optimised as without a profile, not for size. Threads update the
     # counters without locks, which -fprofile-correction allows for.
     add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto)
+    if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+        # gcc would choose each copy's method by its mean size, which a few large values distort for the many small ones.
+        add_compile_options(-mstringop-strategy=libcall)
+    endif()
     # The linker compiles, so it needs the options on which correct results depend.
     add_link_options(-flto=auto --param=hot-bb-count-ws-permille=999 -fno-strict-aliasing -ffp-contract=off)
     set(CMAKE_AR ${CMAKE_C_COMPILER_AR})
