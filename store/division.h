@@ -18,8 +18,9 @@ static inline unsigned store_division_owner(unsigned slot, unsigned n_shards)
 bool store_division_has(const struct store *store, const struct slot_set *slots);
 /* `to`, which is not sharded and has no keys of `slots`, gets copies of those of `from` with their revisions and
  * receipts, and its loaded scripts. Revision, token and time rise to those of `from`. With `is_first` it also gets the
- * settings, the prefixes and the libraries of functions. */
-void store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first);
+ * settings, the prefixes and the libraries of functions.
+ * False: nothing was taken, since a merge group has no room for the version vectors of so many shards. */
+bool store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first);
 /* Gives a setting a text; "" removes it. False: there is no room. */
 bool store_division_set(struct store *store, const char *name, const char *text);
 /* The store becomes that of a shard, with the slots that store_division_owner gives it. */

@@ -77,6 +77,12 @@ enum store_plant {
     STORE_PLANT_MERGE_RESET_REVIVES,       /* units that were rebalanced survive a concurrent delete */
     STORE_PLANT_MERGE_IGNORES_MEMORY,      /* a merge is proposed although it does not fit */
     STORE_PLANT_MERGE_RESERVES_NOTHING,    /* clients of each region may fill all free memory */
+    STORE_PLANT_MERGE_ANY_SLOTS,           /* a group merges from a copy that lacks some of its slots */
+    STORE_PLANT_MERGE_OLD_STEPS,           /* steps count for slots that their group got later */
+    STORE_PLANT_MERGE_VECTOR_STAYS,        /* the target's vector counts for the slots that arrive */
+    STORE_PLANT_MERGE_MOVES_NO_CONTEXT,    /* slots arrive without the source's vector */
+    STORE_PLANT_MERGE_WHILE_UNDECIDED,     /* frozen sources and ready targets merge */
+    STORE_PLANT_MERGE_STAMPS_REPEAT,       /* the target may repeat the source's stamps */
     STORE_PLANT_READ_IGNORES_LOCK,         /* a read does not wait for a locked slot */
     STORE_PLANT_WRITE_IGNORES_LOCK,        /* a write does not wait for a locked slot */
     STORE_PLANT_MOVE_IGNORES_LOCK,         /* a locked slot is frozen and given away */

@@ -35,6 +35,7 @@ bool slot_set_put(struct slot_set *set, unsigned first, unsigned end, bool is_me
 /* The first member that is at least `from`, or KEY_SLOTS. */
 unsigned slot_set_next(const struct slot_set *set, unsigned from);
 unsigned slot_set_count(const struct slot_set *set);
+bool slot_set_includes(const struct slot_set *outer, const struct slot_set *inner);
 /* The first range that begins at `from` or later; `*last` is part of it. False: there is none. */
 bool slot_set_next_range(const struct slot_set *set, unsigned from, unsigned *first, unsigned *last);
 /* Returns the length; the text ends with a NUL. It is "" for the empty set. */

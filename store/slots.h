@@ -15,7 +15,7 @@
  *   lockstep.slots learn [OWNER EPOCH SLOTS]... hints about slots of other shards: the higher epoch wins
  *   lockstep.slots drop DATABASE KEY...         remove these keys if their slots are away (store/migration.h)
  *
- * At the source:
+ * At the source (store/merge_slots.h has the additions for merge groups):
  *
  *   lockstep.slots begin TARGET SLOTS           gives the epoch: above all in the table and of earlier moves, and at
  *                                               least the cluster time
@@ -84,7 +84,7 @@ struct store_move {
     uint64_t until_ms;                 /* frozen */
     uint64_t checksum;                 /* frozen: of the slots' keys, values and deadlines, without revisions */
     uint64_t revision, token, time_ms; /* given: of the store at that entry */
-    uint64_t batches;                  /* at the target: applied so far */
+    uint64_t batches;                  /* at the target: applied so far. At the source: 1 after `walked` */
 };
 
 /* Unless they say otherwise, functions are allowed at any time, also while an entry is paused. */

@@ -86,7 +86,7 @@ static uint64_t digest_of(const struct mutation *m, const struct key *key)
 __attribute__((noinline)) static void count_in_slot(struct store *store, const struct key *key, uint64_t digest,
                                                     uint64_t by)
 {
-    if (!database_is_internal(store->selected)) {
+    if (store->selected != DATABASE_RECEIPTS) {
         slots_count(store, key, digest_checksum(store, key, digest), by);
     }
 }
@@ -224,16 +224,16 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         m->store->key_digests += digest_sum(key_name(m->old), m->sum);
     }
     deadline_follow(m, NULL, KEYSPACE_NO_DEADLINE);
-    if (database_is_internal(m->store->selected)) {
-        return; /* nobody watches it */
-    }
-    if (m->store->slots != NULL) {
+    if (m->store->slots != NULL && m->store->selected != DATABASE_RECEIPTS) {
         if (m->by_sum) {
             slots_correct(m->store, m->old, digest_sum(key_name(m->old), m->sum));
         }
         if (!changed_in_slot(m->store, m->old, event, true)) {
             return;
         }
+    }
+    if (database_is_internal(m->store->selected)) {
+        return; /* nobody watches it */
     }
     if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* then the new value is needed all the more */
         end_fill(m->store, m->old);

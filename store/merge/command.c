@@ -2,12 +2,14 @@
 #include "store/commands/call.h"
 #include "store/keyspace/pause.h"
 #include "store/merge/payload.h"
+#include "store/merge/slots/scope.h"
 #include "store/merge/step.h"
 #include "store/merge/write.h"
 
 #define SYNTAX "ERR syntax error"
 #define CROWDED "ERR too many origins"
 #define NOT_STAGED "ERR pieces of the merge command are missing"
+#define SLOTS_BUSY "TRYAGAIN slots of the group are moving, or locked by a transaction"
 
 void cmd_merge(struct store_call *call);
 
@@ -69,6 +71,9 @@ static const char *run_retire(struct store_call *call)
     struct merge *merge = call->store->merge;
     unsigned n = merge->n_origins;
     uint32_t origin;
+    if (call->store->slots != NULL && store_move(call->store)->stage == STORE_MOVE_FROZEN) {
+        return SLOTS_BUSY; /* the target has been sent the retired origins */
+    }
     for (unsigned i = 2; i < call->argc; i++) {
         if (!origin_parse(call->argv[i], &origin) || origin == 0) {
             return SYNTAX;
@@ -147,6 +152,21 @@ static const char *run_stage(struct store_call *call)
     return NULL;
 }
 
+/* A heartbeat holds for any slots. */
+static const char *apply_in_scope(const struct store_call *call, struct iovec payload)
+{
+    struct store *store = call->store;
+    const bool is_beat = payload.iov_len == 1 && *(const uint8_t *)payload.iov_base == PAYLOAD_BEAT;
+    uint64_t scope = 0;
+    if (call->argc == 4 && !arg_digits(call->argv[3], &scope)) {
+        return SYNTAX;
+    }
+    if (!is_beat && (scope != scope_digest(store) || scope_is_undecided(store) || store_prepared(store) != NULL)) {
+        return SLOTS_BUSY;
+    }
+    return payload_apply(store->merge, payload);
+}
+
 static const char *run_staged(struct store_call *call)
 {
     struct store *store = call->store;
@@ -154,7 +174,7 @@ static const char *run_staged(struct store_call *call)
     struct value pieces;
     struct place place;
     uint64_t checksum;
-    if (call->argc != 3 || !arg_digits(call->argv[2], &checksum)) {
+    if (call->argc > 4 || !arg_digits(call->argv[2], &checksum)) {
         return SYNTAX;
     }
     value_open(&pieces, hidden_find(store, stage_name), KEYSPACE_LIST);
@@ -165,7 +185,7 @@ static const char *run_staged(struct store_call *call)
     }
     stage_drop(store);
     const char *error = payload_checksum(buffer_bytes(&payload)) == checksum
-                            ? payload_apply(store->merge, buffer_bytes(&payload))
+                            ? apply_in_scope(call, buffer_bytes(&payload))
                             : NOT_STAGED;
     buffer_fini(&payload);
     return error;
@@ -173,11 +193,11 @@ static const char *run_staged(struct store_call *call)
 
 static const char *run_apply(struct store_call *call)
 {
-    if (call->argc != 3) {
+    if (call->argc > 4) {
         return SYNTAX;
     }
     stage_drop(call->store);
-    return payload_apply(call->store->merge, call->argv[2]);
+    return apply_in_scope(call, call->argv[2]);
 }
 
 /* --- The command -------------------------------------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/merge/hooks.h"
+#include "store/merge/slots/scope.h"
 #include "store/merge/state.h"
 #include "store/value/hash.h"
 
@@ -96,7 +97,8 @@ const struct key *merge_pick_hidden(struct store *store, struct store_victim *vi
     const struct key *key = deadlines_at(shelf, (uint32_t)(keyspace_victim_random(store) % shelf->n));
     victim->database = hidden_database_of(key_name(key));
     victim->name = without_tag(key_name(key));
-    return key;
+    return store->slots == NULL || slots_is_usable(store->slots, slots_key_slot(store->slots, victim->name)) ? key
+                                                                                                             : NULL;
 }
 
 uint64_t merge_victim_bytes(const struct store *store, const struct store_victim *victim)
@@ -139,10 +141,14 @@ static bool cells_are_valid(const struct key *key)
     return is_valid;
 }
 
-bool merge_key_is_valid(const struct key *key)
+bool merge_key_is_valid(const struct store *store, const struct key *key)
 {
     const struct iovec name = key_name(key);
     const unsigned type = key_type_exact(key);
+    if (store->slots != NULL && (slots_key_is(store->slots, DATABASE_CELLS, name, STORE_SLOT_ARRIVING) ||
+                                 slots_key_is(store->slots, DATABASE_CELLS, name, STORE_SLOT_AWAY))) {
+        return true; /* only a part may have arrived, and nothing reads it */
+    }
     if (name.iov_len == 0 || key_has_deadline(key) != (hidden_kind_of(name) == HIDDEN_SHELF)) {
         return false;
     }

@@ -36,7 +36,7 @@ uint64_t merge_victim_bytes(const struct store *store, const struct store_victim
 /* --- Snapshots: for any store ------------------------------------------------------------------------------------- */
 
 /* May DATABASE_CELLS hold this key? It may come from a damaged snapshot. */
-bool merge_key_is_valid(const struct key *key);
+bool merge_key_is_valid(const struct store *store, const struct key *key);
 /* Reads the state from the keys, which have been loaded. False: it is not valid. */
 bool merge_load(struct store *store);
 /* The store has taken the keys of `from`. NULL: it has none now. */

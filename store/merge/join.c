@@ -385,7 +385,7 @@ void join_record(struct merge *merge, const struct record *record, const struct 
     (void)vector_join(&j.theirs, &record->context);
     vector_copy(&j.mine, &merge->vector);
     if (merge->contexts.n > 0) {
-        contexts_apply(&merge->contexts, merged_position(&merge->key), &j.mine);
+        merged_apply_contexts(&merge->key, &merge->contexts, &j.mine);
     }
     join_head(&j, record->head);
     settle(&j);

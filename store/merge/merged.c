@@ -2,6 +2,7 @@
 
 #include "store/keyspace/keys.h"
 #include "store/merge/hooks.h"
+#include "store/merge/slots/scope.h"
 #include "store/value/hash.h"
 #include "store/value/set.h"
 #include "store/value/zset.h"
@@ -34,6 +35,7 @@ void merge_prefetch(const struct store *store, unsigned database, const struct i
 }
 
 struct walk {
+    const struct store *store;
     void (*each)(void *ctx, const struct key *head);
     void *ctx;
 };
@@ -41,7 +43,7 @@ struct walk {
 static bool walk_cb(void *ctx, struct key *key)
 {
     const struct walk *walk = ctx;
-    if (hidden_kind_of(key_name(key)) == HIDDEN_HEAD) {
+    if (hidden_kind_of(key_name(key)) == HIDDEN_HEAD && scope_has(walk->store, without_tag(key_name(key)))) {
         walk->each(walk->ctx, key);
     }
     return true;
@@ -51,7 +53,8 @@ uint64_t hidden_walk(const struct store *store, uint64_t position, void (*each)(
                      void *ctx)
 {
     const struct table *table = database_table(store, DATABASE_CELLS);
-    return table->n_keys > 0 ? table_walk(table, position, walk_cb, &(struct walk){each, ctx}) : TABLE_CURSOR_END;
+    return table->n_keys > 0 ? table_walk(table, position, walk_cb, &(struct walk){store, each, ctx})
+                             : TABLE_CURSOR_END;
 }
 
 /* --- One key ------------------------------------------------------------------------------------------------------ */
@@ -103,9 +106,9 @@ struct key *merged_body(struct merged *key)
     return body != NULL ? body : merged_find(key, HIDDEN_SHELF);
 }
 
-uint64_t merged_position(struct merged *key)
+void merged_apply_contexts(struct merged *key, const struct contexts *contexts, struct vector *seen)
 {
-    return table_cursor(keyspace_hash(key->store, merged_name(key, HIDDEN_HEAD)));
+    contexts_apply(contexts, table_cursor(keyspace_hash(key->store, merged_name(key, HIDDEN_HEAD))), key->name, seen);
 }
 
 bool merged_is_hidden(const struct merged *key)

@@ -4,6 +4,7 @@
 #define LOCKSTEP_STORE_MERGE_MERGED_H
 
 #include "store/merge/cells/cell.h"
+#include "store/merge/cells/context.h"
 #include "store/value/value.h"
 
 /* The name of a key in DATABASE_CELLS is a tag, and then the client's name of the key. The tag holds one of these above
@@ -46,8 +47,8 @@ struct key *merged_find(struct merged *key, enum hidden_kind kind);
 struct key *merged_shown(const struct merged *key);
 /* That, or the one on the shelf. */
 struct key *merged_body(struct merged *key);
-/* Where the walk of a comparison finds the key. */
-uint64_t merged_position(struct merged *key);
+/* Raises `seen` by those contexts that apply to the key. */
+void merged_apply_contexts(struct merged *key, const struct contexts *contexts, struct vector *seen);
 
 static inline bool merged_has_life(const struct merged *key)
 {
@@ -59,8 +60,8 @@ bool merged_is_hidden(const struct merged *key);
 
 /* A key of DATABASE_CELLS. NULL: there is none. */
 struct key *hidden_find(const struct store *store, struct iovec name);
-/* Calls `each` for the heads from `position` on, up to the position that it returns. That is a few hundred keys at
- * most, and TABLE_CURSOR_END at the end. `each` must not change the store. */
+/* Calls `each` for the heads in served slots from `position` on, up to the position that it returns. That is a few
+ * hundred keys at most, and TABLE_CURSOR_END at the end. `each` must not change the store. */
 uint64_t hidden_walk(const struct store *store, uint64_t position, void (*each)(void *ctx, const struct key *head),
                      void *ctx);
 

@@ -11,6 +11,7 @@
 #include "store/merge/change.h"
 #include "store/merge/hooks.h"
 #include "store/merge/join.h"
+#include "store/merge/slots/scope.h"
 #include "store/plant.h"
 
 #define MALFORMED "ERR the bytes of the merge command are malformed"
@@ -72,7 +73,9 @@ static void join_all(struct merge *merge, struct reader r, const struct vector *
     struct record record;
     while (reader_has_more(&r)) {
         record_read(&r, &record);
-        join_record(merge, &record, sender);
+        if (scope_has(merge->store, record.name)) {
+            join_record(merge, &record, sender);
+        }
         (void)keyspace_goes_on(merge->store, 4 * KEYSPACE_WORK_KEY);
     }
     if (STORE_PLANT(STORE_PLANT_MERGE_CLEANUP_UNSTAMPED)) {
@@ -154,7 +157,7 @@ static const char *apply_steps(struct merge *merge, struct reader *r)
 bool payload_command_keys(const struct iovec *argv, unsigned argc,
                           void (*each)(void *ctx, struct iovec key, unsigned use), void *ctx)
 {
-    struct reader r = reader_of(argc == 3 && arg_is(argv[1], "apply") ? argv[2] : (struct iovec){0});
+    struct reader r = reader_of(argc >= 3 && arg_is(argv[1], "apply") ? argv[2] : (struct iovec){0});
     const uint64_t kind = take_fixed(&r, 1);
     struct step_header header;
     struct record record;
@@ -220,14 +223,17 @@ static const char *batch_read(const struct merge *merge, struct reader *r, struc
 /* Computes `batch->after`. */
 static void batch_plan(const struct merge *merge, struct batch *batch, struct census *census)
 {
+    const struct together *together = &batch->inherited.together;
+    struct context compared = {.position = batch->to};
     contexts_copy(&batch->after, &merge->contexts);
     census_add(census, merge, &batch->source);
-    bool fits = contexts_add(&batch->after, batch->to, &batch->source, &merge->vector);
+    vector_copy(&compared.vector, &batch->source);
+    bool fits = contexts_add(&batch->after, &compared, together, &merge->vector);
     for (unsigned i = 0; i < batch->inherited.n && !STORE_PLANT(STORE_PLANT_MERGE_CONTEXT_NOT_SENT); i++) {
-        const struct context *context = &batch->inherited.at[i];
-        const uint64_t position = context->position < batch->to ? context->position : batch->to;
+        struct context *context = &batch->inherited.at[i];
+        context->position = context->position < batch->to ? context->position : batch->to;
         census_add(census, merge, &context->vector);
-        fits = contexts_add(&batch->after, position, &context->vector, &merge->vector) && fits;
+        fits = contexts_add(&batch->after, context, together, &merge->vector) && fits;
     }
     census->error = census->error == NULL && !fits ? CROWDED : census->error;
 }
@@ -326,7 +332,8 @@ static const char *apply_purge(struct merge *merge, struct reader *r)
     }
     while (listed_next(r, &listed)) {
         merged_open(key, merge->store, listed.database, listed.name);
-        if (merged_is_hidden(key) && key_revision(key->head_key) == listed.revision) {
+        if (scope_has(merge->store, listed.name) && merged_is_hidden(key) &&
+            key_revision(key->head_key) == listed.revision) {
             change_delete(merge);
             change_head(merge);
         }
@@ -343,7 +350,9 @@ static const char *apply_tidy(struct merge *merge, struct reader *r)
         return MALFORMED;
     }
     while (listed_next(r, &listed)) {
-        join_tidy(merge, listed.database, listed.name);
+        if (scope_has(merge->store, listed.name)) {
+            join_tidy(merge, listed.database, listed.name);
+        }
         step_end(merge, NULL);
         (void)keyspace_goes_on(merge->store, 4 * KEYSPACE_WORK_KEY);
     }

@@ -1,9 +1,11 @@
 /* Inside store/merge/: the forms of STORE_MERGE_COMMAND that the merger proposes (docs/internals/FORMATS.md, section
  * Merge prefixes), and applying them.
  *
- *   lockstep.merge apply PAYLOAD
- *   lockstep.merge stage NUMBER BYTES    a piece of a payload that is too long for one command; the first is number 0
- *   lockstep.merge staged CHECKSUM       applies these pieces */
+ *   lockstep.merge apply PAYLOAD [SCOPE]
+ *   lockstep.merge stage NUMBER BYTES        a piece of a payload that is too long for one command, numbered from 0
+ *   lockstep.merge staged CHECKSUM [SCOPE]   applies these pieces
+ *
+ * SCOPE is the scope_digest for which the payload was made, unless that is 0. */
 #ifndef LOCKSTEP_STORE_MERGE_PAYLOAD_H
 #define LOCKSTEP_STORE_MERGE_PAYLOAD_H
 

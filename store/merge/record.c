@@ -43,7 +43,7 @@ void record_begin(struct record_writer *writer, struct merged *key, bool is_whol
     struct vector context;
     context.n = 0;
     if (writer->contexts->n > 0) {
-        contexts_apply(writer->contexts, merged_position(key), &context);
+        merged_apply_contexts(key, writer->contexts, &context);
     }
     record_resume(writer, key);
     buffer_add_fixed(writer->to,

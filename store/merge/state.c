@@ -7,6 +7,7 @@
 #include "store/merge/hooks.h"
 #include "store/merge/rules.h"
 #include "store/merge/step.h"
+#include "store/merge_slots.h"
 
 enum { ORIGIN_RETIRED = 1, ORIGIN_HAS_HEIR = 2 };
 
@@ -190,7 +191,7 @@ static bool knows_all(const struct merge *merge, const struct vector *vector)
     return knows;
 }
 
-static bool state_read(struct merge *merge, struct iovec bytes)
+bool merge_state_read(struct merge *merge, struct iovec bytes)
 {
     struct reader r = reader_of(bytes);
     merge->origin = take_origin(&r);
@@ -228,7 +229,7 @@ bool merge_load(struct store *store)
     if (state == NULL) {
         return database_table(store, DATABASE_CELLS)->n_keys == 0;
     }
-    return state_read(merge_new(store), key_value(state));
+    return merge_state_read(merge_new(store), key_value(state));
 }
 
 /* --- What the owner may ask --------------------------------------------------------------------------------------- */
@@ -249,6 +250,12 @@ unsigned merge_rules(const struct merge *merge, struct iovec name)
 unsigned store_merge_rules(const struct store *store, struct iovec key)
 {
     return rules_in(&store->prefixes, key);
+}
+
+struct iovec store_merge_state(const struct store *store)
+{
+    const struct key *state = hidden_find(store, state_name);
+    return state != NULL ? key_value(state) : (struct iovec){0};
 }
 
 uint32_t store_merge_origin(const struct store *store)

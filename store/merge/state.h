@@ -60,6 +60,8 @@ struct merge {
 
 /* `store` begins to merge, without an origin as yet. Ends the process when memory is exhausted. */
 struct merge *merge_new(struct store *store);
+/* Fills the state of a `merge` that has none. False: the bytes are not valid. */
+bool merge_state_read(struct merge *merge, struct iovec bytes);
 
 /* NULL: it is unknown. */
 const struct store_merge_origin *merge_origin_find(const struct merge *merge, uint32_t origin);

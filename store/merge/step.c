@@ -3,6 +3,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/merge/record.h"
+#include "store/merge/slots/scope.h"
 #include "store/plant.h"
 
 /* Far in the future, and leaves room for the counter below STORE_MERGE_SEALED. */
@@ -61,6 +62,9 @@ void step_relay(struct merge *merge, struct reader records, const struct vector 
     }
     while (reader_has_more(&records)) {
         record_read(&records, &record);
+        if (!scope_has(merge->store, record.name)) {
+            continue;
+        }
         touch(merge, record.database, record.name, record.is_whole ? NULL : &(struct iovec){0});
         for (struct reader r = reader_of(record.cells); !record.is_whole && record_next(&r, &label, &cell);) {
             touch(merge, record.database, record.name, &label);
@@ -117,7 +121,7 @@ static void add_contexts(struct merge *merge, struct vector *needs)
     for (uint32_t i = 0; i < touched->n; i++) {
         if (touched->at[i].group < STORE_DATABASES) {
             merged_open(&merge->key, merge->store, touched->at[i].group, name_set_at(touched, i));
-            contexts_apply(&merge->contexts, merged_position(&merge->key), needs);
+            merged_apply_contexts(&merge->key, &merge->contexts, needs);
             (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY);
         }
     }

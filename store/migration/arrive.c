@@ -7,6 +7,8 @@
 #include "store/keyspace/edit.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/put.h"
+#include "store/merge/merged.h"
+#include "store/merge/slots/handover.h"
 #include "store/migration/batch.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
@@ -157,7 +159,7 @@ static const char *reserve(struct store *store, const struct batch_record *r)
 
 static const char *apply_to_key(struct store *store, const struct batch_record *r)
 {
-    if (slots_state_of(store->slots, r->name) != STORE_SLOT_ARRIVING) {
+    if (!slots_key_is(store->slots, r->database, r->name, STORE_SLOT_ARRIVING)) {
         return "a key is not of the slots that move";
     }
     struct key *key = keyspace_find_any(store, r->name);
@@ -180,16 +182,39 @@ static const char *apply_to_key(struct store *store, const struct batch_record *
     }
 }
 
+static bool has_type_of_cells(const struct key *key)
+{
+    const enum hidden_kind kind = hidden_kind_of(key_name(key));
+    const unsigned type = key_type_exact(key);
+
+    return kind == HIDDEN_ELEMENTS ? type == KEYSPACE_HASH
+                                   : type == KEYSPACE_STRING || (kind == HIDDEN_SHELF && type_is_collection(type));
+}
+
+/* A piece of a large collection counts the reset markers of its own elements. */
+static const char *apply_to_cells(struct store *store, const struct batch_record *r)
+{
+    const bool recounts = r->kind != BATCH_DELTA && r->kind != BATCH_DEADLINE;
+
+    handover_count_key(store, recounts ? keyspace_find_any(store, r->name) : NULL, UINT64_MAX);
+    const char *error = apply_to_key(store, r);
+    const struct key *key = keyspace_find_any(store, r->name);
+    handover_count_key(store, recounts ? key : NULL, 1);
+    return error == NULL && key != NULL && !has_type_of_cells(key) ? "cells are of a wrong type" : error;
+}
+
 static const char *apply_record(struct store *store, const struct batch_record *r)
 {
-    if (r->database > DATABASE_RECEIPTS) {
+    if (r->database > (store->merge != NULL ? DATABASE_CELLS : DATABASE_RECEIPTS)) {
         return "there is no such database";
     }
     database_select(store, r->database);
     if (r->kind == BATCH_SCRIPT || r->kind == BATCH_RESERVE) {
         return r->kind == BATCH_SCRIPT ? put_script(store, r) : reserve(store, r);
     }
-    return r->database == DATABASE_RECEIPTS ? put_receipt(store, r) : apply_to_key(store, r);
+    return r->database == DATABASE_RECEIPTS ? put_receipt(store, r)
+           : r->database == DATABASE_CELLS  ? apply_to_cells(store, r)
+                                            : apply_to_key(store, r);
 }
 
 static struct iovec records_of(struct iovec batch)

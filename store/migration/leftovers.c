@@ -36,7 +36,8 @@ static bool search_cb(void *ctx, struct key *key)
     const struct iovec name = key_name(key);
 
     search->looks++;
-    if (slots_state_of(search->slots, name) == STORE_SLOT_AWAY && found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX) {
+    if (slots_key_is(search->slots, found->database, name, STORE_SLOT_AWAY) &&
+        found->argc < HEAD_WORDS + STORE_LEFTOVERS_MAX) {
         found->argv[found->argc++] = name;
         found->bytes += mutation_logical_bytes(key);
         search->bytes += name.iov_len;
@@ -56,15 +57,16 @@ bool store_leftovers_next(const struct store *store, struct store_leftovers *fou
     assert(!store->applying);
     found->argc = 0;
     found->bytes = 0;
-    while (found->database < STORE_DATABASES && slots_hidden(store, found->database).keys == 0) {
+    while (found->database < SLOTS_DATABASES &&
+           (store->slots == NULL || store->slots->hidden[found->database].keys == 0)) {
         found->database++;
         found->cursor = 0;
     }
-    if (found->database == STORE_DATABASES) {
+    if (found->database == SLOTS_DATABASES) {
         found->database = 0;
         return false;
     }
-    (void)snprintf(found->number, sizeof found->number, "%u", found->database % STORE_DATABASES);
+    (void)snprintf(found->number, sizeof found->number, "%u", found->database % SLOTS_DATABASES);
     found->argv[0] = arg_of(STORE_SLOTS_COMMAND);
     found->argv[1] = arg_of("drop");
     found->argv[2] = arg_of(found->number);

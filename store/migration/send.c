@@ -35,7 +35,7 @@
 #define PASS_BYTES_MIN ((uint64_t)128 * 1024)
 /* The target enlarges its table for so many keys or more. */
 #define RESERVE_KEYS_MIN 1024u
-#define POSITION_END (TABLE_CURSOR_END * (DATABASE_RECEIPTS + 1)) /* a shard has no cells */
+#define POSITION_END (TABLE_CURSOR_END * SLOTS_DATABASES)
 
 struct store_migration {
     struct store *store;
@@ -167,7 +167,8 @@ static bool add_of_collection(struct store_migration *m, struct tracked *tracked
     struct batch_record record = record_of(BATCH_DELTA, tracked->database, tracked->name);
 
     record.body.iov_len = m->piece_bytes;
-    tracked->delta = tracked->delta != NULL ? tracked->delta : delta_sender_new(m->store, tracked->name);
+    tracked->delta =
+        tracked->delta != NULL ? tracked->delta : delta_sender_new(m->store, tracked->database, tracked->name);
     struct delta_piece piece = {.bytes = body_room(m, &record), .capacity = m->piece_bytes};
     const enum delta_state state =
         tracked->delta != NULL && piece.bytes != NULL ? delta_step(tracked->delta, key, &piece) : DELTA_NO_MEMORY;
@@ -267,13 +268,14 @@ static void backlog_step(struct store_migration *m)
 /* A receipt goes with the slot of its first key. If it doesn't tell that key, or only its beginning, it always goes. */
 static bool moves(const struct store_migration *m, unsigned database, const struct key *key)
 {
-    const struct iovec name = database == DATABASE_RECEIPTS ? receipt_subject(key) : key_name(key);
-
-    if (database == DATABASE_RECEIPTS && STORE_PLANT(STORE_PLANT_MOVE_LEAVES_RECEIPTS)) {
-        return false;
+    if (database != DATABASE_RECEIPTS) {
+        const unsigned slot = slots_slot_in(m->store->slots, database, key_name(key));
+        return slot != STORE_NO_SLOT && slot_set_has(&m->slots, slot);
     }
-    return (database == DATABASE_RECEIPTS && (name.iov_len == 0 || name.iov_len == RECEIPT_SUBJECT_MAX)) ||
-           slot_set_has(&m->slots, store_key_slot(m->store, name));
+    const struct iovec name = receipt_subject(key);
+    return !STORE_PLANT(STORE_PLANT_MOVE_LEAVES_RECEIPTS) &&
+           (name.iov_len == 0 || name.iov_len == RECEIPT_SUBJECT_MAX ||
+            slot_set_has(&m->slots, store_key_slot(m->store, name)));
 }
 
 void migration_changed(struct store_migration *m, const struct key *key, enum store_event event, bool is_removed)

@@ -11,6 +11,7 @@
 #include "store/commands/growth.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
+#include "store/merge/slots/handover.h"
 #include "store/migration/send.h"
 #include "store/plant.h"
 #include "store/recovery.h"
@@ -215,15 +216,16 @@ static const char *drop(struct change *c)
     struct store *store = c->store;
     const unsigned selected = store->selected;
 
-    if (c->numbers[0] >= STORE_DATABASES) {
+    if (c->numbers[0] >= STORE_DATABASES && c->numbers[0] != DATABASE_CELLS) {
         return SYNTAX;
     }
     database_select(store, (unsigned)c->numbers[0]);
     for (unsigned i = 3; i < c->call->argc; i++) {
         const struct iovec name = c->call->argv[i];
         struct key *key = keyspace_find_any(store, name);
-        if (key != NULL &&
-            (slots_state_of(c->slots, name) == STORE_SLOT_AWAY || STORE_PLANT(STORE_PLANT_MOVE_DROPS_BLINDLY))) {
+        if (key != NULL && (slots_key_is(c->slots, store->selected, name, STORE_SLOT_AWAY) ||
+                            STORE_PLANT(STORE_PLANT_MOVE_DROPS_BLINDLY))) {
+            handover_count_key(store, key, UINT64_MAX);
             keyspace_delete(store, key, STORE_EVENT_DEL);
         }
         (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
@@ -277,6 +279,15 @@ static const char *begin(struct change *c)
     return changed(c->store);
 }
 
+static const char *walked(struct change *c)
+{
+    if (stage_at_source(c) != STORE_MOVE_SENDING || c->store->merge == NULL) {
+        return NO_SUCH_MOVE;
+    }
+    c->slots->move.batches = 1;
+    return changed(c->store);
+}
+
 static const char *freeze(struct change *c)
 {
     struct store_move *move = &c->slots->move;
@@ -327,7 +338,7 @@ static const char *give(struct change *c)
     move->stage = STORE_MOVE_GIVEN;
     move->revision = store->revision + 1;
     move->token = store->tokens.last;
-    move->time_ms = store->time_ms;
+    move->time_ms = handover_time_ms(store);
     const struct store_slots_effect given = {.kind = STORE_SLOTS_GIVEN, .move = *move};
     c->slots->announced = &given;
     (void)changed(store);
@@ -439,6 +450,9 @@ static const char *ready(struct change *c)
 {
     struct store_move *move = &c->slots->move;
 
+    if (c->call->argc > 7) {
+        return SYNTAX;
+    }
     if (stage_at_target(c) != STORE_MOVE_EXPECTED) {
         return stage_at_target(c) == STORE_MOVE_READY || was_opened(c) ? NULL : NO_SUCH_MOVE;
     }
@@ -450,6 +464,10 @@ static const char *ready(struct change *c)
     }
     if (c->slots->prepared.flushes) {
         return LOCKED; /* it would remove the keys that have arrived */
+    }
+    const char *error = handover_arrive(c->store, c->call->argc > 6 ? c->call->argv[6] : (struct iovec){0});
+    if (error != NULL) {
+        return error;
     }
     move->stage = STORE_MOVE_READY;
     move->checksum = c->numbers[3];
@@ -562,12 +580,13 @@ static const struct row {
     {"learn", -1, 0, NEEDS_TABLE, learn},
     {"drop", -2, 1, NEEDS_ANY_TABLE, drop},
     {"begin", 2, 1, NEEDS_TABLE, begin},
+    {"walked", 1, 1, NEEDS_TABLE, walked},
     {"freeze", 2, 2, NEEDS_TABLE, freeze},
     {"give", 1, 1, NEEDS_TABLE, give},
     {"abort", 1, 1, NEEDS_TABLE, abort_unless_given},
     {"finish", 1, 1, NEEDS_TABLE, finish},
     {"expect", 5, 2, NEEDS_SOURCE, expect},
-    {"ready", 4, 4, NEEDS_SOURCE, ready},
+    {"ready", -5, 4, NEEDS_SOURCE, ready},
     {"open", 5, 5, NEEDS_SOURCE, open_slots},
     {"cancel", 2, 2, NEEDS_SOURCE, cancel},
     {"fence", 2, 1, NEEDS_RECOVERY, slots_fence},
@@ -600,6 +619,7 @@ static const char *run(struct change *c, const struct row *row)
         (!is_other_shard(c->slots, c->numbers[0]) || c->numbers[1] == 0 || c->numbers[1] > SLOTS_EPOCH_MAX)) {
         return SYNTAX;
     }
+    handover_end_step(c->store);
     return row->run(c);
 }
 

@@ -113,6 +113,7 @@ bool store_request_waits_for_move(const struct store *store, const struct store_
 {
     const enum store_move_stage stage = store->slots != NULL ? store->slots->move.stage : STORE_MOVE_NONE;
     const bool is_undecided = stage == STORE_MOVE_FROZEN || stage == STORE_MOVE_READY ||
+                              (stage == STORE_MOVE_GIVEN && store->merge != NULL) ||
                               (store->slots != NULL && store->slots->is_recovering);
     bool flushes = false;
 
@@ -147,6 +148,6 @@ bool slots_command_is_quiet(const struct store_command *command, const struct io
     if ((command->flags & COMMAND_INTERNAL) == 0 || strcmp(command->name, STORE_SLOTS_COMMAND) != 0) {
         return false;
     }
-    return arg_is(argv[1], "drop") || arg_is(argv[1], "learn") ||
+    return arg_is(argv[1], "drop") || arg_is(argv[1], "learn") || arg_is(argv[1], "walked") ||
            (STORE_PLANT(STORE_PLANT_MOVE_FREEZE_UNSEEN) && (arg_is(argv[1], "freeze") || arg_is(argv[1], "give")));
 }

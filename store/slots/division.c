@@ -5,6 +5,8 @@
 #include "store/arg.h"
 #include "store/guards/receipt.h"
 #include "store/keyspace/keys.h"
+#include "store/merge/hooks.h"
+#include "store/merge/slots/handover.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
@@ -61,12 +63,14 @@ static void take_key(void *ctx, struct key *key)
 {
     const struct taking *t = ctx;
     const struct iovec name = key_name(key);
+    const unsigned slot = slots_slot_in(t->from->slots, t->to->selected, name);
     const bool is_wanted =
-        slot_set_has(t->slots, store_key_slot(t->from, name)) || STORE_PLANT(STORE_PLANT_RESTORE_TAKES_HIDDEN);
+        slot != STORE_NO_SLOT && (slot_set_has(t->slots, slot) || STORE_PLANT(STORE_PLANT_RESTORE_TAKES_HIDDEN));
 
     /* A scan may visit a key twice. */
     if (is_wanted && keyspace_find_any(t->to, name) == NULL) {
         keyspace_import(t->to, key, false);
+        handover_count_key(t->to, key, 1);
         if (key_large(key) != NULL) {
             own_tree(t, keyspace_find_any(t->to, name));
         }
@@ -86,7 +90,7 @@ static void take_scripts(struct store *to, const struct store *from, enum script
     }
 }
 
-void store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first)
+bool store_division_take(struct store *to, struct store *from, const struct slot_set *slots, bool is_first)
 {
     struct taking taking = {.to = to, .from = from, .slots = slots};
     struct store_setting setting;
@@ -94,6 +98,9 @@ void store_division_take(struct store *to, struct store *from, const struct slot
     const uint64_t revision = to->revision;
 
     assert(to->slots == NULL);
+    if (handover_divide(to, from, slots, is_first) != NULL) {
+        return false;
+    }
     for (unsigned i = 0; i < from->n_databases; i++) {
         const struct table *table = database_table(from, i);
         uint64_t cursor = 0;
@@ -119,6 +126,10 @@ void store_division_take(struct store *to, struct store *from, const struct slot
     to->revision = revision > from->revision ? revision : from->revision; /* imported keys have kept their own */
     to->time_ms = to->time_ms > from->time_ms ? to->time_ms : from->time_ms;
     tokens_raise(&to->tokens, from->tokens.last);
+    if (to->merge != NULL) {
+        merge_entry_end(to);
+    }
+    return true;
 }
 
 bool store_division_set(struct store *store, const char *name, const char *text)

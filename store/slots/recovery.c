@@ -9,6 +9,7 @@
 #include "store/entry/format.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/merge/slots/handover.h"
 #include "store/plant.h"
 #include "store/slots/change.h"
 
@@ -229,6 +230,18 @@ static bool has_valid_ids(const struct change *c)
             c->call->argv[ARG_COMMITTED].iov_len == sizeof c->slots->prepared.ids.committed);
 }
 
+static const char *take_empty_slots(struct change *c, const struct slots *table)
+{
+    struct slot_set empty = {{0}};
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (table->owners[slot] == c->slots->shard && !slots_holds(c->slots, slot)) {
+            slot_set_add(&empty, slot);
+        }
+    }
+    return handover_empty(c->store, &empty);
+}
+
 const char *slots_resume(struct change *c)
 {
     struct slots *slots = c->slots;
@@ -242,8 +255,10 @@ const char *slots_resume(struct change *c)
         return "TRYAGAIN keys of incomplete slots are still being dropped";
     }
     struct slots *table = has_valid_ids(c) ? slots_decode(owners.iov_base, owners.iov_len) : NULL;
-    if (table == NULL) {
-        return SYNTAX;
+    error = table != NULL ? take_empty_slots(c, table) : SYNTAX;
+    if (error != NULL) {
+        slots_free(table);
+        return error;
     }
     resume_batches(c, table);
     memcpy(slots->owners, table->owners, sizeof slots->owners);

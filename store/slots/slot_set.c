@@ -38,6 +38,16 @@ unsigned slot_set_count(const struct slot_set *set)
     return n;
 }
 
+bool slot_set_includes(const struct slot_set *outer, const struct slot_set *inner)
+{
+    uint64_t outside = 0;
+
+    for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
+        outside |= inner->words[i] & ~outer->words[i];
+    }
+    return outside == 0;
+}
+
 bool slot_set_next_range(const struct slot_set *set, unsigned from, unsigned *first, unsigned *last)
 {
     unsigned slot = slot_set_next(set, from);

@@ -26,7 +26,7 @@ void slots_free(struct slots *slots)
         return;
     }
     prepared_fini(&slots->prepared);
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < SLOTS_DATABASES; i++) {
         free(slots->tallies[i]);
     }
     free(slots);
@@ -77,7 +77,7 @@ void slots_refresh(struct store *store)
     struct slots *slots = store->slots;
     uint64_t own_epochs = slots->is_recovering; /* slots that left and came back have changed, too */
 
-    slots->run_starts = (struct slot_set){{0}};
+    slots->run_starts = slots->served = (struct slot_set){{0}};
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         slots->states[slot] = (uint8_t)state_of(slots, slot);
         if (slot > 0 &&
@@ -85,8 +85,12 @@ void slots_refresh(struct store *store)
              slots->epochs[slot] != slots->epochs[slot - 1])) {
             slot_set_add(&slots->run_starts, slot);
         }
-        own_epochs += slots_state_hides(slots->states[slot]) ? 0 : slots->epochs[slot];
+        if (!slots_state_hides(slots->states[slot])) {
+            slot_set_add(&slots->served, slot);
+            own_epochs += slots->epochs[slot];
+        }
     }
+    slots->served_digest = XXH3_64bits_withSeed(&slots->served, sizeof slots->served, own_epochs) >> 8 | 1;
     slots->states_digest = XXH3_64bits_withSeed(slots->states, sizeof slots->states, own_epochs) | 1;
     slots->digest = content_digest(slots);
     slots_refresh_batches(store);
@@ -132,11 +136,12 @@ void store_slot(const struct store *store, unsigned slot, struct store_slot *fac
     const enum store_slot_state state = store_slot_state(store, slot);
     const struct tally tally =
         slot_set_has(&store->slots->tallied, slot) ? slots_tally(store->slots, slot) : (struct tally){0};
+    const struct tally *cells = store->slots->tallies[DATABASE_CELLS];
 
     *facts = (struct store_slot){.state = state,
                                  .owner = store->slots->owners[slot],
                                  .epoch = store->slots->epochs[slot],
-                                 .keys = tally.keys,
+                                 .keys = tally.keys - (cells != NULL ? cells[slot].keys : 0),
                                  .bytes = tally.bytes};
 }
 

@@ -5,6 +5,7 @@
 #ifndef LOCKSTEP_STORE_SLOTS_TABLE_H
 #define LOCKSTEP_STORE_SLOTS_TABLE_H
 
+#include "store/keyspace/databases/database.h"
 #include "store/keyspace/keyspace.h"
 #include "store/prepared/state.h"
 #include "store/slots.h"
@@ -16,6 +17,8 @@
 #define SLOTS_REVISION_MAX (UINT64_C(1) << 47)
 
 #define SLOTS_NOT_SHARDED "ERR the cluster is not sharded"
+/* Keys of the databases below this one are counted by slot, except for idempotency records. */
+#define SLOTS_DATABASES (DATABASE_CELLS + 1)
 
 /* Of some keys of one database. */
 struct tally {
@@ -39,12 +42,14 @@ struct slots {
     struct slot_set run_starts; /* their state, owner or epoch is not that of the slot before */
     uint64_t digest;            /* of the content, without move.batches */
     uint64_t states_digest;
-    struct tally *tallies[STORE_DATABASES]; /* by slot; NULL: the database has had no keys */
+    struct slot_set served;                 /* open or frozen */
+    uint64_t served_digest;                 /* of these slots and their epochs; never 0 */
+    struct tally *tallies[SLOTS_DATABASES]; /* by slot; NULL: the database has had no keys */
     struct slot_set tallied;                /* the tallies of all other slots are zeros */
     unsigned tallies_end;                   /* those from this database on are NULL */
     bool is_counting;                       /* the tallies have only the keys below ... */
     uint64_t counted;                       /* ... this position: a database, above a cursor in it */
-    struct tally hidden[STORE_DATABASES];
+    struct tally hidden[SLOTS_DATABASES];
     uint64_t leftover_keys;
     bool has_parked; /* see slots_park */
     /* Only while observers hear of a change that has one */
@@ -119,6 +124,10 @@ struct slots *slots_decode(const uint8_t *from, size_t len);
 
 /* --- tally.c: for a store with a table. Keys are of the selected database ----------------------------------------- */
 
+/* The slot of a key in any database. Cells have that of their client's key. STORE_NO_SLOT: it belongs to none. */
+unsigned slots_slot_in(const struct slots *slots, unsigned database, struct iovec name);
+/* Is the key in a slot with this state? */
+bool slots_key_is(const struct slots *slots, unsigned database, struct iovec name, enum store_slot_state state);
 /* A key comes (`by` 1) or goes (`by` -1), with the checksum that digest_checksum gives. */
 void slots_count(struct store *store, const struct key *key, uint64_t checksum, uint64_t by);
 /* The checksum of a key that was counted is to be corrected by so much. */
@@ -132,7 +141,7 @@ void slots_count_rest(struct store *store, struct slots *slots);
 void slots_count_none(struct store *store);
 /* Sums up the counters of hidden slots. */
 void slots_count_hidden(struct store *store);
-/* Over all databases. */
+/* Over all databases, with cells. */
 struct tally slots_tally(const struct slots *slots, unsigned slot);
 uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set);
 

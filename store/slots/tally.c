@@ -9,6 +9,7 @@
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/merge/merged.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -47,6 +48,22 @@ static struct tally *tally_at(struct slots *slots, unsigned database, unsigned s
     return &slots->tallies[database][slot];
 }
 
+unsigned slots_slot_in(const struct slots *slots, unsigned database, struct iovec name)
+{
+    if (!database_is_internal(database)) {
+        return slots_key_slot(slots, name);
+    }
+    const bool is_of_key = database == DATABASE_CELLS && name.iov_len > 0 && hidden_kind_of(name) <= HIDDEN_SHELF;
+    return is_of_key ? slots_key_slot(slots, without_tag(name)) : STORE_NO_SLOT;
+}
+
+bool slots_key_is(const struct slots *slots, unsigned database, struct iovec name, enum store_slot_state state)
+{
+    const unsigned slot = slots_slot_in(slots, database, name);
+
+    return slot != STORE_NO_SLOT && slots->states[slot] == state;
+}
+
 /* Is the key left to the walk, which counts it as it is then? */
 static bool is_uncounted(const struct store *store, const struct key *key)
 {
@@ -57,25 +74,27 @@ static bool is_uncounted(const struct store *store, const struct key *key)
 
 void slots_count(struct store *store, const struct key *key, uint64_t checksum, uint64_t by)
 {
-    if (is_uncounted(store, key)) {
+    struct slots *slots = store->slots;
+    const unsigned slot = slots_slot_in(slots, store->selected, key_name(key));
+    if (slot == STORE_NO_SLOT || is_uncounted(store, key)) {
         return;
     }
-    struct slots *slots = store->slots;
-    const unsigned slot = slots_key_slot(store->slots, key_name(key));
     const struct tally tally = tally_of(key, checksum, by);
 
     tally_add(tally_at(slots, store->selected, slot), &tally);
     if (slots_state_hides(slots->states[slot])) {
         tally_add(&slots->hidden[store->selected], &tally);
-        store->hidden_keys += by;
+        store->hidden_keys += database_is_internal(store->selected) ? 0 : by;
         slots->leftover_keys += slots->states[slot] == STORE_SLOT_AWAY ? by : 0;
     }
 }
 
 void slots_correct(struct store *store, const struct key *key, uint64_t checksum)
 {
-    if (!is_uncounted(store, key)) {
-        tally_at(store->slots, store->selected, slots_key_slot(store->slots, key_name(key)))->checksum += checksum;
+    const unsigned slot = slots_slot_in(store->slots, store->selected, key_name(key));
+
+    if (slot != STORE_NO_SLOT && !is_uncounted(store, key)) {
+        tally_at(store->slots, store->selected, slot)->checksum += checksum;
     }
 }
 
@@ -91,8 +110,11 @@ static bool count_cb(void *ctx, struct key *key)
 {
     struct counting *c = ctx;
     const struct tally tally = tally_of(key, digest_checksum(NULL, key, digest_key(key)), 1);
+    const unsigned slot = slots_slot_in(c->slots, c->database, key_name(key));
 
-    tally_add(tally_at(c->slots, c->database, slots_key_slot(c->slots, key_name(key))), &tally);
+    if (slot != STORE_NO_SLOT) {
+        tally_add(tally_at(c->slots, c->database, slot), &tally);
+    }
     c->work += KEY_WORK + tally.bytes;
     return c->work < STEP_WORK;
 }
@@ -103,9 +125,11 @@ void slots_count_step(const struct store *store, struct slots *slots)
         c.database = (unsigned)(slots->counted / TABLE_CURSOR_END);
         const struct table *table = database_table(store, c.database);
         const uint64_t cursor = slots->counted % TABLE_CURSOR_END;
-        const uint64_t next = table->n_keys > 0 ? table_walk(table, cursor, count_cb, &c) : TABLE_CURSOR_END;
+        const uint64_t next = table->n_keys > 0 && c.database != DATABASE_RECEIPTS
+                                  ? table_walk(table, cursor, count_cb, &c)
+                                  : TABLE_CURSOR_END;
         slots->counted = c.database * TABLE_CURSOR_END + next;
-        slots->is_counting = slots->counted < STORE_DATABASES * TABLE_CURSOR_END;
+        slots->is_counting = slots->counted < SLOTS_DATABASES * TABLE_CURSOR_END;
     }
 }
 
@@ -132,7 +156,7 @@ void store_slots_count(struct store *store)
 
 void slots_count_none(struct store *store)
 {
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < SLOTS_DATABASES; i++) {
         free(store->slots->tallies[i]);
         store->slots->tallies[i] = NULL;
     }
@@ -146,7 +170,7 @@ void slots_count_hidden(struct store *store)
 
     store->hidden_keys = 0;
     slots->leftover_keys = 0;
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < SLOTS_DATABASES; i++) {
         const struct tally *tallies = slots->tallies[i];
         slots->hidden[i] = (struct tally){0};
         for (unsigned slot = 0; tallies != NULL && slot < KEY_SLOTS; slot = slot_set_next(&slots->tallied, slot + 1)) {
@@ -155,7 +179,7 @@ void slots_count_hidden(struct store *store)
                 slots->leftover_keys += slots->states[slot] == STORE_SLOT_AWAY ? tallies[slot].keys : 0;
             }
         }
-        store->hidden_keys += slots->hidden[i].keys;
+        store->hidden_keys += database_is_internal(i) ? 0 : slots->hidden[i].keys;
     }
 }
 
@@ -173,9 +197,9 @@ struct tally slots_tally(const struct slots *slots, unsigned slot)
 
 uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set)
 {
-    uint64_t words[STORE_DATABASES][3] = {{0}};
+    uint64_t words[SLOTS_DATABASES][3] = {{0}};
 
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
+    for (unsigned i = 0; i < SLOTS_DATABASES; i++) {
         const struct tally *tallies = slots->tallies[i];
         for (unsigned slot = 0; tallies != NULL && slot < KEY_SLOTS; slot++) {
             if (slot_set_has(set, slot)) {
@@ -185,5 +209,7 @@ uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set)
             }
         }
     }
-    return XXH3_64bits(words, sizeof words) >> 1; /* so that its text is an integer with or without a sign */
+    const size_t n =
+        words[DATABASE_CELLS][1] > 0 ? SLOTS_DATABASES : STORE_DATABASES; /* version 0.3.0 knows no cells */
+    return XXH3_64bits(words, n * sizeof *words) >> 1; /* so that its text is an integer with or without a sign */
 }

@@ -326,7 +326,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     store->key_digests += ahead->digest;
     mutation_count(store, key, 1);
     ledger_marks_note(store, key);
-    if (store->slots != NULL && !database_is_internal(ahead->database)) {
+    if (store->slots != NULL && ahead->database != DATABASE_RECEIPTS) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }
     return true;
@@ -346,7 +346,7 @@ static bool key_add(struct store_loader *loader, struct key *key, const struct s
                                                   !receipt_is_valid(key_name(key), key_value(key)))) {
         return refuse(loader, "an idempotency record is not valid");
     }
-    if (record->database == DATABASE_CELLS && !merge_key_is_valid(key)) {
+    if (record->database == DATABASE_CELLS && !merge_key_is_valid(store, key)) {
         return refuse(loader, "the cells of a merged key are not valid");
     }
     struct iovec name = key_name(key);

@@ -49,7 +49,7 @@ enum delta_state {
 bool delta_is_for(const struct key *key);
 /* For the key of this name, in one database. An idle sender takes about 150 bytes, and keeps the nodes alive that
  * clients have replaced since its last round. NULL: out of memory. */
-struct delta_sender *delta_sender_new(struct store *store, struct iovec name);
+struct delta_sender *delta_sender_new(struct store *store, unsigned database, struct iovec name);
 /* Works for about 0.2 ms at most, and writes at most one piece. `key` is what has that name now, whatever has happened
  * to the name since the last step. The first piece replaces whatever the receiver has. */
 enum delta_state delta_step(struct delta_sender *sender, const struct key *key, struct delta_piece *piece);

@@ -1,8 +1,9 @@
 #include <stdlib.h>
 
-#include "store/slots.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/merge/slots/handover.h"
+#include "store/slots/table.h"
 #include "store/value/delta.h"
 #include "store/value/delta_format.h"
 #include "store/value/value.h"
@@ -62,7 +63,27 @@ const char *delta_insert(struct value_change *change, uint64_t rank, struct iove
     return NULL;
 }
 
-static const char *apply_splices(struct value_change *change, struct reader *r)
+/* `has_cells`, here and below: the elements are cells of a merged key. */
+static const char *insert(struct value_change *change, uint64_t rank, struct iovec element, bool has_cells)
+{
+    const char *error = delta_insert(change, rank, element);
+    if (error == NULL && has_cells) {
+        handover_count_field(change->store, element, 1);
+    }
+    return error;
+}
+
+static void remove_range(struct value_change *change, uint64_t rank, uint64_t n, bool has_cells)
+{
+    struct place place;
+    bool more = has_cells && value_at(&change->value, rank, &place);
+    for (uint64_t i = 0; more && i < n; i++, more = place_next(&place)) {
+        handover_count_field(change->store, place.element, UINT64_MAX);
+    }
+    value_remove_range(change, rank, n);
+}
+
+static const char *apply_splices(struct value_change *change, struct reader *r, bool has_cells)
 {
     uint64_t rank = 0;
     while (r->at < r->end) {
@@ -71,10 +92,10 @@ static const char *apply_splices(struct value_change *change, struct reader *r)
         if (r->failed || rank + removed > change->value.count) {
             return r->failed ? MALFORMED : OUT_OF_STEP;
         }
-        value_remove_range(change, rank, removed);
+        remove_range(change, rank, removed, has_cells);
         for (uint64_t i = 0; i < inserted; i++) {
             const struct iovec element = read_bytes(r, read_number(r));
-            const char *error = r->failed ? MALFORMED : delta_insert(change, rank++, element);
+            const char *error = r->failed ? MALFORMED : insert(change, rank++, element, has_cells);
             if (error != NULL) {
                 return error;
             }
@@ -128,7 +149,9 @@ static bool head_read(const struct store *store, struct reader *r, struct iovec 
     }
     const bool is_name =
         name.iov_len == DELTA_STAGING_BYTES && memcmp(name.iov_base, head->staging.iov_base, DELTA_STAGING_BYTES) == 0;
-    return !is_name && store_key_slot(store, head->staging) == store_key_slot(store, name) &&
+    return !is_name &&
+           slots_slot_in(store->slots, store->selected, head->staging) ==
+               slots_slot_in(store->slots, store->selected, name) &&
            (head->flags == DELTA_STAGES ? head->type == KEYSPACE_LIST : r->at == r->end && head->rank <= head->count);
 }
 
@@ -167,11 +190,14 @@ const char *delta_apply(struct store *store, struct iovec name, struct key *key,
         }
     }
     if (head.count == 0 && key != NULL) {
+        handover_count_key(store, key, UINT64_MAX);
         keyspace_delete(store, key, event);
         key = NULL;
     }
+    const bool has_cells = handover_names_elements(store, name) && head.type == KEYSPACE_HASH;
     value_change_begin(&change, store, name, key, head.type);
-    const char *error = joined.iov_base != NULL ? delta_insert(&change, head.rank, joined) : apply_splices(&change, &r);
+    const char *error =
+        joined.iov_base != NULL ? insert(&change, head.rank, joined, has_cells) : apply_splices(&change, &r, has_cells);
     (void)value_change_end(&change, event);
     free(joined.iov_base);
     return error;

@@ -9,6 +9,7 @@
 #include "store/slots.h"
 #include "store/together.h"
 #include "store/keyspace/state.h"
+#include "store/slots/table.h"
 #include "store/value/delta.h"
 #include "store/value/delta_format.h"
 #include "store/value/tree/diff.h"
@@ -50,13 +51,14 @@ bool delta_is_for(const struct key *key)
     return key != NULL && key_large(key) != NULL;
 }
 
-struct delta_sender *delta_sender_new(struct store *store, struct iovec name)
+struct delta_sender *delta_sender_new(struct store *store, unsigned database, struct iovec name)
 {
     struct delta_sender *sender = malloc(sizeof *sender);
     if (sender != NULL) {
         const XXH128_hash_t hash = XXH3_128bits_withSeed(name.iov_base, name.iov_len, store->nodes.secret_seed);
-        *sender = (struct delta_sender){
-            .store = store, .name_hash = {hash.low64, hash.high64}, .slot = store_key_slot(store, name)};
+        *sender = (struct delta_sender){.store = store,
+                                        .name_hash = {hash.low64, hash.high64},
+                                        .slot = slots_slot_in(store->slots, database, name)};
     }
     return sender;
 }
@@ -162,9 +164,8 @@ static uint8_t *staging_write(const struct delta_sender *sender, uint8_t *to)
     const size_t digits = DELTA_STAGING_BYTES - 2;
     (void)snprintf((char *)to, digits + 1, "%016llx%016llx", (unsigned long long)sender->name_hash[0],
                    (unsigned long long)sender->name_hash[1]);
-    if (store_together(sender->store)->n > 0) {
-        to[0] = ' '; /* with which no prefix begins */
-    }
+    to[0] = 0;   /* it leaves the CRC alone, so it can be the tag of a cell */
+    to[1] = ' '; /* no prefix that stays together has one */
     unsigned tail = sender->slot;
     for (unsigned bit = 0; bit < 16; bit++) { /* the CRC's shift register runs backwards */
         tail = (tail & 1) != 0 ? (tail ^ 0x11021) >> 1 : tail >> 1;

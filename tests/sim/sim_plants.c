@@ -153,6 +153,7 @@ const struct sim_plant sim_plants[] = {
     {"admin-unconfirmed", PLANT_ADMIN_UNCONFIRMED, "administrative commands pass no read barrier",
      "shards-admin-replay"},
 #include "tests/sim/merge/plants.def"
+#include "tests/sim/sites/move_plants.def"
 #include "tests/sim/shards/plants.def"
 #include "tests/sim/transactions/plants.def"
     {NULL, 0, NULL, NULL},

@@ -45,7 +45,7 @@ static struct world *world_new(int number)
     w->source = store_with_secret(1);
     w->targets[0] = store_with_secret(2);
     w->targets[1] = store_with_secret(3);
-    w->sender = delta_sender_new(w->source, NAME);
+    w->sender = delta_sender_new(w->source, 0, NAME);
     ck_assert_ptr_nonnull(w->sender);
     w->type = (enum keyspace_type)(KEYSPACE_LIST + number % N_TYPES);
     w->random = (uint64_t)number;
@@ -381,7 +381,7 @@ START_TEST(damaged_pieces_leave_values_that_snapshots_hold)
     write_some(w, 300, true);
     for (unsigned i = 0; i < 150; i++) {
         delta_sender_free(w->sender);
-        w->sender = delta_sender_new(w->source, NAME);
+        w->sender = delta_sender_new(w->source, 0, NAME);
         for (unsigned good = draw(w, 12); good > 0; good--) {
             (void)produce(w, 600);
             ck_assert_pstr_eq(w->piece.len > 0 ? receive(w) : NULL, NULL);

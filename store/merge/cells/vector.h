@@ -1,4 +1,4 @@
-/* Inside store/merge/: version vectors, and the contexts that comparisons leave (docs/internals/MERGE.md). Pure. */
+/* Inside store/merge/: version vectors (docs/internals/MERGE.md). Pure. */
 #ifndef LOCKSTEP_STORE_MERGE_CELLS_VECTOR_H
 #define LOCKSTEP_STORE_MERGE_CELLS_VECTOR_H
 
@@ -48,34 +48,5 @@ bool vector_join(struct vector *vector, const struct vector *other);
 /* Writes the entries that `base` has not seen. NULL: all. */
 void vector_write(struct buffer *to, const struct vector *vector, const struct vector *base);
 void vector_read(struct reader *r, struct vector *vector);
-
-/* --- Contexts ----------------------------------------------------------------------------------------------------- */
-
-/* A comparison that is cut short leaves one context, which replaces those of its source up to the same position. So
- * there are rarely more than a few. */
-#define CONTEXTS_MAX 64u
-
-/* The keys before `position` count the dots of `vector` as seen. */
-struct context {
-    uint64_t position;
-    struct vector vector;
-};
-
-struct contexts {
-    unsigned n;
-    struct context at[CONTEXTS_MAX];
-};
-
-void contexts_copy(struct contexts *to, const struct contexts *from);
-/* Raises `vector` by the contexts of a key at this position. */
-void contexts_apply(const struct contexts *contexts, uint64_t position, struct vector *vector);
-/* Adds one, unless it tells nothing new to a group with the vector `own`, and drops those that it makes needless.
- * False: there is no room. */
-bool contexts_add(struct contexts *contexts, uint64_t position, const struct vector *vector, const struct vector *own);
-/* Drops those that `own` covers. */
-void contexts_prune(struct contexts *contexts, const struct vector *own);
-
-void contexts_write(struct buffer *to, const struct contexts *contexts);
-void contexts_read(struct reader *r, struct contexts *contexts);
 
 #endif

@@ -17,7 +17,7 @@ struct difference {
 bool comparison_is_possible(const struct merger_copy *copy)
 {
     const struct merge *own = merger_own(copy->merger), *theirs = copy->store->merge;
-    return merger_copy_is_source(copy) && copy->state != STORE_COPY_ABSENT && theirs != NULL &&
+    return merger_copy_is_source(copy) && copy->has_own_slots && copy->state != STORE_COPY_ABSENT && theirs != NULL &&
            copy->store->table.seed == own->store->table.seed &&
            vector_get(&theirs->vector, own->origin) <= vector_get(&own->vector, own->origin);
 }
@@ -56,12 +56,12 @@ static bool elements_are_equal(const struct key *a, const struct key *b)
     return key_value_bytes(a) == key_value_bytes(b) && value_sum(a) == value_sum(b);
 }
 
-/* Sets `their_seen` for the key at this position. */
-static void look_at(struct comparison *c, uint64_t position)
+/* Sets `their_seen` for the key whose head has this name and position. */
+static void look_at(struct comparison *c, struct iovec name, uint64_t position)
 {
     const struct merge *source = c->source->store->merge;
     vector_copy(&c->their_seen, &source->vector);
-    contexts_apply(&source->contexts, position, &c->their_seen);
+    contexts_apply(&source->contexts, position, without_tag(name), &c->their_seen);
 }
 
 /* Would a join change the own cell? If not, no later write of this group can alter that. So whatever this group has
@@ -107,7 +107,7 @@ static bool key_differs(struct store_merger *merger, struct iovec name, uint64_t
     const struct store *own = merger->config.own, *source = c->source->store;
     const struct key *own_head = hidden_find(own, name), *their_head = hidden_find(source, name);
     struct buffer *elements = &merger->encoded;
-    look_at(c, position);
+    look_at(c, name, position);
     if (cell_differs(c, own_head != NULL ? key_value(own_head) : (struct iovec){0},
                      their_head != NULL ? key_value(their_head) : (struct iovec){0})) {
         return true;
@@ -160,8 +160,8 @@ static void list_differences(struct store_merger *merger)
         memcpy(&head, c->heads.data + i * sizeof(uintptr_t), sizeof(uintptr_t));
         const struct iovec name = key_name(head);
         struct difference difference = {table_cursor(keyspace_hash(own, name)), c->names.len, name.iov_len};
-        if (difference.position < c->listed_to && (i < n_theirs || hidden_find(source, name) == NULL) &&
-            key_differs(merger, name, difference.position)) {
+        if (difference.position < c->listed_to && scope_has(own, without_tag(name)) &&
+            (i < n_theirs || hidden_find(source, name) == NULL) && key_differs(merger, name, difference.position)) {
             buffer_add(&c->names, name);
             buffer_add(&c->differences, (struct iovec){&difference, sizeof difference});
         }
@@ -250,7 +250,7 @@ static bool open_key(struct store_merger *merger, struct sides *sides)
     const struct key *own = hidden_find(merger->config.own, merged_name(&merger->their_key, HIDDEN_ELEMENTS));
     value_open(&sides->theirs, theirs, KEYSPACE_HASH);
     value_open(&sides->own, own, KEYSPACE_HASH);
-    look_at(c, difference.position);
+    look_at(c, name, difference.position);
     if (c->key_stage != KEY_UNBEGUN) {
         return false;
     }
@@ -340,6 +340,14 @@ static enum store_merger_next batch_end(struct store_merger *merger, uint64_t to
     return STORE_MERGER_PROPOSE;
 }
 
+/* After a move only the latest writes differ. In one batch they appear at once, so transactions stay whole. */
+static size_t batch_bytes(const struct store_merger *merger)
+{
+    const bool follows_move =
+        contexts_have_slots(&merger_own(merger)->contexts) || contexts_have_slots(merger->comparison.writer.contexts);
+    return follows_move ? merger->config.queue_bytes_max : merger_payload_max(merger) / 2;
+}
+
 static enum store_merger_next walk(struct store_merger *merger)
 {
     struct comparison *c = &merger->comparison;
@@ -353,7 +361,7 @@ static enum store_merger_next walk(struct store_merger *merger)
         }
         if (c->next == n_differences(c)) {
             list_differences(merger);
-        } else if (write_key(merger) && c->batch.len - c->records_at >= merger_payload_max(merger) / 2) {
+        } else if (write_key(merger) && c->batch.len - c->records_at >= batch_bytes(merger)) {
             const uint64_t to = c->next < n_differences(c) ? difference_at(c, c->next).position : c->listed_to;
             if (to > difference_at(c, c->next - 1).position) { /* keys of one position get their context together */
                 return batch_end(merger, to);

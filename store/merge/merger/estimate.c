@@ -1,6 +1,7 @@
 #include "store/merge/merger/estimate.h"
 
 #include "store/merge/record.h"
+#include "store/merge/slots/scope.h"
 #include "store/merge/step.h"
 
 /* The lengths that a collection stores with an element, in the body and among the cells. */
@@ -25,7 +26,7 @@ void estimate_open(struct estimate *e, const struct merge *own, unsigned databas
 {
     merged_open(&e->key, own->store, database, name);
     vector_copy(&e->seen, &own->vector);
-    contexts_apply(&own->contexts, merged_position(&e->key), &e->seen);
+    merged_apply_contexts(&e->key, &own->contexts, &e->seen);
 }
 
 /* Of a resolved cell with its part of the body. The cell loses its values, so that they are not copied. */
@@ -86,6 +87,9 @@ int64_t estimate_step(struct estimate *e, const struct merge *own, struct iovec 
     step_header_read(&r, &header);
     while (reader_has_more(&r)) {
         record_read(&r, &record);
+        if (!scope_has(own->store, record.name)) {
+            continue;
+        }
         (void)vector_join(&record.context, &header.after);
         const struct estimate_source source = {.seen = &record.context};
         estimate_open(e, own, record.database, record.name);

@@ -33,6 +33,7 @@ struct store_merger *store_merger_new(const struct store_merger_config *config)
         merger->copies[i].store = config->copies[i];
         steps_listen(&merger->copies[i]);
     }
+    scopes_init(merger);
     return merger;
 }
 
@@ -99,6 +100,17 @@ static enum store_merger_next propose(struct store_merger *merger, const char *f
     return STORE_MERGER_PROPOSE;
 }
 
+/* The third word is in `argv`. */
+static enum store_merger_next propose_in_scope(struct store_merger *merger, const char *form,
+                                               struct store_merger_command *command)
+{
+    if (merger->scope_digest == 0) {
+        return propose(merger, form, 3, command);
+    }
+    merger->argv[3] = word_of(merger, 1, merger->scope_digest);
+    return propose(merger, form, 4, command);
+}
+
 /* The payload, or its next piece. */
 static enum store_merger_next propose_payload(struct store_merger *merger, struct store_merger_command *command)
 {
@@ -106,14 +118,14 @@ static enum store_merger_next propose_payload(struct store_merger *merger, struc
     const size_t max = merger_payload_max(merger);
     if (payload.iov_len <= max) {
         merger->argv[2] = payload;
-        return propose(merger, "apply", 3, command);
+        return propose_in_scope(merger, "apply", command);
     }
     merger->n_pieces = merger->is_staging ? merger->n_pieces : 0;
     const size_t at = merger->n_pieces * max;
     merger->is_staging = at < payload.iov_len;
     if (!merger->is_staging) {
         merger->argv[2] = word_of(merger, 0, payload_checksum(payload));
-        return propose(merger, "staged", 3, command);
+        return propose_in_scope(merger, "staged", command);
     }
     merger->argv[2] = word_of(merger, 0, merger->n_pieces++);
     merger->argv[3] =
@@ -165,6 +177,9 @@ static bool take_view(struct store_merger *merger, const struct store_merger_vie
     merger->now_ms = view->now_ms;
     merger->memory_max = view->memory_max != 0 ? view->memory_max : UINT64_MAX;
     merger->peak_max = view->peak_max != 0 ? view->peak_max : UINT64_MAX;
+    if (scopes_follow_own(merger)) {
+        lose_track(merger);
+    }
     if (view->leads != merger->leads) {
         for (unsigned i = 0; i < merger->config.n_copies; i++) {
             merger->copies[i].shortage = (struct shortage){0};
@@ -256,6 +271,9 @@ static enum store_merger_next lead(struct store_merger *merger, struct store_mer
         (void)merger_payload(merger, PAYLOAD_BEAT);
         return propose_payload(merger, command);
     }
+    if (merger->is_undecided || store_prepared(merger->config.own) != NULL) {
+        return STORE_MERGER_IDLE;
+    }
     const bool does_chores = merger->now_ms >= merger->chore_ms;
     if (does_chores) {
         merger->chore_ms = merger->now_ms + beat_ms / 4;
@@ -284,13 +302,14 @@ static bool is_compared(const struct store_merger *merger, unsigned i)
     return merger->comparison.source == &merger->copies[i];
 }
 
-/* A copy whose changes don't fit goes on: its next entries may be the deletes that make them fit. */
+/* A copy whose changes don't fit goes on: its next entries may be the deletes that make them fit. So does one that
+ * lacks slots of the group. */
 bool store_merger_holds(const struct store_merger *merger, unsigned i)
 {
     const struct merger_copy *copy = &merger->copies[i];
     const bool is_full = step_queue_bytes(&copy->queue) >= merger->config.queue_bytes_max;
     return merger->leads != 0 && merger_own(merger) != NULL &&
-           (is_compared(merger, i) || (is_full && copy->shortage.missing_bytes == 0));
+           (is_compared(merger, i) || (is_full && copy->has_own_slots && copy->shortage.missing_bytes == 0));
 }
 
 void store_merger_stats(const struct store_merger *merger, struct store_merger_stats *stats)

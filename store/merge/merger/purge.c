@@ -27,7 +27,7 @@ static uint64_t last_step_ms(const struct merge *merge, uint32_t origin)
 static uint64_t last_waiting_ms(const struct merger_copy *copy)
 {
     const bool waits = copy->shortage.step_bytes != 0 || copy->shortage.missing_bytes != 0;
-    return waits && copy->state == STORE_COPY_READY && copy->store->merge != NULL
+    return waits && copy->has_own_slots && copy->state == STORE_COPY_READY && copy->store->merge != NULL
                ? last_step_ms(copy->store->merge, copy->origin)
                : 0;
 }
@@ -60,7 +60,7 @@ static void horizon_init(struct horizon *horizon, const struct store_merger *mer
 
 static bool may_have(struct store_merger *merger, const struct merger_copy *copy, const struct merged *key)
 {
-    if (copy->state != STORE_COPY_READY) {
+    if (copy->state != STORE_COPY_READY || !scope_has(copy->store, key->name)) {
         return true;
     }
     merged_open(&merger->their_key, copy->store, key->database, key->name);
@@ -131,7 +131,8 @@ enum store_merger_next purge_job(struct store_merger *merger)
     for (unsigned n = 0; n < MERGER_WORK_MAX && merger->purge.left > 0 && payload->len < merger_payload_max(merger) / 2;
          n++) {
         const struct deadline seat = deadlines_seat(shelf, --merger->purge.left);
-        const bool is_due = seat.at_ms - SHELF_MS <= horizon.passed_ms;
+        const bool is_due =
+            seat.at_ms - SHELF_MS <= horizon.passed_ms && scope_has(store, without_tag(key_name(seat.key)));
         if (is_due) {
             const struct iovec name = key_name(seat.key);
             merged_open(&merger->own_key, store, hidden_database_of(name), without_tag(name));

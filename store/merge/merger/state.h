@@ -9,6 +9,7 @@
 #include "store/merge/merger/queue.h"
 #include "store/merge/payload.h"
 #include "store/merge/record.h"
+#include "store/merge/slots/scope.h"
 #include "store/merge/step.h"
 #include "store/merger.h"
 
@@ -61,6 +62,9 @@ struct merger_copy {
     uint64_t merged_bytes; /* its store_memory, as far as the own group has merged it; 0: unknown */
     /* The own group had retired so many origins, and the copy all of those, when it was last compared. */
     unsigned compared_retired;
+    uint64_t scope_digest;
+    bool has_own_slots; /* its scope includes that of the own group */
+    struct scope scope; /* for which all queued steps hold */
 };
 
 enum comparison_stage {
@@ -115,6 +119,11 @@ struct store_merger {
     struct vector planned; /* the own vector once they are applied */
     unsigned turn, next_copy;
     uint64_t beat_ms, chore_ms; /* when the next heartbeat is due; and the next retirement or seal, at the earliest */
+
+    /* Of the own group, at the last call */
+    uint64_t scope_digest;
+    bool is_undecided;
+    struct scope scope;
 
     /* Memory */
     uint64_t memory_max, peak_max;         /* UINT64_MAX: no limit */
@@ -179,6 +188,12 @@ enum store_merger_next comparison_begin(struct merger_copy *source);
 enum store_merger_next comparison_job(struct store_merger *merger);
 /* Ends it, wherever it is. */
 void comparison_fini(struct comparison *comparison);
+
+/* scopes.c: on every node */
+void scopes_init(struct store_merger *merger);
+void scopes_follow_copy(struct merger_copy *copy);
+/* True: the own slots have changed, and perhaps the own vector has fallen. */
+bool scopes_follow_own(struct store_merger *merger);
 
 /* reserve.c */
 /* On every node: updates `merged_bytes` and `link`. */

@@ -14,9 +14,10 @@ static void header_of(struct iovec step, struct step_header *header)
 
 /* --- Queueing ----------------------------------------------------------------------------------------------------- */
 
-static void note_origin(struct merger_copy *copy)
+static void follow_copy(struct merger_copy *copy)
 {
     const uint32_t origin = store_merge_origin(copy->store);
+    scopes_follow_copy(copy);
     if (origin != 0 && origin != copy->origin) {
         copy->origin = origin;
         copy->compared_retired = 0;
@@ -36,7 +37,7 @@ static void take_cb(void *ctx, struct iovec step)
 {
     struct merger_copy *copy = ctx;
     const size_t bytes_max = copy->merger->config.queue_bytes_max;
-    note_origin(copy);
+    follow_copy(copy);
     if (copy->merger->leads != 0 &&
         step_queue_bytes(&copy->queue) > LEADER_QUEUE_TIMES * bytes_max + copy->sink.bytes_max) {
         return; /* a gap */
@@ -66,7 +67,7 @@ bool steps_trim(struct merger_copy *copy)
     const struct merge *own = merger_own(copy->merger);
     struct step_header header;
     struct iovec step;
-    note_origin(copy);
+    follow_copy(copy);
     if (own != NULL && merge_is_retired(own, copy->origin)) {
         step_queue_fini(&copy->queue);
     }
@@ -96,7 +97,7 @@ bool steps_are_connected(const struct merger_copy *copy)
     const struct merge *own = merger_own(copy->merger), *theirs = copy->store->merge;
     struct step_header header;
     struct iovec step;
-    if (own == NULL || theirs == NULL) {
+    if (own == NULL || theirs == NULL || !copy->has_own_slots) {
         return false;
     }
     if (!step_queue_first(&copy->queue, &step)) {
@@ -144,7 +145,7 @@ bool steps_have_gap(struct merger_copy *copy)
     const struct store_merger *merger = copy->merger;
     struct gap *gap = &copy->gap;
     struct step_header header;
-    const struct vector *wanted = merger_copy_is_source(copy) ? wanted_by(copy, &header) : NULL;
+    const struct vector *wanted = merger_copy_is_source(copy) && copy->has_own_slots ? wanted_by(copy, &header) : NULL;
     if (wanted == NULL) {
         gap->is_open = false;
         copy->shortage = (struct shortage){0};
@@ -199,7 +200,7 @@ enum store_merger_next steps_job(struct store_merger *merger)
     for (unsigned i = 0; i < merger->config.n_copies && next == STORE_MERGER_IDLE; i++) {
         struct merger_copy *copy = &merger->copies[merger->next_copy];
         merger->next_copy = (merger->next_copy + 1) % merger->config.n_copies;
-        next = merger_copy_is_source(copy) ? plan_steps(copy) : STORE_MERGER_IDLE;
+        next = merger_copy_is_source(copy) && copy->has_own_slots ? plan_steps(copy) : STORE_MERGER_IDLE;
     }
     return next;
 }

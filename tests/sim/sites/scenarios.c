@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "store/arg.h"
-#include "tests/sim/sites/sites.h"
+#include "tests/sim/sites/moves.h"
 #include "tests/sim/sites/workload.h"
 
 #define N_KEYS 60u /* so many that a comparison takes several batches */
@@ -467,10 +467,13 @@ static const struct row {
     ROW("merge-ignores-memory", ignores_memory, "the writes of two regions fit only after one has deleted its own"),
     ROW("merge-purge-waits", purge_waits, "keys expire while merges wait for their memory, and one was extended"),
 };
+#define ROWS ((unsigned)(sizeof rows / sizeof *rows))
 
 const struct sim_scenario *sites_scenario_at(unsigned i)
 {
-    return i < sizeof rows / sizeof *rows ? &rows[i].scenario : NULL;
+    return i < ROWS                              ? &rows[i].scenario
+           : moves_scenario_at(i - ROWS) != NULL ? &moves_scenario_at(i - ROWS)->scenario
+                                                 : NULL;
 }
 
 /* The seed chooses the origins, and so their order. */
@@ -481,6 +484,14 @@ static void play(const struct row *row, struct sim_world *world)
     row->play(&(struct cast){&sites, &sites.at[0], &sites.at[1], &sites.at[2]});
     sites_settle(&sites);
     sites_fini(&sites);
+}
+
+static void play_moves(const struct moves_scenario *row, struct sim_world *world)
+{
+    struct moves moves;
+    moves_init(&moves, world);
+    row->play(&moves);
+    moves_fini(&moves);
 }
 
 bool sites_scenario_run(const struct sim_options *options, const struct sim_scenario *scenario, bool explain,
@@ -496,7 +507,9 @@ bool sites_scenario_run(const struct sim_options *options, const struct sim_scen
     }
     memset(result, 0, sizeof *result);
     sim_world_init(&world, options->seed, options->verbose);
-    if (rows[i].play != NULL) {
+    if (i >= ROWS) {
+        play_moves(moves_scenario_at(i - ROWS), &world);
+    } else if (rows[i].play != NULL) {
         play(&rows[i], &world);
     } else {
         sites_workload_run(&world, result);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "store/slots.h"
 #include "store/snapshot.h"
 
 #define ROUND_MS 100u
@@ -59,6 +60,19 @@ static uint64_t checksum_of(const struct site *site)
     return sums.checksum + sums.keys;
 }
 
+/* Of those that the store serves. */
+static uint64_t hash_of_slots(const struct store *store)
+{
+    uint64_t sum = 0;
+    for (unsigned slot = 0, end; store_is_sharded(store) && slot < KEY_SLOTS; slot = end) {
+        end = store_slot_run_end(store, slot);
+        sum += store_slot_state(store, slot) <= STORE_SLOT_FROZEN
+                   ? (uint64_t)end * end * end - (uint64_t)slot * slot * slot
+                   : 0;
+    }
+    return sum;
+}
+
 static void check_cells(struct site *site)
 {
     const struct store_merge_info *info = site_info(site);
@@ -73,6 +87,7 @@ static void check_cells(struct site *site)
             hash = sim_random_fork(&hash, info->origins[i].stamp);
         }
     }
+    hash = sim_random_fork(&hash, hash_of_slots(site->dataset.store));
     const struct sites_state now = {hash.state, checksum_of(site), name_of(site)};
     struct sites_state *known = &site->sites->states[now.vector_hash % STATES];
     if (known->vector_hash == now.vector_hash && known->checksum != now.checksum) {

@@ -7,8 +7,9 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/balancer/admin.h"
-
+#include "cmd/lockstepd/node/shards/balancer/alignment.h"
 #include "cmd/lockstepd/node/shards/balancer/status.h"
 #include "consensus/plant.h"
 
@@ -291,7 +292,8 @@ static bool moves_are_long(const struct balancer *b)
 static bool is_round_due(const struct balancer *b)
 {
     if (!goal_is_active(&b->goal)) {
-        return is_watching(b);
+        return is_watching(b) ||
+               (now_ms(b) - b->parts[0].survey.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
     }
     /* A round costs each leader about 1 ms, which its clients notice. The end of a long move comes as news. */
     const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS || moves_are_long(b);
@@ -326,6 +328,9 @@ static void advance(struct balancer *b)
     b->is_storing = false;
     const bool has_ended = end_round(b, has_passed(b, b->parts[0].survey.begun_ms, ROUND_TIMEOUTS));
     const bool is_asked = serve_requests(b);
+    if (has_ended) {
+        alignment_step(&b->parts[0].job, now_ms(b));
+    }
     if (has_ended && !b->is_storing && goal_is_active(&b->goal)) {
         work(b);
     } else if (has_ended && !b->is_storing && is_watching(b)) {
@@ -426,10 +431,13 @@ struct balancer *balancer_attach(struct node *node)
     b->shards = node_shards(node);
     b->group = node_first_group(node);
     reply_record_init(&b->recent);
+    struct job *pilot = NULL;
     for (struct shards *at = b->shards; at != NULL; at = shards_next(at)) {
         struct part *part = &b->parts[b->n_parts++];
+        const bool merges = group_merges(shards_group(at));
+        pilot = pilot == NULL && merges ? &part->job : pilot;
         survey_init(&part->survey, at, heard_cb, b);
-        job_init(&part->job, &part->survey, shards_next(at) != NULL ? &part[1].job : NULL);
+        job_init(&part->job, &part->survey, shards_next(at) != NULL ? &part[1].job : NULL, merges ? pilot : NULL);
     }
     shards_attach(b->shards, &b->module);
     shard_serve(b->shards, &b->service);

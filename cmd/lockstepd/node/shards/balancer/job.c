@@ -21,8 +21,9 @@ static const char *name_of(const struct job *job, unsigned number)
     return shard != NULL ? shard->name : "?";
 }
 
-void job_init(struct job *job, struct survey *survey, struct job *next)
+void job_init(struct job *job, struct survey *survey, struct job *next, struct job *pilot)
 {
+    job->pilot = pilot;
     job->next = next;
     job->node = shards_node(survey->directory);
     job->shards = survey->directory;
@@ -129,6 +130,16 @@ enum job_planning job_plan(const struct job *job, const struct goal *goal, struc
     return JOB_PLANNED;
 }
 
+static enum job_planning copy_plan(struct job *job)
+{
+    if (!job->pilot->has_plan || !survey_is_complete(job->survey)) {
+        (void)find_absent(job, UINT64_MAX, job->message);
+        return JOB_UNSURE;
+    }
+    job->plan = job->pilot->plan;
+    return JOB_PLANNED;
+}
+
 /* --- Moves -------------------------------------------------------------------------------------------------------- */
 
 static void begun_cb(void *ctx, struct reply_reader *reply)
@@ -211,6 +222,73 @@ static uint64_t find_busy(const struct job *job, uint64_t now_ms)
     return busy;
 }
 
+/* The next job whose moves `job` starts together with those of `at`. NULL: there is none. */
+static struct job *next_follower(const struct job *job, const struct job *at)
+{
+    struct job *next = at->next;
+
+    while (next != NULL && next->pilot != job) {
+        next = next->next;
+    }
+    return next;
+}
+
+/* The shards in which a merge group has not merged the last move, or has other slots than its pilot. */
+static uint64_t find_unmerged(const struct job *job)
+{
+    uint64_t unmerged = 0;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX && job->pilot != NULL; shard++) {
+        const struct surveyed *own = survey_of(job->survey, shard), *pilots = survey_of(job->pilot->survey, shard);
+        if (own != NULL && pilots != NULL &&
+            (own->report.numbers[REPORT_IS_RESYNCING] != 0 ||
+             memcmp(&own->slots, &pilots->slots, sizeof own->slots) != 0)) {
+            unmerged |= bit(shard);
+        }
+    }
+    return unmerged;
+}
+
+static void start_next(struct job *job, uint64_t now_ms)
+{
+    struct plan_move move;
+    uint64_t busy = 0;
+
+    for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
+        busy |= find_busy(at, now_ms) | find_unmerged(at);
+    }
+    while (plan_next_move(&job->survey->facts, &job->plan, busy, &move)) {
+        /* Keys that an earlier move has left at the target take memory, and may be in these slots. */
+        uint64_t leftovers = 0;
+        for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
+            leftovers += at->survey->shards[move.target].report.numbers[REPORT_LEFTOVER_KEYS];
+        }
+        for (struct job *at = job; at != NULL && leftovers == 0; at = next_follower(job, at)) {
+            start(at, &move);
+            busy |= bit(move.source);
+        }
+        busy |= bit(move.target);
+    }
+}
+
+bool job_has_ended_moves(struct job *job, uint64_t now_ms)
+{
+    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
+        judge(job, source, now_ms);
+    }
+    return survey_is_quiet(job->survey) && !has_open_attempt(job);
+}
+
+void job_align(struct job *job, const struct plan *plan, uint64_t now_ms)
+{
+    struct plan_move move;
+
+    for (uint64_t busy = find_busy(job, now_ms); plan_next_move(&job->survey->facts, plan, busy, &move);) {
+        start(job, &move);
+        busy |= bit(move.source) | bit(move.target);
+    }
+}
+
 static enum plan_cause cause_of(const char *why)
 {
     return strstr(why, "OOM ") != NULL              ? PLAN_NO_MEMORY
@@ -220,9 +298,6 @@ static enum plan_cause cause_of(const char *why)
 
 static enum job_state go_on(struct job *job, uint64_t now_ms)
 {
-    uint64_t busy = find_busy(job, now_ms);
-    struct plan_move move;
-
     for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
         const struct job_attempt *a = &job->attempts[source];
         if (a->failures == 0) {
@@ -236,13 +311,11 @@ static enum job_state go_on(struct job *job, uint64_t now_ms)
         }
         job->is_paused |= retry != PLAN_RETRY && !a->is_open;
     }
-    while (plan_next_move(&job->survey->facts, &job->plan, busy, &move)) {
-        /* Keys that an earlier move has left at the target take memory, and may be in these slots. */
-        if (job->survey->shards[move.target].report.numbers[REPORT_LEFTOVER_KEYS] == 0) {
-            start(job, &move);
-            busy |= bit(move.source);
-        }
-        busy |= bit(move.target);
+    if (!job_follows(job)) {
+        start_next(job, now_ms);
+    }
+    if (job->message[0] == '\0' && find_unmerged(job) != 0) {
+        (void)snprintf(job->message, sizeof job->message, "the regions are merging the last move");
     }
     job->is_paused |= find_absent(job, UINT64_MAX, job->message);
     return JOB_WORKING;
@@ -298,11 +371,10 @@ enum job_state job_step(struct job *job, const struct goal *goal, uint64_t now_m
     if (!shards_are_on(node_shards(job->node)) || (goal->kind == GOAL_REMOVE && leaving == 0)) {
         return JOB_DONE;
     }
-    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
-        judge(job, source, now_ms);
-    }
+    const bool has_ended_moves = job_has_ended_moves(job, now_ms);
     if (!job->has_plan) {
-        const enum job_planning planning = job_plan(job, goal, &job->plan, job->message);
+        const enum job_planning planning =
+            job_follows(job) ? copy_plan(job) : job_plan(job, goal, &job->plan, job->message);
         if (planning != JOB_PLANNED) {
             job->is_paused = planning == JOB_UNSURE;
             return planning == JOB_UNSURE ? JOB_WORKING : JOB_FAILED;
@@ -312,7 +384,7 @@ enum job_state job_step(struct job *job, const struct goal *goal, uint64_t now_m
         job->whole = plan_rest(&job->survey->facts, &job->plan);
     }
     job->rest = plan_rest(&job->survey->facts, &job->plan);
-    if (job->rest.slots > 0 || !survey_is_quiet(job->survey) || has_open_attempt(job)) {
+    if (job->rest.slots > 0 || !has_ended_moves || find_unmerged(job) != 0) {
         return go_on(job, now_ms);
     }
     return JOB_DONE;

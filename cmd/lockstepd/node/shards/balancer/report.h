@@ -25,6 +25,7 @@ enum report_number {
     REPORT_MOVE_BYTES,
     REPORT_MOVE_BYTES_SENT,
     REPORT_ABORTED_EPOCH,
+    REPORT_IS_RESYNCING, /* a merge group has yet to compare with other regions after a move */
     REPORT_NUMBERS
 };
 

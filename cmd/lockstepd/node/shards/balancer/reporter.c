@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/node/shards/balancer/report.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "store/eviction.h"
+#include "store/merge_slots.h"
 #include "store/migration.h"
 #include "store/recovery.h"
 #include "store/settings.h"
@@ -150,6 +151,7 @@ static void describe(const struct reporter *r, const struct store *store, struct
     }
     numbers[REPORT_MOVE_BYTES] = stats->move_bytes;
     numbers[REPORT_MOVE_BYTES_SENT] = stats->move_bytes_sent;
+    numbers[REPORT_IS_RESYNCING] = store_merge_has_slot_contexts(store);
     numbers[REPORT_ABORTED_EPOCH] = stats->aborted_epoch;
     memcpy(report->aborted_why, stats->aborted_why, sizeof report->aborted_why);
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {

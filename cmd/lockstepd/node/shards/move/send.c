@@ -5,7 +5,9 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/node/shards/move/call.h"
+#include "cmd/lockstepd/node/shards/move/peers.h"
 #include "consensus/plant.h"
+#include "store/merge_slots.h"
 #include "store/prepared.h"
 
 /* Clients of the target wait while a batch is applied, and their writes for all batches in flight. So more is in flight
@@ -25,6 +27,9 @@
 #define SLOW_HELD_US 10000u
 /* A target whose clock is ahead ends locks early by as much. */
 #define CLOCKS_APART_MS_MAX 100u
+/* A merge group checks the other regions so often while it waits for them, and aborts if it misses one for so long. */
+#define PEERS_CHECK_US 10000u
+#define PEERS_MISSED_US 3000000u
 
 static struct group *group_of(const struct move_sender *sender)
 {
@@ -193,12 +198,16 @@ static void freeze(struct move_sender *sender)
 
 static void check(struct move_sender *sender)
 {
+    const struct iovec merge_state = store_merge_state(group_store(group_of(sender)));
     struct move_words words;
 
     assert(move_of(sender)->stage == STORE_MOVE_FROZEN);
     words_for_target(sender, &words, STORE_SLOTS_COMMAND, "ready");
     move_words_add_number(&words, sender->batches);
     move_words_add_number(&words, move_of(sender)->checksum);
+    if (merge_state.iov_len > 0) {
+        move_words_add(&words, merge_state);
+    }
     step_at_target(sender, MOVE_CHECKING, &words);
 }
 
@@ -291,6 +300,47 @@ static bool walk(struct move_sender *sender)
            progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BYTES_MAX;
 }
 
+/* --- Other regions ------------------------------------------------------------------------------------------------ */
+
+static void log_walk(struct move_sender *sender)
+{
+    const struct move_call call = {.done = step_replied_cb, .ctx = sender, .epoch = sender->epoch};
+    struct move_words words;
+
+    move_words_init(&words, STORE_SLOTS_COMMAND, "walked");
+    move_words_add_number(&words, sender->epoch);
+    sender->has_logged_walk = true;
+    sender->replies_due++;
+    move_call_own(sender->shards, words.argv, words.argc, &call);
+}
+
+/* As walk, for all regions. The slots stay open meanwhile, so a cut blocks no client. */
+static bool walk_with_peers(struct move_sender *sender)
+{
+    const bool has_walked = walk(sender);
+    const struct move_peers peers = move_peers_check(sender->shards);
+    const uint64_t now_us = group_now_us(group_of(sender));
+    char why[MOVE_REASON_BYTES];
+
+    if (peers.missed == NULL) {
+        sender->peers_us = now_us;
+    } else if (now_us - sender->peers_us > PEERS_MISSED_US) {
+        (void)snprintf(why, sizeof why, "the merge group %s is out of reach, or its own move has failed",
+                       group_name(peers.missed));
+        fail(sender, arg_of(why));
+        return false;
+    }
+    if (has_walked && !sender->has_logged_walk && store_merge_origin(group_store(group_of(sender))) != 0) {
+        log_walk(sender);
+        return false;
+    }
+    if (has_walked && !peers.may_freeze) {
+        sender->walked_us = now_us; /* waiting is no reason to slow writers */
+        executor_turn_at(group_executor(group_of(sender)), now_us + PEERS_CHECK_US);
+    }
+    return has_walked && peers.may_freeze;
+}
+
 /* --- The steps ---------------------------------------------------------------------------------------------------- */
 
 void move_sender_begin(struct move_sender *sender)
@@ -298,7 +348,7 @@ void move_sender_begin(struct move_sender *sender)
     assert(sender->step == MOVE_IDLE);
     assert(move_of(sender)->stage == STORE_MOVE_SENDING);
     *sender = (struct move_sender){.shards = sender->shards, .stats = sender->stats, .epoch = move_of(sender)->epoch};
-    sender->began_us = group_now_us(group_of(sender));
+    sender->began_us = sender->peers_us = group_now_us(group_of(sender));
     expect(sender);
 }
 
@@ -326,7 +376,7 @@ void move_sender_advance(struct move_sender *sender)
         enter(sender, MOVE_FLUSHING, 0);
         hold_writers(sender, false);
     }
-    if (sender->step == MOVE_WALKING && walk(sender)) {
+    if (sender->step == MOVE_WALKING && walk_with_peers(sender)) {
         freeze(sender);
     } else if (sender->step == MOVE_FLUSHING && send_some(sender, &progress) &&
                !store_move_meets_lock(group_store(group_of(sender)))) {

@@ -41,7 +41,8 @@ struct move_sender {
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
-    bool holds_writers;
+    uint64_t peers_us; /* when no region was missed last (peers.h) */
+    bool has_logged_walk, holds_writers;
 };
 
 /* For the move that the store has just begun. */

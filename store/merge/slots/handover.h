@@ -1,0 +1,30 @@
+/* Inside store/: what passes between merge groups together with slots, besides keys (docs/internals/MERGE_MOVES.md).
+ * Each slot keeps the dots that it has seen, as a context. The group's vector falls to what all its slots have seen.
+ *
+ * All functions take any store. Those that return NULL or an error change nothing on error. */
+#ifndef LOCKSTEP_STORE_MERGE_SLOTS_HANDOVER_H
+#define LOCKSTEP_STORE_MERGE_SLOTS_HANDOVER_H
+
+#include "store/merge_slots.h"
+
+struct key;
+
+/* Before the table of slots changes, so that no step spans two scopes. */
+void handover_end_step(struct store *store);
+/* The target of a move becomes ready. `state` is the source's store_merge_state. */
+const char *handover_arrive(struct store *store, struct iovec state);
+/* At `give`: the cluster time from which the target's stamps are above all of the source's. */
+uint64_t handover_time_ms(const struct store *store);
+/* A recovery gives the store these slots without their keys. Other regions then fill them. */
+const char *handover_empty(struct store *store, const struct slot_set *slots);
+/* For store_division_take. `to` needs a new origin before it writes. */
+const char *handover_divide(struct store *to, const struct store *from, const struct slot_set *slots, bool is_first);
+
+/* These keep the count of reset markers when a key of the selected database, or an element of HIDDEN_ELEMENTS, comes
+ * (`by` 1) or goes (`by` -1) without a step. `key` may be NULL. */
+void handover_count_key(struct store *store, const struct key *key, uint64_t by);
+void handover_count_field(struct store *store, struct iovec element, uint64_t by);
+/* Is this key of the selected database one of HIDDEN_ELEMENTS? */
+bool handover_names_elements(const struct store *store, struct iovec name);
+
+#endif

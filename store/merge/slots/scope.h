@@ -1,0 +1,35 @@
+/* Inside store/: the *scope* of a merge group, which is the slots that it serves. Its version vector and its steps say
+ * nothing about other slots (docs/internals/MERGE_MOVES.md). A store without a table counts as the first shard, with
+ * all slots. */
+#ifndef LOCKSTEP_STORE_MERGE_SLOTS_SCOPE_H
+#define LOCKSTEP_STORE_MERGE_SLOTS_SCOPE_H
+
+#include "store/keyspace/state.h"
+#include "store/slots/table.h"
+
+struct scope {
+    unsigned shard;
+    uint64_t together; /* together_digest */
+    struct slot_set slots;
+};
+
+void scope_of(const struct store *store, struct scope *scope);
+bool scope_includes(const struct scope *outer, const struct scope *inner);
+
+/* Changes with the scope, also if slots have left and come back. 0: there is no table. */
+static inline uint64_t scope_digest(const struct store *store)
+{
+    return store->slots != NULL ? store->slots->served_digest : 0;
+}
+
+/* `name` is a client's key. */
+static inline bool scope_has(const struct store *store, struct iovec name)
+{
+    return store->slots == NULL || !slots_state_hides(slots_state_of(store->slots, name));
+}
+
+/* Does the store hold slots that it may serve later, with the version vector that it has now? Then it merges nothing.
+ */
+bool scope_is_undecided(const struct store *store);
+
+#endif

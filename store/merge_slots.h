@@ -1,0 +1,33 @@
+/* Merge groups with a table of slots (docs/internals/MERGE_MOVES.md). Each region moves its own replica of a slot, by
+ * the commands of store/slots.h and two additions:
+ *
+ *   lockstep.slots walked EPOCH                              at the source: it waits only for the other regions
+ *   lockstep.slots ready SOURCE EPOCH BATCHES CHECKSUM STATE at the target. STATE: store_merge_state of the frozen
+ * source
+ *
+ * Called from the stores' thread, at any time unless a comment says otherwise. */
+#ifndef LOCKSTEP_STORE_MERGE_SLOTS_H
+#define LOCKSTEP_STORE_MERGE_SLOTS_H
+
+#include "store/merge.h"
+#include "store/slots.h"
+
+/* Do both groups serve the same slots of one shard? Only then can their version vectors be compared. */
+bool store_merge_same_slots(const struct store *a, const struct store *b);
+/* Has a move left slots with a version vector of their own? That ends when the group has compared with all regions. */
+bool store_merge_has_slot_contexts(const struct store *store);
+/* Version vector, contexts and origins; empty if the store does not merge. Between entries, and borrowed until the
+ * next. */
+struct iovec store_merge_state(const struct store *store);
+
+/* How far another region has come with a move of this one. */
+enum store_peer_move {
+    STORE_PEER_UNAWARE, /* it has not begun the move, or has aborted it */
+    STORE_PEER_WALKING,
+    STORE_PEER_WALKED,
+    STORE_PEER_GONE /* it no longer serves all of the slots here */
+};
+/* `peer` is a copy of that region's group in the source shard. */
+enum store_peer_move store_peer_move(const struct store *peer, const struct store_move *move);
+
+#endif
