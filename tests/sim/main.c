@@ -36,7 +36,8 @@ static const char usage[] =
     "                   per shard. With --regions each has two regions and groups. Also for the scenario shards-cost\n"
     "  --losses         with --shards: all runs with random faults lose shards and recover them, not only some\n"
     "  --transactions   short runs with dense faults, whose only clients use keys of all shards (3, or --shards)\n"
-    "  --merge          in all runs with random faults, three regions write the keys of merge prefixes\n"
+    "  --merge          in all runs with random faults, three regions write the keys of merge prefixes. With\n"
+    "                   --shards 2 or 3, the balancer moves these keys\n"
     "  --mixed          each seed draws its topology (one group, regions, shards, both, merge prefixes) and its time\n"
     "  --list           list applications, scenarios and planted bugs\n"
     "  --jobs N         use N processes (2)\n"
@@ -157,8 +158,10 @@ static void complete(struct sim_seeds *seeds)
         exit(2);
     }
     seeds->n_shards = seeds->transactions && seeds->n_shards == 0 ? 3 : seeds->n_shards;
-    if (seeds->merge && (seeds->n_shards != 0 || seeds->n_nodes != 0 || seeds->wild_clocks || seeds->app != NULL)) {
-        fprintf(stderr, "sim: --merge can't be combined with --shards, --nodes, --wild-clocks or --app\n");
+    if (seeds->merge &&
+        (seeds->n_shards > 3 || seeds->losses || seeds->n_nodes != 0 || seeds->wild_clocks || seeds->app != NULL)) {
+        fprintf(stderr, "sim: --merge takes at most 3 shards, and can't be combined with --losses, --nodes, "
+                        "--wild-clocks or --app\n");
         exit(2);
     }
     if (seeds->mixed && (seeds->merge || seeds->regions || seeds->n_shards != 0 || seeds->n_nodes != 0 ||

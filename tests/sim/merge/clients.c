@@ -134,9 +134,11 @@ static void connect_anew(struct merge_client *c)
     const char *first = strchr(all->layout, 'a' + (int)c->op.region), *last = strrchr(first, *first);
     const uint64_t node =
         sim_random_range(&all->random, (uint64_t)(first - all->layout), (uint64_t)(last - all->layout));
+    const uint64_t shard = all->n_shards > 1 ? sim_random_below(&all->random, all->n_shards) : 0;
 
     hang_up(c);
-    c->conn = conn_open(&all->processes[node], &callbacks, sim_random_fork(&all->random, all->world->events));
+    c->conn = conn_open(&all->processes[shard * strlen(all->layout) + node], &callbacks,
+                        sim_random_fork(&all->random, all->world->events));
 }
 
 static void fire_cb(struct sim_task *task)

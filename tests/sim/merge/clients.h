@@ -22,6 +22,7 @@ struct merge_clients {
     /* public */
     bool expects_no_error; /* only links between regions fail, so each command must be executed soon */
     uint64_t think_us;     /* the mean */
+    unsigned n_shards;     /* they connect to the first so many; a further one may be removed */
     /* public, read only */
     uint64_t ended[MERGE_OUTCOMES];
     /* private */
@@ -35,7 +36,7 @@ struct merge_clients {
     bool is_stopped;
 };
 
-/* `layout` has the region of each process. */
+/* `layout` has the region of each process of a shard. */
 void merge_clients_init(struct merge_clients *clients, struct merge_workload *workload, struct node *processes,
                         const char *layout);
 void merge_clients_fini(struct merge_clients *clients);

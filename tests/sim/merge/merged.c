@@ -5,23 +5,32 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/shard_uuid.h"
 #include "store/prefixes.h"
 #include "tests/sim/merge/faults.h"
 #include "tests/sim/merge/finish.h"
+#include "tests/sim/merge/sharding.h"
 
 /* A generous bound: it catches a cluster that is stuck. */
 #define PATIENCE_US 30000000u
 #define LOOK_US 10000u
 #define DAY_MS 86400000
+/* Moves need clocks that agree within 100 ms in each region. */
+#define SHARD_CLOCK_OFF_MS 15u
 
 struct merged *merged_of(struct sim_cluster *first)
 {
     return (struct merged *)(void *)((char *)first - offsetof(struct merged, clusters));
 }
 
+struct store *merged_store_in(struct merged *m, unsigned shard, unsigned region)
+{
+    return m->clusters[shard * MERGED_GROUPS + 1 + region].witness.store;
+}
+
 struct store *merged_store(struct merged *m, unsigned region)
 {
-    return m->clusters[1 + region].witness.store;
+    return merged_store_in(m, 0, region);
 }
 
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
@@ -60,23 +69,43 @@ const char *merged_ask(struct merged *m, unsigned group, const char *line)
 void merged_block(struct merged *m, unsigned from, unsigned to, bool is_blocked)
 {
     sim_world_log(&m->world, "frames from %c to %c %s", 'a' + from, 'a' + to, is_blocked ? "are blocked" : "pass");
-    for (unsigned i = 0; i < m->n_nodes * m->n_nodes; i++) {
-        const unsigned sender = i / m->n_nodes, receiver = i % m->n_nodes;
-        const bool is_meant = m->layout[sender] == 'a' + (int)from && m->layout[receiver] == 'a' + (int)to;
-        for (unsigned k = 0; k < MERGED_GROUPS && is_meant; k++) {
-            sim_net_block(&m->clusters[k].net, sender, receiver, is_blocked);
+    for (unsigned i = 0; i < m->n_processes * m->n_processes; i++) {
+        struct node *sender = &m->processes[i / m->n_processes], *receiver = &m->processes[i % m->n_processes];
+        if (m->layout[sender->position] != 'a' + (int)from || m->layout[receiver->position] != 'a' + (int)to) {
+            continue;
+        }
+        for (unsigned k = 0; k < MERGED_GROUPS && sender->groups[k].node->net == receiver->groups[k].node->net; k++) {
+            sim_net_block(sender->groups[k].node->net, sender->position, receiver->position, is_blocked);
+        }
+        if (m->n_shards > 1) {
+            network_block(&m->network, i / m->n_processes, i % m->n_processes, is_blocked);
         }
     }
+}
+
+void merged_cut_off(struct merged *m, unsigned region, bool is_cut)
+{
+    for (unsigned other = 0; other < MERGE_REGIONS; other++) {
+        if (other != region) {
+            merged_block(m, region, other, is_cut);
+            merged_block(m, other, region, is_cut);
+        }
+    }
+}
+
+void merged_restart(struct merged *m, unsigned process, uint64_t delay_us)
+{
+    sim_node_crash(m->processes[process].groups[0].node);
+    sim_cluster_restart_later(&m->clusters[process / m->n_nodes * MERGED_GROUPS], process % m->n_nodes, delay_us);
 }
 
 void merged_renew(struct merged *m, unsigned region)
 {
     sim_world_log(&m->world, "region %c gets a new origin", 'a' + region);
     m->renewals++;
-    for (unsigned i = 0; i < m->n_nodes; i++) {
-        sim_node_crash(&m->clusters[0].nodes[i]);
+    for (unsigned i = 0; i < m->n_processes; i++) {
+        merged_restart(m, i, sim_random_below(&m->random, 300000));
         m->processes[i].groups[1 + region].uuid[13]++;
-        sim_cluster_restart_later(m->clusters, i, sim_random_below(&m->random, 300000));
     }
 }
 
@@ -89,7 +118,7 @@ void merged_limit_memory(struct merged *m, uint64_t bytes, enum store_policy pol
                                         .fatal_bytes = bytes + bytes / 4};
 
     sim_world_log(&m->world, "maxmemory is %" PRIu64, bytes);
-    for (unsigned i = 0; i < m->n_nodes; i++) {
+    for (unsigned i = 0; i < m->n_processes; i++) {
         m->processes[i].merging_limits.memory = memory;
         merging_set_memory(node_merging(&m->processes[i]), &memory);
     }
@@ -100,7 +129,7 @@ uint64_t merged_comparisons(struct merged *m)
     struct merging_status status;
     uint64_t sum = 0;
 
-    for (unsigned i = 0; i < m->n_nodes; i++) {
+    for (unsigned i = 0; i < m->n_processes; i++) {
         merging_status(node_merging(&m->processes[i]), &status);
         sum += status.stats.comparisons;
     }
@@ -128,15 +157,17 @@ static void draw_settings(struct merged *m, struct merging_limits *limits)
     m->workload.config.has_deadlines = m->skew_ms < DAY_MS;
     m->workload.config.waits_for_regions = limits->silence_ms == 0;
     for (unsigned k = 1; k < MERGED_GROUPS; k++) {
-        struct sim_cluster *cluster = &m->clusters[k];
         const int64_t ahead_ms = (int64_t)(m->skew_ms * sim_random_below(&m->random, 2));
-        cluster->net.patience_us = pick(m, (const uint64_t[]){10000, 10000, 200000, 2000000});
-        cluster->check.clock_ahead_max_ms += ahead_ms;
-        for (unsigned i = 0; i < m->n_nodes; i++) {
-            struct replica_snapshot_config *snapshots = &cluster->nodes[i].config.replica.snapshots;
-            cluster->nodes[i].clock.wall_off_ms += ahead_ms;
-            snapshots->log_bytes = log_bytes;
-            snapshots->keep_bytes = 0;
+        for (unsigned shard = 0; shard < m->n_shards; shard++) {
+            struct sim_cluster *cluster = &m->clusters[shard * MERGED_GROUPS + k];
+            cluster->net.patience_us = pick(m, (const uint64_t[]){10000, 10000, 200000, 2000000});
+            cluster->check.clock_ahead_max_ms += ahead_ms;
+            for (unsigned i = 0; i < m->n_nodes; i++) {
+                struct replica_snapshot_config *snapshots = &cluster->nodes[i].config.replica.snapshots;
+                cluster->nodes[i].clock.wall_off_ms += ahead_ms;
+                snapshots->log_bytes = log_bytes;
+                snapshots->keep_bytes = 0;
+            }
         }
     }
 }
@@ -165,9 +196,10 @@ static void init_process(struct merged *m, unsigned i, const struct merging_limi
 {
     struct node *process = &m->processes[i];
     struct sim_node *nodes[MERGED_GROUPS];
+    const unsigned shard = i / m->n_nodes;
 
     for (unsigned k = 0; k < MERGED_GROUPS; k++) {
-        nodes[k] = &m->clusters[k].nodes[i];
+        nodes[k] = &m->clusters[shard * MERGED_GROUPS + k].nodes[i % m->n_nodes];
     }
     process_init(process, nodes, MERGED_GROUPS);
     process->merging_limits = *limits;
@@ -176,6 +208,21 @@ static void init_process(struct merged *m, unsigned i, const struct merging_limi
         group->name[0] = (char)('a' + k - 1);
         group->name[1] = STORE_MERGE_MARK;
         memset(group->uuid, 9, 12);
+        group->uuid[11] = (uint8_t)(group->uuid[11] + shard);
+    }
+    if (shard > 0) {
+        shard_uuid_make(m->processes[0].groups[0].uuid, shard, process->groups[0].uuid);
+    }
+}
+
+/* A move fails again and again if the target's write queue can't hold the batches in flight. */
+static void init_cluster(struct merged *m, struct sim_cluster *cluster, const struct sim_options *options)
+{
+    sim_cluster_init(cluster, options);
+    for (struct sim_node *node = cluster->nodes; m->n_shards > 1 && node < cluster->nodes + m->n_nodes; node++) {
+        sim_clock_init(&node->clock, node->clock.base_us, 0);
+        node->clock.wall_off_ms = (int64_t)sim_random_range(&m->random, 0, 2 * SHARD_CLOCK_OFF_MS) - SHARD_CLOCK_OFF_MS;
+        node->config.queue_bytes = 1u << 20;
     }
 }
 
@@ -190,35 +237,51 @@ static void init(struct merged *m, const struct sim_options *options, const stru
     m->layout = sim_random_chance(&m->random, 10000) ? "aaabbbccc" : layouts[sim_random_below(&m->random, 8)];
     m->layout = scenario == NULL ? m->layout : scenario->n_members == 3 ? "abc" : "abbbc";
     m->n_nodes = (unsigned)strlen(m->layout);
+    m->n_shards = scenario != NULL ? 1 + scenario->n_spare / scenario->n_members : own.n_shards > 0 ? own.n_shards : 1;
+    m->n_clusters = m->n_shards * MERGED_GROUPS;
+    m->n_processes = m->n_shards * m->n_nodes;
+    own.n_shards = m->n_shards;
     own.world = &m->world;
     own.layout = m->layout;
     own.merge = true;
     own.plain = scenario != NULL;
-    for (own.group = 0; own.group < MERGED_GROUPS; own.group++) {
-        sim_cluster_init(&m->clusters[own.group], &own);
+    for (unsigned k = 0; k < m->n_clusters; k++) {
+        own.shard = k / MERGED_GROUPS;
+        own.group = k % MERGED_GROUPS;
+        init_cluster(m, &m->clusters[k], &own);
     }
     merge_workload_init(&m->workload, &m->world);
     if (scenario == NULL) {
         draw_settings(m, &limits);
     }
-    for (unsigned i = 0; i < m->n_nodes; i++) {
+    for (unsigned i = 0; i < m->n_processes; i++) {
         init_process(m, i, &limits);
     }
-    for (unsigned region = 0; region < MERGE_REGIONS; region++) {
-        merge_workload_watch(&m->workload, region, &m->clusters[1 + region].witness);
+    if (m->n_shards > 1) {
+        network_init(&m->network, m->processes, m->n_processes);
+    }
+    for (unsigned k = 0; k < m->n_clusters; k++) {
+        if (k % MERGED_GROUPS != 0) {
+            merge_workload_watch(&m->workload, k % MERGED_GROUPS - 1, &m->clusters[k].witness);
+        }
     }
     merge_clients_init(&m->clients, &m->workload, m->processes, m->layout);
+    m->clients.n_shards = m->n_shards - (m->n_shards > 1 && scenario == NULL && sim_random_chance(&m->random, 300000));
+    caller_init(&m->admin, sim_random_fork(&m->random, 2));
     caller_init(&m->caller, sim_random_fork(&m->random, 1));
 }
 
 static void fini(struct merged *m)
 {
-    for (unsigned i = 0; i < m->n_nodes; i++) {
-        sim_node_crash(&m->clusters[0].nodes[i]);
+    for (unsigned i = 0; i < m->n_processes; i++) {
+        sim_node_crash(m->processes[i].groups[0].node);
         process_fini(&m->processes[i]);
     }
     merge_clients_fini(&m->clients);
-    for (unsigned k = 0; k < MERGED_GROUPS; k++) {
+    if (m->n_shards > 1) {
+        network_fini(&m->network);
+    }
+    for (unsigned k = 0; k < m->n_clusters; k++) {
         sim_cluster_fini(&m->clusters[k]);
     }
     sim_world_fini(&m->world);
@@ -243,7 +306,7 @@ static bool is_prepared(struct merged *m)
     struct store_prefix row;
     bool is = true;
 
-    for (unsigned i = 0; i < m->n_nodes * MERGED_GROUPS && is; i++) {
+    for (unsigned i = 0; i < m->n_nodes * m->n_clusters && is; i++) {
         const struct store *store = m->clusters[i / m->n_nodes].nodes[i % m->n_nodes].store;
         is = store_prefix_of_key(store, arg_of("b:"), &row) && row.prefix.iov_len == 2;
     }
@@ -260,7 +323,9 @@ static bool prepare(struct merged *m)
                                         "LOCKSTEP PREFIX MERGE b: bounded"};
     unsigned given = 0;
 
-    sim_cluster_start_all(m->clusters);
+    for (unsigned k = 0; k < m->n_clusters; k += MERGED_GROUPS) {
+        sim_cluster_start_all(&m->clusters[k]);
+    }
     for (unsigned tries = 0; given < 3 && merged_until(m, all_lead, "all groups have leaders"); tries++) {
         const char *reply = merged_ask(m, 0, lines[given]);
         if (strncmp(reply, "OK", 2) == 0) {
@@ -271,7 +336,7 @@ static bool prepare(struct merged *m)
             sim_world_violation(&m->world, "liveness", "%s: %s", lines[given], reply);
         }
     }
-    return merged_until(m, is_prepared, "all merge groups have the prefixes");
+    return sharding_add_all(m) && merged_until(m, is_prepared, "all merge groups have the prefixes");
 }
 
 static void sum_up(struct merged *m, struct sim_run_result *result)
@@ -291,7 +356,9 @@ static void sum_up(struct merged *m, struct sim_run_result *result)
     result->tally[SIM_TALLY_RESYNCS] = merged_comparisons(m);
     result->tally[SIM_TALLY_ORIGINS] = m->renewals;
     result->tally[SIM_TALLY_SOLD] = m->workload.sold;
-    for (unsigned k = 1; k < MERGED_GROUPS; k++) {
+    result->tally[SIM_TALLY_HANDED] = m->workload.moves_given;
+    result->tally[SIM_TALLY_ABORTED] = m->workload.moves_aborted;
+    for (unsigned k = 1; k < m->n_clusters; k++) {
         store_merge_info(m->clusters[k].witness.store, &info);
         result->elections += m->clusters[k].check.elections;
         result->tally[SIM_TALLY_MERGED] += info.steps;
@@ -302,10 +369,10 @@ static void sum_up(struct merged *m, struct sim_run_result *result)
             result->tally[SIM_TALLY_FETCHED] += sim_node_tally(&m->clusters[k].nodes[i]).fetched;
         }
     }
-    for (unsigned i = 0; i < m->n_nodes; i++) {
+    for (unsigned i = 0; i < m->n_processes; i++) {
         result->n_unknown += m->processes[i].n_unknown;
         result->n_tryagain += m->processes[i].n_tryagain;
-        result->crashes += m->clusters[0].nodes[i].lives - 1;
+        result->crashes += m->processes[i].groups[0].node->lives - 1;
     }
 }
 
@@ -318,8 +385,8 @@ static void explain_violation(struct merged *m)
     sim_world_print_log(&m->world, 40);
     fprintf(stderr, "  nodes %s, commands of %zu bytes, queues of %zu, skew of %" PRIu64 " ms\n", m->layout,
             limits->command_bytes_max, limits->queue_bytes_max, m->skew_ms);
-    for (unsigned region = 0; region < MERGE_REGIONS; region++) {
-        merge_print_state(merged_store(m, region), region);
+    for (unsigned i = 0; i < m->n_shards * MERGE_REGIONS; i++) {
+        merge_print_state(merged_store_in(m, i / MERGE_REGIONS, i % MERGE_REGIONS), i % MERGE_REGIONS);
     }
 }
 

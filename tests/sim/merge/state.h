@@ -7,6 +7,7 @@
 #include "tests/sim/sim_world.h"
 
 #define MERGE_REGIONS 3u
+#define MERGED_SHARDS_MAX 3u
 
 /* Execute a read: words with single spaces between them. */
 void merge_read(struct store *store, const char *line, struct sim_reply *reply);

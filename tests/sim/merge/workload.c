@@ -44,10 +44,10 @@ static const struct {
     {"GET u:count", {"INCRBY u:count #", "EVAL return`redis.call('incrby',KEYS[1],ARGV[1]) 1 u:count #"}},
     {"HGET d:counts n", {"HINCRBY d:counts n #", "HINCRBY d:counts n #"}},
     {"ZSCORE u:scores n", {"ZINCRBY u:scores # n", "ZADD u:scores INCR # n"}},
-    [PAIR] =
-        {"GET u:left",
-         {"INCRBY u:right #\nINCRBY u:left #",
-          "EVAL redis.call('incrby',KEYS[1],ARGV[1])`return`redis.call('incrby',KEYS[2],ARGV[1]) 2 u:right u:left #"}},
+    [PAIR] = {"GET u:{p}left",
+              {"INCRBY u:{p}right #\nINCRBY u:{p}left #",
+               "EVAL redis.call('incrby',KEYS[1],ARGV[1])`return`redis.call('incrby',KEYS[2],ARGV[1]) 2 u:{p}right "
+               "u:{p}left #"}},
 };
 
 static uint64_t part_of(int64_t value, unsigned region)
@@ -120,15 +120,26 @@ static void check_memory(const struct merge_watch *watch)
     }
 }
 
+static void count_moves(struct merge_watch *watch)
+{
+    const struct store *store = watch->witness->store;
+    const enum store_move_stage stage = store_is_sharded(store) ? store_move(store)->stage : STORE_MOVE_NONE;
+
+    watch->owner->moves_given += stage != watch->stage && stage == STORE_MOVE_GIVEN;
+    watch->owner->moves_aborted += stage != watch->stage && stage == STORE_MOVE_ABORTED;
+    watch->stage = stage;
+}
+
 static void settled_cb(void *ctx)
 {
-    const struct merge_watch *watch = ctx;
+    struct merge_watch *watch = ctx;
     struct store *store = watch->witness->store;
-    const int64_t left = merge_read_number(store, "GET u:left"), right = merge_read_number(store, "GET u:right");
+    const int64_t left = merge_read_number(store, "GET u:{p}left"), right = merge_read_number(store, "GET u:{p}right");
     struct store_merge_info info;
 
     check_memory(watch);
-    if (left == right) {
+    count_moves(watch);
+    if (left == right || (store_is_sharded(store) && store_slot_state(store, key_slot("p", 1)) != STORE_SLOT_OPEN)) {
         return;
     }
     store_merge_info(store, &info);
@@ -141,8 +152,10 @@ static void settled_cb(void *ctx)
 
 void merge_workload_watch(struct merge_workload *w, unsigned region, struct sim_witness *witness)
 {
-    w->watches[region] = (struct merge_watch){w, witness, region};
-    witness->hooks = (struct sim_witness_hooks){&w->watches[region], wrote_cb, settled_cb};
+    struct merge_watch *watch = &w->watches[w->n_watches++];
+
+    *watch = (struct merge_watch){w, witness, region, STORE_MOVE_NONE};
+    witness->hooks = (struct sim_witness_hooks){watch, wrote_cb, settled_cb};
 }
 
 /* --- Items -------------------------------------------------------------------------------------------------------- */

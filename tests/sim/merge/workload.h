@@ -11,6 +11,7 @@
 #ifndef LOCKSTEP_TESTS_SIM_MERGE_WORKLOAD_H
 #define LOCKSTEP_TESTS_SIM_MERGE_WORKLOAD_H
 
+#include "store/slots.h"
 #include "tests/sim/merge/restock.h"
 #include "tests/sim/merge/state.h"
 #include "tests/sim/sim_witness.h"
@@ -72,7 +73,7 @@ struct merge_workload {
     } config;
     /* public, read only */
     uint64_t checked; /* replies that a stale copy could have got wrong */
-    uint64_t sold;
+    uint64_t sold, moves_given, moves_aborted;
     /* private */
     struct sim_world *world;
     struct sim_random random;
@@ -92,7 +93,9 @@ struct merge_workload {
         struct merge_workload *owner;
         struct sim_witness *witness;
         unsigned region;
-    } watches[MERGE_REGIONS];
+        enum store_move_stage stage;
+    } watches[MERGED_SHARDS_MAX * MERGE_REGIONS];
+    unsigned n_watches;
 };
 
 void merge_workload_init(struct merge_workload *workload, struct sim_world *world);

@@ -1,0 +1,113 @@
+/* Scenarios of whole clusters with merge prefixes and two shards. Clients write in all regions throughout. */
+#include <string.h>
+
+#include "store/merge_slots.h"
+#include "tests/sim/merge/finish.h"
+#include "tests/sim/merge/sharding.h"
+#include "tests/sim/scenarios/steps.h"
+
+enum { A, B, C };
+
+#define MOVE_HALF "LOCKSTEP SHARD MOVE 0-8191 second"
+
+static void ask(struct merged *m, const char *line)
+{
+    step_require(m->clusters, strcmp(merged_ask(m, 0, line), "OK") == 0, line);
+}
+
+static bool has_moved(struct merged *m, unsigned region)
+{
+    return store_slot_state(merged_store_in(m, 1, region), 0) == STORE_SLOT_OPEN;
+}
+
+static struct merged *begin(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+
+    m->clients.expects_no_error = true;
+    m->workload.config.has_deadlines = false;
+    sim_cluster_run(first, 300 * MS);
+    return m;
+}
+
+static bool a_sends(struct sim_cluster *first, void *unused)
+{
+    (void)unused;
+    return sharding_stage(merged_of(first), 0, A) == STORE_MOVE_SENDING;
+}
+
+static bool a_has_ended(struct merged *m)
+{
+    step_require(m->clusters, sharding_stage(m, 0, A) != STORE_MOVE_FROZEN, "no slot is frozen during the cut");
+    return sharding_stage(m, 0, A) == STORE_MOVE_NONE;
+}
+
+static void cut_early(struct sim_cluster *first)
+{
+    struct merged *m = begin(first);
+
+    ask(m, MOVE_HALF);
+    sim_cluster_expect(first, a_sends, NULL, 5 * SECOND, "scenario", "the move begins");
+    merged_cut_off(m, C, true);
+    merged_until(m, a_has_ended, "the move is aborted");
+    step_require(first, !has_moved(m, A) && !has_moved(m, B), "the slots stay");
+    merged_cut_off(m, C, false);
+    merged_until(m, sharding_is_settled, "the goal is reached after the cut");
+    step_require(first, has_moved(m, C), "the slots have moved");
+}
+
+static bool c_has_ended(struct merged *m)
+{
+    return has_moved(m, A) && has_moved(m, B) && sharding_stage(m, 0, C) == STORE_MOVE_NONE;
+}
+
+static bool b_has_write(struct merged *m)
+{
+    return merge_read_number(merged_store_in(m, 1, B), "GET u:{b}late") == 1;
+}
+
+/* The others hear that c has walked, but c hears nothing of them. It follows later, though the goal is gone. */
+static void cut_late(struct sim_cluster *first)
+{
+    struct merged *m = begin(first);
+
+    ask(m, MOVE_HALF);
+    sim_net_block(&m->clusters[1 + A].net, A, C, true);
+    sim_net_block(&m->clusters[1 + B].net, B, C, true);
+    step_require(first, sharding_await_freeze(m, 5 * SECOND) < C, "a or b freezes");
+    merged_cut_off(m, C, true);
+    merged_until(m, c_has_ended, "a and b give, and c aborts");
+    step_require(first, !has_moved(m, C), "c is left behind");
+    (void)merged_ask(m, 1 + A, "INCR u:{b}late");
+    (void)merged_ask(m, 1 + C, "INCR u:{b}late");
+    merged_until(m, b_has_write, "the linked regions go on merging");
+    ask(m, "LOCKSTEP SHARD STOP");
+    merged_cut_off(m, C, false);
+    merge_clients_stop(&m->clients);
+    merged_until(m, merge_has_converged, "c follows");
+    step_require(first, has_moved(m, C) && strcmp(merged_ask(m, 1 + B, "GET u:{b}late"), "2") == 0,
+                 "both writes count");
+}
+
+/* The first region fails to empty a draining shard, to which the others can't return. */
+static void removal(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+
+    m->clients.n_shards = 1;
+    ask(m, MOVE_HALF);
+    merged_until(m, sharding_is_settled, "the slots move");
+    ask(m, "LOCKSTEP SHARD REMOVE second");
+    step_require(first, sharding_await_freeze(m, 5 * SECOND) < MERGE_REGIONS, "a region freezes");
+    sim_node_crash(&m->clusters[MERGED_GROUPS].nodes[A]);
+    sim_cluster_restart_later(&m->clusters[MERGED_GROUPS], A, 300 * MS);
+    merged_until(m, sharding_is_settled, "the goal is reached");
+    step_require(first, sharding_is_retired(m, 1), "the shard is retired");
+}
+
+const struct sim_scenario sim_scenarios_merge_shards[] = {
+    {"merge-shards-cut-early", "a cut aborts a move of merged keys, and no client gets an error", 3, 3, cut_early},
+    {"merge-shards-cut-late", "two regions give their slots, and the third is cut off before it knows", 3, 3, cut_late},
+    {"merge-shards-removal", "a region crashes while a shard with merged keys is removed", 3, 3, removal},
+    {NULL, NULL, 0, 0, NULL},
+};
