@@ -73,14 +73,15 @@ unsigned cross_shard_of(void *scripts, struct iovec key)
 
 struct route {
     struct store_scripts *scripts;
-    uint64_t shards;
+    uint64_t shards, growing; /* of all keys, and of those that may gain data */
 };
 
 static void route_cb(void *ctx, struct iovec key, unsigned use)
 {
     struct route *route = ctx;
-    (void)use;
-    route->shards |= UINT64_C(1) << cross_shard_of(route->scripts, key);
+    const uint64_t bit = UINT64_C(1) << cross_shard_of(route->scripts, key);
+    route->shards |= bit;
+    route->growing |= (use & (KEY_INSERT | KEY_UPDATE)) != 0 ? bit : 0;
 }
 
 /* STORE_SHARDS_MAX: several. A command without keys runs here. */
@@ -127,10 +128,44 @@ static bool is_recall(const struct store_command *row)
            (strcmp(row->name, TRANSFERRED_COMMAND) == 0 || strcmp(row->name, RECALL_COMMAND) == 0);
 }
 
+/* A command over several shards can't be refused once one of them has done its part. False: the request has ended, or
+ * the refusal is replied. */
+static bool has_room(const struct cross_call *call)
+{
+    struct store_scripts *s = call->scripts;
+    const struct store_request *r = &call->request;
+    const struct operation check = {.kind = OPERATION_ROOM, .flags = call->flags, .request = *r};
+    const size_t first = s->cross.exchange.n_tickets;
+    struct route route = {.scripts = s};
+    if (call->may_refuse && (call->flags & OPERATION_CHECKS_MEMORY) != 0 &&
+        (r->command->flags & COMMAND_DENYOOM) != 0) {
+        (void)store_command_keys(r->command, r->argv, r->argc, route_cb, &route);
+    }
+    for (uint64_t left = route.growing; left != 0; left &= left - 1) {
+        exchange_send(s, (unsigned)__builtin_ctzll(left), &check);
+    }
+    return exchange_checks_pass(s, first, &call->reply->reply);
+}
+
+/* The reply begins at `begin`. */
+static bool is_refused(const struct cross_call *call, size_t begin)
+{
+    const struct store_cross_host *host = &call->scripts->cross.exchange.host;
+    const struct reply_record *reply = call->reply;
+    struct reply_element error;
+    if (!call->may_refuse || reply->failed || reply->len == begin || reply->data[begin] != REPLY_ERROR) {
+        return false;
+    }
+    reply_next(&(struct reply_reader){reply->data + begin, reply->len - begin}, &error);
+    return arg_equal(error.text, arg_of(host->no_memory)) || arg_equal(error.text, arg_of(host->no_space));
+}
+
 static void execute(const struct cross_call *call, const struct store_command *row, unsigned shard)
 {
     struct store_scripts *s = call->scripts;
-    const struct operation whole = {.kind = OPERATION_RUN, .flags = call->flags, .request = call->request};
+    const struct operation whole = {.kind = OPERATION_RUN,
+                                    .flags = call->flags | (call->may_refuse ? OPERATION_MAY_REFUSE : 0u),
+                                    .request = call->request};
     const size_t ticket = s->cross.exchange.n_tickets;
     if (row->cross == CROSS_REFUSED) {
         s->ended = STORE_CROSS_SWAPDB;
@@ -141,7 +176,9 @@ static void execute(const struct cross_call *call, const struct store_command *r
     } else if (is_recall(row) && row->keys[0].first < (int)call->request.argc) {
         cross_recall_transfers(s, &call->request, &call->reply->reply);
     } else if (shard == STORE_SHARDS_MAX) {
-        cross_spread(call);
+        if (has_room(call)) {
+            cross_spread(call);
+        }
     } else if (shard == store_shard(s->store)) {
         operation_execute(s, &whole, call->reply);
     } else {
@@ -157,7 +194,7 @@ void cross_command(struct cross_call *call, bool may_defer)
     const struct store_command *sub =
         r->command->keys[0].use == 0 ? store_subcommand_find(r->command, r->argv, r->argc) : NULL;
     const struct store_command *row = sub != NULL ? sub : r->command;
-    const size_t first_gap = s->cross.exchange.n_gaps;
+    const size_t first_gap = s->cross.exchange.n_gaps, begin = call->reply->len;
     const unsigned shard = shard_of_command(s, r);
     if (s->ended != NULL) {
         return;
@@ -165,13 +202,14 @@ void cross_command(struct cross_call *call, bool may_defer)
     call->flags |= s->cross.uses_reserve ? OPERATION_USES_RESERVE : 0u;
     s->cross.uses_tokens = s->cross.uses_tokens || uses_tokens(r);
     execute(call, row, shard);
-    s->has_written = s->has_written || (row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0;
     if (s->cross.uses_tokens && s->cross.exchange.is_spread && s->ended == NULL) {
         s->ended = STORE_CROSS_TOKENS;
     }
     if (!may_defer) {
         exchange_fill(s, first_gap, call->reply);
     }
+    s->has_written =
+        s->has_written || ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && !is_refused(call, begin));
 }
 
 void cross_share_texts(struct store_scripts *s, const struct store_queued *words)
@@ -198,7 +236,13 @@ static unsigned slot_of_receipt(const struct store_scripts *s, const struct rece
     return request->n_watches > 0 ? store_key_slot(s->store, request->watches[0].key) : 0;
 }
 
-static void send_recall(struct store_scripts *s, const struct receipt *receipt)
+/* A retry without the WATCH looks in slot 0. */
+static bool has_second_record(struct store_scripts *s, const struct receipt *receipt)
+{
+    return receipt->first_key.iov_base == NULL && slot_of_receipt(s, receipt) != 0;
+}
+
+static void send_recall(struct store_scripts *s, const struct receipt *receipt, unsigned slot, bool needs_room)
 {
     char hash[24], n_behind[24], n_ok[24];
     const struct iovec argv[] = {
@@ -210,9 +254,9 @@ static void send_recall(struct store_scripts *s, const struct receipt *receipt)
         {n_behind, number_format_integer(receipt->is_transaction ? (int64_t)receipt->n_behind : -1, n_behind)},
         {n_ok, number_format_integer(receipt->n_ok, n_ok)}};
     struct operation operation = operation_of(OPERATION_RECALL, argv, sizeof argv / sizeof argv[0], 0);
-    operation.flags = (receipt->keep_ms > STORE_ONCE_KEEP_MS ? OPERATION_CHECKS_MEMORY : 0u) |
-                      (s->cross.uses_reserve ? OPERATION_USES_RESERVE : 0u);
-    operation.operand = slot_of_receipt(s, receipt);
+    operation.flags =
+        (needs_room ? OPERATION_CHECKS_MEMORY : 0u) | (s->cross.uses_reserve ? OPERATION_USES_RESERVE : 0u);
+    operation.operand = slot;
     exchange_send(s, shard_of_slot(s, operation.operand), &operation);
 }
 
@@ -231,7 +275,11 @@ bool cross_admits(struct store_scripts *s, const struct guard *guard, const stru
     const struct store_request *request = s->caller.request;
     const size_t first = s->cross.exchange.n_tickets;
     if (guard->is_once) {
-        send_recall(s, receipt);
+        const unsigned slot = slot_of_receipt(s, receipt);
+        if (has_second_record(s, receipt)) {
+            send_recall(s, receipt, 0, false);
+        }
+        send_recall(s, receipt, slot, receipt->keep_ms > STORE_ONCE_KEEP_MS);
     }
     for (unsigned i = 0; i < request->n_watches; i++) {
         const struct operation watch = {.kind = OPERATION_WATCH,
@@ -251,5 +299,9 @@ bool cross_admits(struct store_scripts *s, const struct guard *guard, const stru
 void cross_leave_receipt(struct store_scripts *s, const struct receipt *receipt, const struct store_request *command)
 {
     const struct operation operation = {.kind = OPERATION_RUN, .flags = OPERATION_QUIET, .request = *command};
-    exchange_send(s, shard_of_slot(s, slot_of_receipt(s, receipt)), &operation);
+    const unsigned shard = shard_of_slot(s, slot_of_receipt(s, receipt));
+    exchange_send(s, shard, &operation);
+    if (has_second_record(s, receipt) && shard_of_slot(s, 0) != shard) {
+        exchange_send(s, shard_of_slot(s, 0), &operation);
+    }
 }

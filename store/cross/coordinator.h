@@ -30,7 +30,8 @@ struct cross {
 struct cross_call {
     struct store_scripts *scripts;
     struct store_request request;
-    unsigned flags; /* for its operations */
+    unsigned flags;  /* for its operations */
+    bool may_refuse; /* lack of memory is its reply, which a script can catch */
     struct reply_record *reply;
 };
 

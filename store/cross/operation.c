@@ -58,6 +58,7 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
     }
     switch (operation->kind) {
     case OPERATION_RUN:
+    case OPERATION_ROOM:
         return may_run(r);
     case OPERATION_PROBE:
         return arg_is(r->argv[0], "type");
@@ -119,7 +120,10 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
     const size_t begin = reply->len;
     const uint64_t memory_max = s->trial.memory_max;
     const bool is_full = lacks_memory(s, operation);
-    if (is_full && !fits_reserve(s, operation)) {
+    const bool is_refused = is_full && !fits_reserve(s, operation);
+    if (is_refused && (operation->flags & OPERATION_MAY_REFUSE) != 0) {
+        eval_reply_error(reply, s->trial.no_memory);
+    } else if (is_refused) {
         s->ended = s->trial.no_memory;
     } else if (store_request_waits_for_move(s->store, request)) {
         trial_fail_at(s, STORE_FAILURE_BUSY, STORE_NO_SLOT);
@@ -221,6 +225,10 @@ static void check(struct store_scripts *s, const struct operation *operation, st
         lacks_room = check_recall(s, operation, to);
     } else if (operation->kind == OPERATION_GROUP) {
         run_as(s, request, COMMAND_WRITE, stream_delivery_check, reply);
+    } else if (operation->kind == OPERATION_ROOM) {
+        if (lacks_memory(s, operation)) {
+            eval_reply_error(reply, s->trial.no_memory);
+        }
     } else if (!overlay_is_unchanged(&s->overlay, request->watches, s->trial.level)) {
         to->ops->null_array(to);
     }

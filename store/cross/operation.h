@@ -19,7 +19,8 @@ enum operation_kind {
     OPERATION_WATCH,     /* a transaction with one watched key */
     OPERATION_CONDITION, /* GUARD_EXEC_COMMAND with one condition */
     OPERATION_RECALL,    /* RECALL_COMMAND; passes if there is no idempotency record */
-    OPERATION_GROUP      /* XREADGROUP; passes if the command would succeed */
+    OPERATION_GROUP,     /* XREADGROUP; passes if the command would succeed */
+    OPERATION_ROOM       /* a command with keys of any shards; passes if there is memory for it */
 };
 
 enum operation_flags {
@@ -27,7 +28,8 @@ enum operation_flags {
     OPERATION_ESSENTIAL = 1u << 1,     /* an error reply fails the trial, since other shards do their parts */
     OPERATION_CHECKS_MEMORY = 1u << 2, /* a command that adds data fails the trial if memory is full */
     OPERATION_IN_TRANSACTION = 1u << 3,
-    OPERATION_USES_RESERVE = 1u << 4 /* store/cross_admission.h */
+    OPERATION_USES_RESERVE = 1u << 4, /* store/cross_admission.h */
+    OPERATION_MAY_REFUSE = 1u << 5    /* lack of memory is its reply, and the trial goes on */
 };
 
 struct operation {

@@ -34,7 +34,7 @@ static void lock(struct store_scripts *s, const struct operation *operation)
         lock_slot(s, operation->operand);
     } else if (operation->kind == OPERATION_TEXTS || (request->command->flags & COMMAND_ALL_KEYS) != 0) {
         memset(&s->locks, 0xff, sizeof s->locks);
-    } else {
+    } else if (operation->kind != OPERATION_ROOM) {
         (void)store_command_keys(request->command, request->argv, request->argc, lock_key_cb, s);
     }
     if (!store_is_here(s->store, request, &row, &key)) {
@@ -49,6 +49,7 @@ static void end_request(struct store_scripts *s, struct store_batch *effects)
         trial_fail(s, STORE_FAILURE_LATER);
     }
     store_batch_clear(&s->effects);
+    s->n_demands = 0;
 }
 
 /* Takes an operation from the front of `rest`. False: it is malformed. */
@@ -145,7 +146,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
     to->ops->open(to);
     const size_t n = run_frame(s, frame, effects, reply);
     to->ops->close(to, STORE_ARRAY, n);
-    write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > 0);
+    write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_demands);
     if (reply->failed) {
         trial_fail(s, STORE_FAILURE_LATER);
     }

@@ -221,6 +221,7 @@ static void run_command(struct store_scripts *s, const struct store_command *com
         struct cross_call call = {.scripts = s,
                                   .request = {.command = command, .argv = argv, .argc = argc, .database = s->database},
                                   .flags = s->has_written || s->allows_oom ? 0 : OPERATION_CHECKS_MEMORY,
+                                  .may_refuse = true,
                                   .reply = &s->reply};
         cross_command(&call, false);
     } else if (s->ended == NULL) {
