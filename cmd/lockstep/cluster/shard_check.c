@@ -71,42 +71,7 @@ static void add_number(json_t *sum, const char *name, uint64_t number)
     (void)json_object_set_new(sum, name, json_integer((json_int_t)((shard_number(sum, name) + number) & INT64_MAX)));
 }
 
-static const char *advice_for(const json_t *row, bool is_refused)
-{
-    static const char for_scripts[] =
-        "Each call to another shard is a round trip. If frequent, keep its keys together.";
-    static const struct {
-        const char *reason, *advice;
-        bool is_refused;
-    } rows[] = {
-        {"exchanges databases", "Switch between key prefixes instead.", true},
-        {"a pattern names other keys", "Sort without patterns, and read the other keys separately.", true},
-        {"LOCK, GETFILL or IFFILL with keys of other slots", "Send that command on its own, or keep the keys together.",
-         true},
-        {"concerns all shards, but is not sent on its own", "Send it without MULTI, IDMP or CHECK.", true},
-        {"keys of several slots", "No change is needed. Writes take two commits instead of one.", false},
-        {"copies values between slots", "Values above max-entry-size are refused: keep large keys together.", false},
-        {"a script uses undeclared keys of other slots", for_scripts, false},
-        {"a script uses all keys", "All shards wait for it. If frequent, send this command from the client.", false},
-        {"uses all keys in a transaction", "All shards wait for it. If frequent, send it without MULTI, IDMP or CHECK.",
-         false},
-    };
-    const char *command = shard_text(row, "command");
-
-    if (!is_refused && (strncmp(command, "eval", 4) == 0 || strncmp(command, "fcall", 5) == 0)) {
-        return for_scripts;
-    }
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (shard_is(row, "reason", rows[i].reason)) {
-            return is_refused == rows[i].is_refused
-                       ? rows[i].advice
-                       : "It works at feature level 9: upgrade all nodes, then run lockstep upgrade.";
-        }
-    }
-    return "See the guide to shards.";
-}
-
-static void add_row(json_t *rows, json_t *row, bool is_refused)
+static void add_row(json_t *rows, json_t *row)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *known = json_array_get(rows, i);
@@ -116,16 +81,17 @@ static void add_row(json_t *rows, json_t *row, bool is_refused)
             return;
         }
     }
-    (void)json_object_set_new(row, "advice", json_string(advice_for(row, is_refused)));
+    (void)json_object_update_missing_new(
+        row, json_pack("{s:s}", "advice", "Upgrade all nodes, run lockstep upgrade, and check again."));
     (void)json_array_append(rows, row);
 }
 
-static void add_rows(json_t *sum, const json_t *part, const char *name, bool is_refused)
+static void add_rows(json_t *sum, const json_t *part, const char *name)
 {
     const json_t *rows = json_object_get(part, name);
 
     for (size_t i = 0; i < json_array_size(rows); i++) {
-        add_row(json_object_get(sum, name), json_array_get(rows, i), is_refused);
+        add_row(json_object_get(sum, name), json_array_get(rows, i));
     }
 }
 
@@ -145,8 +111,8 @@ static json_t *gather(const struct census *census)
         add_number(sum, "requests", shard_number(part, "requests"));
         add_number(sum, "refused", shard_number(part, "refused"));
         add_number(sum, "slow", shard_number(part, "slow"));
-        add_rows(sum, part, "commands", true);
-        add_rows(sum, part, "slow_commands", false);
+        add_rows(sum, part, "commands");
+        add_rows(sum, part, "slow_commands");
         for (size_t i = 0; json_is_string(json_array_get(prefixes, i)); i++) {
             (void)together_add(&suggested, arg_of(json_string_value(json_array_get(prefixes, i))));
         }

@@ -131,7 +131,7 @@ static void write_findings(struct resp_buffer *out, const char *count, const cha
         buffer_printf(out, "%s{\"command\":\"%s\",\"reason\":\"%s\",\"count\":%" PRIu64 ",\"example\":",
                       row > found->rows ? "," : "", row->command, row->reason, row->count);
         json_text(out, row->example);
-        buffer_printf(out, "}");
+        buffer_printf(out, ",\"advice\":\"%s\"}", row->advice);
     }
     buffer_printf(out, "]");
 }

@@ -10,20 +10,34 @@
 
 #define NAME_BYTES_MAX 60u /* of one key in an example */
 
-/* Always refused */
-static const char swaps[] = "exchanges databases";
-static const char pattern[] = "a pattern names other keys";
-static const char tokens[] = "LOCK, GETFILL or IFFILL with keys of other slots";
-static const char not_alone[] = "concerns all shards, but is not sent on its own";
-/* Slow; refused below STORE_LEVEL_PREPARED */
-static const char several_slots[] = "keys of several slots";
-static const char copies[] = "copies values between slots";
-static const char undeclared[] = "a script uses undeclared keys of other slots";
-static const char all_keys[] = "a script uses all keys";
-static const char wrapped[] = "uses all keys in a transaction";
+struct reason {
+    const char *text, *advice;
+    bool stays_refused; /* else the request is slow, and refused only below STORE_LEVEL_PREPARED */
+};
+
+static const struct reason swaps = {"exchanges databases", "Switch between key prefixes instead.", true};
+static const struct reason pattern = {"a pattern names other keys",
+                                      "Sort without patterns, and read the other keys separately.", true};
+static const struct reason tokens = {"LOCK, GETFILL or IFFILL with keys of other slots",
+                                     "Send that command on its own, or keep the keys together.", true};
+static const struct reason not_alone = {"concerns all shards, but is not sent on its own",
+                                        "Send it without MULTI, IDMP or CHECK.", true};
+static const struct reason several_slots = {"keys of several slots",
+                                            "No change is needed. Writes take two commits instead of one.", false};
+static const struct reason copies = {"copies values between slots",
+                                     "Values above max-entry-size are refused: keep large keys together.", false};
+static const struct reason undeclared = {
+    "a script uses undeclared keys of other slots",
+    "Each call to another shard is a round trip. If frequent, keep its keys together.", false};
+static const struct reason all_keys = {
+    "a script uses all keys", "All shards wait for it. If frequent, send this command from the client.", false};
+static const struct reason wrapped = {"uses all keys in a transaction",
+                                      "All shards wait for it. If frequent, send it without MULTI, IDMP or CHECK.",
+                                      false};
 
 struct finding {
-    const char *command, *reason; /* without a reason: shards change nothing */
+    const char *command;
+    const struct reason *reason; /* NULL: shards change nothing */
     struct iovec names[2];
     unsigned n_names;
     const struct store *store;
@@ -34,7 +48,7 @@ struct finding {
 
 static bool stays_refused(const struct finding *f)
 {
-    return f->reason == swaps || f->reason == pattern || f->reason == tokens || f->reason == not_alone;
+    return f->reason != NULL && f->reason->stays_refused;
 }
 
 static struct iovec prefix_of(struct iovec key)
@@ -62,7 +76,8 @@ static void key_cb(void *ctx, struct iovec key, unsigned use)
     }
 }
 
-static struct finding find_keys(const struct store *store, const struct store_request *request, const char *reason)
+static struct finding find_keys(const struct store *store, const struct store_request *request,
+                                const struct reason *reason)
 {
     struct finding f = {
         .command = request->command != NULL ? request->command->name : "exec", .reason = reason, .store = store};
@@ -121,21 +136,21 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
     const char *name = command != NULL ? command->name : "";
 
     if (strcmp(name, "swapdb") == 0) {
-        return (struct finding){.command = name, .reason = swaps};
+        return (struct finding){.command = name, .reason = &swaps};
     }
     if (command != NULL && (is_queued || command != one.command)) {
         if (changes_code(&one)) {
-            return (struct finding){.command = name, .reason = not_alone};
+            return (struct finding){.command = name, .reason = &not_alone};
         }
         if ((command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) == COMMAND_ALL_KEYS) {
-            return (struct finding){.command = name, .reason = wrapped};
+            return (struct finding){.command = name, .reason = &wrapped};
         }
     }
     for (unsigned i = 2; (strcmp(name, "sort") == 0 || strcmp(name, "sort_ro") == 0) && i + 1 < one.argc; i++) {
         const struct iovec next = one.argv[i + 1];
         const bool has_pattern = arg_is(one.argv[i], "by") || arg_is(one.argv[i], "get");
         if (has_pattern && next.iov_len > 0 && memchr(next.iov_base, '*', next.iov_len) != NULL) {
-            return (struct finding){.command = "sort", .reason = pattern, .names = {next}, .n_names = 1};
+            return (struct finding){.command = "sort", .reason = &pattern, .names = {next}, .n_names = 1};
         }
         i += has_pattern || arg_is(one.argv[i], "store");
     }
@@ -148,7 +163,7 @@ static struct finding find_in_request(const struct store *store, const struct st
     struct finding f = {.reason = NULL};
 
     if (store_request_slot(store, request) == STORE_SEVERAL_SLOTS) {
-        f = find_keys(store, request, has_command(request, copies_values) ? copies : several_slots);
+        f = find_keys(store, request, has_command(request, copies_values) ? &copies : &several_slots);
     }
     for (unsigned i = 0; i < store_request_count(request); i++) {
         const struct finding one = find_in_command(store_request_at(request, i), request->command == NULL);
@@ -157,7 +172,7 @@ static struct finding find_in_request(const struct store *store, const struct st
         }
         f = f.reason != NULL ? f : one;
     }
-    return f.reason != NULL && has_command(request, uses_token) ? find_keys(store, request, tokens) : f;
+    return f.reason != NULL && has_command(request, uses_token) ? find_keys(store, request, &tokens) : f;
 }
 
 /* `slot` is that of the request's declared keys, or STORE_SEVERAL_SLOTS once the request is known to be slow. */
@@ -168,9 +183,9 @@ static struct finding find_in_call(const struct store *store, const struct store
     struct finding f = find_in_command(*call, false);
 
     if (f.reason == NULL && (call->command->flags & COMMAND_ALL_KEYS) != 0) {
-        f = (struct finding){.command = call->command->name, .reason = all_keys};
+        f = (struct finding){.command = call->command->name, .reason = &all_keys};
     } else if (f.reason == NULL && slot != STORE_SEVERAL_SLOTS && used != STORE_NO_SLOT && used != slot) {
-        f = find_keys(store, request, undeclared);
+        f = find_keys(store, request, &undeclared);
         (void)store_command_keys(call->command, call->argv, call->argc, key_cb, &f);
     }
     return f;
@@ -202,20 +217,32 @@ static bool is_refused(const struct shard_check *check, const struct finding *f)
             replica_feature_level(group_replica(check->sessions->first_group)) < STORE_LEVEL_PREPARED);
 }
 
+static const char *advice_for(const struct shard_check *check, const struct finding *f)
+{
+    const struct store_command *command = store_command_find(f->command, strlen(f->command));
+
+    if (is_refused(check, f)) {
+        return stays_refused(f) ? f->reason->advice
+                                : "It works at feature level 9: upgrade all nodes, then run lockstep upgrade.";
+    }
+    return command != NULL && (command->flags & COMMAND_SCRIPT) != 0 ? undeclared.advice : f->reason->advice;
+}
+
 static void count(struct shard_check *check, const struct finding *f)
 {
     struct shard_check_findings *found = is_refused(check, f) ? &check->refused : &check->slow;
 
     found->count++;
     for (unsigned i = 0; i < found->n_rows; i++) {
-        if (found->rows[i].reason == f->reason && strcmp(found->rows[i].command, f->command) == 0) {
+        if (found->rows[i].reason == f->reason->text && strcmp(found->rows[i].command, f->command) == 0) {
             found->rows[i].count++;
             return;
         }
     }
     if (found->n_rows < SHARD_CHECK_ROWS_MAX) {
         struct shard_check_row *row = &found->rows[found->n_rows++];
-        *row = (struct shard_check_row){.command = f->command, .reason = f->reason, .count = 1};
+        *row = (struct shard_check_row){
+            .command = f->command, .reason = f->reason->text, .advice = advice_for(check, f), .count = 1};
         write_example(row->example, f);
     }
 }
@@ -266,7 +293,7 @@ void shard_check_script(struct shard_check *check, const struct store_command *c
     const bool was_slow = (caller->note & NOTE_SLOT) == STORE_SEVERAL_SLOTS;
     struct finding f = find_in_call(store, caller->request, caller->note & NOTE_SLOT, &called);
     if (!stays_refused(&f) && (was_slow || f.reason != NULL) && (caller->note & NOTE_USES_TOKENS) != 0) {
-        f = find_keys(store, caller->request, tokens);
+        f = find_keys(store, caller->request, &tokens);
     }
     if ((caller->note & NOTE_REFUSED) == 0 && (was_slow ? stays_refused(&f) : f.reason != NULL)) {
         count(check, &f);

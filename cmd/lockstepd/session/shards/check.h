@@ -16,6 +16,7 @@ struct sessions;
 struct shard_check_row {
     const char *command; /* static, in lower case; "exec" for a transaction */
     const char *reason;  /* static, such as "keys of several slots" */
+    const char *advice;  /* static */
     uint64_t count;
     /* Of the first such request: two of its keys, or the pattern; never a value. Printable ASCII, perhaps cut. */
     char example[SHARD_CHECK_EXAMPLE_BYTES];
