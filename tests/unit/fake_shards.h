@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/executor/transactions/transactions.h"
 #include "cmd/lockstepd/node/shards/transport.h"
 
@@ -33,6 +34,48 @@ bool executor_call(struct executor *executor, const struct iovec *argv, unsigned
                    void *ctx)
 {
     (void)executor, (void)argv, (void)argc, (void)done, (void)ctx;
+    abort();
+}
+unsigned calls_wanted(const struct exec_session *session, const struct store_request *input)
+{
+    (void)session, (void)input;
+    return 0;
+}
+void calls_relay(struct exec_session *session, unsigned wants)
+{
+    (void)session, (void)wants;
+    abort();
+}
+bool calls_take_report(struct exec_session *session, struct iovec report)
+{
+    (void)session, (void)report;
+    abort();
+}
+void calls_take_reply(struct exec_session *session, const struct store_request *input, enum exec_outcome outcome,
+                      struct iovec reply)
+{
+    (void)session, (void)input, (void)outcome, (void)reply;
+    abort();
+}
+bool calls_need_words(const struct exec_session *session, const struct store_command *command, size_t request_bytes,
+                      size_t reply_bytes)
+{
+    (void)session, (void)command, (void)request_bytes, (void)reply_bytes;
+    abort();
+}
+bool exec_session_can_take_back(const struct exec_session *session)
+{
+    (void)session;
+    return false;
+}
+bool exec_session_take_back(struct exec_session *session, struct exec_taken *taken)
+{
+    (void)session, (void)taken;
+    abort();
+}
+void exec_taken_fini(struct exec_taken *taken)
+{
+    (void)taken;
     abort();
 }
 bool transactions_open(struct executor *executor, const struct transaction_links *links)

@@ -108,7 +108,7 @@ static inline void exec_meter_begin(struct executor *ex, const struct exec_sessi
 /* For exec_meter_end, of a call that was timed or large, or that another node counts. */
 void exec_meter_note(struct meter *meter, const struct exec_request *request, struct meter_call *call, bool failed);
 
-/* `request`, of which the call is a part, may be NULL unless the session reports. */
+/* `request`, of which the call is a part, may be NULL for a read that is not a proxy's. */
 static inline void exec_meter_end(struct executor *ex, const struct exec_request *request, struct meter_call call,
                                   const struct store_reply *reply)
 {
@@ -116,7 +116,7 @@ static inline void exec_meter_end(struct executor *ex, const struct exec_request
     const bool failed = reply != NULL && reply->has_error;
 
     if (meter_is_large(meter, &call, meter_reply_bytes(meter, render_bytes(reply))) || meter_is_timing(meter) ||
-        (call.session->reports && request->command == NULL)) {
+        (call.session->reports && request != NULL && request->command == NULL)) {
         struct meter_call copy = call; /* so that `call` stays in registers */
         exec_meter_note(meter, request, &copy, failed);
     } else {

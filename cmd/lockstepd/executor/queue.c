@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
+#include "store/once.h"
 #include "store/reply_record.h"
 
 /* Replies that wait for earlier requests of one session. Further ones are lost. */
@@ -400,7 +401,8 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
     const uint64_t began_us = shard_wait_began_us(request, now_us);
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->participant.open_us : 0;
 
-    return (began_us > open_us ? began_us : open_us) + route_patience_us(ex);
+    return (began_us > open_us ? began_us : open_us) +
+           (request->is_impatient ? txn_timeout_us(ex) / 2 : route_patience_us(ex));
 }
 
 /* A request that waits for a move is routed again after an election timeout, too: a change may have come and gone. */
@@ -462,6 +464,55 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         const uint64_t again_us = proxy_await_shard(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
     }
+}
+
+bool exec_session_can_take_back(const struct exec_session *s)
+{
+    bool can = !list_empty(&s->queue);
+
+    for (const struct list *l = s->queue.next; l != &s->queue && can; l = l->next) {
+        const struct exec_request *request = LIST_OWNER(l, struct exec_request, queue_link);
+        can = request->state <= EXEC_PARKED && !request->may_be_executed && request->user.id == s->user.id &&
+              (request->command == NULL || (request->command->flags & COMMAND_INTERNAL) == 0 ||
+               (request->has_slot && request->slot < KEY_SLOTS));
+    }
+    return can;
+}
+
+bool exec_session_take_back(struct exec_session *s, struct exec_taken *taken)
+{
+    struct exec_request *request = queue_head(s);
+    const struct store_request *in = &taken->reader.request;
+    const size_t bytes = sizeof *request->record + request->record->len;
+
+    assert(request->state == EXEC_PARKED);
+    free(taken->record);
+    taken->record = malloc(bytes);
+    if (taken->record == NULL) {
+        return false;
+    }
+    memcpy(taken->record, request->record, bytes);
+    if (!store_request_read(&taken->reader, taken->record->bytes)) {
+        return false;
+    }
+    const struct exec_session plain = {.wants_all_shards = true};
+    taken->request = request;
+    taken->slot = sharding_is_partial(s->executor, &plain, in) ? STORE_NO_SLOT : sharding_find_slot(s->executor, in);
+    taken->since_us = request->expires_us != 0 ? request->expires_us - store_request_keep_ms(in) * 1000 / 2
+                                               : exec_now_us(s->executor);
+    set_state(request, EXEC_DONE);
+    exec_drop_record(request);
+    leave(s, request);
+    if (!list_empty(&s->queue)) {
+        queue_make_due(s);
+    }
+    return true;
+}
+
+void exec_taken_fini(struct exec_taken *taken)
+{
+    store_request_reader_fini(&taken->reader);
+    free(taken->record);
 }
 
 /* --- Order -------------------------------------------------------------------------------------------------------- */

@@ -63,6 +63,8 @@ struct exec_owner {
     /* The slot of the request is not this shard's. Writes the error that names the other one. False: none is known, and
      * the request waits. NULL: the error names no address. */
     bool (*find_shard)(struct exec_session *session, unsigned slot, char error[EXEC_MOVED_BYTES]);
+    /* With exec_session.reports: send this report to the client's node (remote/calls.h). Borrowed. */
+    void (*report)(const struct exec_session *session, struct iovec report);
 };
 
 /* Where requests are executed, and what they were judged by. All but `node` are 0 for this node's own copy. */
@@ -110,7 +112,7 @@ struct exec_session {
     uint64_t peer;         /* ... with this id ... */
     uint64_t node_session; /* ... which numbers its writes within this node session */
     /* remote/calls.c */
-    bool reports;  /* the owner's node counts the commands ... */
+    bool reports;  /* the client's node is another one, and counts the commands ... */
     uint8_t wants; /* ... and has asked for this last: bits of enum wire_wants */
     /* queue.c */
     struct list queue;       /* requests that have not ended, oldest first */
@@ -156,12 +158,13 @@ struct exec_request {
     /* The owner looks into the reply, so it is always given to the sink of `begin`. Otherwise another node that
      * executes the request renders the reply, for `raw`: that costs less. */
     bool reads_reply;
-    int proto;       /* 2 or 3: the version of RESP for `raw` */
-    bool only_here;  /* if this node does not lead, the request ends without being executed */
-    bool is_look;    /* not a command that the client has sent: it is not counted */
-    bool has_waited; /* the client sent the command long ago, and can't be expected back soon (writes/gather.h) */
-    uint8_t reach;   /* enum exec_reach */
-    uint8_t clears;  /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
+    int proto;         /* 2 or 3: the version of RESP for `raw` */
+    bool only_here;    /* if this node does not lead, the request ends without being executed */
+    bool is_look;      /* not a command that the client has sent: it is not counted */
+    bool has_waited;   /* the client sent the command long ago, and can't be expected back soon (writes/gather.h) */
+    bool is_impatient; /* the owner has a deadline, and retries: the request waits only briefly for another shard */
+    uint8_t reach;     /* enum exec_reach */
+    uint8_t clears; /* read only, when it ends: what scripts of the request have called, as bits of enum exec_clears */
     /* private; queue_add clears what stands between `command` and `stale_max_us` */
     struct exec_session *session;
     const struct store_command *command; /* NULL: a transaction */
@@ -199,7 +202,7 @@ static inline void exec_request_init(struct exec_request *request, const struct 
     request->data = NULL;
     request->tag = NULL;
     request->proto = proto;
-    request->reads_reply = request->only_here = request->is_look = request->has_waited = false;
+    request->reads_reply = request->only_here = request->is_look = request->has_waited = request->is_impatient = false;
     request->reach = EXEC_REACH_SLOT;
 }
 
@@ -212,6 +215,21 @@ static inline bool exec_is_logged(const struct exec_request *request)
 void exec_session_init(struct executor *executor, struct exec_session *session);
 /* The owner of the session goes. `begin` and `raw` are not called any more; `end` still is, once per request. */
 void exec_session_detach(struct executor *executor, struct exec_session *session);
+/* A request that has left its executor without ending. Starts as zeros, and may be used again. */
+struct exec_taken {
+    struct exec_request *request;
+    struct store_record *record;
+    struct store_request_reader reader; /* has what was submitted */
+    unsigned slot;                      /* as store_request_slot; STORE_NO_SLOT also if it concerns all shards */
+    uint64_t since_us;                  /* with IDMP: when it was submitted */
+};
+/* True if the session has requests, and all are parked, surely not executed, and of its present user. An internal
+ * command must have one slot. */
+bool exec_session_can_take_back(const struct exec_session *session);
+/* Then the oldest one becomes the owner's again, without a callback. False: out of memory. */
+bool exec_session_take_back(struct exec_session *session, struct exec_taken *taken);
+void exec_taken_fini(struct exec_taken *taken);
+
 /* The session has seen this revision, perhaps through another session. */
 static inline void exec_session_saw(struct exec_session *session, uint64_t revision)
 {

@@ -87,7 +87,7 @@ static struct meter_row *move_call(struct meter *m, struct meter_call *call)
 
 static void note_time(struct meter *m, struct meter_row *row, const struct meter_call *call)
 {
-    meter_cover(row, call->ns, call->is_sample ? row->calls - row->covered : 1);
+    meter_cover(row, call->ns, call->is_sample && row->calls > row->covered ? row->calls - row->covered : 1);
     if (call->ns >= m->slow_ns) {
         m->slow(m->ctx, call);
     }
@@ -101,6 +101,11 @@ void meter_add(struct meter *m, const struct meter_call *call, bool failed)
     if (call->ns > 0) {
         note_time(m, &m->rows[row], call);
     }
+}
+
+void meter_add_time(struct meter *m, const struct meter_call *call)
+{
+    note_time(m, &m->rows[meter_row_of(m, call->command)], call);
 }
 
 void meter_stop(struct meter *m, struct meter_call *call)

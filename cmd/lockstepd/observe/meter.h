@@ -148,6 +148,8 @@ static inline void meter_count(struct meter *meter, unsigned row, unsigned calls
 
 /* A call that another node has executed, with its time or 0. */
 void meter_add(struct meter *meter, const struct meter_call *call, bool failed);
+/* Only the time of such a call, which is counted later. */
+void meter_add_time(struct meter *meter, const struct meter_call *call);
 
 /* Instead of meter_end: the call was given up, and will be made again. */
 static inline void meter_undo(struct meter *meter)

@@ -97,6 +97,7 @@ struct upstream {
     struct resp_bounds legacy;
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
     bool tracks;                  /* the client relies on its invalidations */
+    bool reports;                 /* FORWARD_REPORTS */
     bool is_unfit;                /* it takes no further request, and closes when it has none */
 };
 

@@ -167,6 +167,7 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     r->local.reach = reach_of(r);
     r->local.is_look = r->request->is_look;
     r->local.has_waited = r->request->has_waited;
+    r->local.is_impatient = r->request->is_impatient || (r->input.head.options & FORWARD_IMPATIENT) != 0;
     exec->declines_later = (r->input.flags & ROUTER_HERE) == 0;
     exec->stale_max_us = r->input.stale_max_us;
     executor_submit_as(exec, &r->local, *user, r->input.mode, in);
@@ -191,4 +192,18 @@ const char *local_send(struct routed *r)
     const char *error = exec != NULL && routed_read(r, &in, &words) ? submit(r, exec, &in) : ERROR_NO_MEMORY;
     free(words);
     return error;
+}
+
+void router_resubmit(struct exec_request *local, const struct router_input *input)
+{
+    struct routed *r = routed_of(local);
+
+    assert(r->queue->local.sent.next == &r->lane_link);
+    r->input = *input;
+    r->input.in = NULL;
+    routed_set_state(r, ROUTED_QUEUED);
+    const char *error = routed_keep(r, input->in);
+    if (error != NULL) {
+        routed_finish(r, EXEC_REFUSED, error);
+    }
 }

@@ -66,6 +66,10 @@ struct router_queue_ops {
     void (*rerouted)(struct router_queue *queue, struct group *group);
     /* The read-only members may have changed. Returns the bytes of replies that the client has not taken yet. */
     size_t (*advanced)(struct router_queue *queue);
+    /* A remote session of another node has answered this request of a tracking client. */
+    void (*tracked)(struct router_queue *queue, const struct store_request *request, bool is_tracked);
+    /* The request with ROUTER_BLOCKS waits for its keys. */
+    void (*blocked)(struct router_queue *queue);
 };
 
 /* The requests that one transport has, oldest first. */
@@ -115,6 +119,8 @@ void router_queue_close(struct router_queue *queue);
 bool router_reserve(struct router *router);
 /* As executor_submit_as, but any reply may come through `raw`. At its end the request has its `outcome`. */
 void router_submit(struct router_queue *queue, struct exec_request *request, const struct router_input *input);
+/* A request with ROUTER_HERE was taken back from its executor, which knew it as `local`. It keeps its position. */
+void router_resubmit(struct exec_request *local, const struct router_input *input);
 /* Send a message without a reply to the remote session at which the oldest request blocks, if there is one. */
 void router_signal(struct router_queue *queue, enum forward_kind kind, uint8_t flags);
 /* True if some request has not been sent yet. */

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/router/internal.h"
 
 #define OPENED_RANDOM_BITS 20u /* below the milliseconds of store_tag.opened */
@@ -12,6 +13,28 @@
 static_assert(CONFIG_REGION_MAX <= sizeof((struct forward_head *)NULL)->group, "the name of a group is not cut");
 
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
+
+/* Commands and tracked keys count at the client's node. */
+static void account_for(const struct upstream *u, const struct routed *r, const struct forward_reply *reply)
+{
+    struct router_queue *q = u->queue;
+    struct exec_session *exec = q->ops->local(q, r->input.to.group);
+    struct store_request in = {.command = r->request->command};
+    struct iovec *words = NULL;
+    const bool counts = exec != NULL && in.command != NULL && !r->request->is_look;
+    const bool needs_words =
+        u->tracks || (counts && calls_need_words(exec, in.command, r->input.head.len, reply->resp.iov_len));
+
+    if (!needs_words || routed_read(r, &in, &words)) {
+        if (counts) {
+            calls_take_reply(exec, &in, reply->outcome, reply->resp);
+        }
+        if (u->tracks && !r->request->is_look) {
+            q->ops->tracked(q, &in, (r->input.head.flags & FORWARD_TRACKS) != 0);
+        }
+    }
+    free(words);
+}
 
 /* A write with an unknown outcome may still be on its way to a leader, and later requests may take other tunnels. So
  * its tunnel is fenced first. False: the tunnel must be given up as lost. */
@@ -28,13 +51,33 @@ static bool take_reply(struct upstream *u, const struct forward_reply *reply)
     u->tag.answered = r->may_change && reply->kind == FORWARD_REPLY ? r->input.head.tag.number : u->tag.answered;
     if (r->request == NULL) {
         fence_replied(r, reply->resp);
-    } else {
-        lane_reply(&u->lane, reply);
+        return true;
     }
+    if (u->reports && reply->kind == FORWARD_REPLY && r->input.head.kind != FORWARD_PING) {
+        account_for(u, r, reply);
+    }
+    lane_reply(&u->lane, reply);
     return true;
 }
 
-/* False: the same, also if the input is malformed. */
+/* False: the same, also if the message is malformed. */
+static bool take_message(struct upstream *u, const struct forward_reply *message)
+{
+    struct router_queue *q = u->queue;
+
+    if (message->kind == FORWARD_CALL) {
+        struct exec_session *exec = u->reports ? q->ops->local(q, u->group) : NULL;
+        return exec == NULL || calls_take_report(exec, message->resp);
+    }
+    if (message->kind == FORWARD_INVALIDATION && u->tracks) {
+        q->ops->invalidate(q, message->resp);
+    } else if (message->kind == FORWARD_BLOCKED && q->ops->blocked != NULL) {
+        q->ops->blocked(q);
+    }
+    return message->kind >= FORWARD_INVALIDATION || (!list_empty(&u->lane.sent) && take_reply(u, message));
+}
+
+/* False: the same. */
 static bool take_input(struct upstream *u)
 {
     struct router_queue *q = u->queue;
@@ -51,11 +94,8 @@ static bool take_input(struct upstream *u)
             return parsed == FORWARD_PARTIAL;
         }
         tunnel_consume(u->tunnel, len);
-        if (reply.kind != FORWARD_INVALIDATION && (list_empty(&u->lane.sent) || !take_reply(u, &reply))) {
+        if (!take_message(u, &reply)) {
             return false;
-        }
-        if (reply.kind == FORWARD_INVALIDATION && u->tracks) {
-            q->ops->invalidate(q, reply.resp);
         }
     }
 }
@@ -155,6 +195,7 @@ static void send_head(struct upstream *u, struct forward_head head)
     const char *name = group_name(u->group);
 
     head.protocol = u->protocol;
+    head.options |= u->reports ? FORWARD_REPORTS : 0;
     memcpy(head.group, name, strnlen(name, sizeof head.group));
     if (u->protocol == 0) {
         legacy_name_group(u->queue->router->config.node, u->group, &head);
@@ -195,6 +236,9 @@ const char *upstream_send(struct upstream *u, struct routed *r)
     resp_buffer_append(&u->tunnel->out, r->body, r->input.head.len);
     if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->queue->input_ended) {
         send_head(u, (struct forward_head){.kind = FORWARD_INPUT_ENDED});
+    }
+    if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->protocol == 0 && u->queue->ops->blocked != NULL) {
+        u->queue->ops->blocked(u->queue); /* that node won't say so */
     }
     return NULL;
 }
@@ -274,6 +318,7 @@ struct upstream *upstream_open(struct router_queue *q, struct group *group, stru
     *u = (struct upstream){.queue = q, .tunnel = tunnel, .peer = peer, .group = group, .tag = tag};
     u->since = shards_since(router->shards, peer.shard);
     u->protocol = (uint8_t)(shards_is_legacy(router->shards, peer) ? 0 : FORWARD_PROTOCOL);
+    u->reports = u->protocol != 0 && q->ops->describe != NULL && !router_is_self(router, peer);
     list_init(&u->lane.sent);
     list_init(&u->lane.declined);
     list_push(&q->upstreams, &u->link);

@@ -109,7 +109,7 @@ enum forward_parsed forward_reply_read(struct iovec input, struct forward_reply 
     }
     memcpy(&head, input.iov_base, sizeof head);
     const uint64_t bytes = (uint64_t)head.len_high << 32 | head.len_low;
-    if (head.kind == 0 || head.kind > FORWARD_INVALIDATION || head.outcome >= OUTCOMES || bytes == 0) {
+    if (head.kind == 0 || head.kind > FORWARD_BLOCKED || head.outcome >= OUTCOMES || bytes == 0) {
         return FORWARD_MALFORMED;
     }
     *reply = (struct forward_reply){

@@ -33,6 +33,13 @@ enum forward_flags {
     FORWARD_NO_EVICT = 1u << 7     /* a request: CLIENT NO-EVICT */
 };
 
+/* Of a request in protocol 1. */
+enum forward_options {
+    FORWARD_WANTS = 3u,         /* these bits are enum wire_wants */
+    FORWARD_REPORTS = 1u << 2,  /* the client's node counts the calls and the tracked keys */
+    FORWARD_IMPATIENT = 1u << 3 /* a record: exec_request.is_impatient */
+};
+
 /* The body follows. Each word in it has its length before it, in 4 bytes. */
 struct forward_head {
     uint32_t len; /* of the body */
@@ -40,7 +47,10 @@ struct forward_head {
     uint8_t kind, flags;
     uint8_t proto, database, read_mode; /* of requests, as the rest */
     union {
-        uint8_t reach;     /* enum exec_reach */
+        struct {
+            uint8_t reach; /* enum exec_reach */
+            uint8_t options;
+        };
         uint8_t legacy[2]; /* protocol 0 */
     };
     uint8_t protocol;
@@ -65,8 +75,10 @@ bool forward_words_read(struct iovec body, struct iovec *words, unsigned n);
 
 enum forward_reply_kind {
     FORWARD_REPLY = 1,
-    FORWARD_DECLINED,    /* a reply, too. The request was not executed, and the tunnel is about to close */
-    FORWARD_INVALIDATION /* an array of keys, or null, as RESP3 */
+    FORWARD_DECLINED,     /* a reply, too. The request was not executed, and the tunnel is about to close */
+    FORWARD_INVALIDATION, /* an array of keys, or null, as RESP3 */
+    FORWARD_CALL,         /* a report of executor/remote/calls.h. Only with FORWARD_REPORTS */
+    FORWARD_BLOCKED       /* the oldest request has found nothing, and waits. Its one byte means nothing */
 };
 
 struct forward_reply {

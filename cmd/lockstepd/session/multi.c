@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/copies/scripts.h"
+#include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -244,6 +245,27 @@ static const char *check_guard(struct multi *m, const struct iovec *argv, unsign
     return error;
 }
 
+/* Of another shard this node knows only the limit. If the command could fit, EXEC finds out whether it does. */
+static bool lacks_memory_for(struct session *s, const struct store_command *command, const struct iovec *argv,
+                             unsigned argc)
+{
+    const struct store_request in = {.command = command, .argv = argv, .argc = argc};
+    const uint64_t limit = s->owner->config->maxmemory;
+    struct group *group = multi_group(s);
+
+    if (session_forwards(s)) {
+        struct group *home = node_groups(s->owner->node) > 1 ? keys_locate(s, &in).group : NULL;
+        const struct destination to = {home != NULL ? home : group, forward_slot_of(s, &in),
+                                       shards_own(s->owner->shards), 0};
+        if (router_shard_of(s->owner->forwarding->router, &to, &in) != to.shard &&
+            (limit == 0 || args_bytes(argv, argc) <= limit)) {
+            return false;
+        }
+        group = to.group;
+    }
+    return executor_is_full_for(group_executor(group), command, argv, argc);
+}
+
 /* Returns the text of an error, or NULL when the command is queued. */
 static const char *queue(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
@@ -257,8 +279,7 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
     }
     /* With an id the transaction may have been executed before. Only the leader can tell. */
     s->multi->is_once = s->multi->is_once || strcmp(entry->name, "ledger.transfer") == 0;
-    if (entry->stored && !s->multi->is_once && !session_forwards(s) &&
-        executor_is_full_for(group_executor(multi_group(s)), entry->row, argv, argc)) {
+    if (entry->stored && !s->multi->is_once && lacks_memory_for(s, entry->row, argv, argc)) {
         return ERROR_OOM;
     }
     return s->multi->aborted ? NULL : append(s, entry, argv, argc);

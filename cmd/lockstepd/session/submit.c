@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/acl/user.h"
+#include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -10,6 +11,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/watch.h"
+#include "store/once.h"
 
 /* Of one client. Above it the connection is read no further, until half is left. */
 #define REQUEST_BYTES_MAX ((size_t)1024 * 1024)
@@ -61,6 +63,20 @@ static void invalidate_cb(struct router_queue *queue, struct iovec keys)
     tracking_pass_on(session_of(queue), keys);
 }
 
+static void tracked_cb(struct router_queue *queue, const struct store_request *in, bool is_tracked)
+{
+    tracking_mirror(session_of(queue), in, is_tracked);
+}
+
+static void blocked_cb(struct router_queue *queue)
+{
+    struct wait *wait = session_of(queue)->wait;
+
+    if (wait != NULL) {
+        wait->looks = false;
+    }
+}
+
 /* A command that is still to begin has selected its own group. */
 static void rerouted_cb(struct router_queue *queue, struct group *group)
 {
@@ -102,8 +118,8 @@ static size_t advanced_cb(struct router_queue *queue)
 
 struct router_queue *submit_queue(struct session *s)
 {
-    static const struct router_queue_ops ops = {local_cb,      closed_cb,   describe_cb,
-                                                invalidate_cb, rerouted_cb, advanced_cb};
+    static const struct router_queue_ops ops = {local_cb,    closed_cb,   describe_cb, invalidate_cb,
+                                                rerouted_cb, advanced_cb, tracked_cb,  blocked_cb};
 
     if (s->routing == NULL) {
         s->routing = malloc(sizeof *s->routing);
@@ -160,6 +176,7 @@ struct router_input submit_input(const struct session *s, enum forward_kind kind
                                           .proto = (uint8_t)s->proto,
                                           .database = (uint8_t)s->database,
                                           .read_mode = (uint8_t)(watches ? EXEC_LINEARIZABLE : s->read_mode),
+                                          .options = (uint8_t)(in != NULL ? calls_wanted(&s->at->exec, in) : 0),
                                           .user = s->user->id,
                                           .password_mark = s->is_doubtful ? s->password_mark : 0,
                                           .stale_max_us = s->stale_max_us},
@@ -197,6 +214,15 @@ void submit_here(struct session *s, struct exec_request *request, struct exec_us
                                          .stale_max_us = s->at->exec.stale_max_us});
 }
 
+/* IDMP without keys needs a record in slot 0, too, since a retry may come without the WATCH. */
+static bool needs_slot_0(const struct session *s, const struct store_request *in)
+{
+    struct store_request unwatched = *in;
+
+    unwatched.n_watches = 0;
+    return in->n_watches > 0 && store_request_is_once(in) && forward_spans(s) && forward_slot_of(s, &unwatched) == 0;
+}
+
 bool submit_record(struct session *s, const struct store_request *in, replies_reader *reader, void *data)
 {
     struct exec_request *request = replies_expect(s, reader);
@@ -209,6 +235,7 @@ bool submit_record(struct session *s, const struct store_request *in, replies_re
         struct router_input input = submit_input(s, FORWARD_RECORD, in, forward_slot_of(s, in));
         struct group *group = in->n_watches == 0 && node_groups(s->owner->node) > 1 ? keys_locate(s, in).group : NULL;
         input.to.group = group != NULL ? group : input.to.group;
+        input.flags |= input.to.slot != 0 && needs_slot_0(s, in) ? ROUTER_COORDINATED : 0u;
         router_stats(s->owner->forwarding->router)->requests++;
         submit_routed(s, request, &input);
         return true;

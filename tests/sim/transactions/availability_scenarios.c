@@ -4,6 +4,7 @@
 #include "tests/sim/transactions/traps.h"
 
 #define SHA_OF_RETURN_1 "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+#define KEYLESS(id) "MULTI ; IDMP p " id " ; EVAL return`redis.call('incr','{b}n') 0 ; EXEC"
 #define INCR_BOTH "MULTI ; INCR {a}k ; INCR {b}k ; EXEC"
 
 static void expect_during_trial(struct sharded *s, const char *lines, const char *reply)
@@ -135,6 +136,56 @@ static void cross_coordinator_overloaded(struct sim_cluster *first)
     }
 }
 
+static void cross_blocked_on_lock(struct sim_cluster *first)
+{
+    static const char *const lines[] = {"BLPOP {b}l 0.1", "BLPOP {B}l {b}l 0.1", "XREAD BLOCK 100 STREAMS {b}s 0"};
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline transaction, endless, p;
+
+    cross_step_hold_committed(s, &transaction, "MULTI ; SET {a}k 1 ; RPUSH {b}l x ; EXEC");
+    cross_step_start(&endless, shard_step_leader(s, SHARD_C), "BLPOP {b}l 0");
+    for (unsigned i = 0; i < 6; i++) {
+        cross_step_start(&p, shard_step_leader(s, i < 3 ? SHARD_B : SHARD_C), lines[i % 3]);
+        shard_step_run(s, 400 * MS);
+        shard_step_require(s, p.n_replies == 1, "a blocking command ends soon after its timeout");
+        cross_step_finish(&p, "TRYAGAIN");
+    }
+    cross_step_release(s);
+    cross_step_finish(&transaction, "OK 1");
+    cross_step_finish(&endless, "{b}l x");
+}
+
+static void cross_keyless_retry(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+
+    cross_step_expect(s, SHARD_B, "WATCH {b}k ; " KEYLESS("1"), "OK 1");
+    cross_step_expect(s, SHARD_B, KEYLESS("1"), "OK 1");
+    cross_step_expect(s, SHARD_C, "WATCH {c}k ; " KEYLESS("1"), "OK 1");
+    cross_step_expect(s, SHARD_A, KEYLESS("2"), "OK 2");
+    cross_step_expect(s, SHARD_A, "WATCH {b}k ; " KEYLESS("2"), "OK 2");
+    cross_step_expect(s, SHARD_A, "WATCH {a}k ; " KEYLESS("3"), "OK 3");
+    cross_step_begin_move(s, "{06S}", SHARD_C); /* slot 0 */
+    cross_step_await_move(s, "{06S}", SHARD_C);
+    cross_step_expect(s, SHARD_A, KEYLESS("3"), "OK 3");
+}
+
+static void cross_memory_caught(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct executor *full = group_executor(node_first_group(shard_step_leader(s, SHARD_B)));
+
+    executor_set_maxmemory(full, 1, 0, STORE_NOEVICTION);
+    cross_step_expect(
+        s, SHARD_C,
+        "EVAL local`function`f(...)return`redis.pcall(...).err:sub(1,3)end`"
+        "return{f('set','{b}k',1),f('mset','{a}k',1,'{b}k',1),f('incr','{b}k'),redis.call('incr','{c}k')} 0",
+        "OOM OOM OOM 1");
+    cross_step_expect(s, SHARD_C, "EVAL redis.call('set','{b}k',1) 0", "OOM");
+    cross_step_expect(s, SHARD_C, "MGET {a}k {b}k {c}k", "nil nil 1");
+    executor_set_maxmemory(full, 0, 0, STORE_NOEVICTION);
+}
+
 const struct sim_scenario sim_scenarios_cross_availability[] = {
     {"cross-script-cache", "SCRIPT LOAD and FLUSH meet a participant's trial", 1, 2, cross_script_cache},
     {"cross-participant-slow", "each commit of a participant takes longer than the election timeout", 1, 2,
@@ -144,5 +195,10 @@ const struct sim_scenario sim_scenarios_cross_availability[] = {
     {"cross-guarded-read-moves", "a read with CHECK waits for a slot that then leaves", 1, 2, cross_guarded_read_moves},
     {"cross-coordinator-overloaded", "writes and moves of the first shard meet a backlog of many seconds", 3, 6,
      cross_coordinator_overloaded},
+    {"cross-blocked-on-lock", "blocking commands with timeouts meet a slot that stays locked", 3, 6,
+     cross_blocked_on_lock},
+    {"cross-keyless-retry", "a transaction with IDMP and no keys is retried with another WATCH", 1, 2,
+     cross_keyless_retry},
+    {"cross-memory-caught", "a script catches the -OOM of another shard", 1, 2, cross_memory_caught},
     {0},
 };

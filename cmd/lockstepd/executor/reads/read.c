@@ -233,7 +233,7 @@ bool read_execute(struct executor *ex, struct exec_session *s, const struct stor
         meter_undo(meter);
     } else if (meter != NULL) {
         const struct meter_call call = {.session = s, .command = in->command, .argv = in->argv, .argc = in->argc};
-        exec_meter_end(ex, ex->work.request, call, reply);
+        exec_meter_end(ex, s->is_proxy ? ex->work.request : NULL, call, reply);
     }
     exec_session_saw(s, store_revision(store));
     if (gave_up) {

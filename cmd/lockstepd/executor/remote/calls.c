@@ -6,6 +6,7 @@
 /* A name and a subcommand are enough to count a call. */
 #define NAME_WORDS 2u
 #define NAME_BYTES_MAX 64u
+#define RELAYED_BYTES_MAX ((size_t)256 * 1024) /* of the words in a report through a tunnel */
 
 /* --- At the leader ------------------------------------------------------------------------------------------------ */
 
@@ -19,41 +20,62 @@ static bool fits(const struct iovec *argv, unsigned argc, size_t bytes_max)
     return bytes <= bytes_max;
 }
 
-void calls_report(const struct exec_request *request, struct wire_call call, const struct iovec *argv, unsigned argc)
+static void relay(const struct exec_session *s, const struct wire_call *call, const struct iovec *argv, unsigned argc)
 {
-    const bool is_single = !call.is_scripted && request->command != NULL;
-    const bool is_shown = call.is_scripted ? (request->session->wants & WIRE_WANTS_WORDS) != 0 : call.ns > 0;
+    struct resp_buffer *item = &s->executor->proxies.report;
+
+    wire_call_append(item, call, argv, argc);
+    if (!item->failed) {
+        s->owner->report(s, (struct iovec){item->data, item->len});
+    }
+    resp_buffer_clear(item);
+}
+
+void calls_report(const struct exec_session *s, const struct exec_request *request, struct wire_call call,
+                  const struct iovec *argv, unsigned argc)
+{
+    const bool is_single = !call.is_scripted && (request == NULL || request->command != NULL);
+    const bool is_shown = call.is_scripted ? (s->wants & WIRE_WANTS_WORDS) != 0 : call.ns > 0;
 
     if (is_single && call.ns == 0) {
         return;
     }
-    if (is_single) {
+    if (is_single && s->is_proxy) {
         argc = 0; /* its node has the words */
-    } else if (!is_shown || !fits(argv, argc, WIRE_FRAME_BYTES)) {
+    } else if (!is_shown || !fits(argv, argc, s->is_proxy ? WIRE_FRAME_BYTES : RELAYED_BYTES_MAX)) {
         argc = argc >= NAME_WORDS && fits(argv, NAME_WORDS, NAME_BYTES_MAX) ? NAME_WORDS : 1;
         call.is_cut = true;
     }
-    proxy_report(request, call, argv, argc);
+    if (s->is_proxy) {
+        proxy_report(request, call, argv, argc);
+    } else {
+        call.is_uncounted = is_single;
+        relay(s, &call, argv, argc);
+    }
 }
 
 /* --- At the node of the client ------------------------------------------------------------------------------------ */
 
+static bool stands_in(const struct meter *meter, const struct store_command *command)
+{
+    return meter->rows[meter_row_of(meter, command)].stands_in || (command->flags & COMMAND_GUARD) != 0;
+}
+
 static bool is_timed(const struct meter *meter, const struct store_command *command, const struct iovec *argv,
                      unsigned argc)
 {
-    const bool stands_in = meter->rows[meter_row_of(meter, command)].stands_in || (command->flags & COMMAND_GUARD) != 0;
-
-    command = stands_in ? meter_counted_as(command, argv, argc) : command;
+    command = stands_in(meter, command) ? meter_counted_as(command, argv, argc) : command;
     return meter->rows[meter_row_of(meter, command)].calls < METER_FIRST_CALLS;
 }
 
-unsigned calls_wanted(const struct executor *ex, const struct store_request *in)
+unsigned calls_wanted(const struct exec_session *s, const struct store_request *in)
 {
+    const struct executor *ex = s->executor;
     const struct meter *meter = ex->config.meter;
     const struct store_script_node *node = ex->config.script_node;
 
-    if (meter == NULL) {
-        return 0;
+    if (meter == NULL || s->reports) {
+        return s->wants;
     }
     bool timed = meter->times_all || (in->command != NULL && is_timed(meter, in->command, in->argv, in->argc));
     for (unsigned i = 0; in->command == NULL && i < in->n_commands && !timed; i++) {
@@ -65,17 +87,35 @@ unsigned calls_wanted(const struct executor *ex, const struct store_request *in)
     return (timed ? WIRE_WANTS_TIMES : 0u) | (shown ? WIRE_WANTS_WORDS : 0u);
 }
 
-static void count(struct executor *ex, const struct exec_request *request, const struct store_request *in,
-                  const struct wire_call *call)
+/* A call that another node has executed. `request` may be NULL unless the session reports. */
+static void take_call(const struct exec_session *s, const struct exec_request *request, const struct wire_call *call,
+                      const struct iovec *argv, unsigned argc)
 {
-    struct meter_call made = {.session = request->session,
-                              .command = in->command,
-                              .argv = in->argv,
-                              .argc = in->argc,
-                              .ns = call->ns,
-                              .is_sample = call->is_sample};
+    const struct executor_config *config = &s->executor->config;
+    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
 
-    meter_add(ex->config.meter, &made, call->failed);
+    if (s->reports) {
+        calls_report(s, request, *call, argv, argc);
+    } else if (call->is_scripted && config->script_node != NULL) {
+        const struct store_script_call made = {.argv = argv, .argc = argc, .database = call->database};
+        config->script_node->observe(config->script_node->ctx, &made,
+                                     SCRIPT_CALL_COUNTS | (call->failed ? SCRIPT_CALL_FAILED : 0u) |
+                                         (call->is_cut ? 0u : SCRIPT_CALL_SHOWS));
+    } else if (!call->is_scripted && command != NULL) {
+        const bool is_whole =
+            !call->is_cut && store_command_arity_ok(command, argc) && (call->argc == 0 || call->is_uncounted);
+        const struct meter_call made = {.session = s,
+                                        .command = (is_whole ? meter_counted_as : meter_find)(command, argv, argc),
+                                        .argv = argv,
+                                        .argc = argc,
+                                        .ns = call->ns,
+                                        .is_sample = call->is_sample};
+        if (call->is_uncounted) {
+            meter_add_time(config->meter, &made);
+        } else {
+            meter_add(config->meter, &made, call->failed);
+        }
+    }
 }
 
 static void count_single(struct executor *ex, const struct exec_request *request, const struct wire_call *call)
@@ -83,30 +123,17 @@ static void count_single(struct executor *ex, const struct exec_request *request
     struct store_request_reader *reader = &ex->proxies.reader;
 
     if (store_request_read(reader, request->record->bytes)) {
-        struct store_request in = reader->request;
-        in.command = meter_counted_as(in.command, in.argv, in.argc);
-        count(ex, request, &in, call);
+        take_call(request->session, request, call, reader->request.argv, reader->request.argc);
     }
 }
 
-static void take_words(struct executor *ex, const struct exec_request *request, const struct wire_call *call)
+static void take_words(const struct exec_session *s, const struct exec_request *request, const struct wire_call *call)
 {
-    const struct store_script_node *node = ex->config.script_node;
     struct iovec few[NAME_WORDS], *argv = call->argc <= NAME_WORDS ? few : malloc(call->argc * sizeof *argv);
 
-    if (argv == NULL) {
-        return;
-    }
-    wire_call_words(call, argv);
-    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
-    if (call->is_scripted && node != NULL) {
-        const struct store_script_call made = {.argv = argv, .argc = call->argc, .database = call->database};
-        node->observe(node->ctx, &made,
-                      SCRIPT_CALL_COUNTS | (call->failed ? SCRIPT_CALL_FAILED : 0u) |
-                          (call->is_cut ? 0u : SCRIPT_CALL_SHOWS));
-    } else if (!call->is_scripted && command != NULL) {
-        command = meter_find(command, argv, call->argc); /* not what a guard has behind it: words may be missing */
-        count(ex, request, &(struct store_request){.command = command, .argv = argv, .argc = call->argc}, call);
+    if (argv != NULL) {
+        wire_call_words(call, argv);
+        take_call(s, request, call, argv, call->argc);
     }
     if (argv != few) {
         free(argv);
@@ -123,7 +150,7 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
             continue;
         }
         if (call.argc > 0) {
-            take_words(ex, request, &call);
+            take_words(request->session, request, &call);
         } else if (request->command != NULL && !request->is_counted) {
             count_single(ex, request, &call);
         }
@@ -132,40 +159,80 @@ bool calls_receive(struct executor *ex, uint64_t from, struct wire_reader *reade
     return wire_is_complete(reader);
 }
 
-/* The words are read only if the request or its reply may be large. */
-static void weigh_single(struct executor *ex, const struct exec_request *request, size_t reply_bytes)
+bool calls_need_words(const struct exec_session *s, const struct store_command *command, size_t request_bytes,
+                      size_t reply_bytes)
 {
-    struct meter *meter = ex->config.meter;
-    struct store_request_reader *reader = &ex->proxies.reader;
+    const struct meter *meter = s->executor->config.meter;
 
-    if ((request->record->len + NAME_BYTES_MAX >= meter->large_request_bytes ||
-         reply_bytes >= meter->large_reply_bytes) &&
-        store_request_read(reader, request->record->bytes)) {
-        const struct store_request *in = &reader->request;
-        struct meter_call call = {
-            .session = request->session, .command = in->command, .argv = in->argv, .argc = in->argc};
-        meter_weigh(meter, &call, reply_bytes);
+    return meter != NULL &&
+           (stands_in(meter, command) || request_bytes + NAME_BYTES_MAX >= meter->large_request_bytes ||
+            reply_bytes >= meter->large_reply_bytes);
+}
+
+static void weigh(const struct exec_session *s, const struct store_request *in, size_t reply_bytes)
+{
+    struct meter_call call = {.session = s, .command = in->command, .argv = in->argv, .argc = in->argc};
+
+    if (in->argc > 0) {
+        meter_weigh(s->executor->config.meter, &call, reply_bytes);
+    }
+}
+
+static void count_reply(struct meter *meter, const struct store_request *in, enum exec_outcome outcome, bool failed)
+{
+    const unsigned row =
+        meter_row_of(meter, in->argc > 0 ? meter_counted_as(in->command, in->argv, in->argc) : in->command);
+
+    if (failed && outcome >= EXEC_REFUSED) {
+        meter->rows[row].rejected++;
+    } else {
+        meter_count(meter, row, 1, failed);
     }
 }
 
 void calls_answered(struct executor *ex, const struct exec_request *request, const struct wire_reply *reply)
 {
-    struct meter *meter = ex->config.meter;
+    struct store_request_reader *reader = &ex->proxies.reader;
+    struct store_request in = {.command = request->command};
 
-    if (!exec_is_metered(ex, request) || request->command == NULL) {
+    if (!exec_is_metered(ex, request) || in.command == NULL || request->session->reports) {
         return;
     }
-    weigh_single(ex, request, reply->len);
-    if (request->is_counted) {
-        return;
+    if (calls_need_words(request->session, in.command, request->record->len, reply->len) &&
+        store_request_read(reader, request->record->bytes)) {
+        in = reader->request;
+        weigh(request->session, &in, reply->len);
     }
-    const bool failed = reply->len > 0 && reply->bytes[0] == (reply->recorded ? REPLY_ERROR : '-');
-    const unsigned row = meter_row_of(meter, request->command);
-    if (failed && reply->outcome == EXEC_REFUSED) {
-        meter->rows[row].rejected++;
-    } else if (meter->rows[row].stands_in || (request->command->flags & COMMAND_GUARD) != 0) {
-        count_single(ex, request, &(struct wire_call){.failed = failed});
-    } else {
-        meter_count(meter, row, 1, failed);
+    if (!request->is_counted) {
+        count_reply(ex->config.meter, &in, reply->outcome,
+                    reply->len > 0 && reply->bytes[0] == (reply->recorded ? REPLY_ERROR : '-'));
+    }
+}
+
+/* --- At the ends of a tunnel -------------------------------------------------------------------------------------- */
+
+void calls_relay(struct exec_session *s, unsigned wants)
+{
+    s->reports = true;
+    s->wants = (uint8_t)(wants | (list_empty(&s->queue) ? 0 : s->wants & WIRE_WANTS_WORDS));
+}
+
+bool calls_take_report(struct exec_session *s, struct iovec report)
+{
+    struct wire_call call;
+    const bool is_valid = wire_read_call(report, &call) && call.argc > 0;
+
+    if (is_valid && s->executor->config.meter != NULL) {
+        take_words(s, NULL, &call);
+    }
+    return is_valid;
+}
+
+void calls_take_reply(struct exec_session *s, const struct store_request *in, enum exec_outcome outcome,
+                      struct iovec reply)
+{
+    if (s->executor->config.meter != NULL) {
+        weigh(s, in, reply.iov_len);
+        count_reply(s->executor->config.meter, in, outcome, *(const char *)reply.iov_base == '-');
     }
 }

@@ -107,6 +107,7 @@ static void append(struct executor *ex, const struct exec_request *request)
                                 .proto = request->proto,
                                 .recorded = request->reads_reply,
                                 .reach = names_reach ? (enum exec_reach)request->reach : EXEC_REACH_SLOT,
+                                .is_impatient = names_reach && request->is_impatient,
                                 .form = WIRE_RECORD,
                                 .user = names_user ? request->user : (struct exec_user){.id = 0},
                                 .tag = is_numbered(request->number) ? request->tag : NULL,
@@ -142,7 +143,7 @@ void forward_submit(struct executor *ex, struct exec_request *request, const str
         queue_hand_out(request, EXEC_REMOTE);
     }
     request->is_counted = f->route.node_session == 0; /* by the leader */
-    f->route.wants |= request->is_counted ? 0 : calls_wanted(ex, in);
+    f->route.wants |= request->is_counted ? 0 : calls_wanted(request->session, in);
     append(ex, request);
     ex->stats.forwarded_out++;
 }

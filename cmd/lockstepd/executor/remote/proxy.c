@@ -428,6 +428,7 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     exec_request_init(&q->request, &ops, wire->proto);
     q->request.reads_reply = wire->recorded;
     q->request.reach = (uint8_t)wire->reach;
+    q->request.is_impatient = wire->is_impatient;
     q->route = *frame->route;
     q->has_agreed = false;
     q->came_us = frame->now_us;
@@ -582,6 +583,7 @@ void proxies_fini(struct executor *ex)
         reply_queue_fini(&ex->proxies.replies[i]);
     }
     store_request_reader_fini(&ex->proxies.reader);
+    resp_buffer_fini(&ex->proxies.report);
     spares_fini(&ex->proxies.spare_sessions);
     spares_fini(&ex->proxies.spare_requests);
 }

@@ -25,6 +25,7 @@ struct proxies {
     struct spares spare_sessions, spare_requests;
     uint64_t busy_us;                   /* when this node became busy, or last told the others so; 0: it is not */
     struct store_request_reader reader; /* scratch for requests as they arrive */
+    struct resp_buffer report;          /* scratch for calls.c */
 };
 
 void proxies_fini(struct executor *ex);

@@ -9,7 +9,8 @@
 #include "store/stamps.h"
 
 #define VERSION 1u
-#define REACH_SHIFT 4u /* in the byte of the protocol */
+#define REACH_SHIFT 4u  /* in the byte of the protocol */
+#define IMPATIENT 0x80u /* the same */
 /* Flags of a request. */
 #define RECORDED_WANTED 1u
 #define USER_MARK_SHIFT 1u /* the other bits */
@@ -75,7 +76,13 @@ struct call_item {
     uint8_t flags, database, reserved[2];
 };
 static_assert(sizeof(struct call_item) == 24, "wire format");
-enum { CALL_SAMPLE = 1u << 0, CALL_FAILED = 1u << 1, CALL_SCRIPTED = 1u << 2, CALL_CUT = 1u << 3 };
+enum {
+    CALL_SAMPLE = 1u << 0,
+    CALL_FAILED = 1u << 1,
+    CALL_SCRIPTED = 1u << 2,
+    CALL_CUT = 1u << 3,
+    CALL_UNCOUNTED = 1u << 4
+};
 
 /* --- Sending ------------------------------------------------------------------------------------------------------ */
 
@@ -114,7 +121,8 @@ void wire_request_append(struct resp_buffer *items, const struct wire_request *r
         .number = request->number,
         .session = request->session,
         .len = front_len + request->len,
-        .proto = (uint8_t)((unsigned)request->proto | (unsigned)request->reach << REACH_SHIFT),
+        .proto = (uint8_t)((unsigned)request->proto | (unsigned)request->reach << REACH_SHIFT |
+                           (request->is_impatient ? IMPATIENT : 0)),
         .form = (uint8_t)(has_tag    ? WIRE_TAGGED_RECORD
                           : has_user ? WIRE_USER_RECORD
                                      : request->form),
@@ -174,7 +182,8 @@ void wire_call_append(struct resp_buffer *items, const struct wire_call *call, c
                              .ns = call->ns,
                              .flags =
                                  (uint8_t)((call->is_sample ? CALL_SAMPLE : 0) | (call->failed ? CALL_FAILED : 0) |
-                                           (call->is_scripted ? CALL_SCRIPTED : 0) | (call->is_cut ? CALL_CUT : 0)),
+                                           (call->is_scripted ? CALL_SCRIPTED : 0) | (call->is_cut ? CALL_CUT : 0) |
+                                           (call->is_uncounted ? CALL_UNCOUNTED : 0)),
                              .database = call->database};
 
     for (unsigned i = 0; i < argc; i++) {
@@ -287,7 +296,8 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
     uint64_t user = 0;
     const bool has_tag = item.form == WIRE_TAGGED_RECORD, has_user = item.form == WIRE_USER_RECORD || has_tag;
     const uint32_t front_len = front_bytes(has_user, has_tag);
-    const unsigned reach = item.proto >> REACH_SHIFT;
+    const unsigned reach = (item.proto & ~IMPATIENT) >> REACH_SHIFT;
+    const bool is_impatient = (item.proto & IMPATIENT) != 0;
     item.proto &= (1u << REACH_SHIFT) - 1;
     if ((item.proto != 2 && item.proto != 3) || reach > EXEC_REACH_CLUSTER ||
         (reader->route.node_session != 0 && item.number == UINT64_MAX) || item.form > WIRE_TAGGED_RECORD ||
@@ -305,6 +315,7 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
                                      .session = item.session,
                                      .proto = item.proto,
                                      .reach = (enum exec_reach)reach,
+                                     .is_impatient = is_impatient,
                                      .recorded = (item.flags & RECORDED_WANTED) != 0,
                                      .form = has_user ? WIRE_RECORD : (enum wire_form)item.form,
                                      .user = {user, (uint16_t)(item.flags >> USER_MARK_SHIFT), user != 0},
@@ -350,6 +361,7 @@ bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
                                .failed = (item.flags & CALL_FAILED) != 0,
                                .is_scripted = (item.flags & CALL_SCRIPTED) != 0,
                                .is_cut = (item.flags & CALL_CUT) != 0,
+                               .is_uncounted = (item.flags & CALL_UNCOUNTED) != 0,
                                .database = item.database,
                                .words = at};
     uint32_t left = item.len, len;
@@ -364,6 +376,13 @@ bool wire_next_call(struct wire_reader *reader, struct wire_call *call)
     }
     reader->malformed = left > 0;
     return !reader->malformed;
+}
+
+bool wire_read_call(struct iovec item, struct wire_call *call)
+{
+    struct wire_reader reader = {.at = item.iov_base, .left = item.iov_len, .count = 1};
+
+    return wire_next_call(&reader, call) && wire_is_complete(&reader);
 }
 
 void wire_call_words(const struct wire_call *call, struct iovec *argv)

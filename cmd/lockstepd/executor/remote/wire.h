@@ -60,6 +60,7 @@ struct wire_request {
     int proto;             /* 2 or 3: how to render the reply ... */
     bool recorded;         /* ... unless it is to be sent as recorded (store/reply_record.h) */
     enum exec_reach reach; /* above EXEC_REACH_SLOT since feature level 9 */
+    bool is_impatient;     /* since feature level 9 */
     enum wire_form form;   /* at most WIRE_RECORD: the others are that with ... */
     struct exec_user user; /* ... a user ... */
     const void *tag;       /* ... or the bytes of a struct store_tag; NULL: none */
@@ -84,9 +85,10 @@ struct wire_call {
     uint64_t ns;     /* 0: it was not timed */
     bool is_sample;  /* meter_call.is_sample */
     bool failed;
-    bool is_scripted; /* a script has called it ... */
-    uint8_t database; /* ... in this database */
-    bool is_cut;      /* only the first words are there */
+    bool is_scripted;  /* a script has called it ... */
+    uint8_t database;  /* ... in this database */
+    bool is_cut;       /* only the first words are there */
+    bool is_uncounted; /* in a tunnel: only its time is reported, since its reply counts it */
     /* When it is received. 0: the call is the request itself. */
     uint32_t argc;
     const uint8_t *words; /* for wire_call_words */
@@ -133,6 +135,8 @@ bool wire_reader_init(struct wire_reader *reader, const void *frame, size_t len)
 bool wire_next_request(struct wire_reader *reader, struct wire_request *request);
 bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply);
 bool wire_next_call(struct wire_reader *reader, struct wire_call *call);
+/* The same for one item without a frame. */
+bool wire_read_call(struct iovec item, struct wire_call *call);
 /* Fills `call.argc` words, which are borrowed from the frame. */
 void wire_call_words(const struct wire_call *call, struct iovec *argv);
 /* Has the whole frame been read, and was it well-formed? */

@@ -18,8 +18,9 @@ void exec_meter_note(struct meter *meter, const struct exec_request *request, st
         meter_stop(meter, call);
     }
     if (call->session->reports) {
-        calls_report(request, (struct wire_call){.ns = call->ns, .is_sample = call->is_sample, .failed = failed},
-                     call->argv, call->argc);
+        calls_report(call->session, request,
+                     (struct wire_call){.ns = call->ns, .is_sample = call->is_sample, .failed = failed}, call->argv,
+                     call->argc);
     }
 }
 

@@ -78,7 +78,7 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
     node->observe(node->ctx, call,
                   SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
     if (reports) {
-        calls_report(ex->scripts.request,
+        calls_report(ex->scripts.request->session, ex->scripts.request,
                      (struct wire_call){.is_scripted = true, .failed = failed, .database = (uint8_t)call->database},
                      call->argv, call->argc);
     }
@@ -118,7 +118,7 @@ static void count_transaction(struct meter *meter, const struct exec_request *ow
     for (unsigned i = 0; i < request->n_commands; i++) {
         const struct store_request one = store_request_at(request, i);
         if (owner->session->reports) {
-            calls_report(owner, (struct wire_call){.ns = 0}, one.argv, one.argc);
+            calls_report(owner->session, owner, (struct wire_call){.ns = 0}, one.argv, one.argc);
         } else {
             meter_count(meter, meter_row_of(meter, meter_find(one.command, one.argv, one.argc)), 1, false);
         }

@@ -8,6 +8,8 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/forward/remote.h"
+#include "cmd/lockstepd/session/shards/forward/strays.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/watch.h"
@@ -40,10 +42,20 @@ static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[E
     if (exec->declines_later) { /* it needs no address. If this shard is the owner, this node's copy lags */
         return shards_owner(shards_of(shards, part->group), slot, NULL) != shards_own(shards);
     }
-    return redirect_find_shard(part->session, part->group, slot, error);
+    return !strays_keep(part) && redirect_find_shard(part->session, part->group, slot, error);
 }
 
-static const struct exec_owner owner = {.check_again = check_again_cb, .find_shard = find_shard_cb};
+static void report_cb(const struct exec_session *exec, struct iovec report)
+{
+    const struct session *s = ((const struct session_part *)exec)->session;
+
+    if (s->remote != NULL) {
+        remote_report(s->remote, report);
+    }
+}
+
+static const struct exec_owner owner = {
+    .check_again = check_again_cb, .find_shard = find_shard_cb, .report = report_cb};
 
 /* WATCH has noted a revision. If a later read returned older data, EXEC would not notice the change in between. */
 static enum exec_read_mode as_new_as_watched(const struct session *s, enum exec_read_mode mode)

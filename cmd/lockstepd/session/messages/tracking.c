@@ -5,38 +5,16 @@
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
-#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/util/array.h"
-#include "cmd/lockstepd/session/messages/listen.h"
 #include "cmd/lockstepd/session/messages/own_changes.h"
 #include "cmd/lockstepd/session/messages/push.h"
-#include "cmd/lockstepd/session/messages/tracking_options.h"
+#include "cmd/lockstepd/session/messages/tracking_state.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/shards/forward/forward.h"
-#include "cmd/lockstepd/session/shards/forward/block.h"
-#include "cmd/lockstepd/session/waiting/since.h"
-#include "cmd/lockstepd/util/interests.h"
 
 #define FORGET_MAX 2000u /* reads that are forgotten in one turn of the loop, so that other clients need not wait */
 /* When so many names have been compared with a prefix, the clients are told, although the command or transaction goes
  * on: the store may pause in between. */
 #define COMPARED_MAX 65536u
-
-struct tracking {
-    struct list link;        /* in trackings->all */
-    struct list unread_link; /* in trackings->unread: it is told of keys that it has not read */
-    struct session *session;
-    struct reader *reader;      /* NULL: it has read nothing since all keys were forgotten */
-    size_t bytes, prefix_bytes; /* all, and those of prefixes */
-    struct own_changes *own;    /* NOLOOP; NULL: the client is told of its own changes, too */
-    bool is_exception;          /* CLIENT CACHING was given for the next command */
-    bool hears_all;             /* it may have copies from an earlier connection (SINCE), and is told of all changes */
-    uint64_t redirect;          /* the connection that gets the messages; 0: this one */
-    struct session *to;         /* the same; NULL: it has gone */
-    struct list to_link;        /* in to->redirected */
-    struct tracking_scope scope;
-    unsigned prefixes_capacity;
-};
 
 /* All that a client has read. To forget it all at once, the client leaves it to trackings->left, where it goes bit by
  * bit. */
@@ -46,25 +24,15 @@ struct reader {
     struct list reads;         /* interests in keys of any database, oldest first. Their values are bits of read_flag */
 };
 
+/* Kinds of topics. The limit holds for each. */
+enum {
+    OWN_KEYS,   /* that this node's clients have read, in any shard */
+    SERVED_KEYS /* that remote sessions track for clients of other nodes */
+};
+
 enum read_flag {
     READ_FOLLOWS_OWN = 1, /* it may come after a write of its client that this node has not applied yet */
     READ_IS_NEW = 2       /* only the client's latest command has named the key */
-};
-
-struct trackings {
-    struct sessions *sessions;
-    struct listening listening;
-    struct list all;
-    struct list unread;       /* clients who are told of keys that they have not read */
-    struct list left;         /* readers */
-    struct interests reads;   /* of readers; the key that was read longest ago comes first */
-    struct step step;         /* forgets more */
-    struct resp_buffer names; /* for BCAST: of the keys that the running command or transaction has changed ... */
-    uint64_t n_names;         /* ... and their number */
-    uint64_t n_hear_all;      /* clients with `hears_all` */
-    uint64_t n_noloop;        /* ... and with NOLOOP */
-    struct list open;         /* see own_changes_add */
-    uint64_t n_prefixes;
 };
 
 /* --- Messages ----------------------------------------------------------------------------------------------------- */
@@ -126,6 +94,7 @@ static void read_forget(struct trackings *all, struct interest *read)
     if (t != NULL) {
         t->bytes -= interest_bytes(read);
     }
+    all->n_served -= read->topic->kind == SERVED_KEYS;
     interest_remove(&all->reads, read);
 }
 
@@ -175,11 +144,11 @@ static unsigned reader_forget(struct trackings *all, struct reader *reader, unsi
     return n;
 }
 
-static bool is_full(const struct trackings *all)
+static bool is_full(const struct trackings *all, unsigned kind)
 {
     const uint64_t max = all->sessions->config->tracking_keys_max;
 
-    return max != 0 && all->reads.topics.n > max;
+    return max != 0 && all->reads.n_topics[kind] > max;
 }
 
 void trackings_trim(struct trackings *all)
@@ -189,8 +158,10 @@ void trackings_trim(struct trackings *all)
     while (n < FORGET_MAX && !list_empty(&all->left)) {
         n += reader_forget(all, LIST_OWNER(all->left.next, struct reader, link), FORGET_MAX - n);
     }
-    while (n < FORGET_MAX && is_full(all)) {
-        n += key_changed(all, LIST_OWNER(all->reads.of_kind[0].next, struct topic, link), NULL);
+    for (unsigned kind = OWN_KEYS; kind <= SERVED_KEYS; kind++) {
+        while (n < FORGET_MAX && is_full(all, kind)) {
+            n += key_changed(all, LIST_OWNER(all->reads.of_kind[kind].next, struct topic, link), NULL);
+        }
     }
     if (n >= FORGET_MAX) {
         step_schedule(&all->sessions->steps, &all->step);
@@ -231,14 +202,19 @@ static bool make_reader(struct tracking *t)
 /* False: out of memory. */
 static bool remember(struct trackings *all, struct tracking *t, struct iovec name, bool follows_own)
 {
+    const unsigned kind = t->session->at->exec.reports ? SERVED_KEYS : OWN_KEYS;
     const size_t before = all->reads.pairs.n;
-    struct interest *read = make_reader(t) ? interest_add(&all->reads, &t->reader->reads, 0, name) : NULL;
+    struct interest *read = make_reader(t) ? interest_add(&all->reads, &t->reader->reads, kind, name) : NULL;
 
     if (read != NULL) {
         const bool is_new = all->reads.pairs.n > before;
         read->value = (follows_own ? READ_FOLLOWS_OWN : 0) | (is_new ? READ_IS_NEW : read->value & READ_IS_NEW);
         t->bytes += is_new ? interest_bytes(read) : 0;
-        list_move(&all->reads.of_kind[0], &read->topic->link);
+        all->n_served += is_new && kind == SERVED_KEYS;
+        list_move(&all->reads.of_kind[kind], &read->topic->link);
+    }
+    if (is_full(all, kind)) { /* later, so that a message about what was just read follows the reply */
+        step_schedule(&all->sessions->steps, &all->step);
     }
     return read != NULL;
 }
@@ -351,10 +327,6 @@ void tracking_routed(struct session *s, const struct command_entry *entry)
     }
     if (!s->in_multi && (entry == NULL || strcmp(entry->name, "client") != 0)) {
         s->tracking->is_exception = false;
-    }
-    /* Later, so that a message about what was just read comes behind the reply. */
-    if (is_full(s->owner->trackings)) {
-        step_schedule(&s->owner->steps, &s->owner->trackings->step);
     }
 }
 
@@ -497,8 +469,6 @@ static void add_unread(struct trackings *all, const struct group *group, struct 
 
 static void changed(struct trackings *all, const struct group *group, struct iovec name)
 {
-    struct topic *key = topic_find(&all->reads, 0, name);
-
     if (!list_empty(&all->unread)) {
         resp_buffer_append(&all->names, &name.iov_len, sizeof name.iov_len);
         resp_buffer_append(&all->names, name.iov_base, name.iov_len);
@@ -507,8 +477,11 @@ static void changed(struct trackings *all, const struct group *group, struct iov
     if (all->n_noloop > 0) {
         add_unread(all, group, name);
     }
-    if (key != NULL) {
-        key_changed(all, key, group);
+    for (unsigned kind = OWN_KEYS; kind <= SERVED_KEYS; kind++) {
+        struct topic *key = topic_find(&all->reads, kind, name);
+        if (key != NULL) {
+            key_changed(all, key, group);
+        }
     }
     if (all->n_names * (all->n_prefixes + all->n_hear_all) >= COMPARED_MAX) {
         tell_names(all);
@@ -574,9 +547,11 @@ void trackings_free(struct trackings *all)
 void trackings_stats(const struct trackings *all, struct tracking_stats *stats)
 {
     *stats =
-        (struct tracking_stats){.keys = all->reads.topics.n, .reads = all->reads.pairs.n, .prefixes = all->n_prefixes};
+        (struct tracking_stats){.keys = all->reads.n_topics[OWN_KEYS], .reads = all->reads.pairs.n - all->n_served};
     for (const struct list *l = all->all.next; l != &all->all; l = l->next) {
-        stats->clients += LIST_OWNER(l, struct tracking, link)->session->remote == NULL;
+        const struct tracking *t = LIST_OWNER(l, struct tracking, link);
+        stats->clients += t->session->remote == NULL;
+        stats->prefixes += t->session->remote == NULL ? t->scope.n_prefixes : 0;
     }
 }
 
@@ -669,8 +644,6 @@ int64_t tracking_redirect(const struct session *s)
     return s->tracking != NULL ? (int64_t)s->tracking->redirect : -1;
 }
 
-/* --- CLIENT TRACKING ---------------------------------------------------------------------------------------------- */
-
 /* False: out of memory. */
 static bool add_prefix(struct trackings *all, struct tracking *t, struct iovec prefix)
 {
@@ -691,184 +664,6 @@ static bool add_prefix(struct trackings *all, struct tracking *t, struct iovec p
     return true;
 }
 
-static bool add_prefixes(struct call *call, struct tracking *t, const struct tracking_options *options)
-{
-    struct trackings *all = call->session->owner->trackings;
-    bool ok = true;
-
-    if (options->bcast && options->n_prefixes == 0 && !tracking_has_prefix(&t->scope, (struct iovec){"", 0})) {
-        ok = add_prefix(all, t, (struct iovec){"", 0});
-    }
-    for (unsigned i = 0; ok && i < options->n_prefixes; i++) {
-        ok = tracking_has_prefix(&t->scope, options->prefixes[i]) || add_prefix(all, t, options->prefixes[i]);
-    }
-    return ok;
-}
-
-static void continue_copies(struct call *call, struct tracking *t, const struct since_position *since)
-{
-    const struct iovec all = {.iov_base = "", .iov_len = 0};
-    struct trackings *trackings = call->session->owner->trackings;
-    const bool bcast = t->scope.mode == TRACKING_BCAST;
-
-    if (!bcast && !since->is_now && !t->hears_all) {
-        t->hears_all = true;
-        trackings->n_hear_all++;
-        list_push(&trackings->unread, &t->unread_link);
-    }
-    since_begin(call, since, bcast ? t->scope.prefixes : &all, bcast ? t->scope.n_prefixes : 1);
-}
-
-static void turn_on(struct call *call, const struct tracking_options *options)
-{
-    struct session *s = call->session;
-    const bool was_on = s->tracking != NULL;
-    struct tracking *t = was_on ? s->tracking : begin(s);
-    if (t == NULL || !add_prefixes(call, t, options) || !set_noloop(s->owner->trackings, t, options->noloop)) {
-        tracking_end(s);
-        forward_tracking_changed(s);
-        call_error(call, ERROR_NO_MEMORY);
-        return;
-    }
-    t->scope.mode = options->bcast    ? TRACKING_BCAST
-                    : options->optin  ? TRACKING_OPTIN
-                    : options->optout ? TRACKING_OPTOUT
-                                      : TRACKING_ALL;
-    list_remove(&t->unread_link);
-    if (options->bcast || t->hears_all) {
-        list_push(&s->owner->trackings->unread, &t->unread_link);
-    }
-    t->is_exception = false;
-    t->redirect = (uint64_t)options->redirect;
-    t->to = options->to;
-    list_remove(&t->to_link);
-    if (t->to != NULL) {
-        list_push(&t->to->redirected, &t->to_link);
-    }
-    forward_tracking_on(s, was_on);
-    if (options->has_since) {
-        continue_copies(call, t, &options->since);
-    } else if (options->bcast && session_forwards(s)) {
-        forward_block_for_tracking(call);
-    } else {
-        call_ok(call);
-    }
-}
-
-/* In a transaction, the reads are on their way when this would be done. */
-static bool refuse_in_exec(struct call *call)
-{
-    if (call->in_exec) {
-        call_error(call, "ERR %s can't be part of a transaction: send it before MULTI", call->command->name);
-    }
-    return call->in_exec;
-}
-
-void run_client_tracking(struct call *call)
-{
-    const struct tracking *t = call->session->tracking;
-    struct tracking_options options = {.redirect = 0};
-
-    if (refuse_in_exec(call) || !tracking_options_parse(call, &options)) {
-        return;
-    }
-    if (arg_is(call->argv[2], "off")) {
-        tracking_end(call->session);
-        forward_tracking_changed(call->session);
-        call_ok(call);
-    } else if (!arg_is(call->argv[2], "on")) {
-        call_syntax_error(call);
-    } else if (options.has_since && session_forwards(call->session)) {
-        call_error(call, ERROR_PER_SHARD);
-    } else if (tracking_options_check(call, &options, t != NULL ? &t->scope : NULL)) {
-        turn_on(call, &options);
-    }
-    session_update_slow(call->session);
-}
-
-void run_client_caching(struct call *call)
-{
-    struct tracking *t = call->session->tracking;
-    const bool yes = arg_is(call->argv[2], "yes");
-
-    if (refuse_in_exec(call)) {
-        return;
-    }
-    if (t == NULL) {
-        call_error(call, "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
-                         "OPTOUT mode enabled");
-    } else if (!yes && !arg_is(call->argv[2], "no")) {
-        call_syntax_error(call);
-    } else if (t->scope.mode != (yes ? TRACKING_OPTIN : TRACKING_OPTOUT)) {
-        call_error(call, "ERR CLIENT CACHING %s is only valid when tracking is enabled in %s mode.", yes ? "YES" : "NO",
-                   yes ? "OPTIN" : "OPTOUT");
-    } else {
-        t->is_exception = true;
-        call_ok(call);
-    }
-}
-
-void run_client_getredir(struct call *call)
-{
-    resp_write_integer(call->out, tracking_redirect(call->session));
-}
-
-void run_client_trackinginfo(struct call *call)
-{
-    static const char *const modes[] = {
-        [TRACKING_ALL] = NULL, [TRACKING_OPTIN] = "optin", [TRACKING_OPTOUT] = "optout", [TRACKING_BCAST] = "bcast"};
-    const struct tracking *t = call->session->tracking;
-    const char *flags[5];
-    unsigned n = 0;
-
-    flags[n++] = t != NULL ? "on" : "off";
-    if (t != NULL && modes[t->scope.mode] != NULL) {
-        flags[n++] = modes[t->scope.mode];
-    }
-    if (t != NULL && t->is_exception) {
-        flags[n++] = t->scope.mode == TRACKING_OPTIN ? "caching-yes" : "caching-no";
-    }
-    if (t != NULL && t->own != NULL) {
-        flags[n++] = "noloop";
-    }
-    if (t != NULL && t->redirect != 0 && t->to == NULL) {
-        flags[n++] = "broken_redirect";
-    }
-    resp_write_map(call->out, call->proto, 3);
-    resp_write_text(call->out, "flags");
-    resp_write_set(call->out, call->proto, n);
-    for (unsigned i = 0; i < n; i++) {
-        resp_write_text(call->out, flags[i]);
-    }
-    resp_write_text(call->out, "redirect");
-    resp_write_integer(call->out, tracking_redirect(call->session));
-    resp_write_text(call->out, "prefixes");
-    resp_write_array(call->out, t != NULL ? t->scope.n_prefixes : 0);
-    for (unsigned i = 0; t != NULL && i < t->scope.n_prefixes; i++) {
-        resp_write_bulk(call->out, t->scope.prefixes[i].iov_base, t->scope.prefixes[i].iov_len);
-    }
-}
-
-/* --- With shards -------------------------------------------------------------------------------------------------- */
-
-const struct tracking_scope *tracking_scope_of(const struct session *s)
-{
-    return &s->tracking->scope;
-}
-
-void tracking_pass_on(struct session *s, struct iovec keys)
-{
-    struct shared *body = NULL;
-
-    if (s->tracking != NULL && arg_begins_with(keys, arg_of("*"))) {
-        resp_buffer_append(push_body(&body), keys.iov_base, keys.iov_len);
-        tell(s->tracking, body);
-        shared_release(body);
-    } else if (s->tracking != NULL) {
-        tracking_tell_all(s);
-    }
-}
-
 bool tracking_begin(struct session *s, const struct tracking_scope *scope, bool noloop)
 {
     struct trackings *all = s->owner->trackings;
@@ -887,6 +682,85 @@ bool tracking_begin(struct session *s, const struct tracking_scope *scope, bool 
         list_move(&all->unread, &t->unread_link);
     }
     return true;
+}
+
+/* --- With shards -------------------------------------------------------------------------------------------------- */
+
+const struct tracking_scope *tracking_scope_of(const struct session *s)
+{
+    return &s->tracking->scope;
+}
+
+static void mirror_key(void *session, struct iovec name, unsigned use)
+{
+    const struct session *s = session;
+
+    (void)use;
+    (void)remember(s->owner->trackings, s->tracking, name, false); /* the remote session has it in any case */
+}
+
+static void forget_key(const struct session *s, struct iovec name)
+{
+    struct trackings *all = s->owner->trackings;
+    const struct reader *reader = s->tracking->reader;
+    struct interest *read = reader != NULL ? interest_find(&all->reads, &reader->reads, OWN_KEYS, name) : NULL;
+
+    if (read != NULL) {
+        read_forget(all, read);
+    }
+}
+
+static void forget_written_key(void *session, struct iovec name, unsigned use)
+{
+    if ((use & KEY_RO) == 0) {
+        forget_key(session, name);
+    }
+}
+
+void tracking_mirror(struct session *s, const struct store_request *in, bool is_tracked)
+{
+    for (unsigned i = 0; s->tracking != NULL && i < store_request_count(in); i++) {
+        const struct store_request one = store_request_at(in, i);
+        if (s->tracking->own != NULL) { /* with NOLOOP no invalidation will come */
+            (void)store_command_keys(one.command, one.argv, one.argc, forget_written_key, s);
+        }
+        if (is_tracked) {
+            (void)each_read_key(s, one, mirror_key);
+        }
+    }
+    settle_new_reads(s, true);
+}
+
+/* `keys` is an array of names, as RESP. */
+static void forget_keys(const struct session *s, struct iovec keys)
+{
+    struct reply_record record;
+    struct reply_element name;
+
+    reply_record_init(&record);
+    if (s->tracking->reader != NULL && render_read(&record, keys.iov_base, keys.iov_len) && !record.failed) {
+        for (struct reply_reader names = reply_view_of(&record).rest; names.left > 0;) {
+            reply_next(&names, &name);
+            if (name.kind == REPLY_BULK) {
+                forget_key(s, name.text);
+            }
+        }
+    }
+    reply_record_fini(&record);
+}
+
+void tracking_pass_on(struct session *s, struct iovec keys)
+{
+    struct shared *body = NULL;
+
+    if (s->tracking != NULL && arg_begins_with(keys, arg_of("*"))) {
+        resp_buffer_append(push_body(&body), keys.iov_base, keys.iov_len);
+        tell(s->tracking, body);
+        shared_release(body);
+        forget_keys(s, keys);
+    } else if (s->tracking != NULL) {
+        tracking_tell_all(s);
+    }
 }
 
 void tracking_set_next(struct session *s, bool is_tracked)

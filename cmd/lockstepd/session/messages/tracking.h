@@ -42,6 +42,8 @@ void trackings_trim(struct trackings *trackings);
 /* Tell all clients that any key may have changed. */
 void trackings_tell_all(struct trackings *trackings);
 
+/* Turn tracking on, or add prefixes. False: out of memory, and tracking is off. */
+bool tracking_begin(struct session *session, const struct tracking_scope *scope, bool noloop);
 /* The client is about to read the keys of this command. Nothing happens if it is not told of changes. */
 void tracking_read(struct session *session, const struct store_command *command, const struct iovec *argv,
                    unsigned argc);
@@ -79,9 +81,9 @@ const struct tracking_scope *tracking_scope_of(const struct session *session);
 bool tracking_takes_next(const struct session *session);
 /* Tell the client what a remote session was told: an array of names, or null, as RESP3. */
 void tracking_pass_on(struct session *session, struct iovec keys);
-/* For a remote session, with TRACKING_OPTIN or TRACKING_BCAST. False: out of memory. */
-bool tracking_begin(struct session *session, const struct tracking_scope *scope, bool noloop);
-/* The same: invalidate the keys that its latest request reads, after the reply. */
+/* A remote session of another node has answered the request. Its keys count for this node's limit and statistics. */
+void tracking_mirror(struct session *session, const struct store_request *request, bool is_tracked);
+/* For a remote session: invalidate the keys that its latest request reads, after the reply. */
 void tracking_tell_reads(struct session *session, const struct store_request *request);
 /* The same: whether the keys of its next request are tracked. */
 void tracking_set_next(struct session *session, bool is_tracked);

@@ -116,7 +116,9 @@ static void end_with(struct blocked *b, const char *error)
     const struct call call = wait_call(&b->wait);
     struct meter *meter = &call.session->owner->observer.meter;
 
-    meter_count(meter, meter_row_of(meter, b->command), b->n_tries > 0 ? 0 : 1, error != NULL);
+    if (!call.session->at->exec.reports) {
+        meter_count(meter, meter_row_of(meter, b->command), b->n_tries > 0 ? 0 : 1, error != NULL);
+    }
     if (error != NULL) {
         resp_write_error(call.out, error, strlen(error));
     } else if (b->waiter.kind == WAITS_FOR_LOCK) {

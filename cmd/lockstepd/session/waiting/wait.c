@@ -176,9 +176,17 @@ static void park_until(struct wait *wait, uint64_t at_ms, bool again)
     }
 }
 
+static void become_blocked(struct wait *wait)
+{
+    if (wait->looks && wait->session != NULL && wait->session->remote != NULL) {
+        remote_blocked(wait->session->remote);
+    }
+    wait->looks = false;
+}
+
 void wait_park(struct wait *wait, bool again)
 {
-    wait->looks = false;
+    become_blocked(wait);
     park_until(wait, wait->deadline_ms, again);
 }
 
@@ -191,7 +199,7 @@ static void park_for(struct wait *wait, uint64_t ms, bool again)
 
 void wait_park_for(struct wait *wait, uint64_t ms, bool again)
 {
-    wait->looks = false;
+    become_blocked(wait);
     park_for(wait, ms, again);
 }
 
@@ -316,6 +324,10 @@ static void read_reply(struct session *s, struct reply_view *reply, void *reques
         if (outcome == EXEC_OTHER_SHARD && (!s->is_routed || s->remote != NULL)) {
             s->wait->outcome = EXEC_SLOT_MOVES; /* this client takes no -MOVED */
         }
+        if (wait_refusal(s->wait->outcome) != NULL && s->wait->is_blocking &&
+            uv_now(s->owner->loop) >= s->wait->deadline_ms) {
+            s->wait->late = true; /* a last try could take as long again */
+        }
         s->wait->reader(s->wait, reply);
     }
 }
@@ -331,6 +343,7 @@ static void ask_shards(struct session *s, struct exec_request *request, const st
     input.head.read_mode = EXEC_LINEARIZABLE;
     input.head.flags &= (uint8_t)~FORWARD_TRACKS;
     input.head.flags |= FORWARD_MODE_CHOSEN | (tracks ? FORWARD_TRACKS : 0) | (request->is_look ? FORWARD_LOOK : 0);
+    input.head.options |= request->is_impatient ? FORWARD_IMPATIENT : 0;
     submit_routed(s, request, &input);
 }
 
@@ -356,6 +369,7 @@ void wait_ask(struct wait *wait, const struct wait_question *q)
     request->data = request;
     request->is_look = q->is_look;
     request->has_waited = q->has_waited;
+    request->is_impatient = wait->is_blocking;
     const struct store_request in = {
         .command = command, .argv = q->argv, .argc = q->argc, .database = wait->session->database};
     if (wait->spans_shards) {

@@ -71,7 +71,7 @@ static bool send_words(struct far_wait *w, const struct store_request *in)
     if (w->stage == FAR_SENT && w->is_tracked) {
         input.head.flags |= FORWARD_TRACKS;
     }
-    return router_operation_add(&w->operation, &input, true);
+    return router_operation_add(&w->operation, &input, w->stage == FAR_SENT);
 }
 
 /* Until the reply, the client does not count as blocked. */
@@ -109,7 +109,9 @@ static void try_cb(struct wait *wait)
         wait->deadline_ms = WAIT_NO_DEADLINE;
         wait_park_for(wait, UNBLOCK_AGAIN_MS, false);
     } else {
+        const bool looks = wait->looks; /* until the remote session has blocked */
         wait_park(wait, false);
+        wait->looks = looks;
     }
 }
 
@@ -157,6 +159,7 @@ void forward_block_start(struct session *s, const struct store_request *in, stru
     w->wait.run = try_cb;
     w->operation.take = take_cb;
     session_wait(s, &w->wait);
+    wait_go_now(&w->wait);
 }
 
 /* --- BCAST -------------------------------------------------------------------------------------------------------- */

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/shards/forward/block.h"
+#include "cmd/lockstepd/session/shards/forward/strays.h"
 #include "cmd/lockstepd/session/waiting/follow.h"
 #include "cmd/lockstepd/session/waiting/spend.h"
 
@@ -238,6 +239,7 @@ static void tick_cb(void *ctx)
     if (all->sessions->is_sharded) {
         renew_leases(all);
     }
+    strays_reroute(all->sessions);
     remotes_tick(&all->remotes);
     for (struct list *l = all->clients.next, *next; l != &all->clients; l = next) {
         next = l->next;

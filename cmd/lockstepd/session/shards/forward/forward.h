@@ -5,6 +5,7 @@
  *   forward    which requests are forwarded; how the sessions follow the shards
  *   block      commands that may wait for keys, or for remote sessions
  *   positions  the ids of a blocking XREAD
+ *   strays     requests from before the node knew of other shards
  *   remote     the sessions that serve tunnels */
 #ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_FORWARD_H
 #define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_FORWARD_H
@@ -21,6 +22,7 @@ struct forwarding {
     struct router *router;
     struct remotes remotes;
     struct list clients; /* session_routing */
+    bool has_strays;     /* strays.c */
     /* private */
     struct sessions *sessions;
     struct shards_module modules[CONFIG_GROUPS_MAX];

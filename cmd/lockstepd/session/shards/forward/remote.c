@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/outcome.h"
+#include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/executor/remote/settlement.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/router/legacy.h"
@@ -21,6 +22,7 @@
 
 #define REMOTES_MAX ((size_t)256 * 1024)
 #define MESSAGES_AT_ONCE 128u
+#define REPORTS_PART 16u /* of the client's output limit */
 #define FEW_WORDS 16u
 
 struct remote {
@@ -148,6 +150,20 @@ void remote_invalidate(struct remote *r, struct iovec keys)
     send_in_order(r, FORWARD_INVALIDATION, keys);
 }
 
+void remote_report(struct remote *r, struct iovec report)
+{
+    if (tunnel_unsent(r->tunnel) + report.iov_len <= r->all->sessions->config->client_output_bytes / REPORTS_PART) {
+        send_reply(r, (struct forward_reply){FORWARD_CALL, EXEC_UNDECIDED, report});
+    }
+}
+
+void remote_blocked(struct remote *r)
+{
+    if (r->protocol != 0) {
+        send_reply(r, (struct forward_reply){FORWARD_BLOCKED, EXEC_UNDECIDED, arg_of("_")});
+    }
+}
+
 struct resp_buffer *remote_place(struct remote *r)
 {
     return &r->own;
@@ -256,6 +272,9 @@ static bool take_settings(struct session *s, const struct forward_head *head)
     s->stale_max_us = head->stale_max_us;
     s->read_mode_is_chosen = (head->flags & FORWARD_MODE_CHOSEN) != 0;
     parts_update(s);
+    if (s->remote->protocol != 0 && (head->options & FORWARD_REPORTS) != 0) {
+        calls_relay(&s->at->exec, head->options & FORWARD_WANTS);
+    }
     tracking_set_next(s, (head->flags & FORWARD_TRACKS) != 0 && s->remote->reach != EXEC_REACH_CLUSTER);
     return true;
 }
@@ -335,6 +354,7 @@ static void serve_record(struct remote *r, const struct forward_head *head, stru
     request->is_look =
         in->command != NULL ? (in->command->flags & COMMAND_INTERNAL) != 0 : settlement_is_fence(request);
     request->is_look = request->is_look || is_look;
+    request->is_impatient = head->protocol != 0 && (head->options & FORWARD_IMPATIENT) != 0;
     executor_submit_as(&s->at->exec, request, s->at->exec.user, s->at->exec.mode, in);
     disown_reads(r, head, in);
     dispatch_check_load(s);

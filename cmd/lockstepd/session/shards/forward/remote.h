@@ -42,6 +42,10 @@ const struct store_tag *remote_tag(const struct remote *remote);
 uint8_t remote_reach(const struct remote *remote);
 /* True if it holds the position of a blocked client (waiting/shards/stand_in.h). */
 bool remote_has_stand_in(const struct remote *remote);
+/* For exec_owner.report. Reports are dropped while the tunnel is congested. */
+void remote_report(struct remote *remote, struct iovec report);
+/* For wait.c: the client counts as blocked from now on. */
+void remote_blocked(struct remote *remote);
 /* For push.c: tracked keys have changed. */
 void remote_invalidate(struct remote *remote, struct iovec keys);
 

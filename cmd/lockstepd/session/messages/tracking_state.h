@@ -1,0 +1,43 @@
+/* The state of client-side caching, which tracking.c keeps and tracking_commands.c configures. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_TRACKING_STATE_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_MESSAGES_TRACKING_STATE_H
+
+#include "cmd/lockstepd/session/messages/listen.h"
+#include "cmd/lockstepd/session/messages/tracking.h"
+#include "cmd/lockstepd/session/messages/tracking_options.h"
+#include "cmd/lockstepd/util/interests.h"
+
+struct tracking {
+    struct list link;        /* in trackings->all */
+    struct list unread_link; /* in trackings->unread: it is told of keys that it has not read */
+    struct session *session;
+    struct reader *reader;      /* NULL: it has read nothing since all keys were forgotten */
+    size_t bytes, prefix_bytes; /* all, and those of prefixes */
+    struct own_changes *own;    /* NOLOOP; NULL: the client is told of its own changes, too */
+    bool is_exception;          /* CLIENT CACHING was given for the next command */
+    bool hears_all;             /* it may have copies from an earlier connection (SINCE), and is told of all changes */
+    uint64_t redirect;          /* the connection that gets the messages; 0: this one */
+    struct session *to;         /* the same; NULL: it has gone */
+    struct list to_link;        /* in to->redirected */
+    struct tracking_scope scope;
+    unsigned prefixes_capacity;
+};
+
+struct trackings {
+    struct sessions *sessions;
+    struct listening listening;
+    struct list all;
+    struct list unread;       /* clients who are told of keys that they have not read */
+    struct list left;         /* readers */
+    struct interests reads;   /* of readers; the key that was read longest ago comes first */
+    struct step step;         /* forgets more */
+    struct resp_buffer names; /* for BCAST: of the keys that the running command or transaction has changed ... */
+    uint64_t n_names;         /* ... and their number */
+    uint64_t n_hear_all;      /* clients with `hears_all` */
+    uint64_t n_noloop;        /* ... and with NOLOOP */
+    struct list open;         /* see own_changes_add */
+    uint64_t n_prefixes;
+    uint64_t n_served; /* reads of SERVED_KEYS */
+};
+
+#endif
