@@ -104,7 +104,7 @@ static const char *apply_step(struct merge *merge, struct iovec step)
     if (vector_covers(&merge->vector, &header.after)) {
         return NULL;
     }
-    if (!vector_covers(&merge->vector, &header.needs) && !STORE_PLANT(STORE_PLANT_MERGE_GAP_IGNORED)) {
+    if (!step_is_mergeable(&header, r, &merge->vector, &merge->contexts)) {
         return GAP;
     }
     census_init(&census, merge);

@@ -114,6 +114,28 @@ void step_header_skip(struct reader *r)
     }
 }
 
+/* The contexts of a move last as long as some region is cut off. The others share them, and so can go on with steps. */
+bool step_is_mergeable(const struct step_header *header, struct reader records, const struct vector *vector,
+                       const struct contexts *contexts)
+{
+    struct record record;
+    struct vector seen;
+    if (vector_covers(vector, &header->needs) || STORE_PLANT(STORE_PLANT_MERGE_GAP_IGNORED)) {
+        return true;
+    }
+    bool is_mergeable = contexts_have_slots(contexts) && vector_covers(vector, &header->before);
+    while (is_mergeable && reader_has_more(&records)) {
+        record_read(&records, &record);
+        if (!records.ok) {
+            return false;
+        }
+        vector_copy(&seen, vector);
+        contexts_apply(contexts, TABLE_CURSOR_END - 1, record.name, &seen);
+        is_mergeable = vector_covers(&seen, &record.context);
+    }
+    return is_mergeable;
+}
+
 /* Raises `needs` by the contexts of the touched keys. */
 static void add_contexts(struct merge *merge, struct vector *needs)
 {

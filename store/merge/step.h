@@ -43,5 +43,8 @@ struct step_header {
 };
 void step_header_read(struct reader *r, struct step_header *header);
 void step_header_skip(struct reader *r);
+/* Has a group with this vector and these contexts seen all that the step builds on? `records` follow the header. */
+bool step_is_mergeable(const struct step_header *header, struct reader records, const struct vector *vector,
+                       const struct contexts *contexts);
 
 #endif

@@ -63,10 +63,7 @@ class Group:
         return Step(frozenset(self.cells), NOTHING, self.vector, dict(self.cells))
 
     def end_step(self, after: Vector, touched: list[int]) -> None:
-        needs = self.vector
-        for slot in touched:
-            needs = join(needs, self.cells[slot].context)
-        self.vector = join(self.vector, after)
+        needs, self.vector = self.vector, join(self.vector, after)
         self.steps.append(Step(frozenset(self.cells), needs, self.vector, {slot: self.cells[slot] for slot in touched}))
 
     def join_cell(self, slot: int, step: Step, inherits: bool) -> None:
@@ -118,6 +115,8 @@ class Run:
         for step in peer.steps[:self.random.randint(0, 2 * len(peer.steps))]:
             if not covers(group.vector, step.after) and covers(group.vector, step.needs) and self.may_merge(group, step):
                 touched = [slot for slot in step.cells if slot in group.cells]
+                if not all(covers(group.seen(slot), step.cells[slot].context) for slot in touched):
+                    continue
                 self.trail.append(f"region {group.origin} merges {step.after} into slots {touched}")
                 for slot in touched:
                     group.join_cell(slot, step, inherits=False)

@@ -1,15 +1,16 @@
 /* The steps of the copies: queued, judged against the vector that the group is going to have, and proposed. */
 #include "store/merge/merger/state.h"
-#include "store/plant.h"
 
 /* A leader holds a copy back when its queue is full, but only from the next entry on. That entry may add as
  * much again, and two steps of any size. */
 #define LEADER_QUEUE_TIMES 2u
 
-static void header_of(struct iovec step, struct step_header *header)
+/* Returns the records. */
+static struct reader header_of(struct iovec step, struct step_header *header)
 {
     struct reader r = reader_of(step);
     step_header_read(&r, header);
+    return r;
 }
 
 /* --- Queueing ----------------------------------------------------------------------------------------------------- */
@@ -72,7 +73,7 @@ bool steps_trim(struct merger_copy *copy)
         step_queue_fini(&copy->queue);
     }
     for (unsigned n = 0; own != NULL && step_queue_first(&copy->queue, &step); n++) {
-        header_of(step, &header);
+        (void)header_of(step, &header);
         if (!vector_covers(&own->vector, &header.after)) {
             break;
         }
@@ -87,9 +88,9 @@ bool steps_trim(struct merger_copy *copy)
 
 /* --- Gaps --------------------------------------------------------------------------------------------------------- */
 
-static bool may_merge(const struct vector *planned, const struct step_header *header)
+static bool may_merge(const struct store_merger *merger, const struct step_header *header, struct reader records)
 {
-    return vector_covers(planned, &header->needs) || STORE_PLANT(STORE_PLANT_MERGE_GAP_IGNORED);
+    return step_is_mergeable(header, records, &merger->planned, &merger_own(merger)->contexts);
 }
 
 bool steps_are_connected(const struct merger_copy *copy)
@@ -103,8 +104,8 @@ bool steps_are_connected(const struct merger_copy *copy)
     if (!step_queue_first(&copy->queue, &step)) {
         return vector_covers(&own->vector, &theirs->vector);
     }
-    header_of(step, &header);
-    return vector_covers(&own->vector, &header.needs);
+    const struct reader records = header_of(step, &header);
+    return step_is_mergeable(&header, records, &own->vector, &own->contexts);
 }
 
 /* What the group must have seen before steps of the copy are of use. NULL: it has. A step that does not fit into memory
@@ -114,11 +115,13 @@ static const struct vector *wanted_by(const struct merger_copy *copy, struct ste
     const struct vector *planned = &copy->merger->planned;
     struct iovec step;
     if (step_queue_next(&copy->queue, &step)) {
-        header_of(step, header);
+        const struct reader records = header_of(step, header);
         if (vector_covers(planned, &header->after)) {
             return NULL;
         }
-        return !may_merge(planned, header) ? &header->needs : copy->shortage.step_bytes != 0 ? &header->after : NULL;
+        return !may_merge(copy->merger, header, records) ? &header->needs
+               : copy->shortage.step_bytes != 0          ? &header->after
+                                                         : NULL;
     }
     if (copy->state == STORE_COPY_BUSY && !copy->gap.is_open) {
         return NULL; /* the step that has raised its vector may not be written down yet */
@@ -174,9 +177,9 @@ static enum store_merger_next plan_steps(struct merger_copy *copy)
     struct iovec step;
     unsigned n = 0;
     for (; n < MERGER_WORK_MAX && step_queue_next(&copy->queue, &step); n++) {
-        header_of(step, &header);
+        const struct reader records = header_of(step, &header);
         if (!vector_covers(&merger->planned, &header.after)) {
-            if (!may_merge(&merger->planned, &header) ||
+            if (!may_merge(merger, &header, records) ||
                 (payload != NULL &&
                  payload->len + PACKED_LENGTH_BYTES_MAX + step.iov_len > merger_payload_max(merger)) ||
                 !room_admit_step(copy, step)) {

@@ -96,6 +96,25 @@ static void all_state(struct moves *m)
     sites_expect(&m->shards[TARGET], "*2 :1 :3", "EXISTS u:{m}brief; INCRBY b:{m}stock 0");
 }
 
+static void cut_after(struct moves *m)
+{
+    struct sites *target = &m->shards[TARGET];
+
+    site_isolate(&target->at[C]);
+    moves_move(m, A, 'm');
+    moves_move(m, B, 'm');
+    sites_run(target, 1000);
+    const uint64_t before = sites_comparisons(target);
+    increment(m, A);
+    increment(m, B);
+    sites_run(target, 1000);
+    site_expect(&target->at[B], ":2", "INCRBY u:{m}n 0");
+    if (site_info(&target->at[A])->n_contexts == 0 || sites_comparisons(target) != before) {
+        sim_world_violation(m->world, "moves", "expected: linked regions merge steps, though they keep contexts");
+    }
+    expect_count(m, ":2");
+}
+
 static void renew(struct site *site)
 {
     site_recover(site, site->dataset.n_entries);
@@ -266,6 +285,8 @@ static const struct moves_scenario rows[] = {
     {{"merge-move-undecided", "another region writes while the target is ready", 3, 3, NULL}, undecided},
     {{"merge-move-stamps-repeat", "source and target write in the same millisecond", 3, 3, NULL}, stamps_repeat},
     {{"merge-move-state", "shares, hidden keys, markers and idempotency records move in a cut", 3, 3, NULL}, all_state},
+    {{"merge-move-cut-after", "two regions go on with steps while the third keeps their contexts alive", 3, 3, NULL},
+     cut_after},
     {{"merge-move-origins", "a region gets a new origin in one shard after the other", 3, 3, NULL}, origins},
 };
 
