@@ -148,8 +148,15 @@ static bool is_without_effect(const struct store_scripts *s)
     return !s->effects_lost && n_others <= s->n_demands;
 }
 
+/* The same, in all shards. */
+static bool is_without_effect_anywhere(struct store_scripts *s)
+{
+    return is_without_effect(s) &&
+           (s->reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
+}
+
 /* A script that ends with the error of a short decrement must not invite a retry, unless that would repeat nothing. */
-static void forbid_retry(const struct store_scripts *s, struct reply_record *reply, size_t begin)
+static void forbid_retry(struct store_scripts *s, struct reply_record *reply, size_t begin)
 {
     struct reply_reader reader;
     struct reply_element error;
@@ -158,7 +165,7 @@ static void forbid_retry(const struct store_scripts *s, struct reply_record *rep
     }
     reply_reader_init(&reader, reply->data + begin, reply->len - begin);
     reply_next(&reader, &error);
-    if (arg_begins_with(error.text, arg_of(STORE_SHARE_SHORT)) && !is_without_effect(s)) {
+    if (arg_begins_with(error.text, arg_of(STORE_SHARE_SHORT)) && !is_without_effect_anywhere(s)) {
         reply->len = begin;
         eval_reply_error(reply, "ERR other regions hold the rest of the bounded counter, and the writes before the "
                                 "decrement stay: decrement first, or catch the error with redis.pcall and undo them");
@@ -209,8 +216,7 @@ static bool is_forgotten(struct store_scripts *s, const struct reply_record *rep
     if (!store_request_has_script(s->caller.request)) {
         return arg_begins_with(first.text, arg_of("NOLEDGER "));
     }
-    return is_without_effect(s) &&
-           (s->reach != STORE_REACH_CLUSTER || (exchange_flush(s, false) && !s->cross.exchange.has_effects));
+    return is_without_effect_anywhere(s);
 }
 
 /* The request has been executed, and its reply begins at `begin`. Its effects include the receipt. */

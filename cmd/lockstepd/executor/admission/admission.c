@@ -74,6 +74,11 @@ bool admission_lags(const struct executor *ex)
 }
 
 /* Beyond the headroom the limit was lowered, and the wait could be long. Without disk space evictions may fail. */
+bool admission_is_paused(const struct executor *ex)
+{
+    return ex->writes.admission.pause_bytes != 0 && expected(ex) > ex->writes.admission.pause_bytes;
+}
+
 bool admission_is_congested(const struct executor *ex)
 {
     return eviction_finds_keys(ex) && admission_lags(ex) && admission_excess(ex, 0) <= headroom(ex) &&
@@ -295,7 +300,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     if (needs && receipts_are_full(ex) && leaves_receipt(in)) {
         return in->command == NULL ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
-    if (a->pause_bytes != 0 && expected(ex) > a->pause_bytes && (needs || store_request_has_script(in))) {
+    if (admission_is_paused(ex) && (needs || store_request_has_script(in))) {
         return ERROR_TRYAGAIN;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {

@@ -68,6 +68,8 @@ void admission_effect(struct executor *ex, const struct exec_batch *batch, const
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes);
 /* Is the data more than the grace above the limit? */
 bool admission_lags(const struct executor *ex);
+/* Is the group above executor_pause_above? */
+bool admission_is_paused(const struct executor *ex);
 /* Should clients send no more writes for now, because eviction will soon have made room for the largest one? */
 bool admission_is_congested(const struct executor *ex);
 /* The batch has the removal of a key of this size (eviction.h). */

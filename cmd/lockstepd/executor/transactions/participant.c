@@ -162,7 +162,7 @@ static void begin_if_free(struct executor *ex)
     struct participant *p = &ex->transactions->participant;
 
     if (p->batch != NULL || store_prepared(ex->config.store) != NULL || ex->work.kind == WORK_ENTRY ||
-        (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
+        admission_is_paused(ex) || (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
         return;
     }
     if (p->holds_merges) { /* they go first, or a stream of batches would starve them */

@@ -99,7 +99,9 @@ static const char *admit(struct executor *ex, const struct store_request **in, s
 /* Memory is judged in the trial, at the shard of each key. */
 static const char *admit_across(const struct executor *ex)
 {
-    return ex->writes.queue_bytes > ex->config.queue_bytes_max || admission_is_congested(ex) ? ERROR_TRYAGAIN : NULL;
+    return ex->writes.queue_bytes > ex->config.queue_bytes_max || admission_is_congested(ex) || admission_is_paused(ex)
+               ? ERROR_TRYAGAIN
+               : NULL;
 }
 
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
