@@ -36,7 +36,7 @@ bool connection_send(struct connection *c, int argc, const char *const *argv, co
         c->is_held = strcmp(argv[3], "0") != 0 && !c->resumes_early;
         c->holds += c->is_held;
     }
-    (void)snprintf(c->reply, sizeof c->reply, "*3\r\n:%u\r\n:1\r\n:3\r\n", c->last);
+    (void)snprintf(c->reply, sizeof c->reply, "*3\r\n:%u\r\n:1\r\n:%u\r\n", c->last, survey.shards != 0 ? 3u : 0u);
     return true;
 }
 
@@ -133,9 +133,18 @@ END_TEST
 
 START_TEST(one_group_beside_merge_groups_is_not_held)
 {
+    survey.shards = 0;
     survey.logs[1].name.group[0] = '+';
     ck_assert(instant_take(&instant, &survey));
     ck_assert_uint_eq(leaders[0].holds + leaders[1].holds, 0);
+}
+END_TEST
+
+START_TEST(merge_groups_of_shards_are_held)
+{
+    survey.logs[0].name.group[0] = survey.logs[1].name.group[0] = '+';
+    ck_assert(instant_take(&instant, &survey));
+    ck_assert(leaders[0].holds > 0 && leaders[1].holds > 0);
 }
 END_TEST
 
@@ -150,6 +159,7 @@ int main(void)
     tcase_add_test(tc, a_new_shard_gives_no_point);
     tcase_add_test(tc, idle_leaders_are_not_held_but_must_commit);
     tcase_add_test(tc, one_group_beside_merge_groups_is_not_held);
+    tcase_add_test(tc, merge_groups_of_shards_are_held);
     suite_add_tcase(suite, tc);
     return suite_run(suite);
 }

@@ -362,6 +362,11 @@ static int check_run(struct check *c, json_t **json)
     return !equal ? EXIT_FAILED : complete ? EXIT_OK : EXIT_PARTLY;
 }
 
+static int worse(int code, int other)
+{
+    return other == EXIT_FAILED || code == EXIT_OK ? other : code;
+}
+
 /* Each group has keys of its own. Adds to `results`. The exit code is that of the worst result. */
 static int each_group_run(struct check *c, json_t *results)
 {
@@ -370,7 +375,7 @@ static int each_group_run(struct check *c, json_t *results)
         json_t *result = NULL;
         c->group = c->groups[i];
         const int code = check_run(c, &result);
-        worst = code == EXIT_FAILED || worst == EXIT_OK ? code : worst;
+        worst = worse(worst, code);
         if (result != NULL) {
             json_object_update_new(
                 result, json_pack("{s:s*, s:s*}", "shard", c->shard, "group", c->group[0] != '\0' ? c->group : NULL));
@@ -388,7 +393,7 @@ static int groups_run(struct check *c, const struct cluster_view *view)
     /* First, since a node that resyncs holds its copy of another region back. */
     merge_check_run(&merged, view, c->timeout_ms, 1000 * (uint64_t)c->wait_s);
     const int nodes = each_group_run(c, results), regions = merge_check_code(&merged);
-    const int worst = regions == EXIT_FAILED || nodes == EXIT_OK ? regions : nodes;
+    const int worst = worse(nodes, regions);
     if (c->json) {
         json_print(json_pack("{s:b, s:b, s:O, s:o*}", "equal", worst != EXIT_FAILED, "complete", worst == EXIT_OK,
                              "groups", results, "regions", merged.n > 0 ? merge_check_json(&merged) : NULL));
@@ -448,6 +453,48 @@ static int owners_run(const struct check *c, const json_t *status)
     return code;
 }
 
+/* Had all merge groups of the shard the same slots, in both lists? Regions move slots one by one. */
+static bool had_same_slots(const struct merge_check *merged, const char *shard, const json_t *before,
+                           const json_t *after)
+{
+    json_t *model = shard_list_narrow(before, merged->groups[0].name);
+    const char *ranges = shard_text(shard_find(model, shard), "ranges");
+    bool same = after != NULL;
+
+    for (unsigned i = 0; i < 2 * merged->n && same; i++) {
+        json_t *own = shard_list_narrow(i % 2 == 0 ? before : after, merged->groups[i / 2].name);
+        same = shard_is(shard_find(own, shard), "ranges", ranges);
+        json_decref(own);
+    }
+    json_decref(model);
+    return same;
+}
+
+/* Compares the regions of one shard, and adds to `results`. */
+static int regions_run(const struct check *c, const struct cluster_view *view, const json_t *list, json_t *results)
+{
+    static struct merge_check merged; /* too large for the stack */
+    char error[CONNECTION_ERROR_MAX];
+
+    merge_check_run(&merged, view, c->timeout_ms, 1000 * (uint64_t)c->wait_s);
+    if (merged.n == 0) {
+        return EXIT_OK;
+    }
+    json_t *after = shard_list_get(view, c->timeout_ms, error);
+    if (merged.why[0] == '\0' && !had_same_slots(&merged, c->shard, list, after)) {
+        (void)snprintf(merged.why, sizeof merged.why, "slots are being moved");
+    }
+    json_decref(after);
+    json_t *result = merge_check_json(&merged);
+    json_object_set_new(result, "shard", json_string(c->shard));
+    json_array_append_new(results, result);
+    if (!c->json) {
+        printf("shard %s:\n", c->shard);
+        merge_check_print(&merged);
+    }
+    return merge_check_code(&merged);
+}
+
 static int shards_run(struct check *c, struct census *census)
 {
     census_settle(c, census);
@@ -456,21 +503,22 @@ static int shards_run(struct check *c, struct census *census)
                 census->is_complete ? "the shards are changing: check again" : census->error);
         return EXIT_FAILED;
     }
-    json_t *results = json_array();
+    json_t *results = json_array(), *regions = json_array();
     int worst = EXIT_OK;
     for (unsigned i = 0; i < census->n; i++) {
         c->shard = census->shards[i].view.shard;
         c->seeds = census->shards[i].seeds;
-        const int code = each_group_run(c, results);
-        worst = code == EXIT_FAILED || worst == EXIT_OK ? code : worst;
+        worst = worse(worst, regions_run(c, &census->shards[i].view, census->list, regions));
+        worst = worse(worst, each_group_run(c, results));
     }
     const int owners = owners_run(c, census->list);
-    worst = owners == EXIT_FAILED || worst == EXIT_OK ? owners : worst;
+    worst = worse(worst, owners);
     if (c->json) {
-        json_print(json_pack("{s:b, s:b, s:o, s:O}", "equal", worst != EXIT_FAILED, "complete", worst == EXIT_OK,
+        json_print(json_pack("{s:b, s:b, s:o, s:O, s:O*}", "equal", worst != EXIT_FAILED, "complete", worst == EXIT_OK,
                              "slots_owned_once", owners == EXIT_PARTLY ? json_null() : json_boolean(owners == EXIT_OK),
-                             "shards", results));
+                             "shards", results, "shard_regions", json_array_size(regions) > 0 ? regions : NULL));
     }
+    json_decref(regions);
     json_decref(results);
     return worst;
 }

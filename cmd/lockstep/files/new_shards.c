@@ -190,7 +190,7 @@ bool new_shards_take(struct new_shards *shards, struct content *content, struct 
         shards->has_source = true;
         shards->together = *store_together(source->store);
     }
-    store_division_take(store, source->store, &wanted, is_first);
+    const bool fits = store_division_take(store, source->store, &wanted, is_first);
     if (is_first) {
         store_free(source->store);
         *content = *source;
@@ -198,7 +198,11 @@ bool new_shards_take(struct new_shards *shards, struct content *content, struct 
         *source = (struct content){0};
     }
     content_fini(source);
-    return true;
+    if (!fits) {
+        (void)snprintf(error, POINT_ERROR_MAX,
+                       "one shard can't take the merged keys of so many: restore into more shards");
+    }
+    return fits;
 }
 
 /* The uuids of the groups in the first shard begin alike, so the place of a group goes into the rest. */

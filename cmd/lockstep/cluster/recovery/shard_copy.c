@@ -173,8 +173,11 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
     if (!store_is_sharded(donor) && lost->together.n > 0) {
         store_division_own(donor, 0, 1, &lost->together); /* so that its keys have today's slots */
     }
-    store_division_take(store, own->store, &held, true);
-    store_division_take(store, donor, slots, false);
+    if (!store_division_take(store, own->store, &held, true) || !store_division_take(store, donor, slots, false)) {
+        store_free(store);
+        return lost_shard_fail(lost, "the shard's merged keys are in too many files of %s: give a newer backup",
+                               copy->from);
+    }
     store_recovery_widen(store, own->store, slots);
     store_free(own->store);
     own->store = store;

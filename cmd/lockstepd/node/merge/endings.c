@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/node/merge/heirs.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "store/arg.h"
+#include "store/merge_slots.h"
 
 static struct store_merge_origin entry_of(const struct store_merge_info *info, uint32_t origin)
 {
@@ -175,6 +176,10 @@ bool ending_is_merged(struct group *from, struct group *into)
     struct store_merge_info source, target;
     struct replica_info info;
 
+    /* The balancer aligns a group that runs, whose voter is asked. That of a lost region can never be merged. */
+    if (!store_merge_same_slots(group_store(from), group_store(into))) {
+        return !replica_is_voter(group_replica(from)) && !replica_is_loading(group_replica(from));
+    }
     replica_info(group_replica(from), &info);
     bool covers =
         !replica_is_loading(group_replica(from)) && (info.role != REPLICA_LEADER || info.applied == info.last);

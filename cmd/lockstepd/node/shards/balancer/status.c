@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/json.h"
 
 #define UNKNOWN UINT64_MAX /* is written as null */
@@ -194,8 +195,12 @@ static void write_shard(const struct status_source *source, const struct shard *
         summarize(at, job, shard->number, &groups[n++]);
     }
     sum = groups[0];
-    for (unsigned i = 1; i < n; i++) {
-        add_summary(&sum, &groups[i]);
+    for (unsigned i = 1, n_merging = 0; i < n; i++) {
+        struct summary part = groups[i];
+        if (group_merges(node_group(source->node, i)) && n_merging++ > 0) {
+            part.figures[FIGURE_KEYS] = 0; /* all regions have the same merged keys */
+        }
+        add_summary(&sum, &part);
     }
     open_object(out);
     put_text(out, "name", shard->name);
