@@ -327,9 +327,10 @@ static void warn_no_leader(const struct regions *regions, const struct region_gr
             len += (size_t)snprintf(down + len, sizeof down - len, " %s", regions->list[r].name);
         }
     }
-    (void)snprintf(text, REGION_WARNING_MAX,
-                   "%s has no leader: its keys can't be written, and only be read in the modes session and stale. %s%s",
-                   group->state->name,
+    (void)snprintf(text, REGION_WARNING_MAX, "%s has no leader: %s. %s%s", group->state->name,
+                   store_is_merge_group(group->state->name)
+                       ? "its region is cut off from here, or can't write merge prefixes. Other regions don't need it"
+                       : "its keys can't be written, and only be read in the modes session and stale",
                    len > 0 ? "Start the nodes with its voters again:"
                    : group->is_served || group->n_voters == 0
                        ? "Its nodes are up, and elect a leader as soon as most of its voters reach each "

@@ -10,6 +10,7 @@
 #include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/table.h"
+#include "store/merge.h"
 
 #define DAY_MS 86400000u
 
@@ -117,6 +118,18 @@ static void spares_print(const struct node_spares *spares, const char *shard)
     }
 }
 
+/* The table makes a region that is cut off from the first group look useless. */
+static void serving_print(const struct cluster_view *view, const struct cluster_node *node)
+{
+    for (unsigned i = 0; view->leader == NULL && node->up && i < node->status.n_groups; i++) {
+        const struct node_group *group = &node->status.groups[i];
+        if (store_is_merge_group(group->name) && strcmp(group->role, "leader") == 0) {
+            printf("%s still serves merge prefixes: node %s leads %s\n", cluster_view_region(view, node->member.id),
+                   NODE_NAME(node->member.id, view->shard), group->name);
+        }
+    }
+}
+
 static void notes_print(const struct cluster_view *view, bool is_own)
 {
     const struct cluster_node *speaker = cluster_view_speaker(view);
@@ -132,6 +145,7 @@ static void notes_print(const struct cluster_view *view, bool is_own)
                options_tls_given(), seed);
     }
     for (unsigned i = 0; i < view->n; i++) {
+        serving_print(view, &view->nodes[i]);
         moved_print(&view->nodes[i], view->shard, seed);
         handover_print(&view->nodes[i], view->shard);
     }
