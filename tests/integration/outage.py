@@ -2,9 +2,11 @@
 health port."""
 
 import functools
+import itertools
+import os
 
 from cluster import HOST, free_ports, release_ports, wait_for
-from shards import ShardedCluster
+from shards import Shard, ShardedCluster
 from test_backup import run
 
 
@@ -16,7 +18,7 @@ class Outage(ShardedCluster):
     """`regions` has one item for each node of a shard."""
 
     def __init__(self, regions, shards=1, **options):
-        super().__init__([len(regions)] * shards, regions=regions, divide=False, **options)
+        super().__init__([len(regions)] * shards, regions=regions, **options)
         self.extra_ports = []
 
     def merge(self, *prefixes):
@@ -27,14 +29,20 @@ class Outage(ShardedCluster):
             self.run("shard", "rebalance")
 
     def start(self):
-        super().start()
-        for node in self.nodes:
+        self._start_shard(self.first)
+        for number, size in enumerate(self.sizes[1:], 1):
+            name = "s%d" % number
+            self.started.append(Shard(name, size, seed=self.first.leader(), flags=self.flags, regions=self.first.regions,
+                                      directory=os.path.join(self.dir, name)))
+            self._start_shard(self.started[-1])
+            self.admit(self.started[-1])
+
+    def _start_shard(self, shard):
+        for node in shard.nodes:
             node.sentinel_port, node.health_port = ports = free_ports(2)
             self.extra_ports += ports
             node.argv = functools.partial(with_ports, node)
-            node.kill()
-        self.revive(self.nodes)
-        self.wait_whole()
+        shard.start()
 
     def close(self, remove=True):
         super().close(remove)
@@ -58,3 +66,13 @@ class Outage(ShardedCluster):
         for node in self.nodes:
             wait_for(lambda node=node: node.once("DBSIZE") >= 0 and all(group["leader"] for group in node.status()["groups"]),
                      what="%r to reach all groups" % node, check=self.check_alive)
+
+    def wait_replicated(self):
+        """Until each node has applied all that any has applied now."""
+        def applied(node):
+            return {group["name"]: group["applied"] for group in node.status()["groups"]}
+
+        for shard in self.shards:
+            for goal, node in itertools.product(map(applied, shard.nodes), shard.nodes):
+                wait_for(lambda goal=goal, node=node: all(index >= goal[name] for name, index in applied(node).items()),
+                         what="%r to catch up" % node, check=self.check_alive)

@@ -30,6 +30,7 @@ def scan(client, pattern):
 
 def check_messages(node, other):
     channel = b"news:%d" % next(numbers)
+    other.call("CONFIG", "SET", "notify-keyspace-events", "K$")
     with connect(other) as subscriber:
         subscriber.call("SUBSCRIBE", channel)
         for commands in ([("PUBLISH", channel, "hi")], [("MULTI",), ("PUBLISH", channel, "hi"), ("EXEC",)],
@@ -87,8 +88,9 @@ def check_tracking(node):
 
 def check_refusals(node):
     """A partial answer would be wrong, and a retry with IDMP would run twice."""
-    with connect(node) as client:
+    with node.client() as client:
         for command in (["KEYS", "m:*"], ["SCAN", 0, "MATCH", "m:1*", "MATCH", "m?1*"], ["DBSIZE"],
+                        ["CONFIG", "SET", "notify-keyspace-events", "KA"],
                         ["IDMP", "site", 1, "PUBLISH", "news", "hi"], ["FUNCTION", "LOAD", "REPLACE", LIBRARY + " "]):
             client.send(*command)
             reply = client.read()
@@ -100,6 +102,11 @@ def kill(nodes):
         node.kill()
 
 
+def stop(nodes):
+    for node in nodes:
+        node.stop()
+
+
 def prepare(cluster):
     cluster.run("prefix", "give", "m:home:", "us")
     cluster.merge("m:")
@@ -108,27 +115,39 @@ def prepare(cluster):
     first.call("ACL", "SETUSER", "shop", "on", ">secret", "~*", "&*", "+@all", "-@admin")
     first.call("FUNCTION", "LOAD", LIBRARY)
     first.call("SET", "m:home:1", 1)
+    cluster.wait_replicated()
     for node in cluster.nodes:
-        node.call("ACL", "GETUSER", "shop")
         expect_equal(node.call("KEYS", "m:*"), [b"m:home:1"], "a key with a home below a merge prefix")
 
 
 def check_restart(cluster, nodes):
-    for node in nodes:
-        node.stop()
     cluster.revive(nodes)
     check_region(nodes)
     check_tracking(nodes[-1])
     check_refusals(nodes[-1])
+    expect("us still serves merge prefixes" in cluster.run("status", code=3), "the status hides that us works")
 
 
 @test
 def a_region_serves_new_clients_while_others_are_dead():
-    with Outage(("eu", "us", "asia", "us")) as cluster:
+    with Outage(("eu", "us", "asia")) as cluster:
         prepare(cluster)
         cluster.run("group", "set", "us", "survives", "region")  # so that us also loses the group whose home it is
         kill(cluster.of("asia"))
         check_region(cluster.of("eu"))
         kill(cluster.of("eu"))
         check_region(cluster.of("us"))
+        stop(cluster.of("us"))
+        check_restart(cluster, cluster.of("us"))
+
+
+@test
+def a_sharded_region_serves_new_clients_while_the_other_is_dead():
+    with Outage(("eu", "us"), shards=2) as cluster:
+        prepare(cluster)
+        for node in cluster.of("us"):
+            wait_for(lambda node=node: node.info()["snapshot_index"] != "0", what="a snapshot with the list of shards")
+        stop(cluster.of("us"))
+        check_region(cluster.of("eu"))
+        kill(cluster.of("eu"))
         check_restart(cluster, cluster.of("us"))

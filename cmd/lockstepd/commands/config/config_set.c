@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/cluster_options.h"
+#include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/submit.h"
@@ -433,13 +434,25 @@ static bool check_together(struct call *call, const struct config_set *set, unsi
            set_failed(call, password->name, "can't be changed together with other options of the whole cluster");
 }
 
+/* Subscribers of keyspace notifications set that option each time they start, also in a region that is cut off. */
+static bool is_redundant_in_cut(const struct sessions *owner, const struct config_set *set)
+{
+    struct group *own = autonomy_group(owner->node);
+    struct store_setting setting;
+
+    return own != NULL && set->n == 1 && set->pairs[0].option->type == CONFIG_EVENTS &&
+           !executor_has_leader(owner->executor) && group_is_current(own) &&
+           store_setting_find(group_store(own), set->pairs[0].option->name, &setting) &&
+           arg_equal(setting.value, arg_of(set->pairs[0].value));
+}
+
 void run_config_set(struct call *call)
 {
     struct config_set set = {.n = 0};
     unsigned n_shared;
 
     if (read_pairs(call, &set) && check_together(call, &set, &n_shared)) {
-        if (n_shared > 0) {
+        if (n_shared > 0 && !is_redundant_in_cut(call->session->owner, &set)) {
             set_shared(call, &set);
         } else {
             set_own(call->session->owner, &set);

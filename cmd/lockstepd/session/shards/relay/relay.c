@@ -348,6 +348,13 @@ static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, si
 
 /* --- Time --------------------------------------------------------------------------------------------------------- */
 
+/* The replicas in a region that is cut off may never reach the last position that the group's leader has named. That
+ * silence loses no message, and a gap still shows when the cut heals. */
+static bool is_dormant(const struct relay *r, const struct far_shard *far)
+{
+    return relay_merge_is_whole(&far->merge) && autonomy_skips(r->sessions->node, shards_group(r->own));
+}
+
 static void tick_shard(struct relay *r, unsigned number)
 {
     struct subscriptions *subscriptions = r->sessions->subscriptions;
@@ -361,7 +368,7 @@ static void tick_shard(struct relay *r, unsigned number)
     far->unlinked_ticks = is_linked ? 0 : far->unlinked_ticks + (far->unlinked_ticks < SHARD_TICKS);
     if (!r->is_asking) {
         far->merge = (struct relay_merge){.ticks = 0};
-    } else if (subscriptions_need_relay(subscriptions, false) && relay_merge_tick(&far->merge)) {
+    } else if (subscriptions_need_relay(subscriptions, false) && !is_dormant(r, far) && relay_merge_tick(&far->merge)) {
         report_loss(r, number);
     }
 }
