@@ -27,6 +27,7 @@ import ledger_archive  # noqa: E402
 import long_cut  # noqa: E402
 import memory_limit  # noqa: E402
 import merge_apps  # noqa: E402
+import merge_outage  # noqa: E402
 import messages  # noqa: E402
 import regions  # noqa: E402
 import resharding  # noqa: E402
@@ -41,7 +42,7 @@ from meters import load, say  # noqa: E402
 
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
-    resharding, long_cut, merge_apps, sync_cache, sync_ledger, ledger_archive, sweep, instructions)}
+    resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions)}
 
 
 def arguments():
@@ -67,6 +68,7 @@ def arguments():
                         "resharding: seven libraries and BullMQ while the cluster goes from 1 to 4 to 2 shards; "
                         "long-cut: regions write merge keys while they are cut off, and converge; "
                         "merge-apps: Express, Django and Flask-Limiter in three regions, through a cut; "
+                        "merge-outage: new clients while each region is dead in turn; "
                         "sync-cache: a cache of PostgreSQL stays fresh while the connector and the servers are killed; "
                         "sync-ledger: transfers reach a table and a topic once, under such kills; "
                         "failover: errors and pauses of four client libraries when the leader is killed or changed")
@@ -111,7 +113,7 @@ def arguments():
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
                         "of expiry: ttl instant shuffled; of resharding: libraries bullmq; "
-                        "of merge-apps: express django flask-limiter; "
+                        "of merge-apps: express django flask-limiter; of merge-outage: one-shard two-shards; "
                         "of messages: blocked publish; of clients: sentinel cluster balancer redis queues (default all)")
     parser.add_argument("--elements", type=int, help="in a dataset of compare, values, cost and long-cut; "
                         "transfers in sync-ledger "
