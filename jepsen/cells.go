@@ -21,7 +21,6 @@ var (
 )
 
 const (
-	nearShards  = 2 * time.Millisecond // each transfer takes round trips of the one coordinator
 	cellRate    = 300
 	lateReplies = 10 * time.Second // a node takes seconds to give up a forwarded write, and its reply is to be judged
 )
@@ -60,7 +59,7 @@ var cells = []struct {
 	{merging, "stock", faultSet{nemesis: "region-cut,pause", rate: 500}},
 	{merging, "merge", faultSet{nemesis: "region-cut,kill"}},
 	{inShards, "append", faultSet{nemesis: "move-leaders"}},
-	{inShards, "bank", faultSet{nemesis: "move-leaders", rtt: nearShards}},
+	{inShards, "bank", faultSet{nemesis: "move-leaders"}},
 }
 
 func cellRuns(base runConfig) []*runConfig {
@@ -71,9 +70,6 @@ func cellRuns(base runConfig) []*runConfig {
 		c.seed, c.flags = base.seed+int64(i), append(append([]string(nil), base.flags...), cell.flags...)
 		if cell.rate > c.rate {
 			c.rate = cell.rate
-		}
-		if cell.rtt != 0 {
-			c.rtt = cell.rtt
 		}
 		if cell.opTimeout > c.opTimeout {
 			c.opTimeout = cell.opTimeout

@@ -21,7 +21,6 @@ type faultSet struct {
 	flags     []string
 	clients   int
 	rate      int
-	rtt       time.Duration // of a cell; 0: that of --rtt
 	opTimeout time.Duration
 	notFor    string // workload whose promises hold only on clocks within the bound
 }
