@@ -1,4 +1,4 @@
-/* Scenarios of whole clusters with merge prefixes and two shards. Clients write in all regions throughout. */
+/* Scenarios of whole clusters with merge prefixes and two shards. */
 #include <string.h>
 
 #include "store/merge_slots.h"
@@ -66,10 +66,10 @@ static bool b_has_write(struct merged *m)
     return merge_read_number(merged_store_in(m, 1, B), "GET u:{b}late") == 1;
 }
 
-/* The others hear that c has walked, but c hears nothing of them. It follows later, though the goal is gone. */
-static void cut_late(struct sim_cluster *first)
+/* The others hear that c has walked, but c hears nothing of them. */
+static void leave_c_behind(struct merged *m)
 {
-    struct merged *m = begin(first);
+    struct sim_cluster *first = m->clusters;
 
     ask(m, MOVE_HALF);
     sim_net_block(&m->clusters[1 + A].net, A, C, true);
@@ -78,15 +78,36 @@ static void cut_late(struct sim_cluster *first)
     merged_cut_off(m, C, true);
     merged_until(m, c_has_ended, "a and b give, and c aborts");
     step_require(first, !has_moved(m, C), "c is left behind");
+    ask(m, "LOCKSTEP SHARD STOP");
+}
+
+static void cut_late(struct sim_cluster *first)
+{
+    struct merged *m = begin(first);
+
+    leave_c_behind(m);
     (void)merged_ask(m, 1 + A, "INCR u:{b}late");
     (void)merged_ask(m, 1 + C, "INCR u:{b}late");
     merged_until(m, b_has_write, "the linked regions go on merging");
-    ask(m, "LOCKSTEP SHARD STOP");
     merged_cut_off(m, C, false);
     merge_clients_stop(&m->clients);
     merged_until(m, merge_has_converged, "c follows");
     step_require(first, has_moved(m, C) && strcmp(merged_ask(m, 1 + B, "GET u:{b}late"), "2") == 0,
                  "both writes count");
+}
+
+static void no_room(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+
+    merge_clients_stop(&m->clients);
+    leave_c_behind(m);
+    (void)merged_ask(m, 1 + C, "INCR u:{b}late");
+    merging_set_memory(node_merging(&m->processes[m->n_nodes + C]),
+                       &(struct merge_memory){.limit_bytes = 1, .merged_bytes_max = 4 * KIB});
+    merged_cut_off(m, C, false);
+    merged_until(m, merge_has_converged, "the regions converge");
+    step_require(first, merge_read_number(merged_store(m, A), "GET u:{b}late") == 1, "a and b have gone back");
 }
 
 /* The first region fails to empty a draining shard, to which the others can't return. */
@@ -105,9 +126,30 @@ static void removal(struct sim_cluster *first)
     step_require(first, sharding_is_retired(m, 1), "the shard is retired");
 }
 
+static bool a_has_decided(struct merged *m)
+{
+    return has_moved(m, A) || m->workload.moves_aborted > 0;
+}
+
+/* The batches in flight exceed what a region may write ahead of the others. */
+static void window(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+
+    merge_clients_stop(&m->clients);
+    merged_limit_memory(m, 300 * KIB, STORE_NOEVICTION);
+    step_require(first, merged_ask(m, 1 + A, "SETRANGE u:{b}large 70000 x")[0] == '\0', "the value fits");
+    sim_cluster_run(first, 1200 * MS);
+    ask(m, MOVE_HALF);
+    merged_until(m, a_has_decided, "the move ends");
+    step_require(first, m->workload.moves_aborted == 0, "no move is aborted");
+}
+
 const struct sim_scenario sim_scenarios_merge_shards[] = {
     {"merge-shards-cut-early", "a cut aborts a move of merged keys, and no client gets an error", 3, 3, cut_early},
     {"merge-shards-cut-late", "two regions give their slots, and the third is cut off before it knows", 3, 3, cut_late},
+    {"merge-shards-no-room", "a region that was left behind has no memory to follow", 3, 3, no_room},
     {"merge-shards-removal", "a region crashes while a shard with merged keys is removed", 3, 3, removal},
+    {"merge-shards-window", "a move fills a quarter of its target's memory at once", 3, 3, window},
     {NULL, NULL, 0, 0, NULL},
 };

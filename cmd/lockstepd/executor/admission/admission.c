@@ -289,6 +289,12 @@ static bool make_room_for_script(struct executor *ex, const struct store_request
            writes_are_idle(ex);
 }
 
+/* The other regions get the keys of a move from their own source, and need not merge them. */
+static bool is_batch_of_move(const struct store_request *in)
+{
+    return in->command != NULL && strcmp(in->command->name, STORE_ARRIVE_COMMAND) == 0;
+}
+
 const char *admission_check(struct executor *ex, const struct store_request *in, uint64_t *growth)
 {
     struct admission *a = &ex->writes.admission;
@@ -300,7 +306,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     if (needs && receipts_are_full(ex) && leaves_receipt(in)) {
         return in->command == NULL ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
-    if (admission_is_paused(ex) && (needs || store_request_has_script(in))) {
+    if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
         return ERROR_TRYAGAIN;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {

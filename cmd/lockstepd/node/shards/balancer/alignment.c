@@ -1,5 +1,8 @@
 #include "cmd/lockstepd/node/shards/balancer/alignment.h"
 
+/* After so many moves without room, the other regions go back. If those have none either, they take turns. */
+#define TRIES 2u
+
 static bool directories_differ(const struct shards *a, const struct shards *b)
 {
     for (unsigned slot = 0; slot < KEY_SLOTS;) {
@@ -28,24 +31,33 @@ struct regions {
     unsigned n;
 };
 
-/* The latest move wins. A new region has all slots in the first shard, which therefore loses ties. A draining shard
- * takes no slots, and the first one never drains. */
+/* Where one region has a slot. */
+struct claim {
+    unsigned stuck, owner;
+    uint64_t epoch;
+};
+
+/* The latest move wins, unless a region can't follow it. A new region has all slots in the first shard, which therefore
+ * loses ties. */
+static bool beats(struct claim a, struct claim b)
+{
+    return a.stuck != b.stuck ? a.stuck > b.stuck : a.epoch != b.epoch ? a.epoch > b.epoch : a.owner > b.owner;
+}
+
+/* A draining shard takes no slots, and the first one never drains. */
 static unsigned choose_owner(const struct regions *regions, unsigned slot)
 {
-    unsigned best = 0;
-    uint64_t best_epoch = 0, epoch;
+    struct claim best = {0};
 
     for (unsigned i = 0; i < regions->n; i++) {
         const struct job *job = regions->at[i];
-        const unsigned owner = job->survey->facts.owner[slot];
-        const struct shard *shard = shards_get(job->shards, owner);
-        (void)shards_owner(job->shards, slot, &epoch);
-        if (shard != NULL && !shard->is_draining && (epoch > best_epoch || (epoch == best_epoch && owner > best))) {
-            best = owner;
-            best_epoch = epoch;
-        }
+        struct claim claim = {.owner = job->survey->facts.owner[slot]};
+        const struct shard *shard = shards_get(job->shards, claim.owner);
+        claim.stuck = job_memory_failures(job, claim.owner) / TRIES;
+        (void)shards_owner(job->shards, slot, &claim.epoch);
+        best = shard != NULL && !shard->is_draining && beats(claim, best) ? claim : best;
     }
-    return best;
+    return best.owner;
 }
 
 /* False: the regions agree. */

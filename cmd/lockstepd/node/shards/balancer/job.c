@@ -296,6 +296,13 @@ static enum plan_cause cause_of(const char *why)
                                                     : PLAN_OTHER_CAUSE;
 }
 
+unsigned job_memory_failures(const struct job *job, unsigned source)
+{
+    const struct job_attempt *a = &job->attempts[source];
+
+    return a->failures > 0 && cause_of(a->why) == PLAN_NO_MEMORY ? a->failures : 0;
+}
+
 static enum job_state go_on(struct job *job, uint64_t now_ms)
 {
     for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {

@@ -58,6 +58,8 @@ static inline bool job_follows(const struct job *job)
 
 /* For alignment.h. Takes note of the outcomes of moves. True: none is under way, by the last round. */
 bool job_has_ended_moves(struct job *job, uint64_t now_ms);
+/* How many moves from this shard have failed in a row, if the last one lacked memory. */
+unsigned job_memory_failures(const struct job *job, unsigned source);
 /* Starts moves towards the plan in this job's groups alone. It never gives up. */
 void job_align(struct job *job, const struct plan *plan, uint64_t now_ms);
 

@@ -122,6 +122,7 @@ static void batch_replied_cb(const struct move_call *call, const struct reply_el
     if (sender != NULL) {
         assert(sender->bytes_in_flight >= call->number);
         sender->bytes_in_flight -= call->number;
+        sender->batches_applied++;
     }
 }
 
@@ -292,6 +293,7 @@ static bool walk(struct move_sender *sender)
     (void)send_some(sender, &progress);
     if (progress.has_walked && sender->walked_us == 0) {
         sender->walked_us = now_us;
+        sender->walk_batches = sender->batches;
     }
     const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
@@ -331,7 +333,9 @@ static bool walk_with_peers(struct move_sender *sender)
         return false;
     }
     if (has_walked && !sender->has_logged_walk && store_merge_origin(group_store(group_of(sender))) != 0) {
-        log_walk(sender);
+        if (sender->batches_applied >= sender->walk_batches) { /* no region gives before all keys have found room */
+            log_walk(sender);
+        }
         return false;
     }
     if (has_walked && !peers.may_freeze) {

@@ -37,7 +37,8 @@ struct move_sender {
     char why[MOVE_REASON_BYTES]; /* it has failed */
     /* private */
     struct store_migration *migration;
-    uint64_t batches, bytes_in_flight;
+    uint64_t batches, batches_applied, bytes_in_flight;
+    uint64_t walk_batches; /* that were sent when the walk ended */
     uint64_t last_batch_bytes, last_batch_us;
     unsigned replies_due; /* before the next step */
     uint64_t began_us, walked_us;
