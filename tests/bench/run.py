@@ -79,8 +79,9 @@ def arguments():
     parser.add_argument("--redis", metavar="PATH", help="redis-server (default: LOCKSTEP_BENCH_REDIS, or from PATH)")
     parser.add_argument("--baseline", metavar="PATH",
                         help="another lockstepd to compare the loads with; that table is only printed")
-    parser.add_argument("--rounds", type=int, help="interleaved rounds (default 5)")
-    parser.add_argument("--time", type=float, help="seconds measured per run (default 0.6 in compare, otherwise 5); "
+    parser.add_argument("--rounds", type=int, help="interleaved rounds (default 5; with --report 9)")
+    parser.add_argument("--time", type=float, help="seconds measured per run "
+                        "(default 0.6 in compare, 1 with --report, otherwise 5); "
                         "the length of the cut in long-cut (default 600) and merge-apps")
     parser.add_argument("--warmup", type=float, default=1.0, help="seconds of load before a run of ledger (default 1)")
     parser.add_argument("--quick", action="store_true", help="one round of short runs: a first look in about a minute")
@@ -129,6 +130,8 @@ def arguments():
     comparing = args.scenario == "compare"
     defaults = {"rounds": 5, "time": 0.6 if comparing else 5.0, "elements": 1000000, "faults": 10 if comparing else 20,
                 "move_mb": 2000}
+    if args.report:
+        defaults.update(rounds=9, time=1.0)
     if args.quick:
         defaults = {"rounds": 1, "time": 0.3 if comparing else 2.0, "elements": 100000, "faults": 2, "move_mb": 100}
     if args.scenario == "long-cut":
