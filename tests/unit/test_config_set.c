@@ -142,6 +142,17 @@ START_TEST(before_the_upgrade_each_node_has_its_own_value)
 }
 END_TEST
 
+START_TEST(pipeline_order_batch_waits_for_the_upgrade)
+{
+    fake_feature_level = 8;
+    client_assert(&a, "CONFIG SET pipeline-order batch",
+                  "-ERR CONFIG SET failed (possibly related to argument 'pipeline-order') - batch needs feature level "
+                  "9: upgrade all nodes, then run lockstep upgrade\r\n");
+    fake_feature_level = 9;
+    client_assert(&a, "CONFIG SET pipeline-order batch", "");
+}
+END_TEST
+
 START_TEST(a_transaction_can_change_own_options_only)
 {
     client_assert(&a, "MULTI", "+OK\r\n");
@@ -175,6 +186,7 @@ int main(void)
     tcase_add_test(tcase, the_answer_waits_until_this_node_has_the_change);
     tcase_add_test(tcase, a_client_may_leave_before_the_answer);
     tcase_add_test(tcase, before_the_upgrade_each_node_has_its_own_value);
+    tcase_add_test(tcase, pipeline_order_batch_waits_for_the_upgrade);
     tcase_add_test(tcase, a_transaction_can_change_own_options_only);
     tcase_add_test(tcase, clients_cannot_use_the_command_of_the_store);
     suite_add_tcase(suite, tcase);

@@ -173,6 +173,17 @@ static bool check_certificates(struct call *call, const struct config_set *set, 
            set_failed(call, name, error);
 }
 
+/* Nodes of 0.3.0 can't use the value batch. */
+static bool check_order(struct call *call, const struct config *trial)
+{
+    const struct sessions *owner = call->session->owner;
+
+    return trial->pipeline_order != PIPELINE_ORDER_BATCH || owner->config->pipeline_order == PIPELINE_ORDER_BATCH ||
+           shards_have_transactions(owner->shards) ||
+           set_failed(call, "pipeline-order",
+                      "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
+}
+
 static bool read_pairs(struct call *call, struct config_set *set)
 {
     struct config trial = *call->session->owner->config;
@@ -191,7 +202,7 @@ static bool read_pairs(struct call *call, struct config_set *set)
             return false;
         }
     }
-    if (!check_certificates(call, set, &trial)) {
+    if (!check_certificates(call, set, &trial) || !check_order(call, &trial)) {
         return false;
     }
     if (trial.audit_users != NULL && trial.audit == NULL) {
