@@ -7,6 +7,18 @@ pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
+pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
+pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor>=0.8)
+
+# libstemmer has no file for pkg-config.
+find_library(STEMMER_LIBRARY stemmer)
+find_path(STEMMER_HEADERS libstemmer.h)
+if(NOT STEMMER_LIBRARY OR NOT STEMMER_HEADERS)
+    message(FATAL_ERROR "libstemmer is missing. Install it: the package is libstemmer-dev or libstemmer-devel.")
+endif()
+add_library(lockstep_stemmer INTERFACE)
+target_link_libraries(lockstep_stemmer INTERFACE ${STEMMER_LIBRARY})
+target_include_directories(lockstep_stemmer SYSTEM INTERFACE ${STEMMER_HEADERS})
 
 # pkg_check_modules for optional libraries. Keeps no answer of an earlier run: they may have changed since.
 macro(lockstep_find_installed prefix)
@@ -42,3 +54,4 @@ include(cmake/pins.cmake)
 include(cmake/sources.cmake)
 include(cmake/raft.cmake)
 include(cmake/lua.cmake)
+include(cmake/yyjson.cmake)

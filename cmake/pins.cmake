@@ -1,5 +1,5 @@
 # The libraries of which Lockstep needs exactly one version. It writes private fields of libraft and of Lua, and all nodes
-# must get the same results from a script. cmake/sources.cmake says what the checksums cover.
+# must get the same results from a script and from a JSON text. cmake/sources.cmake says what the checksums cover.
 set(PIN_raft_VERSION 0.22.1)
 set(PIN_raft_URL https://github.com/cowsql/raft/archive/refs/tags/v${PIN_raft_VERSION}.tar.gz)
 set(PIN_raft_FILES include/raft.h.in src/*.[ch])
@@ -19,3 +19,8 @@ set(PIN_LuaBitOp_VERSION 1.0.2)
 set(PIN_LuaBitOp_URL https://bitop.luajit.org/download/LuaBitOp-${PIN_LuaBitOp_VERSION}.tar.gz)
 set(PIN_LuaBitOp_FILES bit.c)
 set(PIN_LuaBitOp_SHA256 d29a200bbedc33ed8e25cdfd46b48a8b2ac43ae99fe19d751644b0afaf0c2847)
+
+set(PIN_yyjson_VERSION 0.10.0)
+set(PIN_yyjson_URL https://github.com/ibireme/yyjson/archive/refs/tags/${PIN_yyjson_VERSION}.tar.gz)
+set(PIN_yyjson_FILES src/yyjson.[ch])
+set(PIN_yyjson_SHA256 e4b88486eb550dbe2feb8e6e52525aba9f47bff8abce57b3cea94b22123d4c23)

@@ -41,7 +41,8 @@ debian_bootstrap() { # SUITE TARGET MMDEBSTRAP-OPTION...
         "$suite" "$target" "${sources[@]}" </dev/null || die "mmdebstrap could not make a root of Debian $suite"
 }
 
-# Saves the upstream archive of a source package as FILE. Leaves the machine's apt state alone.
+# Saves the upstream archive of a source package as FILE. Leaves the machine's apt state alone. Debian may have repacked
+# the archive, with a suffix to the version and with xz; CMake recognises the compression by the content.
 debian_source() ( # MIRROR SUITE PACKAGE VERSION FILE
     dir=$(mktemp -d)
     trap 'rm -rf "$dir"' EXIT
@@ -53,5 +54,5 @@ debian_source() ( # MIRROR SUITE PACKAGE VERSION FILE
         cat log >&2
         exit 1
     fi
-    install -D -m 644 "$3_$4.orig.tar.gz" "$5.$$" && mv "$5.$$" "$5"
+    install -D -m 644 "$3_$4"*.orig.tar.[gx]z "$5.$$" && mv "$5.$$" "$5"
 )

@@ -8,8 +8,8 @@
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
-# sources of libraft from Debian's archive, test redis-py and lint ruff (with pip), and kafka a Kafka
-# broker (with mvn).
+# sources of libraft and yyjson from Debian's archive, test redis-py and lint ruff (with pip), and
+# kafka a Kafka broker (with mvn).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -79,16 +79,16 @@ install_packages() { # PACKAGE...
     trap - EXIT
 }
 
-# Puts libraft's sources where CMake looks for them, so that a machine with a Debian mirror needs no other site.
-deps_raft() {
+# Puts pinned sources where CMake looks for them, so that a machine with a Debian mirror needs no other site.
+deps_pinned() { # LIBRARY
     local version archive mirror
-    version=$(sed -n 's/^set(PIN_raft_VERSION \(.*\))$/\1/p' "$ROOT/cmake/pins.cmake")
-    archive=$(realpath -m "$DEPS_ROOT/sources/raft-$version.tar.gz")
+    version=$(sed -n "s/^set(PIN_$1_VERSION \(.*\))$/\1/p" "$ROOT/cmake/pins.cmake")
+    archive=$(realpath -m "$DEPS_ROOT/sources/$1-$version.tar.gz")
     [ -e "$archive" ] && return
     mirror=$(debian_mirror Debian)
     [ -n "$mirror" ] || return 0
-    say "fetching the sources of libraft $version with apt-get"
-    debian_source "$mirror" trixie raft "$version" "$archive" || warn "that failed; CMake will download the upstream release"
+    say "fetching the sources of $1 $version with apt-get"
+    debian_source "$mirror" trixie "$1" "$version" "$archive" || warn "that failed; CMake will download the upstream release"
 }
 
 # Debian 12 has no package of ruff.
@@ -135,7 +135,7 @@ dev_deps() {
     done
     install_packages "${packages[@]}"
     for group in "${groups[@]}"; do
-        [ "$group" = raft ] && deps_raft
+        [ "$group" = raft ] && deps_pinned raft && deps_pinned yyjson
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff
         [ "$group" = kafka ] && deps_kafka
