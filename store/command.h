@@ -51,6 +51,8 @@ struct store_reply;
 #define STORE_LEVEL_OPTIONS 8u
 /* The level that brought the retention of ledgers, and their options META, AMOUNTS, WITHSTATUS and WITHBALANCES. */
 #define STORE_LEVEL_RETENTION 9u
+/* The level that brought JSON documents, Bloom filters and indexes. */
+#define STORE_LEVEL_DOCUMENTS 9u
 
 /* The first word of a comment is how COMMAND INFO names the flag; without one clients are not told. */
 enum command_flags {
@@ -103,9 +105,12 @@ enum store_category {
     CATEGORY_DANGEROUS = 1u << 17,
     CATEGORY_CONNECTION = 1u << 18,
     CATEGORY_TRANSACTION = 1u << 19,
-    CATEGORY_SCRIPTING = 1u << 20
+    CATEGORY_SCRIPTING = 1u << 20,
+    CATEGORY_JSON = 1u << 21,
+    CATEGORY_BLOOM = 1u << 22,
+    CATEGORY_SEARCH = 1u << 23
 };
-#define CATEGORIES 21u
+#define CATEGORIES 24u
 extern const char *const store_category_names[CATEGORIES]; /* by bit, without the @ */
 
 /* How a command uses keys, in the words of Redis's key specifications. */

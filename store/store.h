@@ -341,6 +341,23 @@ uint64_t store_replay_bytes(const struct store *store);
     X(STORE_EVENT_ZDIFFSTORE, "zdiffstore")                                                                            \
     X(STORE_EVENT_GEOSEARCHSTORE, "geosearchstore")                                                                    \
     X(STORE_EVENT_GEORADIUSSTORE, "georadiusstore")                                                                    \
+    X(STORE_EVENT_JSON_SET, "json.set")                                                                                \
+    X(STORE_EVENT_JSON_MERGE, "json.merge")                                                                            \
+    X(STORE_EVENT_JSON_MSET, "json.mset")                                                                              \
+    X(STORE_EVENT_JSON_DEL, "json.del")                                                                                \
+    X(STORE_EVENT_JSON_CLEAR, "json.clear")                                                                            \
+    X(STORE_EVENT_JSON_TOGGLE, "json.toggle")                                                                          \
+    X(STORE_EVENT_JSON_NUMINCRBY, "json.numincrby")                                                                    \
+    X(STORE_EVENT_JSON_NUMMULTBY, "json.nummultby")                                                                    \
+    X(STORE_EVENT_JSON_NUMPOWBY, "json.numpowby")                                                                      \
+    X(STORE_EVENT_JSON_STRAPPEND, "json.strappend")                                                                    \
+    X(STORE_EVENT_JSON_ARRAPPEND, "json.arrappend")                                                                    \
+    X(STORE_EVENT_JSON_ARRINSERT, "json.arrinsert")                                                                    \
+    X(STORE_EVENT_JSON_ARRPOP, "json.arrpop")                                                                          \
+    X(STORE_EVENT_JSON_ARRTRIM, "json.arrtrim")                                                                        \
+    X(STORE_EVENT_BF_RESERVE, "bf.reserve")                                                                            \
+    X(STORE_EVENT_BF_ADD, "bf.add")                                                                                    \
+    X(STORE_EVENT_BF_LOADCHUNK, "bf.loadchunk")                                                                        \
     X(STORE_EVENT_FILL, "fill")         /* a client begins to fill a key; with `removed` none does any more */         \
     X(STORE_EVENT_PUBLISH, "publish")   /* a message to a channel: nothing has changed */                              \
     X(STORE_EVENT_SPUBLISH, "spublish") /* the same to a shard channel */                                              \

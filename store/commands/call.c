@@ -62,6 +62,15 @@ __attribute__((noinline)) static void reply_long_bulk(struct store_call *call, s
     }
 }
 
+void reply_boolean(struct store_call *call, bool value)
+{
+    if (call->reply != NULL && call->reply->ops->boolean != NULL) {
+        call->reply->ops->boolean(call->reply, value);
+    } else {
+        reply_integer(call, value);
+    }
+}
+
 void reply_bulk(struct store_call *call, struct iovec bytes)
 {
     if (call->reply == NULL) {

@@ -23,6 +23,7 @@ void reply_status(struct store_call *call, const char *text);
 void reply_ok(struct store_call *call);
 void reply_error(struct store_call *call, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void reply_integer(struct store_call *call, int64_t value);
+void reply_boolean(struct store_call *call, bool value); /* in RESP2 an integer */
 void reply_bulk(struct store_call *call, struct iovec bytes);
 void reply_text(struct store_call *call, const char *text); /* a bulk string */
 void reply_null(struct store_call *call);

@@ -186,7 +186,7 @@ static void note_more(struct store_growth *g, struct iovec name, uint64_t more)
 
 /* Two more things are kept in mind of streams, as if they were values of further databases: bytes of pending entries,
  * and what may have happened to groups. */
-enum { OF_PENDING = STORE_DATABASES, OF_GROUPS = 2 * STORE_DATABASES };
+enum { OF_PENDING = STORE_DATABASES, OF_GROUPS = 2 * STORE_DATABASES, OF_TYPE = 3 * STORE_DATABASES };
 enum { GROUP_MOVED = 1, STREAM_REPLACED };
 
 /* The key gets the value of another one, or of a payload. That may be a stream whose groups have everything before
@@ -197,6 +197,45 @@ static void note_other(struct store_growth *g, unsigned database, struct iovec n
     if (size.most > STORE_GROWTH_PLAIN_BYTES) {
         remember(g, OF_GROUPS + database, name, (struct size){.most = STREAM_REPLACED});
     }
+}
+
+static struct size pending_of(const struct store_growth *g, unsigned what, struct iovec name)
+{
+    const uint64_t hash = hash_of(g, what + g->database, name);
+    const struct noted *value = &g->values[hash % VALUES];
+    return matters(g, value) && value->hash == hash ? value->size : (struct size){0};
+}
+
+const struct key *growth_key(const struct store_growth *g, struct iovec name, bool *is_unknown)
+{
+    const struct key *key = keyspace_find_in(g->store, g->database, name);
+    const bool is_changing = key != NULL && keyspace_is_changing(g->store, key);
+    *is_unknown = is_changing || g->swapping > g->settled || pending_of(g, OF_GROUPS, name).most == STREAM_REPLACED;
+    return is_changing ? NULL : key;
+}
+
+uint64_t growth_most(const struct store_growth *g, struct iovec name)
+{
+    return size_of(g, name).most;
+}
+
+uint64_t growth_add(struct store_growth *g, struct iovec name, uint64_t more)
+{
+    note_more(g, name, more);
+    return KEYSPACE_KEY_BYTES + name.iov_len + more;
+}
+
+struct growth_note growth_note_of(const struct store_growth *g, struct iovec name)
+{
+    const struct size size = pending_of(g, OF_TYPE, name);
+    return (struct growth_note){size.counted, size.scored};
+}
+
+void growth_note_keep(struct store_growth *g, struct iovec name, struct growth_note kept)
+{
+    const struct growth_note old = growth_note_of(g, name);
+    remember(g, OF_TYPE + g->database, name,
+             (struct size){.counted = larger(old.first, kept.first), .scored = larger(old.second, kept.second)});
 }
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */

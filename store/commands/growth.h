@@ -9,6 +9,9 @@ uint64_t growth_append(struct store_growth *growth, const struct iovec *argv, un
 uint64_t growth_arrive(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_autoclaim(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_bitfield(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+/* BF.RESERVE, BF.ADD, BF.MADD and BF.INSERT; BF.LOADCHUNK. */
+uint64_t growth_bloom(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_bloom_chunk(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_claim(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_copy(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* MSETEX: pairs from argv[2] on, which may get deadlines. */
@@ -59,5 +62,22 @@ uint64_t growth_search(struct store_growth *growth, const struct iovec *argv, un
 uint64_t growth_setbit(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_setrange(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_swapdb(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+
+/* --- For such functions in other files ---------------------------------------------------------------------------- */
+
+struct key;
+/* The key as it is before the pending writes. NULL: there is none. `*is_unknown`: it can't be read now, or a pending
+ * write may put another key's value in its place. */
+const struct key *growth_key(const struct store_growth *growth, struct iovec name, bool *is_unknown);
+/* The most bytes that the value has after the pending writes. */
+uint64_t growth_most(const struct store_growth *growth, struct iovec name);
+/* The value grows by at most `more` bytes. Returns the bound of the call, which may create the key. */
+uint64_t growth_add(struct store_growth *growth, struct iovec name, uint64_t more);
+/* Two numbers that a type keeps for a key while writes are pending; else zeros. Keeping never lowers them. */
+struct growth_note {
+    uint64_t first, second;
+};
+struct growth_note growth_note_of(const struct store_growth *growth, struct iovec name);
+void growth_note_keep(struct store_growth *growth, struct iovec name, struct growth_note note);
 
 #endif

@@ -101,9 +101,9 @@ bool store_command_check(const struct store_command *command, const struct iovec
 /* --- Categories --------------------------------------------------------------------------------------------------- */
 
 const char *const store_category_names[CATEGORIES] = {
-    "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
-    "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
-    "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"};
+    "keyspace", "read",        "write",      "set",         "sortedset", "list",  "hash",  "string",
+    "bitmap",   "hyperloglog", "geo",        "stream",      "pubsub",    "admin", "fast",  "slow",
+    "blocking", "dangerous",   "connection", "transaction", "scripting", "json",  "bloom", "search"};
 
 uint32_t store_command_categories(const struct store_command *command)
 {

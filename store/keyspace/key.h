@@ -4,8 +4,8 @@
  *   info         1 byte: type (bits 0-2; KEY_LOCK is a string that LOCK has made), has a deadline (3), long name (4),
  *                width of the value length (5-6), large collection (7): the value is a pointer to its `struct large`
  *                (store/value/value.h). Of a string, bit 7 tells that it is in pieces (digest/pieces.h)
- *   name length  1 or 4 bytes
- *   value length 1, 2 or 4 bytes
+ *   name length  1 byte, or in the long form 4 bytes and a subtype: what to add to the type KEY_ESCAPE. Types that
+ * don't fit the three bits always have the long form, so the others don't pay for them value length 1, 2 or 4 bytes
  *   deadline     8 bytes, KEYSPACE_NO_DEADLINE if only fields of the hash have one, and
  *   place        4 bytes, index in the queue of deadlines: both only if the key or a field has a deadline. A value
  *                above 64 KiB always has room for them, so that EXPIRE and PERSIST need not move it
@@ -22,8 +22,9 @@
 #define KEY_REVISION_MAX ((UINT64_C(1) << 48) - 1)
 #define KEY_DEADLINE_BYTES 12u
 
-enum { KEY_LOCK = 7 };
+enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7 };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
+enum { KEY_SUBTYPE_AT = 4, KEY_LONG_NAME_BYTES = 5 };
 enum { KEY_IN_PIECES = KEY_LARGE };
 enum { KEY_WIDEST = 2 }; /* the width of a value length of 4 bytes */
 
@@ -56,7 +57,7 @@ static inline void key_view(const struct key *key, struct key_view *view)
     uint8_t *at = (uint8_t *)key + offsetof(struct key, rest);
     if (key->info & KEY_LONG_NAME) {
         view->name_len = key_load32(at);
-        at += 4;
+        at += KEY_LONG_NAME_BYTES;
     } else {
         view->name_len = *at++;
     }
@@ -82,7 +83,14 @@ static inline void key_view(const struct key *key, struct key_view *view)
 /* With the difference between locks and other strings. */
 static inline unsigned key_type_exact(const struct key *key)
 {
-    return key->info & KEY_TYPE_MASK;
+    const unsigned type = key->info & KEY_TYPE_MASK;
+    return type == KEY_ESCAPE && (key->info & KEY_LONG_NAME) ? type + key->rest[KEY_SUBTYPE_AT] : type;
+}
+
+/* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_IN_PIECES. */
+static inline bool key_has_long_form(unsigned type, size_t name_len)
+{
+    return name_len > UINT8_MAX || (type & ~(unsigned)(KEY_TYPE_MASK | KEY_LARGE)) != 0;
 }
 
 static inline unsigned key_value_width(size_t value_len)
@@ -91,9 +99,10 @@ static inline unsigned key_value_width(size_t value_len)
 }
 
 /* Bytes before the name. */
-static inline size_t key_header_bytes(size_t name_len, size_t value_len, bool has_deadline)
+static inline size_t key_header_bytes(unsigned type, size_t name_len, size_t value_len, bool has_deadline)
 {
-    return offsetof(struct key, rest) + (name_len <= UINT8_MAX ? 1u : 4u) + ((size_t)1 << key_value_width(value_len)) +
+    return offsetof(struct key, rest) + (key_has_long_form(type, name_len) ? KEY_LONG_NAME_BYTES : 1u) +
+           ((size_t)1 << key_value_width(value_len)) +
            (has_deadline || key_value_width(value_len) == KEY_WIDEST ? KEY_DEADLINE_BYTES : 0u);
 }
 
@@ -169,22 +178,23 @@ static inline struct large *key_large(const struct key *key)
     return large;
 }
 
-/* Write everything before the name. The lengths must be those of the block. `type` is an enum keyspace_type, with
- * KEY_LARGE if the value is a pointer, or KEY_IN_PIECES. */
+/* Write everything before the name. The lengths must be those of the block. */
 static inline void key_header_write(struct key *key, unsigned type, size_t name_len, size_t value_len,
                                     bool has_deadline)
 {
     unsigned width = key_value_width(value_len);
-    key->info = (uint8_t)(type | (has_deadline ? KEY_HAS_DEADLINE : 0u) | (name_len > UINT8_MAX ? KEY_LONG_NAME : 0u) |
-                          width << KEY_VALUE_WIDTH_SHIFT);
     uint8_t *at = key->rest;
     uint32_t len = (uint32_t)name_len;
-    if (name_len > UINT8_MAX) {
+    if (key_has_long_form(type, name_len)) {
+        const unsigned exact = type & ~(unsigned)KEY_LARGE, subtype = exact > KEY_TYPE_MASK ? exact - KEY_ESCAPE : 0;
         memcpy(at, &len, 4);
-        at += 4;
+        at[KEY_SUBTYPE_AT] = (uint8_t)subtype;
+        at += KEY_LONG_NAME_BYTES;
+        type = (type - subtype) | KEY_LONG_NAME;
     } else {
         *at++ = (uint8_t)name_len;
     }
+    key->info = (uint8_t)(type | (has_deadline ? KEY_HAS_DEADLINE : 0u) | width << KEY_VALUE_WIDTH_SHIFT);
     len = (uint32_t)value_len;
     if (width == 0) {
         *at = (uint8_t)value_len;

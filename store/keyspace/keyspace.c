@@ -42,17 +42,6 @@ enum keyspace_type key_type(const struct key *key)
     return type == KEY_LOCK ? KEYSPACE_STRING : (enum keyspace_type)type;
 }
 
-const char *keyspace_type_name(enum keyspace_type type)
-{
-    static const char *const names[] = {
-        [KEYSPACE_STRING] = "string", [KEYSPACE_LIST] = "list", [KEYSPACE_SET] = "set",
-        [KEYSPACE_ZSET] = "zset",     [KEYSPACE_HASH] = "hash", [KEYSPACE_STREAM] = "stream",
-        [KEYSPACE_LEDGER] = "ledger",
-    };
-    assert((size_t)type < sizeof names / sizeof names[0]);
-    return names[type];
-}
-
 bool keyspace_is_tried(const struct store *store, const struct key *key)
 {
     return store->is_trial && key_revision_get(key) > store->trial_revision;
@@ -206,7 +195,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
 {
     assert(name.iov_len <= STORE_KEY_BYTES_MAX);
     assert(value_len <= STORE_VALUE_BYTES_MAX);
-    size_t header = key_header_bytes(name.iov_len, value_len, has_deadline);
+    size_t header = key_header_bytes(type, name.iov_len, value_len, has_deadline);
     const size_t bytes = header + name.iov_len + value_len;
     if (bytes > PAUSE_EVERY) {
         pause_give_back(store, 2 * bytes); /* memory_alloc would do so in one go */
@@ -219,7 +208,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
 
 static unsigned block_type(const struct key *key)
 {
-    return key->info & (KEY_TYPE_MASK | KEY_LARGE);
+    return key_type_exact(key) | (key->info & KEY_LARGE);
 }
 
 /* The beginning of `key`'s value goes into another block as well: the tree of a large collection has a new owner. */
@@ -241,11 +230,12 @@ static struct key *block_copy(struct store *store, const struct key *key, struct
 }
 
 /* Can the block hold a value of `value_len`, and a deadline or not, without moving anything before the value? */
-static bool block_fits(const struct store *store, const struct key *key, size_t value_len, bool has_deadline)
+static bool block_fits(const struct store *store, const struct key *key, unsigned type, size_t value_len,
+                       bool has_deadline)
 {
     struct key_view view;
     key_view(key, &view);
-    size_t header = key_header_bytes(view.name_len, value_len, has_deadline);
+    size_t header = key_header_bytes(type, view.name_len, value_len, has_deadline);
     return header == (size_t)(view.name - (uint8_t *)key) && !block_is_kept(store, key) &&
            (value_len == view.value_len ||
             memory_usable(header + view.name_len + value_len) == memory_usable(view.bytes));
@@ -257,11 +247,12 @@ static bool block_fits(const struct store *store, const struct key *key, size_t 
 static struct key *block_resize(struct store *store, struct key *key, size_t value_len, bool has_deadline, size_t keep)
 {
     struct iovec name = key_name(key);
-    if (block_fits(store, key, value_len, has_deadline)) {
-        key_header_write(key, block_type(key), name.iov_len, value_len, has_deadline);
+    const unsigned type = block_type(key);
+    if (block_fits(store, key, type, value_len, has_deadline)) {
+        key_header_write(key, type, name.iov_len, value_len, has_deadline);
         return key;
     }
-    struct key *moved = block_new(store, block_type(key), name, value_len, has_deadline);
+    struct key *moved = block_new(store, type, name, value_len, has_deadline);
     block_share(store, moved, key, keep);
     key_revision_set(moved, key_revision_get(key));
     if (has_deadline && key_has_deadline(key)) {
@@ -368,7 +359,7 @@ void keyspace_set_string(struct store *store, struct iovec name, struct iovec va
     uint64_t hash = keyspace_hash(store, name);
     struct key *old = find_to_write(store, hash, name);
     struct mutation m;
-    if (old != NULL && key_large(old) == NULL && block_fits(store, old, value.iov_len, has_deadline)) {
+    if (old != NULL && key_large(old) == NULL && block_fits(store, old, KEYSPACE_STRING, value.iov_len, has_deadline)) {
         mutation_begin(&m, store, old);
         pause_copy(store, key_value(old).iov_base, value.iov_base, value.iov_len);
         key_header_write(old, pieces_type(store, value.iov_len), key_name(old).iov_len, value.iov_len, has_deadline);

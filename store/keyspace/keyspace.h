@@ -17,6 +17,7 @@
 /* At most for an element of a collection, beside its bytes. */
 #define KEYSPACE_ELEMENT_BYTES_MAX 5u
 
+/* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, and 7 is KEY_LOCK. */
 enum keyspace_type {
     KEYSPACE_STRING = 0,
     KEYSPACE_LIST,
@@ -24,7 +25,9 @@ enum keyspace_type {
     KEYSPACE_ZSET,
     KEYSPACE_HASH,
     KEYSPACE_STREAM,
-    KEYSPACE_LEDGER
+    KEYSPACE_LEDGER,
+    KEYSPACE_JSON = 32,
+    KEYSPACE_BLOOM
 };
 
 struct key; /* one key, borrowed until the next mutation */

@@ -298,7 +298,7 @@ static bool record_begin(struct store_loader *loader, const struct snapshot_reco
 /* A block without name and value; its deadline is set when it is linked. `type` is as for key_header_write. */
 static struct key *block_new(struct store *store, const struct snapshot_record *record, unsigned type)
 {
-    size_t header = key_header_bytes(record->name_len, record->value_len, record->has_deadline);
+    size_t header = key_header_bytes(type, record->name_len, record->value_len, record->has_deadline);
     struct key *key = memory_alloc(store->memory, MEMORY_KEY, header + (size_t)record->name_len + record->value_len);
     key_header_write(key, type, record->name_len, record->value_len, record->has_deadline);
     key_revision_set(key, record->revision);

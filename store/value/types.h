@@ -4,15 +4,20 @@
 
 #include "store/value/value.h"
 
-/* X(type of key, its struct value_type) */
+/* X(type of key, id, what TYPE replies). The type defines `struct value_type value_ID`, and `struct rdb_codec
+ * rdb_codec_ID` (store/rdb/codec.h). */
 #define VALUE_TYPES(X)                                                                                                 \
-    X(KEYSPACE_HASH, value_hash)                                                                                       \
-    X(KEYSPACE_LEDGER, value_ledger)                                                                                   \
-    X(KEYSPACE_LIST, value_list)                                                                                       \
-    X(KEYSPACE_SET, value_set)                                                                                         \
-    X(KEYSPACE_STREAM, value_stream)                                                                                   \
-    X(KEYSPACE_ZSET, value_zset)
+    X(KEYSPACE_BLOOM, bloom, "MBbloom--")                                                                              \
+    X(KEYSPACE_HASH, hash, "hash")                                                                                     \
+    X(KEYSPACE_JSON, json, "ReJSON-RL")                                                                                \
+    X(KEYSPACE_LEDGER, ledger, "ledger")                                                                               \
+    X(KEYSPACE_LIST, list, "list")                                                                                     \
+    X(KEYSPACE_SET, set, "set")                                                                                        \
+    X(KEYSPACE_STREAM, stream, "stream")                                                                               \
+    X(KEYSPACE_ZSET, zset, "zset")
 
-extern const struct value_type value_hash, value_ledger, value_list, value_set, value_stream, value_zset;
+#define VALUE_TYPE(constant, id, name) extern const struct value_type value_##id;
+VALUE_TYPES(VALUE_TYPE)
+#undef VALUE_TYPE
 
 #endif

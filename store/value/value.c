@@ -9,15 +9,15 @@
 #include "store/value/tree/sum.h"
 #include "store/value/types.h"
 
-static const struct value_type *const types[KEY_TYPE_MASK + 1] = {
-#define VALUE_TYPE(constant, row) [constant] = &(row),
+static const struct value_type *const types[] = {
+#define VALUE_TYPE(constant, id, name) [constant] = &value_##id,
     VALUE_TYPES(VALUE_TYPE)
 #undef VALUE_TYPE
 };
 
 bool value_type_known(unsigned type)
 {
-    return type <= KEY_TYPE_MASK && types[type] != NULL;
+    return type < sizeof types / sizeof types[0] && types[type] != NULL;
 }
 
 const struct value_type *value_type_of(enum keyspace_type type)
@@ -337,6 +337,11 @@ static void map_change(struct nodes *nodes, const struct value_type *type, struc
     }
 }
 
+static bool has_derived(const struct value_type *type)
+{
+    return type->special != NULL || type->index_element != NULL || type->map_items != NULL;
+}
+
 /* What depends on an element that is in the tree. */
 static void large_count(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element,
                         bool erase)
@@ -524,7 +529,7 @@ static void large_splice(struct value_change *change, const struct place *place,
     const struct value_type *type = change->value.type;
     const struct tree_edit edit = {
         .nodes = nodes, .tree = &large->tree, .order = &type->order, .keeps_sums = !change->spliced};
-    const bool counts = type->special != NULL || type->index_element != NULL;
+    const bool counts = has_derived(type);
     uint8_t bytes[WHOLE_BYTES];
     change->spliced = true;
     struct iovec whole = {.iov_base = bytes};
@@ -725,7 +730,7 @@ static void append_range(struct value_change *change, struct large *to, const st
 static void leave_leaf(struct value_change *change, const struct place *place, unsigned n, struct tree *gone)
 {
     const struct value_type *type = change->value.type;
-    const bool list = type->order.mark == NULL, counts = type->special != NULL || type->index_element != NULL;
+    const bool list = type->order.mark == NULL, counts = has_derived(type);
     const uint8_t *from = place->run + place->offset, *at = from;
     gone->count += n;
     if (list && place->index + n == place->run_n) {

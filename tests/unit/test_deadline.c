@@ -47,7 +47,7 @@ static struct key *key_new(void)
     for (unsigned rest = n_names++; rest > 0; rest = (rest - 1) / 3) {
         name[len++] = (uint8_t) "\0a\xff"[(rest - 1) % 3];
     }
-    struct key *key = malloc(key_header_bytes(len, 0, true) + len);
+    struct key *key = malloc(key_header_bytes(KEYSPACE_STRING, len, 0, true) + len);
     key_header_write(key, KEYSPACE_STRING, len, 0, true);
     memcpy(key_name(key).iov_base, name, len);
     return key;

@@ -12,11 +12,11 @@ static const struct {
     const char *begin;
     char letter;
 } classes[] = {
-    {"expired", 'x'},   {"evicted", 'e'}, {"expire", 'g'}, {"persist", 'g'}, {"del", 'g'},
-    {"rename", 'g'},    {"copy", 'g'},    {"move", 'g'},   {"restore", 'g'}, {"setrange", '$'},
-    {"setbit", '$'},    {"set", '$'},     {"append", '$'}, {"incr", '$'},    {"pfadd", '$'},
-    {"sortstore", 'l'}, {"geo", 'z'},     {"ledger", 't'}, {"h", 'h'},       {"l", 'l'},
-    {"r", 'l'},         {"s", 's'},       {"z", 'z'},      {"x", 't'},       {"new", 'n'},
+    {"expired", 'x'}, {"evicted", 'e'}, {"expire", 'g'},  {"persist", 'g'},   {"del", 'g'},    {"rename", 'g'},
+    {"copy", 'g'},    {"move", 'g'},    {"restore", 'g'}, {"setrange", '$'},  {"setbit", '$'}, {"set", '$'},
+    {"append", '$'},  {"incr", '$'},    {"pfadd", '$'},   {"sortstore", 'l'}, {"geo", 'z'},    {"ledger", 't'},
+    {"h", 'h'},       {"l", 'l'},       {"r", 'l'},       {"s", 's'},         {"z", 'z'},      {"x", 't'},
+    {"new", 'n'},     {"json.", 'd'},   {"bf.", 'd'},
 };
 
 static uint32_t bit_of(char letter)
