@@ -29,6 +29,13 @@ struct store_reply {
     bool has_error; /* set by `error` of some sinks, cleared by those who want to know */
 };
 
+/* A reply that RESP2 and RESP3 shape differently. `write` gives a command's whole reply for `proto`, 2 or 3. It may be
+ * called several times, so it has no other effect. */
+struct store_forms {
+    void (*write)(void *ctx, struct store_reply *to, int proto);
+    void *ctx;
+};
+
 struct store_reply_ops {
     void (*status)(struct store_reply *r, const char *text);            /* "OK", "QUEUED" */
     void (*error)(struct store_reply *r, const char *text, size_t len); /* with its code: "WRONGTYPE Operation..." */
@@ -47,7 +54,18 @@ struct store_reply_ops {
      * STORE_OPEN_MAX may be open inside each other. */
     void (*open)(struct store_reply *r);
     void (*close)(struct store_reply *r, enum store_aggregate kind, size_t n);
+    void (*forms)(struct store_reply *r, struct store_forms forms); /* NULL: it gets RESP2's. See store_reply_forms */
 };
 #define STORE_OPEN_MAX 8u
+
+/* `to` may be NULL. Nodes below feature level 9 can't read a record of this. */
+static inline void store_reply_forms(struct store_reply *to, struct store_forms forms)
+{
+    if (to != NULL && to->ops->forms != NULL) {
+        to->ops->forms(to, forms);
+    } else if (to != NULL) {
+        forms.write(forms.ctx, to, 2);
+    }
+}
 
 #endif

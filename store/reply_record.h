@@ -57,7 +57,8 @@ enum reply_kind {
     REPLY_PAIRS,
     REPLY_PAIR,
     REPLY_TABLE,
-    REPLY_ROW
+    REPLY_ROW,
+    REPLY_FORMS /* n is 2: the reply for RESP2, and the one for RESP3 */
 };
 
 struct reply_element {

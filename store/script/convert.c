@@ -7,8 +7,8 @@
 
 #include "store/script/engine.h"
 
-/* Replies of commands are nested less deeply. */
-#define COMMAND_DEPTH_MAX 16u
+/* Replies of commands are nested less deeply, even those that mirror a JSON document. */
+#define COMMAND_DEPTH_MAX 136u
 /* Tables that a script returns may be. */
 #define RETURN_DEPTH_MAX 1000u
 
@@ -72,6 +72,13 @@ static void push_scalar(lua_State *lua, const struct reply_element *e, int proto
     case REPLY_INTEGER:
         lua_pushnumber(lua, (lua_Number)e->integer);
         break;
+    case REPLY_BOOLEAN:
+        if (proto >= 3) {
+            lua_pushboolean(lua, e->integer != 0);
+        } else {
+            lua_pushnumber(lua, (lua_Number)e->integer);
+        }
+        break;
     case REPLY_REAL:
         push_real(lua, e->real, proto);
         break;
@@ -130,11 +137,17 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
     struct reply_element element;
     struct reply_reader reader;
     unsigned n_open = 0, steps = 0;
-    luaL_checkstack(lua, 2 * COMMAND_DEPTH_MAX + 4, "too many values");
+    luaL_checkstack(lua, LUA_MINSTACK, "too many values");
     reply_reader_init(&reader, record->data, record->len);
     do {
         interpreter_count(lua, &steps);
         reply_next(&reader, &element);
+        if (element.kind == REPLY_FORMS && n_open == 0) {
+            if (proto >= 3) {
+                reply_skip(&reader);
+            }
+            reply_next(&reader, &element);
+        }
         if (element.kind == (proto < 3 ? REPLY_PAIR : REPLY_ROW)) {
             continue; /* its elements are those of the aggregate around it */
         }
@@ -143,6 +156,7 @@ void convert_to_lua(lua_State *lua, const struct reply_record *record, int proto
             push_scalar(lua, &element, proto);
         } else {
             assert(n_open < COMMAND_DEPTH_MAX);
+            luaL_checkstack(lua, LUA_MINSTACK, "too many values");
             open_aggregate(lua, &element, proto, &open[n_open]);
             if (element.n > 0) {
                 n_open++;

@@ -163,6 +163,13 @@ static void record_close(struct store_reply *r, enum store_aggregate kind, size_
     record->len = end;
 }
 
+static void record_forms(struct store_reply *r, struct store_forms forms)
+{
+    put_head(record_of(r), REPLY_FORMS, 2);
+    forms.write(forms.ctx, r, 2);
+    forms.write(forms.ctx, r, 3);
+}
+
 static const struct store_reply_ops record_ops = {
     .status = record_status,
     .error = record_error,
@@ -177,6 +184,7 @@ static const struct store_reply_ops record_ops = {
     .aggregate = record_aggregate,
     .open = record_open,
     .close = record_close,
+    .forms = record_forms,
 };
 
 void reply_record_init(struct reply_record *record)
@@ -238,7 +246,7 @@ static bool take(struct reply_reader *reader, struct reply_element *element)
     uint32_t n = 0;
 
     *element = (struct reply_element){.kind = REPLY_NULL};
-    if (reader->left == 0 || reader->at[0] < REPLY_STATUS || reader->at[0] > REPLY_ROW) {
+    if (reader->left == 0 || reader->at[0] < REPLY_STATUS || reader->at[0] > REPLY_FORMS) {
         return false;
     }
     element->kind = (enum reply_kind)reader->at[0];
@@ -260,7 +268,7 @@ static bool take(struct reply_reader *reader, struct reply_element *element)
     }
     if (!is_text(element->kind)) {
         element->n = n;
-        return true;
+        return element->kind != REPLY_FORMS || n == 2;
     }
     if (reader->left < n ||
         (element->kind == REPLY_STATUS && (n == 0 || memchr(reader->at, 0, n) != reader->at + n - 1))) {
@@ -276,11 +284,13 @@ bool reply_check(const void *data, size_t len)
 {
     struct reply_reader reader = {data, len};
     struct reply_element element;
+    uint64_t in_forms = 0; /* elements that are left inside REPLY_FORMS, which doesn't nest */
 
     for (uint64_t left = 1; left > 0; left--) {
-        if (!take(&reader, &element)) {
+        if (!take(&reader, &element) || (element.kind == REPLY_FORMS && in_forms > 0)) {
             return false;
         }
+        in_forms = element.kind == REPLY_FORMS ? 2 : in_forms > 0 ? in_forms - 1 + inner(&element) : 0;
         left += inner(&element);
         if (left - 1 > reader.left) { /* each element takes a byte at least; this also bounds the sum */
             return false;
@@ -333,6 +343,7 @@ static void play_element(const struct reply_element *e, struct store_reply *to)
     case REPLY_NULL_ARRAY:
         to->ops->null_array(to);
         break;
+    case REPLY_FORMS: /* reply_play takes it */
     case REPLY_ARRAY:
         to->ops->aggregate(to, STORE_ARRAY, e->n);
         break;
@@ -357,12 +368,33 @@ static void play_element(const struct reply_element *e, struct store_reply *to)
     }
 }
 
+static void play_form(void *ctx, struct store_reply *to, int proto)
+{
+    struct reply_reader reader = *(const struct reply_reader *)ctx;
+    struct reply_element element;
+
+    if (proto > 2) {
+        reply_skip(&reader);
+    }
+    for (uint64_t left = 1; left > 0; left--) {
+        reply_next(&reader, &element);
+        play_element(&element, to);
+        left += inner(&element);
+    }
+}
+
 void reply_play(struct reply_reader *reader, struct store_reply *to)
 {
     struct reply_element element;
 
     for (uint64_t left = 1; left > 0; left--) {
         reply_next(reader, &element);
+        if (element.kind == REPLY_FORMS) {
+            store_reply_forms(to, (struct store_forms){play_form, reader});
+            reply_skip(reader);
+            reply_skip(reader);
+            continue;
+        }
         play_element(&element, to);
         left += inner(&element);
     }

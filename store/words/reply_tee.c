@@ -26,7 +26,24 @@ PASS(aggregate, (struct store_reply * r, enum store_aggregate kind, size_t n), (
 PASS(open, (struct store_reply * r), (record), (to))
 PASS(close, (struct store_reply * r, enum store_aggregate kind, size_t n), (record, kind, n), (to, kind, n))
 
-/* Without `boolean`: commands of the store reply none. */
+static void write_forms(struct store_reply *r, struct store_forms forms)
+{
+    struct reply_tee *tee = (struct reply_tee *)r;
+    store_reply_forms(&tee->record.reply, forms);
+    store_reply_forms(tee->to, forms);
+}
+
+static void write_boolean(struct store_reply *r, bool value)
+{
+    struct reply_tee *tee = (struct reply_tee *)r;
+    tee->record.reply.ops->boolean(&tee->record.reply, value);
+    if (tee->to != NULL && tee->to->ops->boolean != NULL) {
+        tee->to->ops->boolean(tee->to, value);
+    } else if (tee->to != NULL) {
+        tee->to->ops->integer(tee->to, value);
+    }
+}
+
 static const struct store_reply_ops ops = {.status = write_status,
                                            .error = write_error,
                                            .integer = write_integer,
@@ -38,7 +55,9 @@ static const struct store_reply_ops ops = {.status = write_status,
                                            .null_array = write_null_array,
                                            .aggregate = write_aggregate,
                                            .open = write_open,
-                                           .close = write_close};
+                                           .close = write_close,
+                                           .boolean = write_boolean,
+                                           .forms = write_forms};
 
 void reply_tee_init(struct reply_tee *tee, struct store_reply *to, size_t max)
 {
