@@ -118,20 +118,6 @@ uint64_t value_next_deadline(const struct key *key)
     return value_deadline(&value);
 }
 
-bool value_is_protected(const struct key *key)
-{
-    struct value value;
-    if (key_type(key) != KEYSPACE_LEDGER) {
-        return false;
-    }
-    const struct large *large = key_large(key);
-    if (large != NULL) {
-        return large->n_special > 0;
-    }
-    value_open(&value, key, KEYSPACE_LEDGER);
-    return value_special(&value) > 0;
-}
-
 /* --- Large values ------------------------------------------------------------------------------------------------- */
 
 static struct large *large_copy(struct nodes *nodes, const struct large *like)
@@ -422,6 +408,17 @@ void value_change_begin_new(struct value_change *change, struct store *store, st
 {
     value_change_begin(change, store, name, NULL, type);
     change->makes_new = true;
+}
+
+void value_change_begin_copy(struct value_change *change, struct store *store, struct key *key, enum keyspace_type type)
+{
+    value_change_begin(change, store, (struct iovec){0}, key, type);
+    change->makes_new = true;
+    change->changed = change->value.large != NULL;
+    if (change->changed) {
+        key_large(key)->owners++;
+        change->value.large = change->large = large_own(&store->nodes, key_large(key));
+    }
 }
 
 /* Before the first change. From here on the value is the caller's: the run in `change`, or a tree that is taken from

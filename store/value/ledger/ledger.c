@@ -4,6 +4,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/keyspace/key.h"
 #include "store/value/ledger/ledger_import.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
@@ -187,3 +188,17 @@ const struct value_type value_ledger = {.type = KEYSPACE_LEDGER,
                                         .next_deadline = next_deadline,
                                         .expire = expire,
                                         .expired = STORE_EVENT_LEDGER};
+
+bool value_is_protected(const struct key *key)
+{
+    struct value value;
+    if (key_type(key) != KEYSPACE_LEDGER) {
+        return false;
+    }
+    const struct large *large = key_large(key);
+    if (large != NULL) {
+        return large->n_special > 0;
+    }
+    value_open(&value, key, KEYSPACE_LEDGER);
+    return value_special(&value) > 0;
+}
