@@ -107,6 +107,11 @@ static void render_real(struct store_reply *r, double value)
     resp_write_real(render_of(r)->out, render_of(r)->proto, value);
 }
 
+static void render_forms(struct store_reply *r, struct store_forms forms)
+{
+    forms.write(forms.ctx, r, render_of(r)->proto);
+}
+
 const struct store_reply_ops render_ops = {
     .status = render_status,
     .error = render_error,
@@ -121,6 +126,7 @@ const struct store_reply_ops render_ops = {
     .open = render_open,
     .close = render_close,
     .real = render_real,
+    .forms = render_forms,
 };
 
 void render_move(struct render *render, struct resp_buffer *out, size_t begin)
@@ -226,6 +232,9 @@ static bool take_element(struct unread *c, struct store_reply *to, uint64_t *inn
     case '$':
     case '=':
         return take_string(c, n, type == '=' ? sizeof "txt:" - 1 : 0, to);
+    case '#':
+        to->ops->boolean(to, arg_is(text, "t"));
+        return arg_is(text, "t") || arg_is(text, "f");
     case '_':
         to->ops->null(to);
         return true;
