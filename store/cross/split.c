@@ -149,7 +149,7 @@ static bool merge_by_key(const struct store_split *split, struct reply_reader *r
     struct reply_element head;
     for (unsigned i = 0; i < split->n_parts; i++) {
         reply_next(&replies[i], &head);
-        if (head.kind != REPLY_ARRAY || head.n != split->parts[i].request.argc - 1) {
+        if (head.kind != REPLY_ARRAY || head.n != layout_of(&split->parts[i].request).n_keys) {
             return false;
         }
     }

@@ -165,6 +165,9 @@ void value_change_begin(struct value_change *change, struct store *store, struct
  * be made of the old one. At the end the key has the new value alone. If that is empty, the key is removed. */
 void value_change_begin_new(struct value_change *change, struct store *store, struct iovec name,
                             enum keyspace_type type);
+/* The same to try changes on a copy of the value of `key`, which may be NULL. value_change_forget must follow. */
+void value_change_begin_copy(struct value_change *change, struct store *store, struct key *key,
+                             enum keyspace_type type);
 /* Put an element before the place, or instead of the element there, or remove that one. The element is given in pieces
  * that must not point into the value, and at most STORE_VALUE_BYTES_MAX + 64 long. Places, and everything
  * borrowed from the value, end here. */

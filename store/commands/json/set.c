@@ -1,0 +1,210 @@
+/* JSON.SET, JSON.MERGE and JSON.MSET. */
+#include "store/commands/json/set.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "store/commands/json/request.h"
+#include "store/commands/merge_sort.h"
+#include "store/keyspace/shortage/exhausted.h"
+
+enum mode { SET_ALWAYS, SET_IF_ABSENT, SET_IF_PRESENT, SET_MERGE };
+
+enum outcome {
+    FAILED, /* the error has been replied */
+    SKIPPED,
+    PLANNED,
+    WHOLE /* the value is the new document */
+};
+
+static enum outcome fail(struct json_request *r, const char *error)
+{
+    (void)json_request_fail(r, error);
+    return FAILED;
+}
+
+/* A singular path without a match may name a new member. */
+static enum outcome plan_member(struct json_request *r)
+{
+    struct json_node parent;
+    struct iovec name;
+    const bool has_parent = json_select_parent(&r->document, &r->path, &parent, &name);
+    if (name.iov_len == 0) {
+        return fail(r, "ERR array index out of range");
+    }
+    if (!has_parent || json_kind(&parent) != JSON_OBJECT) {
+        return SKIPPED;
+    }
+    json_request_check_depth(r, parent.depth + 1);
+    json_plan_add(&r->plan, &parent, name, json_buffer_bytes(&r->values));
+    return json_request_ready(r) ? PLANNED : FAILED;
+}
+
+static enum outcome plan_matches(struct json_request *r, enum mode mode)
+{
+    if (!json_select(&r->document, &r->path, &r->matches) && !json_request_ok(r)) {
+        return FAILED;
+    }
+    if (r->matches.n == 0 || mode == SET_IF_ABSENT) {
+        if (mode != SET_IF_PRESENT && !r->path.is_singular) {
+            return fail(r, "ERR wrong static path");
+        }
+        return mode == SET_IF_PRESENT || r->matches.n > 0 ? SKIPPED : plan_member(r);
+    }
+    for (size_t i = 0; i < r->matches.n && r->document.status == JSON_OK; i++) {
+        json_request_check_depth(r, r->matches.at[i].depth);
+        (mode == SET_MERGE ? json_plan_merge : json_plan_replace)(&r->plan, &r->matches.at[i],
+                                                                  json_buffer_bytes(&r->values));
+    }
+    return json_request_ready(r) ? PLANNED : FAILED;
+}
+
+/* `words` are key, path and value. The document is open. */
+static enum outcome plan(struct json_request *r, const struct iovec words[3], enum mode mode, bool exists)
+{
+    if (!json_request_value(r, words[2]) || !json_request_path(r, words[1])) {
+        return FAILED;
+    }
+    const bool is_root = r->path.n_segments == 0;
+    if (!exists) {
+        return mode == SET_IF_PRESENT ? SKIPPED
+               : is_root              ? WHOLE
+                                      : fail(r, "ERR new objects must be created at the root");
+    }
+    return is_root && (mode == SET_ALWAYS || mode == SET_IF_PRESENT) ? WHOLE : plan_matches(r, mode);
+}
+
+static enum outcome set(struct store_call *call, const struct iovec words[3], enum mode mode, enum store_event event)
+{
+    struct json_request r;
+    json_request_init(&r, call);
+    const enum outcome outcome = json_request_key(&r, words[0]) ? plan(&r, words, mode, r.key != NULL) : FAILED;
+    if (outcome == WHOLE) {
+        struct value_change change;
+        value_change_begin_new(&change, call->store, r.name, KEYSPACE_JSON);
+        change.deadline_ms = r.key != NULL ? key_deadline_ms(r.key) : KEYSPACE_NO_DEADLINE;
+        json_build(&change, json_buffer_bytes(&r.values));
+        (void)value_change_end(&change, event);
+    } else if (outcome == PLANNED) {
+        (void)json_request_apply(&r, event);
+    }
+    json_request_fini(&r);
+    return outcome;
+}
+
+static void set_with_options(struct store_call *call, enum mode mode, enum store_event event)
+{
+    const struct iovec *argv = call->argv;
+    for (unsigned i = 4; i < call->argc; i++) {
+        if (mode == SET_ALWAYS && (arg_is(argv[i], "NX") || arg_is(argv[i], "XX"))) {
+            mode = arg_is(argv[i], "NX") ? SET_IF_ABSENT : SET_IF_PRESENT;
+        } else if (!arg_is(argv[i], "FORMAT") || i + 1 == call->argc) {
+            reply_syntax_error(call);
+            return;
+        } else if (arg_is(argv[i + 1], "JSON") || arg_is(argv[i + 1], "STRING")) {
+            i++;
+        } else {
+            reply_error(call, "ERR wrong format: only JSON is supported");
+            return;
+        }
+    }
+    const enum outcome outcome = set(call, argv + 1, mode, event);
+    if (outcome == SKIPPED) {
+        reply_null(call);
+    } else if (outcome != FAILED) {
+        reply_ok(call);
+    }
+}
+
+void cmd_json_set(struct store_call *call)
+{
+    set_with_options(call, SET_ALWAYS, STORE_EVENT_JSON_SET);
+}
+
+void cmd_json_merge(struct store_call *call)
+{
+    set_with_options(call, SET_MERGE, STORE_EVENT_JSON_MERGE);
+}
+
+/* --- JSON.MSET ---------------------------------------------------------------------------------------------------- */
+
+/* Tries the `n` writes to one key, which begin at these arguments. Each sees the earlier ones, in a copy. */
+static bool try_key(struct store_call *call, const unsigned *at, size_t n)
+{
+    struct value_change copy;
+    struct json_request r;
+    enum outcome outcome = SKIPPED;
+    json_request_init(&r, call);
+    if (!json_request_key(&r, call->argv[at[0]])) {
+        return false;
+    }
+    value_change_begin_copy(&copy, call->store, r.key, KEYSPACE_JSON);
+    for (size_t i = 0; i < n && outcome != FAILED; i++) {
+        json_request_init(&r, call);
+        json_open_value(&r.document, &copy.value, call->store);
+        outcome = plan(&r, &call->argv[at[i]], SET_ALWAYS, copy.value.count > 0);
+        if (i + 1 < n && outcome == WHOLE) {
+            value_remove_range(&copy, 0, copy.value.count);
+            json_build(&copy, json_buffer_bytes(&r.values));
+        } else if (i + 1 < n && outcome == PLANNED) {
+            (void)json_plan_apply(&r.plan, &copy);
+        }
+        json_request_fini(&r);
+    }
+    value_change_forget(&copy);
+    return outcome != FAILED;
+}
+
+static int by_key(void *ctx, const void *x, const void *y)
+{
+    const struct store_call *call = ctx;
+    const struct iovec a = call->argv[*(const unsigned *)x], b = call->argv[*(const unsigned *)y];
+    return a.iov_len != b.iov_len ? (a.iov_len < b.iov_len ? -1 : 1)
+           : a.iov_len > 0        ? memcmp(a.iov_base, b.iov_base, a.iov_len)
+                                  : 0;
+}
+
+static bool try_all(struct store_call *call)
+{
+    const unsigned n = call->argc / 3;
+    if (call->argc % 3 != 1) {
+        reply_error(call, "ERR wrong number of arguments for 'json.mset' command");
+        return false;
+    }
+    unsigned *memory = malloc(2 * sizeof *memory * n);
+    if (memory == NULL) {
+        memory_exhausted(2 * sizeof *memory * n);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        memory[i] = 1 + 3 * i;
+    }
+    void *arrays[] = {memory, memory + n};
+    bool ok = merge_sort(call->store, arrays, n, &(struct merge_sort){sizeof *memory, by_key, call});
+    const unsigned *at = arrays[0];
+    for (unsigned first = 0, end = 1; ok && first < n; first = end++) {
+        while (end < n && by_key(call, &at[first], &at[end]) == 0) {
+            end++;
+        }
+        ok = try_key(call, at + first, end - first);
+    }
+    free(memory);
+    return ok;
+}
+
+void json_mset_check(struct store_call *call)
+{
+    (void)try_all(call);
+}
+
+void cmd_json_mset(struct store_call *call)
+{
+    if (!try_all(call)) {
+        return;
+    }
+    for (unsigned i = 1; i < call->argc; i += 3) {
+        const enum outcome outcome = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET);
+        assert(outcome != FAILED);
+        (void)outcome;
+    }
+    reply_ok(call);
+}

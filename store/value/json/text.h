@@ -1,0 +1,65 @@
+/* Inside store/: JSON as text. Documents hold *canonical* text, which is what JSON.GET replies: no whitespace, no name
+ * twice in an object, only the escapes that JSON requires, and the shortest digits for each double. Only json_parse
+ * accepts other text. Pure. */
+#ifndef LOCKSTEP_STORE_VALUE_JSON_TEXT_H
+#define LOCKSTEP_STORE_VALUE_JSON_TEXT_H
+
+#include <stdint.h>
+
+#include "store/value/json/buffer.h"
+
+#define JSON_DEPTH_MAX 128u
+
+struct json_parse {
+    bool is_patch;           /* in: drop members that are null, except inside arrays (RFC 7396) */
+    unsigned depth;          /* out: of the deepest container; 0 for a scalar */
+    struct json_error error; /* out */
+};
+/* Appends the canonical form of any JSON text (RFC 8259). Of members with equal names, the first gives the position and
+ * the last the value. Cannot pause. False: see `error`. */
+bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *parse);
+
+/* Appends UTF-8 as a canonical string. */
+void json_quote(struct iovec bytes, struct json_buffer *to);
+
+static inline struct iovec json_span(const char *from, size_t len)
+{
+    return (struct iovec){.iov_base = (void *)(uintptr_t)from, .iov_len = len};
+}
+
+/* The end of the value that begins at `at`, and ends at or before `end`. */
+const char *json_skip(const char *at, const char *end);
+/* At least the number of values in any JSON text, at all depths. */
+uint64_t json_values_bound(struct iovec text);
+/* Reads one byte of a string's content, which may be escaped. */
+uint8_t json_string_next(const char **at);
+
+struct json_style {
+    struct iovec indent, newline, space;
+    unsigned depth; /* private; 0 at first */
+};
+#define JSON_INDENT_STEP_BYTES 65536u
+/* Appends about JSON_INDENT_STEP_BYTES of a value with whitespace. Returns how much of `text` it has read: call it
+ * again with the rest. */
+size_t json_indent(struct iovec text, struct json_style *style, struct json_buffer *to);
+
+/* --- Numbers ------------------------------------------------------------------------------------------------------ */
+
+struct json_number {
+    bool is_integer; /* written without a fraction or exponent, and within the range of `integer` */
+    int64_t integer;
+    double real; /* of integers, too */
+};
+#define JSON_NUMBER_BYTES 48u
+/* Bytes by which the canonical form can be longer: 1e15 is written out. */
+#define JSON_NUMBER_GROWTH_MAX 14u
+
+struct json_number json_number_read(struct iovec text);
+/* The number is finite. Returns the length. */
+size_t json_number_write(char to[JSON_NUMBER_BYTES], struct json_number number);
+/* True if it has neither a fraction nor an exponent. */
+bool json_number_is_whole(struct iovec text);
+/* As memcmp, by value. */
+int json_number_compare(struct iovec a, struct iovec b);
+
+#endif
