@@ -14,7 +14,8 @@ struct store_growth *store_growth_new(const struct store *store);
 void store_growth_free(struct store_growth *growth);
 
 /* An upper bound of what the write `request` adds to store_memory, after the writes that were asked about before.
- * `entry` numbers the log entry that the request goes to; later entries have greater numbers, from 1. */
+ * `entry` numbers the log entry that the request goes to; later entries have greater numbers, from 1. With indexes, an
+ * estimate of the new postings is added. */
 uint64_t store_growth_bound(struct store_growth *growth, const struct store_request *request, uint64_t entry);
 /* The request that was asked about last does not go into the log: forget it. */
 void store_growth_refused(struct store_growth *growth);
@@ -26,7 +27,7 @@ bool store_growth_relies(const struct store_growth *growth);
 
 /* For speed, a plain command need not be asked about: one without a function `growth` in its row, whose record has at
  * most STORE_GROWTH_PLAIN_BYTES. It adds at most the size of its record and STORE_GROWTH_PLAIN_MORE. That does not hold
- * for a store that merges (store/merge.h), where no command is plain. */
+ * for a store that merges (store/merge.h), or that has indexes: there no command is plain. */
 #define STORE_GROWTH_PLAIN_BYTES 1024u
 #define STORE_GROWTH_PLAIN_MORE 64u
 

@@ -10,6 +10,7 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
 struct store *store_new(const struct store_config *config)
@@ -29,6 +30,7 @@ void store_free(struct store *store)
     }
     assert(store->cut == NULL);
     assert(store->migration == NULL);
+    search_replace(store, NULL);
     keyspace_fini(store);
     merge_replace(store, NULL);
     slots_free(store->slots);
@@ -56,11 +58,13 @@ bool store_tidy(struct store *store)
 void store_footprint(const struct store *store, struct store_footprint *footprint)
 {
     const struct memory *flushed = store->cut != NULL && store->cut->detached ? store->cut->memory : NULL;
-    const uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
-    const uint64_t logical = store_memory(store);
+    uint64_t held = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0);
+    uint64_t used = memory_used(store->memory) + (flushed != NULL ? memory_used(flushed) : 0);
+    const uint64_t logical = store_charged_memory(store);
 
+    search_add_footprint(store, &held, &used);
     *footprint =
-        (struct store_footprint){.bytes = memory_bytes(store->memory) + (flushed != NULL ? memory_bytes(flushed) : 0),
+        (struct store_footprint){.bytes = held,
                                  .overhead_bytes = used > logical ? used - logical : 0,
                                  .has_garbage = store->cut != NULL || store->nodes.dead != NULL || store->applying};
 }
@@ -276,7 +280,7 @@ void store_stats(const struct store *store, struct store_stats *stats)
 {
     *stats = store->stats;
     for (unsigned i = 0; i < store->n_databases; i++) {
-        stats->scripts = store->scripts.n - store->scripts.n_libraries;
+        stats->scripts = store->scripts.n - store->scripts.n_libraries - store->scripts.n_indexes;
         stats->libraries = store->scripts.n_libraries;
         stats->table_bytes += table_bytes(database_table(store, i)) + deadlines_bytes(database_deadlines(store, i));
     }

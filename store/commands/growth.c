@@ -19,6 +19,7 @@
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
 #include "store/rdb.h"
+#include "store/search/hooks.h"
 #include "store/value/hll.h"
 #include "store/value/ledger/ledger.h"
 
@@ -721,6 +722,10 @@ static uint64_t growth_of(struct store_growth *g, const struct store_command *co
                            : (command->flags & COMMAND_DENYOOM) != 0 ? growth_plain(g, command, argv, argc)
                                                                      : 0;
     const struct store_request request = {.command = command, .argv = argv, .argc = argc};
+    if (bytes > 0 && store_has_indexes(g->store)) {
+        const bool moves = command->growth == growth_rename || command->growth == growth_move;
+        return sum(bytes, search_growth(g->store, &request, moves ? size_of(g, argv[1]).most : bytes));
+    }
     return sum(bytes, merge_growth(g->store, &request, bytes));
 }
 

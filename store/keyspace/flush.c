@@ -7,11 +7,13 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/pause.h"
 #include "store/migration/send.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
 /* All databases are to be made anew. */
 static void content_give_up(struct store *store)
 {
+    search_keys_cleared(store);
     const bool taken = store->cut != NULL && cut_take_content(store->cut);
     databases_fini(store, !taken);
     store->nodes.dead = NULL; /* goes with the memory */
@@ -90,6 +92,9 @@ static void doom(void *ctx, struct key *key)
 static void remove_one_by_one(struct store *store, struct mutation *m)
 {
     uint64_t cursor = 0;
+    if (store->selected == 0) {
+        search_keys_cleared(store);
+    }
     while (store->table.n_keys > 0) {
         struct doomed doomed = {.n = 0};
         const uint64_t next = table_scan(&store->table, cursor, doom, &doomed);

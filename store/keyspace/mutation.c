@@ -6,6 +6,7 @@
 #include "store/keyspace/digest/pieces.h"
 #include "store/keyspace/state.h"
 #include "store/migration/send.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -195,6 +196,9 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     store->key_digests += digest;
     mutation_count(store, key, 1);
     store->logical_bytes += mutation_logical_bytes(key);
+    if (store->search != NULL) {
+        search_key_changed(store, key_name(key), key);
+    }
     keyspace_note_use(store, key);
     if (store->slots != NULL) {
         count_in_slot(store, key, digest, 1);
@@ -220,6 +224,9 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
 void mutation_end_removed(struct mutation *m, enum store_event event)
 {
     assert(m->old != NULL);
+    if (m->store->search != NULL) {
+        search_key_changed(m->store, key_name(m->old), NULL);
+    }
     if (m->by_sum) {
         m->store->key_digests += digest_sum(key_name(m->old), m->sum);
     }

@@ -36,6 +36,7 @@ struct figures {
 
 struct merge;
 struct merge_sink;
+struct search_catalog;
 struct slots;
 struct store_call;
 struct store_migration;
@@ -115,6 +116,11 @@ struct store {
     const bool *enough; /* becomes true when the read is to be given up, in the middle of an entry; NULL: never */
     struct stamp_table stamps;
     struct parts parts;
+    /* Indexes (store/search/catalog.h); not content */
+    struct search_catalog *search; /* NULL: there are none */
+    uint64_t search_limit_bytes;   /* see store_search_set_limit */
+    bool indexes_eagerly;          /* see store_search_load_eagerly */
+    bool has_indexes_beneath;      /* of an overlay */
     struct known_count {
         uint64_t hash, count;
     } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not content */

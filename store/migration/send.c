@@ -359,7 +359,7 @@ static bool script_is_unsent(const struct store_migration *m, unsigned i)
 {
     struct script_text script;
 
-    return !script_texts_at(&m->store->scripts, i, &script) || script.origin == SCRIPT_LIBRARY ||
+    return !script_texts_at(&m->store->scripts, i, &script) || !script_origin_is_script(script.origin) ||
            memcmp(script.name.iov_base, m->last_script, SCRIPT_SHA_BYTES) > 0;
 }
 
@@ -374,7 +374,7 @@ static void scripts_step(struct store_migration *m)
     }
     while (goes_on(m) && !m->has_scripts) {
         m->has_scripts = !script_texts_at(&m->store->scripts, m->next_script++, &script);
-        if (m->has_scripts || script.origin == SCRIPT_LIBRARY) {
+        if (m->has_scripts || !script_origin_is_script(script.origin)) {
             continue;
         }
         memcpy(m->last_script, script.name.iov_base, SCRIPT_SHA_BYTES);

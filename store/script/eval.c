@@ -70,8 +70,8 @@ static size_t bytes_that_stay(const struct store_scripts *s, const struct script
     struct script_text text;
     size_t bytes = 0;
     for (unsigned i = 0; script_texts_at(texts, i, &text); i++) {
-        const bool gone =
-            texts == &s->store->scripts && (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
+        const bool gone = texts == &s->store->scripts && text.origin != SCRIPT_INDEX &&
+                          (text.origin == SCRIPT_LIBRARY ? s->libraries_copied : s->texts_flushed);
         const bool makes_room =
             s->trial.level >= STORE_LEVEL_BOUNDS && (text.origin == SCRIPT_EVALUATED || arg_equal(text.name, name));
         bytes += gone || makes_room ? 0 : script_text_bytes(&text);

@@ -564,6 +564,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level, uint32_t
     }
     o->store->slots_beneath = o->beneath->slots;
     merge_overlay_begin(o->store, o->beneath);
+    o->store->has_indexes_beneath = o->beneath->search != NULL;
     o->store->is_trial = true;
     o->store->level = level;
     o->store->trial_revision = store_revision(o->beneath);

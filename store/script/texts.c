@@ -115,6 +115,7 @@ static void remove_at(struct script_texts *texts, unsigned place)
     texts->digests -= digest_script(&old);
     texts->n_evaluated -= old.origin == SCRIPT_EVALUATED ? 1 : 0;
     texts->n_libraries -= old.origin == SCRIPT_LIBRARY ? 1 : 0;
+    texts->n_indexes -= old.origin == SCRIPT_INDEX ? 1 : 0;
     texts->library_digests -= old.origin == SCRIPT_LIBRARY ? digest_script(&old) : 0;
     free(texts->rows[place]);
     texts->n--;
@@ -133,7 +134,8 @@ void script_texts_remove(struct script_texts *texts, struct iovec name)
 void script_texts_flush(struct script_texts *texts, bool libraries)
 {
     for (unsigned i = texts->n; i > 0; i--) {
-        if ((texts->rows[i - 1]->origin == SCRIPT_LIBRARY) == libraries) {
+        const enum script_origin origin = texts->rows[i - 1]->origin;
+        if (libraries ? origin == SCRIPT_LIBRARY : script_origin_is_script(origin)) {
             remove_at(texts, i - 1);
         }
     }
@@ -148,6 +150,8 @@ bool script_text_is_valid(const struct script_text *text)
         return len == SCRIPT_SHA_BYTES;
     case SCRIPT_LIBRARY:
         return len > 1 && len <= SCRIPT_LIBRARY_NAME_MAX + 1 && ((const char *)text->name.iov_base)[0] == ':';
+    case SCRIPT_INDEX:
+        return len > 1 && len <= SCRIPT_INDEX_NAME_MAX + 1 && *(const char *)text->name.iov_base == SCRIPT_INDEX_MARK;
     }
     return false;
 }
@@ -236,6 +240,7 @@ void script_texts_put(struct script_texts *texts, const struct script_text *text
     texts->digests += digest_script(&added);
     texts->n_evaluated += added.origin == SCRIPT_EVALUATED ? 1 : 0;
     texts->n_libraries += added.origin == SCRIPT_LIBRARY ? 1 : 0;
+    texts->n_indexes += added.origin == SCRIPT_INDEX ? 1 : 0;
     texts->library_digests += added.origin == SCRIPT_LIBRARY ? digest_script(&added) : 0;
 }
 

@@ -1,6 +1,6 @@
 /* Inside store/: the texts of scripts, which are content: every replica has the same ones, also after a failover. A
  * text is found by its name: the SHA-1 of a script, or a colon and the name of a library of functions. Owns names and
- * texts; knows nothing of Lua.
+ * texts; knows nothing of Lua. The definitions of indexes are kept here as well (store/search/catalog.h).
  *
  * The command that changes them is for the log, not for clients:
  *
@@ -27,12 +27,20 @@
 #define SCRIPT_TEXTS_FULL "ERR the scripts of the cluster take too much room: SCRIPT FLUSH forgets them"
 #define SCRIPT_SHA_BYTES 40u /* hexadecimal, lower case */
 #define SCRIPT_LIBRARY_NAME_MAX 256u
+#define SCRIPT_INDEX_NAME_MAX 256u
+#define SCRIPT_INDEX_MARK '@' /* before the name of an index */
 
 enum script_origin {
     SCRIPT_EVALUATED = 1, /* by EVAL */
     SCRIPT_LOADED = 2,    /* by SCRIPT LOAD */
-    SCRIPT_LIBRARY = 3    /* by FUNCTION LOAD */
+    SCRIPT_LIBRARY = 3,   /* by FUNCTION LOAD */
+    SCRIPT_INDEX = 8      /* by FT.CREATE. Snapshots use bit 2 for something else */
 };
+
+static inline bool script_origin_is_script(enum script_origin origin)
+{
+    return origin == SCRIPT_EVALUATED || origin == SCRIPT_LOADED;
+}
 
 struct script_row;
 
@@ -45,7 +53,7 @@ struct script_text {
 
 struct script_texts {
     /* public, read only */
-    unsigned n, n_evaluated, n_libraries;
+    unsigned n, n_evaluated, n_libraries, n_indexes;
     size_t bytes;             /* as SCRIPT_TEXTS_BYTES_MAX counts them */
     uint64_t digests;         /* sum of the digests of all texts; 0 without any */
     uint64_t library_digests; /* the same of libraries */

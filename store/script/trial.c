@@ -358,6 +358,18 @@ static enum store_trial_result run_plain(struct store_scripts *s, const struct s
     return STORE_TRIAL_LOGGED;
 }
 
+/* The overlay has no indexes. So such a request is left to the log, and later scripts run when it is applied. */
+static bool needs_indexes(const struct store_request *request)
+{
+    for (unsigned i = 0; i < store_request_count(request); i++) {
+        const struct store_command *command = store_request_at(request, i).command;
+        if (command != NULL && (command->categories & CATEGORY_SEARCH) != 0) {
+            return !store_request_has_script(request);
+        }
+    }
+    return false;
+}
+
 /* Runs a request with scripts on the overlay. */
 static void run_request(struct store_scripts *s, const struct store_request *request, struct reply_record *replies)
 {
@@ -446,6 +458,10 @@ enum store_trial_result store_trial_run(struct store_scripts *s, const struct st
     assert(s->failure.kind == STORE_FAILURE_NONE);
     trial_resume(s);
     s->request = s->n_requests++;
+    if (s->reach != STORE_REACH_CLUSTER && needs_indexes(request)) {
+        s->spoiled = true;
+        return store_batch_add_request(to, request) == STORE_OK ? STORE_TRIAL_LOGGED : STORE_TRIAL_LATER;
+    }
     if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !store_request_has_script(request)) {
         return run_plain(s, request, to);
     }

@@ -106,7 +106,8 @@ unsigned store_request_slot(const struct store *store, const struct store_reques
 
 bool slots_command_flushes(const struct store_command *command)
 {
-    return command != NULL && (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0);
+    return command != NULL && (strcmp(command->name, "flushall") == 0 || strcmp(command->name, "flushdb") == 0 ||
+                               strcmp(command->name, "ft.dropindex") == 0);
 }
 
 bool store_request_waits_for_move(const struct store *store, const struct store_request *request)

@@ -6,6 +6,7 @@
 #include "store/guards/receipt.h"
 #include "store/keyspace/keys.h"
 #include "store/plant.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -80,7 +81,8 @@ static void take_scripts(struct store *to, const struct store *from, enum script
 
     for (unsigned i = 0; script_texts_at(&from->scripts, i, &text); i++) {
         if (text.origin == origin && !script_texts_find(&to->scripts, text.name, &known) &&
-            to->scripts.bytes + script_text_bytes(&text) <= SCRIPT_TEXTS_BYTES_MAX) {
+            to->scripts.bytes + script_text_bytes(&text) <= SCRIPT_TEXTS_BYTES_MAX &&
+            (origin != SCRIPT_INDEX || search_adopt(to, &text))) {
             script_texts_put(&to->scripts, &text);
         }
     }
@@ -114,6 +116,7 @@ void store_division_take(struct store *to, struct store *from, const struct slot
     }
     if (is_first) {
         take_scripts(to, from, SCRIPT_LIBRARY);
+        take_scripts(to, from, SCRIPT_INDEX);
     }
     take_scripts(to, from, SCRIPT_LOADED);
     to->revision = revision > from->revision ? revision : from->revision; /* imported keys have kept their own */

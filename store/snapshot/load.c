@@ -24,6 +24,7 @@
 #include "store/snapshot/slots.h"
 #include "store/snapshot/tokens.h"
 #include "store/keyspace/state.h"
+#include "store/search/hooks.h"
 
 /* Keys between being read and being linked. */
 #define AHEAD 16u
@@ -326,6 +327,7 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     store->key_digests += ahead->digest;
     mutation_count(store, key, 1);
     ledger_marks_note(store, key);
+    search_key_loaded(store, key);
     if (store->slots != NULL && !database_is_internal(ahead->database)) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }
@@ -475,7 +477,7 @@ static bool script_read(struct store_loader *loader, const struct snapshot_recor
     const struct iovec name = {.iov_base = (void *)(uintptr_t)payload, .iov_len = record->name_len};
     struct script_text known;
     const unsigned origin = record->type & ~SNAPSHOT_MORE;
-    if (origin > SCRIPT_LIBRARY || record->database != 0 || record->has_deadline) {
+    if (origin > SCRIPT_INDEX || record->database != 0 || record->has_deadline) {
         return refuse_newer(loader, "a script of type %u", record->type);
     }
     const struct script_text named = {.name = name, .origin = (enum script_origin)origin};
@@ -496,6 +498,9 @@ static bool script_read(struct store_loader *loader, const struct snapshot_recor
     if (script_texts_find(scripts, name, &known) || too_many ||
         scripts->bytes + script_text_bytes(&script) > SCRIPT_TEXTS_BYTES_MAX) {
         return refuse(loader, "a script comes twice, or there are too many");
+    }
+    if (script.origin == SCRIPT_INDEX && !search_adopt(loader->store, &script)) {
+        return refuse(loader, "the definition of an index is not valid");
     }
     script_texts_put(scripts, &script);
     free(loader->script);
@@ -856,6 +861,7 @@ void store_replace(struct store *store, struct store *loaded)
     slots_attach(store, loaded->slots);
     loaded->slots = NULL;
     merge_replace(store, loaded);
+    search_replace(store, loaded);
     script_texts_replace(&store->scripts, &loaded->scripts);
     if (store->tokens.n_fills == 0 || !STORE_PLANT(STORE_PLANT_INSTALL_KEEPS_FILLS)) {
         tokens_replace(&store->tokens, &loaded->tokens);

@@ -13,6 +13,8 @@ add_executable(snapfile_bench EXCLUDE_FROM_ALL snapfile_bench.c)
 target_link_libraries(snapfile_bench PRIVATE lockstep_flags lockstep_consensus)
 add_executable(ledger_bench EXCLUDE_FROM_ALL ledger_bench.c)
 target_link_libraries(ledger_bench PRIVATE lockstep_flags lockstep_store)
+add_executable(search_bench EXCLUDE_FROM_ALL search_bench.c)
+target_link_libraries(search_bench PRIVATE lockstep_flags lockstep_store)
 
 add_executable(floor floor.c)
 target_link_libraries(floor PRIVATE lockstep_flags PkgConfig::OPENSSL)

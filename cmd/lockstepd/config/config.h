@@ -133,6 +133,7 @@ struct config {
     uint32_t tcp_keepalive_s;
     uint32_t io_threads; /* with the executing one; 0 until main has chosen */
     bool io_threads_always;
+    uint64_t search_budget_us; /* the store reads the setting itself */
     /* Redis's limits of small collections, which only OBJECT ENCODING knows here (store/commands/keys/encoding.c). */
     uint64_t hash_entries, hash_value, zset_entries, zset_value, intset_entries, set_entries, set_value;
     /* They tune how Redis stores values, and change nothing here. */

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/recovery.h"
+#include "store/search.h"
 
 static uint64_t last_point(const struct fact_node *node, enum figure figure)
 {
@@ -67,7 +68,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
                              .level = info.feature_level,
                              .is_retired = group_is_retired(group),
                              .keys = store_keys(group_store(group)),
-                             .memory = store_memory(group_store(group)),
+                             .memory = store_charged_memory(group_store(group)),
                              .memory_max = owner->config->maxmemory_of_group[i],
                              .evicts = owner->config->maxmemory_policy != STORE_NOEVICTION,
                              .is_disputed = info.disputed != 0,

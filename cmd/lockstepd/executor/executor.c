@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/reads/indexes.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
 #include "cmd/lockstepd/executor/remote/wire.h"
@@ -62,6 +63,7 @@ void executor_turn_end(struct executor *ex)
     if (PLANT(PLANT_WRITES_STARVE) && transactions_are_on(ex)) {
         transactions_turn(ex);
     }
+    indexes_turn(ex);
     route_turn(ex);
     recovery_turn_end(ex);
     local_reads_ask_for_newest(ex);

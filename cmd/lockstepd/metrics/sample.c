@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/util/wall_clock.h"
+#include "store/search.h"
 
 static void take_group(struct sample *s, struct group_sample *g, struct group *group)
 {
@@ -22,7 +23,7 @@ static void take_group(struct sample *s, struct group_sample *g, struct group *g
     if (g->is_copy) {
         g->store.expired = g->store.evicted = 0;
     }
-    g->logical = store_memory(group_store(group));
+    g->logical = store_charged_memory(group_store(group));
     if (handover->count > 0 && (s->handover_group == NULL || handover->time_ms > s->handover.time_ms)) {
         s->handover = *handover;
         s->handover_group = group;

@@ -2,6 +2,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
 void cmd_del(struct store_call *call)
@@ -180,6 +181,10 @@ void cmd_swapdb(struct store_call *call)
             reply_protected(call);
             return;
         }
+        if (a != b && (a == 0 || b == 0) && store_has_indexes(call->store)) {
+            reply_error(call, "ERR database 0 has indexes, so it can't be swapped: drop them first");
+            return;
+        }
         keyspace_swap(call->store, a, b);
         reply_ok(call);
     }
@@ -220,6 +225,9 @@ void cmd_flushdb(struct store_call *call)
 {
     if (parse_flush(call, keyspace_selected(call->store))) {
         slots_interrupt(call->store);
+        if (keyspace_selected(call->store) == 0) {
+            search_drop_all(call->store);
+        }
         if (keyspace_size(call->store) > 0 || keyspace_has_fills(call->store)) {
             keyspace_flush(call->store);
         }
@@ -231,6 +239,7 @@ void cmd_flushall(struct store_call *call)
 {
     if (parse_flush(call, STORE_DATABASES)) {
         slots_interrupt(call->store);
+        search_drop_all(call->store);
         if (store_keys(call->store) > 0 || keyspace_has_fills(call->store)) {
             keyspace_flush_all(call->store);
         }

@@ -9,6 +9,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/merge_eviction.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
 /* Keys that are compared; and the most places that are looked at to find so many. */
@@ -304,6 +305,7 @@ bool store_choose_victim(struct store *store, bool again, struct store_victim *v
         victim->revision = key_revision_get(choice.best);
         victim->bytes =
             mutation_logical_bytes(choice.best) + (store->merge != NULL ? merge_victim_bytes(store, victim) : 0);
+        victim->bytes += store->search != NULL && victim->database == 0 ? search_key_bytes(store, victim->name) : 0;
         mark_chosen(store, victim->revision);
     }
     return choice.best != NULL;

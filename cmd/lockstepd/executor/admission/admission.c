@@ -10,6 +10,7 @@
 #include "store/once.h"
 #include "store/prepared.h"
 #include "store/script.h"
+#include "store/search.h"
 
 static_assert(BATCH_COMMAND_BYTES >= STORE_GROWTH_PLAIN_MORE, "the bytes of a batch bound what plain commands add");
 
@@ -27,8 +28,8 @@ static uint64_t expected(const struct executor *ex)
     const struct store_prepared *prepared = ex->ownership.is_sharded ? store_prepared(ex->config.store) : NULL;
     const uint64_t reserved = prepared != NULL ? prepared->growth : 0;
 
-    const uint64_t bytes = reserved + store_memory(ex->config.store) + a->proposed_bytes + ex->writes.queue_bytes +
-                           a->expected_bytes + a->freed_bytes + a->freed_before_bytes;
+    const uint64_t bytes = reserved + store_charged_memory(ex->config.store) + a->proposed_bytes +
+                           ex->writes.queue_bytes + a->expected_bytes + a->freed_bytes + a->freed_before_bytes;
     return bytes > a->evicting_bytes ? bytes - a->evicting_bytes : 0;
 }
 
@@ -64,8 +65,8 @@ static bool evicts_later(const struct executor *ex, uint64_t bytes)
     if (ex->eviction.policy != STORE_NOEVICTION && store_prepared(ex->config.store) != NULL) {
         return true;
     }
-    return eviction_finds_keys(ex) || (eviction_takes_all_keys(ex) &&
-                                       store_memory(ex->config.store) + bytes <= a->limit_bytes + a->evicting_bytes);
+    return eviction_finds_keys(ex) || (eviction_takes_all_keys(ex) && store_charged_memory(ex->config.store) + bytes <=
+                                                                          a->limit_bytes + a->evicting_bytes);
 }
 
 bool admission_lags(const struct executor *ex)
@@ -86,10 +87,11 @@ void admission_evicts(struct executor *ex, struct exec_batch *batch, uint64_t by
     ex->writes.admission.evicting_bytes += bytes;
 }
 
-/* In a merge group, even a plain command adds more than its bytes: its cells (store/growth.h). */
+/* In a merge group, even a plain command adds more than its bytes: its cells (store/growth.h). With indexes, it adds
+ * postings. */
 static bool counts_all_writes(const struct executor *ex)
 {
-    return ex->origin != 0 && ex->writes.admission.limit_bytes != 0;
+    return (ex->origin != 0 || store_has_indexes(ex->config.store)) && ex->writes.admission.limit_bytes != 0;
 }
 
 /* Between two calls of this, applying entries only moves bytes from the batches to the store. */
@@ -102,7 +104,7 @@ static void update(struct executor *ex)
     const uint64_t left = a->limit_bytes > used && !counts_all_writes(ex) ? a->limit_bytes - used : 0;
 
     if (a->proposed_bytes == 0) {
-        a->memory_bytes = store_memory(ex->config.store);
+        a->memory_bytes = store_charged_memory(ex->config.store);
     }
     a->plenty_bytes = a->limit_bytes == 0 || left > queue_max ? queue_max : left;
 }
@@ -347,7 +349,7 @@ uint64_t admission_left_max(const struct executor *ex)
         return UINT64_MAX;
     }
     /* Evictions may be behind these scripts in the queue, so the data must fit without them, too. */
-    const uint64_t now = store_memory(ex->config.store), left = room_below(ex, most);
+    const uint64_t now = store_charged_memory(ex->config.store), left = room_below(ex, most);
     const uint64_t room = now >= most ? 0 : most - now < left ? most - now : left;
     const uint64_t least = evicts_later(ex, 0) ? limit / EVICTED_LATER_PART : 0;
     return room > least ? room : least;
@@ -429,7 +431,7 @@ static void note_freed(struct executor *ex, const struct exec_batch *batch)
     struct admission *a = &ex->writes.admission;
     const uint64_t before = a->memory_bytes + batch->bytes + batch->growth;
 
-    a->memory_bytes = store_memory(ex->config.store);
+    a->memory_bytes = store_charged_memory(ex->config.store);
     if (!store_growth_relies(a->growth)) {
         a->freed_bytes = 0;
         a->freed_before_bytes = 0;

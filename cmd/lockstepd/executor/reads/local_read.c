@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/plant.h"
 #include "store/slots.h"
 
@@ -128,7 +129,8 @@ static inline bool answer_now(struct executor *ex, struct exec_session *s, const
     unsigned slot = STORE_NO_SLOT;
 
     if (!list_empty(&s->queue) || ex->reads_wait || (judges && !is_here(ex, s, &in, &slot)) ||
-        judge(ex, &read) != NOW || !read_execute(ex, s, &in, reply, is_look)) {
+        judge(ex, &read) != NOW || !indexes_are_ready(ex->config.store, &in) ||
+        !read_execute(ex, s, &in, reply, is_look)) {
         return false;
     }
     if (judges && !is_look) {

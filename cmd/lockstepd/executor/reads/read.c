@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/reads/indexes.h"
 
 /* --- Waiting ------------------------------------------------------------------------------------------------------ */
 
@@ -277,6 +278,10 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     }
     if (ex->ownership.is_sharded && sharding_is_locked(ex, request->session, in, (enum exec_read_mode)request->mode)) {
         queue_report(request, EXEC_SLOT_LOCKED);
+        return;
+    }
+    if (ex->work.kind != WORK_ENTRY && !indexes_are_ready(ex->config.store, in)) { /* a rider can't wait */
+        indexes_await(ex, request);
         return;
     }
     if (ex->ownership.judges && sharding_is_partial(ex, request->session, in)) {

@@ -16,6 +16,7 @@
 struct reads {
     struct list sessions;       /* that have waiting reads */
     uint64_t rounds, confirmed; /* the newest round that was begun, and the newest that was confirmed */
+    bool await_index;           /* some are parked: see indexes.h */
     bool needs_round;           /* a read waits for the next one */
 };
 

@@ -20,6 +20,7 @@
 #include "store/settings.h"
 #include "store/stamps.h"
 #include "cmd/files/shard_uuid.h"
+#include "store/search.h"
 
 static_assert(CONFIG_REGION_MAX == REGION_NAME_MAX, "the name of a region's group is that of its home");
 
@@ -693,12 +694,24 @@ void group_work(struct group *group)
     end_work(&piece);
 }
 
+static void check_indexes(struct group *group)
+{
+    if (!executor_uses_store(group->executor)) {
+        store_search_verify(group->store);
+    }
+    const char *warning = store_search_take_warning(group->store);
+    if (warning != NULL) {
+        group_log(group, LOG_LEVEL_WARNING, "%s", warning);
+    }
+}
+
 void group_tidy(struct group *group)
 {
     if (uv_now(group->config.loop) - group->opened_ms >= FAILURES_FORGET_MS && !replica_is_loading(group->replica)) {
         failures_forget(&group->failures);
     }
     note_copies(group);
+    check_indexes(group);
     store_plan_compaction(group->store, group->fsm_snapshot.is_short);
     tidy_store(group);
 }

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
 #include "net/server.h"
+#include "store/search.h"
 #include "store/settings.h"
 
 /* The feature level of version 0.3.0. */
@@ -82,7 +83,7 @@ static uint64_t logical_bytes(struct node_memory *m, unsigned i)
     struct group *group = node_group(m->node, i);
 
     if (is_measurable(group)) {
-        m->groups[i].logical_bytes = store_memory(group_store(group));
+        m->groups[i].logical_bytes = store_charged_memory(group_store(group));
     }
     return m->groups[i].logical_bytes;
 }
@@ -189,6 +190,9 @@ static void limit_groups(struct node_memory *m)
         c->maxmemory_of_group[i] = shares ? share_of(m, &usage, i) : each;
         executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
                                (enum store_policy)c->maxmemory_policy);
+        /* A low maxmemory must not cost an index for which the node has room. */
+        store_search_set_limit(group_store(node_group(m->node, i)),
+                               larger(c->maxmemory_of_group[i], share_of(m, &usage, i)) + grace);
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);
@@ -249,7 +253,7 @@ static void measure(struct node_memory *m, unsigned i)
         return;
     }
     store_footprint(group_store(group), &footprint);
-    g->logical_bytes = store_memory(group_store(group));
+    g->logical_bytes = store_charged_memory(group_store(group));
     g->held_bytes = footprint.bytes;
     if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
         g->overhead_bytes = footprint.overhead_bytes;

@@ -1,0 +1,199 @@
+/* FT.CREATE, FT.DROPINDEX, FT._LIST, FT.SEARCH and FT.INFO in one group. */
+#include "store/commands/call.h"
+#include "store/commands/merge_sort.h"
+#include "store/keyspace/pause.h"
+#include "store/search/backfill.h"
+#include "store/search/part.h"
+#include "store/slots/table.h"
+
+/* An overlay has no postings. False: the error has been replied. */
+static bool is_allowed(struct store_call *call)
+{
+    if (call->store->is_trial) {
+        reply_error(call, "ERR search commands can't run in scripts, or in transactions with scripts or across shards");
+    }
+    return !call->store->is_trial;
+}
+
+/* NULL: the error has been replied. */
+static struct search_index *find_index(struct store_call *call)
+{
+    if (!is_allowed(call)) {
+        return NULL;
+    }
+    struct search_index *index =
+        keyspace_selected(call->store) == 0 ? search_catalog_find(call->store, call->argv[1]) : NULL;
+    if (index == NULL) {
+        reply_error(call, "Unknown index name");
+    }
+    return index;
+}
+
+/* --- Definitions -------------------------------------------------------------------------------------------------- */
+
+void cmd_ft_create(struct store_call *call)
+{
+    struct search_error error = {{0}};
+
+    if (!is_allowed(call)) {
+        return;
+    }
+    if (keyspace_selected(call->store) != 0) {
+        search_fail(&error, "Cannot create index on db != 0");
+    } else {
+        search_catalog_create(call->store, call->argv, call->argc, &error);
+    }
+    if (search_ok(&error)) {
+        reply_ok(call);
+    } else {
+        reply_error(call, "%s", error.text);
+    }
+}
+
+void cmd_ft_list(struct store_call *call)
+{
+    struct store_index index;
+    unsigned n = 0;
+
+    if (is_allowed(call)) {
+        reply_array_open(call);
+        for (; keyspace_selected(call->store) == 0 && store_index_at(call->store, n, &index); n++) {
+            reply_bulk(call, index.argv[1]);
+        }
+        reply_set_close(call, n);
+    }
+}
+
+struct documents {
+    const struct search_definition *definition;
+    struct buffer keys; /* pointers, which stay valid because keys move only between commands */
+};
+
+static void collect_cb(void *ctx, const struct key *key)
+{
+    struct documents *documents = ctx;
+    if (key_type(key) == documents->definition->type &&
+        search_definition_covers(documents->definition, key_name(key))) {
+        buffer_add(&documents->keys, term_span(&key, sizeof key));
+    }
+}
+
+static int by_name(void *ctx, const void *a, const void *b)
+{
+    (void)ctx;
+    return term_compare(key_name(*(struct key *const *)a), key_name(*(struct key *const *)b));
+}
+
+/* All replicas must delete the same keys in the same order, so neither postings nor the table's order may decide. */
+static void delete_documents(struct store *store, const struct search_definition *definition)
+{
+    struct documents documents = {.definition = definition};
+    struct buffer spare = {0};
+    uint64_t cursor = 0;
+
+    slots_interrupt(store); /* as a flush does: a move could otherwise bring deleted documents back */
+    do {
+        cursor = keyspace_scan(store, cursor, collect_cb, &documents);
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    } while (cursor != 0);
+    const size_t n = documents.keys.len / sizeof(struct key *);
+    void *arrays[2] = {documents.keys.data, buffer_room(&spare, documents.keys.len)};
+    (void)merge_sort(store, arrays, n, &(struct merge_sort){.item_bytes = sizeof(struct key *), .compare = by_name});
+    for (size_t i = 0; i < n; i++) {
+        keyspace_delete(store, ((struct key **)arrays[0])[i], STORE_EVENT_DEL);
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    buffer_fini(&spare);
+    buffer_fini(&documents.keys);
+}
+
+void cmd_ft_dropindex(struct store_call *call)
+{
+    const bool deletes = call->argc == 3 && arg_is(call->argv[2], "DD");
+
+    /* Older releases of redis-py send an empty argument instead of none. */
+    if (call->argc > 3 || (call->argc == 3 && !deletes && call->argv[2].iov_len > 0)) {
+        reply_syntax_error(call);
+        return;
+    }
+    struct search_index *index = find_index(call);
+    if (index == NULL) {
+        return;
+    }
+    if (deletes) {
+        search_index_clear(index, call->store->memory);
+        delete_documents(call->store, &index->definition);
+    }
+    search_catalog_drop(call->store, index);
+    reply_ok(call);
+}
+
+/* --- Reads -------------------------------------------------------------------------------------------------------- */
+
+static void search(struct store_call *call, bool is_alone)
+{
+    struct search_index *index = call->reply != NULL ? find_index(call) : NULL;
+    struct reply_record part;
+    struct query query;
+
+    if (index == NULL) {
+        return;
+    }
+    reply_record_init(&part);
+    if (query_init(&query, call->store, index, call->argv, call->argc) &&
+        (!search_backfill_finish(call->store, index) || index->state != SEARCH_READY)) {
+        search_fail(&query.error,
+                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index");
+    }
+    if (search_ok(&query.error) && part_of_query(&query, is_alone, &part)) {
+        struct reply_reader reader = {part.data, part.len};
+        if (is_alone) {
+            store_search_merge(&reader, 1, call->reply);
+        } else {
+            reply_play(&reader, call->reply);
+        }
+    } else if (!call->store->given_up) {
+        reply_error(call, "%s", query.error.text);
+    }
+    query_fini(&query);
+    reply_record_fini(&part);
+}
+
+void cmd_ft_search(struct store_call *call)
+{
+    search(call, true);
+}
+
+void cmd_search_part(struct store_call *call)
+{
+    search(call, false);
+}
+
+/* False: the error has been replied. */
+static bool describe(struct store_call *call, struct store_reply *to)
+{
+    struct search_index *index = call->reply != NULL ? find_index(call) : NULL;
+    if (index != NULL) {
+        search_backfill_step(call->store, index, PAUSE_EVERY);
+        part_of_info(call->store, index, to);
+    }
+    return index != NULL;
+}
+
+void cmd_ft_info(struct store_call *call)
+{
+    struct reply_record part;
+
+    reply_record_init(&part);
+    if (describe(call, &part.reply) && !part.failed) {
+        store_search_merge_info(&(struct reply_reader){part.data, part.len}, 1, call->reply);
+    } else if (part.failed) {
+        reply_error(call, QUERY_NO_MEMORY);
+    }
+    reply_record_fini(&part);
+}
+
+void cmd_search_info_part(struct store_call *call)
+{
+    (void)describe(call, call->reply);
+}

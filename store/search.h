@@ -1,0 +1,69 @@
+/* Secondary indexes, as the owner of a store sees them (docs/internals/SEARCH.md). Definitions are replicated content.
+ * Postings are derived from the keys by each replica. Knows nothing of other groups: the owner collects their partial
+ * results. Loop thread. */
+#ifndef LOCKSTEP_STORE_SEARCH_H
+#define LOCKSTEP_STORE_SEARCH_H
+
+#include "store/reply_record.h"
+#include "store/store.h"
+
+/* The setting that limits the work of a query, in estimated microseconds of CPU time. */
+#define STORE_SEARCH_BUDGET "search-budget"
+#define STORE_SEARCH_BUDGET_US 20000u
+
+/* --- Definitions -------------------------------------------------------------------------------------------------- */
+
+/* Everything is borrowed until the next entry is applied. */
+struct store_index {
+    const struct iovec *argv; /* the FT.CREATE that made it; argv[1] is the name */
+    unsigned argc;
+    const struct iovec *prefixes; /* at least one; an empty one covers all keys */
+    unsigned n_prefixes;
+    uint64_t version; /* a hash of the arguments: equal in all groups with this definition */
+};
+/* In the order of names. False: there are no more. */
+bool store_index_at(const struct store *store, unsigned i, struct store_index *index);
+bool store_index_find(const struct store *store, struct iovec name, struct store_index *index);
+bool store_has_indexes(const struct store *store);
+
+/* --- Results of several groups ------------------------------------------------------------------------------------ */
+
+/* These commands take the arguments of FT.SEARCH and FT.INFO, and reply with one group's partial result. */
+#define STORE_SEARCH_PART_COMMAND "lockstep.search"
+#define STORE_SEARCH_INFO_PART_COMMAND "lockstep.searchinfo"
+#define STORE_SEARCH_OTHER_VERSION "TRYAGAIN the index is being created or dropped: retry"
+
+/* Give the reply of FT.SEARCH or FT.INFO, from at least one whole reply of the commands above. If one of them is an
+ * error, that is the reply. If their definitions differ, the reply is STORE_SEARCH_OTHER_VERSION. Any thread. */
+void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to);
+void store_search_merge_info(const struct reply_reader *parts, unsigned n, struct store_reply *to);
+
+/* --- Memory ------------------------------------------------------------------------------------------------------- */
+
+/* What counts against maxmemory: store_memory, and this replica's postings. Allowed at any time. */
+uint64_t store_charged_memory(const struct store *store);
+/* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
+ * limit. */
+void store_search_set_limit(struct store *store, uint64_t bytes);
+/* Call this before a snapshot is loaded into `loading`, to index its keys as they arrive, within the limit of `store`.
+ * Otherwise indexes are built when they are first needed. */
+void store_search_load_eagerly(struct store *loading, const struct store *store);
+
+/* --- Background work ---------------------------------------------------------------------------------------------- */
+
+/* False: the read is a query whose index is not up to date, even after one more step of backfill. Executing it would
+ * finish the backfill first. Allowed when store_read is. */
+bool store_search_prepare(struct store *store, const struct store_request *read);
+enum store_backfill {
+    STORE_BACKFILL_IDLE, /* there was nothing to do */
+    STORE_BACKFILL_BUSY,
+    STORE_BACKFILL_ENDED /* that of one index; others may go on */
+};
+/* About a millisecond of backfill. Indexes take turns. Allowed when store_read is. */
+enum store_backfill store_search_step(struct store *store);
+/* Compare some postings with their keys, for about 0.2 ms. A corrupt index is rebuilt. Not while work is paused. */
+void store_search_verify(struct store *store);
+/* Why an index was last discarded, once; else NULL. Borrowed until the next call of the store. */
+const char *store_search_take_warning(struct store *store);
+
+#endif

@@ -1,0 +1,177 @@
+#include "store/search/analyzer.h"
+
+#include <assert.h>
+#include <libstemmer.h>
+#include <stdlib.h>
+#include <utf8proc.h>
+
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/search/term.h"
+
+#define STEMMED_BYTES_MAX 64u
+
+static const char *const default_stop_words[] = {
+    "a",   "an",    "and",  "are",   "as",    "at",   "be",   "but", "by",  "for",  "if",
+    "in",  "into",  "is",   "it",    "no",    "not",  "of",   "on",  "or",  "such", "that",
+    "the", "their", "then", "there", "these", "they", "this", "to",  "was", "will", "with"};
+
+static int compare_words(const void *a, const void *b)
+{
+    return term_compare(*(const struct iovec *)a, *(const struct iovec *)b);
+}
+
+void analyzer_init(struct analyzer *a, const struct search_definition *d)
+{
+    const unsigned n = d->stop_words != NULL ? d->n_stop_words : sizeof default_stop_words / sizeof *default_stop_words;
+    struct buffer folded = {0};
+
+    *a = (struct analyzer){.stemmer = sb_stemmer_new(d->language, "UTF_8"), .n_stop_words = n};
+    if (a->stemmer == NULL) {
+        memory_exhausted(sizeof *a);
+    }
+    a->stop_words = arena_alloc(&a->arena, n * sizeof *a->stop_words);
+    for (unsigned i = 0; i < n; i++) {
+        const struct iovec word = d->stop_words != NULL ? d->stop_words[i] : arg_of(default_stop_words[i]);
+        a->stop_words[i] = arena_copy(&a->arena, analyzer_normalize(&folded, word, ANALYZER_FOLD));
+    }
+    qsort(a->stop_words, n, sizeof *a->stop_words, compare_words);
+    buffer_fini(&folded);
+}
+
+void analyzer_fini(struct analyzer *a)
+{
+    sb_stemmer_delete(a->stemmer);
+    arena_fini(&a->arena);
+}
+
+size_t analyzer_word_bytes(struct iovec text)
+{
+    const uint8_t *bytes = text.iov_base;
+    size_t len = 0;
+    for (; len < text.iov_len; len++) {
+        const unsigned c = bytes[len];
+        if (c == '\\' && len + 1 < text.iov_len) {
+            len++;
+        } else if ((c | 0x20) - 'a' >= 26 && c - '0' >= 10 && c != '_' && c < 0x80) {
+            break;
+        }
+    }
+    return len;
+}
+
+struct iovec analyzer_trim(struct iovec text)
+{
+    const char *at = text.iov_base;
+    size_t len = text.iov_len;
+    for (; len > 0 && analyzer_is_space(*at); len--) {
+        at++;
+    }
+    while (len > 0 && analyzer_is_space(at[len - 1])) {
+        len--;
+    }
+    return term_span(at, len);
+}
+
+/* The code point at `*offset`, which moves on. A byte that is not UTF-8 gives its negative. */
+static int32_t next_code_point(struct iovec text, size_t *offset)
+{
+    const uint8_t *at = (const uint8_t *)text.iov_base + *offset;
+    int32_t code = *at;
+    const utf8proc_ssize_t len =
+        code < 0x80 ? 1 : utf8proc_iterate(at, (utf8proc_ssize_t)(text.iov_len - *offset), &code);
+    *offset += len > 0 ? (size_t)len : 1;
+    return len > 0 ? code : -*at;
+}
+
+struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps)
+{
+    const bool folds = (steps & ANALYZER_FOLD) != 0;
+    to->len = 0;
+    uint8_t *out = buffer_room(to, 2 * text.iov_len); /* at worst, two bytes become four */
+    for (size_t at = 0; at < text.iov_len;) {
+        int32_t code = next_code_point(text, &at);
+        if (code == '\\' && (steps & ANALYZER_UNESCAPE) != 0 && at < text.iov_len) {
+            code = next_code_point(text, &at);
+        }
+        if (code >= 0x80) {
+            out += utf8proc_encode_char(folds ? utf8proc_tolower(code) : code, out);
+        } else {
+            *out++ = (uint8_t)(folds && code >= 'A' && code <= 'Z' ? code | 0x20 : abs(code));
+        }
+    }
+    to->len = (size_t)(out - to->data);
+    return buffer_bytes(to);
+}
+
+bool analyzer_is_stop_word(const struct analyzer *a, struct iovec word)
+{
+    return bsearch(&word, a->stop_words, a->n_stop_words, sizeof word, compare_words) != NULL;
+}
+
+bool analyzer_next(const struct analyzer *a, struct iovec *text, struct buffer *word)
+{
+    while (text->iov_len > 0) {
+        const struct iovec raw = {text->iov_base, analyzer_word_bytes(*text)};
+        const size_t taken = raw.iov_len > 0 ? raw.iov_len : 1;
+        *text = term_span((const char *)text->iov_base + taken, text->iov_len - taken);
+        if (raw.iov_len > 0 &&
+            !analyzer_is_stop_word(a, analyzer_normalize(word, raw, ANALYZER_FOLD | ANALYZER_UNESCAPE))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* libstemmer expects UTF-8. Identifiers with escaped punctuation or digits must match exactly. */
+static bool is_stemmable(struct iovec word)
+{
+    bool is = word.iov_len <= STEMMED_BYTES_MAX;
+    for (size_t at = 0; is && at < word.iov_len;) {
+        const int32_t code = next_code_point(word, &at);
+        is = code >= 0x80 || (code >= 'a' && code <= 'z');
+    }
+    return is;
+}
+
+struct iovec analyzer_stem(const struct analyzer *a, struct iovec word)
+{
+    if (!is_stemmable(word)) {
+        return word;
+    }
+    const sb_symbol *stem = sb_stemmer_stem(a->stemmer, word.iov_base, (int)word.iov_len);
+    if (stem == NULL) {
+        memory_exhausted(word.iov_len);
+    }
+    const int len = sb_stemmer_length(a->stemmer);
+    return len > 0 ? term_span(stem, (size_t)len) : word;
+}
+
+static unsigned smaller(unsigned a, unsigned b)
+{
+    return a < b ? a : b;
+}
+
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits)
+{
+    int32_t codes[ANALYZER_FUZZY_BYTES_MAX];
+    unsigned row[ANALYZER_FUZZY_BYTES_MAX + 1], n = 0, best = 0;
+
+    assert(pattern.iov_len <= ANALYZER_FUZZY_BYTES_MAX);
+    row[0] = 0;
+    for (size_t at = 0; at < pattern.iov_len; n++) {
+        codes[n] = next_code_point(pattern, &at);
+        row[n + 1] = n + 1;
+    }
+    for (size_t at = 0; at < word.iov_len && best <= edits;) {
+        const int32_t code = next_code_point(word, &at);
+        unsigned diagonal = row[0]++;
+        best = row[0];
+        for (unsigned i = 0; i < n; i++) {
+            const unsigned replaced = diagonal + (codes[i] != code);
+            diagonal = row[i + 1];
+            row[i + 1] = smaller(replaced, smaller(row[i], diagonal) + 1);
+            best = smaller(best, row[i + 1]);
+        }
+    }
+    return row[n] <= edits;
+}

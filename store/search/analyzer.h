@@ -1,0 +1,42 @@
+/* Inside store/search/: turns text into words, alike for documents and queries. Case folding and stemming come from
+ * libraries whose versions may differ between replicas, so no write may depend on them. */
+#ifndef LOCKSTEP_STORE_SEARCH_ANALYZER_H
+#define LOCKSTEP_STORE_SEARCH_ANALYZER_H
+
+#include "store/search/definition.h"
+
+struct analyzer {
+    struct sb_stemmer *stemmer;
+    struct iovec *stop_words; /* folded and sorted */
+    unsigned n_stop_words;
+    struct arena arena;
+};
+
+void analyzer_init(struct analyzer *analyzer, const struct search_definition *definition);
+void analyzer_fini(struct analyzer *analyzer);
+
+static inline bool analyzer_is_space(char c)
+{
+    return c == ' ' || (c >= '\t' && c <= '\r');
+}
+
+/* The length of the word with which `text` begins: letters, digits, underscores, non-ASCII bytes, and any byte after a
+ * backslash. */
+size_t analyzer_word_bytes(struct iovec text);
+/* Without whitespace at both ends. */
+struct iovec analyzer_trim(struct iovec text);
+
+enum analyzer_steps { ANALYZER_FOLD = 1, ANALYZER_UNESCAPE = 2 };
+/* Replaces the content of `to`, and returns it. Bytes that are not UTF-8 stay as they are. */
+struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps);
+/* Takes the next word that is no stop word from `text`, and normalizes it into `word`. False: there is none. */
+bool analyzer_next(const struct analyzer *analyzer, struct iovec *text, struct buffer *word);
+/* These two take a normalized word. The stem is never empty, and is borrowed until the next call. */
+bool analyzer_is_stop_word(const struct analyzer *analyzer, struct iovec word);
+struct iovec analyzer_stem(const struct analyzer *analyzer, struct iovec word);
+
+#define ANALYZER_FUZZY_BYTES_MAX 128u
+/* True if the Levenshtein distance, in code points, is at most `edits`. `pattern` is within the limit above. */
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits);
+
+#endif

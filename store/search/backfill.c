@@ -1,0 +1,145 @@
+#include "store/search/backfill.h"
+
+#include "store/keyspace/pause.h"
+#include "store/search/hooks.h"
+
+#define BACKGROUND_WORK (8 * PAUSE_EVERY)
+
+void store_search_set_limit(struct store *store, uint64_t bytes)
+{
+    store->search_limit_bytes = bytes;
+}
+
+void store_search_load_eagerly(struct store *loading, const struct store *store)
+{
+    loading->indexes_eagerly = true;
+    loading->search_limit_bytes = store->search_limit_bytes;
+}
+
+static bool has_room(const struct store *store, uint64_t bytes)
+{
+    return store->search_limit_bytes == 0 || store_charged_memory(store) + bytes <= store->search_limit_bytes;
+}
+
+double search_backfill_progress(const struct search_index *index)
+{
+    return index->state == SEARCH_READY ? 1 : (double)index->cursor / (double)TABLE_CURSOR_END;
+}
+
+/* The margin keeps a replica at its limit from building the index again and again. */
+static void discard_if_full(struct store *store, struct search_index *index)
+{
+    if (index->content.charged_bytes == 0 || has_room(store, 0)) {
+        return;
+    }
+    const double progress = search_backfill_progress(index);
+    index->needed_bytes = (uint64_t)(1.1 * (double)index->content.charged_bytes / (progress > 0.5 ? progress : 0.5));
+    search_index_clear(index, store->memory);
+    index->state = SEARCH_DISCARDED;
+    search_fail(&store->search->warning,
+                "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, add "
+                "memory or drop an index: it is built again when there is room",
+                SEARCH_QUOTED(search_index_name(index)));
+}
+
+void search_key_loaded(struct store *store, const struct key *key)
+{
+    search_key_changed(store, key_name(key), key);
+    if (store->search != NULL && !has_room(store, 0)) {
+        for (unsigned i = 0; i < store->search->n; i++) {
+            discard_if_full(store, store->search->indexes[i]);
+        }
+    }
+}
+
+bool search_backfill_is_due(const struct store *store, const struct search_index *index)
+{
+    if (index->state == SEARCH_READY) {
+        return search_index_first_due(index, store->time_ms) != NULL;
+    }
+    return index->state != SEARCH_DISCARDED || has_room(store, index->needed_bytes);
+}
+
+struct walk {
+    struct search_index *index;
+    uint64_t time_ms, work, work_max;
+};
+
+static bool index_key_cb(void *ctx, struct key *key)
+{
+    struct walk *walk = ctx;
+    const struct search_definition *definition = &walk->index->definition;
+
+    walk->work += KEYSPACE_WORK_KEY;
+    if (key_type(key) == definition->type && search_definition_covers(definition, key_name(key))) {
+        walk->work += search_index_update(walk->index, key_name(key), key, walk->time_ms);
+    }
+    return walk->work < walk->work_max;
+}
+
+void search_backfill_step(struct store *store, struct search_index *index, uint64_t work)
+{
+    struct walk walk = {.index = index, .time_ms = store->time_ms, .work_max = work};
+
+    while (walk.work < work && search_backfill_is_due(store, index)) {
+        if (index->state == SEARCH_READY) {
+            const struct iovec name = search_record_name(search_index_first_due(index, store->time_ms));
+            walk.work += search_index_update(index, name, keyspace_find_in(store, 0, name), store->time_ms);
+        } else {
+            index->cursor = table_walk(database_table(store, 0), index->cursor, index_key_cb, &walk);
+            index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
+            walk.work += KEYSPACE_WORK_KEY;
+            discard_if_full(store, index);
+        }
+    }
+}
+
+bool search_backfill_finish(struct store *store, struct search_index *index)
+{
+    search_backfill_step(store, index, PAUSE_EVERY);
+    while (search_backfill_is_due(store, index)) {
+        if (!pause_after(store, PAUSE_EVERY)) {
+            return false;
+        }
+        search_backfill_step(store, index, PAUSE_EVERY);
+    }
+    return true;
+}
+
+bool store_search_prepare(struct store *store, const struct store_request *read)
+{
+    const char *name = read->command->name;
+    if (store->search == NULL || (strcmp(name, "ft.search") != 0 && strcmp(name, STORE_SEARCH_PART_COMMAND) != 0)) {
+        return true;
+    }
+    struct search_index *index = search_catalog_find(store, read->argv[1]);
+    if (index == NULL) {
+        return true;
+    }
+    search_backfill_step(store, index, PAUSE_EVERY);
+    return !search_backfill_is_due(store, index);
+}
+
+enum store_backfill store_search_step(struct store *store)
+{
+    struct search_catalog *catalog = store->search;
+    for (unsigned i = 0; catalog != NULL && i < catalog->n; i++) {
+        struct search_index *index = catalog->indexes[catalog->next_built++ % catalog->n];
+        if (search_backfill_is_due(store, index)) {
+            search_backfill_step(store, index, BACKGROUND_WORK);
+            return search_backfill_is_due(store, index) ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
+        }
+    }
+    return STORE_BACKFILL_IDLE;
+}
+
+const char *store_search_take_warning(struct store *store)
+{
+    struct search_catalog *catalog = store->search;
+    if (catalog == NULL || search_ok(&catalog->warning)) {
+        return NULL;
+    }
+    catalog->taken_warning = catalog->warning;
+    catalog->warning.text[0] = '\0';
+    return catalog->taken_warning.text;
+}

@@ -1,0 +1,20 @@
+/* Inside store/search/: brings an index up to date in steps. It lags while it lacks keys that are older than its
+ * definition, and while it has keys or fields that have expired but are not reclaimed yet.
+ *
+ * A query begins only when its index is current, and the index then stays so until the next entry. So a step never
+ * changes an index under a paused query. */
+#ifndef LOCKSTEP_STORE_SEARCH_BACKFILL_H
+#define LOCKSTEP_STORE_SEARCH_BACKFILL_H
+
+#include "store/search/catalog.h"
+
+/* True if a step would do something. */
+bool search_backfill_is_due(const struct store *store, const struct search_index *index);
+/* Does about `work`, in the units of keyspace_goes_on, and never pauses. */
+void search_backfill_step(struct store *store, struct search_index *index, uint64_t work);
+/* Does all steps, with pauses. Afterwards the index is ready or discarded. False: the read is given up. */
+bool search_backfill_finish(struct store *store, struct search_index *index);
+/* From 0 to 1. */
+double search_backfill_progress(const struct search_index *index);
+
+#endif

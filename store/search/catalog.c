@@ -1,0 +1,195 @@
+#include "store/search/catalog.h"
+
+#include <stdlib.h>
+
+#include "store/keyspace/pause.h"
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/search/hooks.h"
+
+static unsigned count_indexes(const struct store *store)
+{
+    return store->search != NULL ? store->search->n : 0;
+}
+
+struct search_index *search_catalog_find(const struct store *store, struct iovec name)
+{
+    for (unsigned i = 0; i < count_indexes(store); i++) {
+        if (arg_equal(search_index_name(store->search->indexes[i]), name)) {
+            return store->search->indexes[i];
+        }
+    }
+    return NULL;
+}
+
+bool store_has_indexes(const struct store *store)
+{
+    return store->search != NULL || store->has_indexes_beneath;
+}
+
+bool store_index_at(const struct store *store, unsigned i, struct store_index *index)
+{
+    if (i >= count_indexes(store)) {
+        return false;
+    }
+    *index = store->search->indexes[i]->definition.about;
+    return true;
+}
+
+bool store_index_find(const struct store *store, struct iovec name, struct store_index *index)
+{
+    const struct search_index *found = search_catalog_find(store, name);
+    if (found != NULL) {
+        *index = found->definition.about;
+    }
+    return found != NULL;
+}
+
+/* --- Definitions -------------------------------------------------------------------------------------------------- */
+
+static struct iovec text_name(char to[1 + SCRIPT_INDEX_NAME_MAX], struct iovec name)
+{
+    to[0] = SCRIPT_INDEX_MARK;
+    memcpy(to + 1, name.iov_base, name.iov_len);
+    return (struct iovec){to, 1 + name.iov_len};
+}
+
+static void insert(struct store *store, struct search_index *index)
+{
+    if (store->search == NULL && (store->search = calloc(1, sizeof *store->search)) == NULL) {
+        memory_exhausted(sizeof *store->search);
+    }
+    struct search_index **indexes = store->search->indexes;
+    unsigned i = store->search->n++;
+    for (; i > 0 && term_compare(search_index_name(indexes[i - 1]), search_index_name(index)) > 0; i--) {
+        indexes[i] = indexes[i - 1];
+    }
+    indexes[i] = index;
+}
+
+static void define(struct store *store, struct iovec name, struct iovec stored, struct search_error *error)
+{
+    char marked[1 + SCRIPT_INDEX_NAME_MAX];
+    struct script_text text = {.name = text_name(marked, name), .text = stored, .origin = SCRIPT_INDEX};
+    struct search_index *index = search_index_new(stored, store->nodes.secret_seed, error);
+
+    if (index == NULL) {
+        return;
+    }
+    if (!script_texts_make_room(&store->scripts, &text)) {
+        search_fail(error, SCRIPT_TEXTS_FULL);
+        search_index_free(index, store->memory);
+        return;
+    }
+    text.revision = mutation_table(store, STORE_EVENT_SCRIPTS);
+    script_texts_put(&store->scripts, &text);
+    insert(store, index);
+}
+
+void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error)
+{
+    struct buffer stored = {0};
+
+    if (search_catalog_find(store, argv[1]) != NULL) {
+        search_fail(error, "Index already exists");
+    } else if (argv[1].iov_len == 0 || argv[1].iov_len > SCRIPT_INDEX_NAME_MAX) {
+        search_fail(error, "ERR the name of an index has 1 to %u bytes", SCRIPT_INDEX_NAME_MAX);
+    } else if (count_indexes(store) == SEARCH_INDEXES_MAX) {
+        search_fail(error, "ERR there can be at most %u indexes: drop one first", SEARCH_INDEXES_MAX);
+    } else if (!search_definition_encode(&stored, argv, argc)) {
+        search_fail(error, "ERR the definition of an index has at most %u bytes", SEARCH_DEFINITION_BYTES_MAX);
+    } else {
+        define(store, argv[1], buffer_bytes(&stored), error);
+    }
+    buffer_fini(&stored);
+}
+
+bool search_adopt(struct store *store, const struct script_text *text)
+{
+    struct search_error error = {{0}};
+    struct search_index *index = search_index_new(text->text, store->nodes.secret_seed, &error);
+
+    if (index == NULL) {
+        return false;
+    }
+    if (count_indexes(store) == SEARCH_INDEXES_MAX || !arg_equal(term_value(text->name), search_index_name(index))) {
+        search_index_free(index, store->memory);
+        return false;
+    }
+    if (store->indexes_eagerly && database_table(store, 0)->n_keys == 0) {
+        index->state = SEARCH_READY;
+    }
+    insert(store, index);
+    return true;
+}
+
+static void forget(struct store *store, struct search_index *index)
+{
+    struct search_catalog *catalog = store->search;
+    char marked[1 + SCRIPT_INDEX_NAME_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < catalog->n; i++) {
+        if (catalog->indexes[i] != index) {
+            catalog->indexes[n++] = catalog->indexes[i];
+        }
+    }
+    catalog->n = n;
+    script_texts_remove(&store->scripts, text_name(marked, search_index_name(index)));
+    search_index_free(index, store->memory);
+    if (n == 0) {
+        search_replace(store, NULL);
+    }
+}
+
+void search_catalog_drop(struct store *store, struct search_index *index)
+{
+    (void)mutation_table(store, STORE_EVENT_SCRIPTS);
+    forget(store, index);
+}
+
+void search_drop_all(struct store *store)
+{
+    if (store_has_indexes(store)) {
+        (void)mutation_table(store, STORE_EVENT_SCRIPTS);
+    }
+    store->has_indexes_beneath = false;
+    while (store->search != NULL) {
+        forget(store, store->search->indexes[0]);
+    }
+}
+
+void search_replace(struct store *store, struct store *loaded)
+{
+    for (unsigned i = 0; i < count_indexes(store); i++) {
+        search_index_free(store->search->indexes[i], store->memory);
+    }
+    free(store->search);
+    store->search = NULL;
+    if (loaded != NULL) {
+        store->search = loaded->search;
+        loaded->search = NULL;
+    }
+}
+
+/* --- Keys --------------------------------------------------------------------------------------------------------- */
+
+void search_key_changed(struct store *store, struct iovec name, const struct key *key)
+{
+    for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
+        struct search_index *index = store->search->indexes[i];
+        if ((index->state == SEARCH_BUILDING || index->state == SEARCH_READY) &&
+            search_definition_covers(&index->definition, name)) {
+            store->work += search_index_update(index, name, key, store->time_ms);
+        }
+        if (store->applying && key != NULL) {
+            (void)pause_after(store, 0);
+        }
+    }
+}
+
+void search_keys_cleared(struct store *store)
+{
+    for (unsigned i = 0; i < count_indexes(store); i++) {
+        search_index_clear(store->search->indexes[i], store->memory);
+    }
+}

@@ -1,0 +1,24 @@
+/* Inside store/: the indexes of a store. Their definitions are among its texts (store/script/texts.h), which makes them
+ * part of snapshots and of the digest. */
+#ifndef LOCKSTEP_STORE_SEARCH_CATALOG_H
+#define LOCKSTEP_STORE_SEARCH_CATALOG_H
+
+#include "store/search/index/index.h"
+
+/* A store without indexes has none. */
+struct search_catalog {
+    struct search_index *indexes[SEARCH_INDEXES_MAX]; /* in the order of their names */
+    unsigned n;
+    uint64_t next_built, next_verified;
+    uint64_t idle_steps; /* that the verification skips, after a large document */
+    struct search_error warning, taken_warning;
+};
+
+/* NULL: there is none of that name. */
+struct search_index *search_catalog_find(const struct store *store, struct iovec name);
+/* Executes FT.CREATE: one mutation, or an error. */
+void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error);
+/* One mutation. */
+void search_catalog_drop(struct store *store, struct search_index *index);
+
+#endif

@@ -1,0 +1,24 @@
+/* Inside store/search/: distances between FLOAT32 vectors. Every kernel sums in the same 16 lanes, in the same order
+ * and without fused multiply-add, so all processors give equal bits. Pure. */
+#ifndef LOCKSTEP_STORE_SEARCH_DISTANCE_H
+#define LOCKSTEP_STORE_SEARCH_DISTANCE_H
+
+#include "store/search/definition.h"
+
+#define DISTANCE_LANES 16u
+
+/* The floats that a vector takes: it is padded with zeros to whole lanes. */
+static inline size_t distance_stride(const struct search_field *field)
+{
+    return (field->dimensions + DISTANCE_LANES - 1) / DISTANCE_LANES * DISTANCE_LANES;
+}
+
+/* Pads a vector, and scales it to length 1 if the metric is COSINE. False: a component is not finite. */
+bool distance_prepare(const struct search_field *field, float *vector);
+
+/* The squared distance for L2, else 1 minus the inner product; never NaN. `ahead` is a vector to prefetch. */
+typedef float distance_kernel(const float *a, const float *b, size_t stride, const float *ahead);
+/* The kernels that this processor can run, the widest first. NULL: there are no more. */
+distance_kernel *distance_kernel_at(enum search_metric metric, unsigned i);
+
+#endif

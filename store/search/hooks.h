@@ -1,0 +1,31 @@
+/* Inside store/: what the rest of the store tells its indexes, and asks them. All are allowed without any index. */
+#ifndef LOCKSTEP_STORE_SEARCH_HOOKS_H
+#define LOCKSTEP_STORE_SEARCH_HOOKS_H
+
+#include "store/keyspace/keyspace.h"
+#include "store/search.h"
+
+struct script_text;
+
+/* A key of the selected database has changed; `key` NULL: it is gone. May pause in an entry. */
+void search_key_changed(struct store *store, struct iovec name, const struct key *key);
+/* A key of the selected database has arrived from a snapshot. */
+void search_key_loaded(struct store *store, const struct key *key);
+/* All keys of database 0 go, without a call for each. */
+void search_keys_cleared(struct store *store);
+
+/* A definition has come into the store's texts from a snapshot or another store. False: it is not valid. */
+bool search_adopt(struct store *store, const struct script_text *text);
+/* Drops all indexes with their definitions: one mutation, or none. */
+void search_drop_all(struct store *store);
+/* Takes the indexes of `loaded`, whose texts and keys the caller takes. NULL: only frees the store's own. */
+void search_replace(struct store *store, struct store *loaded);
+
+/* Adds the real memory of indexes: held from the system, and in live blocks. */
+void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes);
+/* What the postings of a key of database 0 add to store_charged_memory. */
+uint64_t search_key_bytes(const struct store *store, struct iovec name);
+/* An estimate of what a write adds to the postings, if it brings `bytes` into its keys. */
+uint64_t search_growth(const struct store *store, const struct store_request *write, uint64_t bytes);
+
+#endif

@@ -1,0 +1,38 @@
+/* Inside store/search/: derives from one key all that an index keeps of it: a record, and vectors. Changes no index,
+ * and never pauses. Ends the process when memory is exhausted. */
+#ifndef LOCKSTEP_STORE_SEARCH_INDEX_DRAFT_H
+#define LOCKSTEP_STORE_SEARCH_INDEX_DRAFT_H
+
+#include "store/search/analyzer.h"
+#include "store/search/index/record.h"
+#include "store/search/source.h"
+
+/* A key with more in its indexed fields is not indexed: these limits bound the time that a write takes. */
+#define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define DRAFT_TERMS_MAX 262144u
+
+/* Starts as zeros, except for the first three members. */
+struct search_draft {
+    const struct search_definition *definition;
+    const struct analyzer *analyzer;
+    uint64_t seed; /* secret, so that no client can make a changed text look unchanged */
+    /* Results, until the next call */
+    const struct search_record *record;
+    struct iovec vectors[SEARCH_FIELDS_MAX]; /* by field; prepared as in distance.h */
+    struct search_error failure;             /* why the record has failed */
+    uint64_t work;                           /* in the units of keyspace_goes_on */
+    /* private */
+    size_t read_bytes;
+    uint32_t n_words, n_occurrences;
+    struct buffer terms, bytes, floats, word, block;
+};
+
+/* `old` is the key's record so far, from which the terms of unchanged texts are copied; NULL allowed. False: the key
+ * has expired, or is of another type. */
+bool search_draft_make(struct search_draft *draft, const struct key *key, uint64_t time_ms,
+                       const struct search_record *old);
+/* Ends the results, and keeps only a little memory. */
+void search_draft_trim(struct search_draft *draft);
+void search_draft_fini(struct search_draft *draft);
+
+#endif

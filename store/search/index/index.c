@@ -1,0 +1,247 @@
+#include "store/search/index/index.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/keyspace/state.h"
+
+#define WORK_POSTING 4096u
+
+static void *resize(void *block, size_t bytes)
+{
+    void *resized = realloc(block, bytes);
+    if (resized == NULL) {
+        memory_exhausted(bytes);
+    }
+    return resized;
+}
+
+struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error)
+{
+    struct search_index *index = memset(resize(NULL, sizeof *index), 0, sizeof *index);
+    if (!search_definition_init(&index->definition, stored, error)) {
+        search_definition_fini(&index->definition);
+        free(index);
+        return NULL;
+    }
+    analyzer_init(&index->analyzer, &index->definition);
+    index->draft =
+        (struct search_draft){.definition = &index->definition, .analyzer = &index->analyzer, .seed = secret_seed};
+    return index;
+}
+
+void search_index_clear(struct search_index *index, struct memory *heir)
+{
+    struct search_content *c = &index->content;
+    if (c->nodes.memory != NULL) {
+        memory_absorb(heir, c->nodes.memory);
+    }
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        free(c->vectors[i]);
+    }
+    free(c->records);
+    free(c->free_ids);
+    *c = (struct search_content){0};
+    index->state = SEARCH_UNBUILT;
+    index->cursor = 0;
+}
+
+void search_index_free(struct search_index *index, struct memory *heir)
+{
+    search_index_clear(index, heir);
+    search_draft_fini(&index->draft);
+    analyzer_fini(&index->analyzer);
+    search_definition_fini(&index->definition);
+    free(index);
+}
+
+/* --- Ids ---------------------------------------------------------------------------------------------------------- */
+
+static void grow_arrays(struct search_index *index)
+{
+    struct search_content *c = &index->content;
+    assert(c->capacity < UINT32_MAX / 2);
+    c->capacity += c->capacity / 2 + 16;
+    c->records = resize(c->records, c->capacity * sizeof *c->records);
+    c->free_ids = resize(c->free_ids, c->capacity * sizeof *c->free_ids);
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        if (index->definition.fields[i].type == SEARCH_VECTOR) {
+            c->vectors[i] = resize(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
+        }
+    }
+    if (c->nodes.memory == NULL) {
+        c->nodes.memory = memory_new();
+    }
+}
+
+static uint32_t take_id(struct search_index *index)
+{
+    struct search_content *c = &index->content;
+    if (c->n_free > 0) {
+        return c->free_ids[--c->n_free];
+    }
+    if (c->n_ids == c->capacity) {
+        grow_arrays(index);
+    }
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        if (c->vectors[i] != NULL) {
+            c->vectors[i][c->n_ids] = (struct iovec){0};
+        }
+    }
+    c->records[c->n_ids] = NULL;
+    return c->n_ids++;
+}
+
+bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id)
+{
+    struct place place;
+    if (!postings_seek(&index->content.names, name, 0, &place) || !arg_equal(posting_term(&place), name)) {
+        return false;
+    }
+    *id = posting_id(&place);
+    return true;
+}
+
+const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms)
+{
+    struct place place;
+    const bool is_due = tree_at(&index->content.deadlines, 0, &place) && term_load(place.element.iov_base) <= time_ms;
+    return is_due ? index->content.records[posting_id(&place)] : NULL;
+}
+
+/* --- Sizes -------------------------------------------------------------------------------------------------------- */
+
+/* The postings of a record take about as much as the record. */
+uint64_t search_index_charge(const struct search_index *index, uint32_t id)
+{
+    const struct search_content *c = &index->content;
+    uint64_t bytes = 2 * (uint64_t)c->records[id]->bytes;
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        bytes += c->vectors[i] != NULL ? sizeof(struct iovec) + c->vectors[i][id].iov_len : 0;
+    }
+    return bytes;
+}
+
+uint64_t search_index_array_bytes(const struct search_index *index)
+{
+    const struct search_content *c = &index->content;
+    uint64_t each = sizeof *c->records + sizeof *c->free_ids;
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
+    }
+    return each * c->capacity;
+}
+
+/* `by` is 1 or -1. */
+static void count(struct search_index *index, uint32_t id, uint64_t by)
+{
+    struct search_content *c = &index->content;
+    const struct search_record *record = c->records[id];
+    if (record != NULL) {
+        *(record->has_failed ? &c->n_failed : &c->n_documents) += by;
+        c->n_words += by * record->n_words;
+        c->charged_bytes += by * search_index_charge(index, id);
+    }
+}
+
+/* --- Changes ------------------------------------------------------------------------------------------------------ */
+
+/* Changes only the postings in which the records differ, and returns their number. */
+static uint64_t update_terms(struct search_content *c, uint32_t id, const struct search_record *old,
+                             const struct search_record *new)
+{
+    uint64_t n = 0;
+    for (uint32_t i = 0, j = 0; i < old->n_terms || j < new->n_terms;) {
+        const int order = i == old->n_terms   ? 1
+                          : j == new->n_terms ? -1
+                                              : term_compare(search_record_term(old, i), search_record_term(new, j));
+        const struct iovec term = order < 0 ? search_record_term(old, i) : search_record_term(new, j);
+        if (order != 0 && term_has_posting(term)) {
+            postings_set(&c->nodes, &c->terms, term, id, order > 0);
+            n++;
+        }
+        i += order <= 0;
+        j += order >= 0;
+    }
+    return n;
+}
+
+static void set_deadline(struct search_content *c, uint32_t id, uint64_t due_ms, bool is_member)
+{
+    uint8_t bytes[TERM_NUMBER_BYTES];
+    if (due_ms != KEYSPACE_NO_DEADLINE) {
+        term_store(bytes, due_ms);
+        postings_set(&c->nodes, &c->deadlines, term_span(bytes, sizeof bytes), id, is_member);
+    }
+}
+
+/* Returns a copy of `new` that takes the place of the block `old`. Either may be empty. */
+static struct iovec replace_block(struct memory *memory, struct iovec old, struct iovec new)
+{
+    void *block = old.iov_base;
+    if (old.iov_len != new.iov_len && old.iov_len > 0) {
+        memory_release(memory, MEMORY_FIXED, block, old.iov_len);
+    }
+    if (new.iov_len == 0) {
+        return (struct iovec){0};
+    }
+    if (old.iov_len != new.iov_len) {
+        block = memory_alloc(memory, MEMORY_FIXED, new.iov_len);
+    }
+    return (struct iovec){memcpy(block, new.iov_base, new.iov_len), new.iov_len};
+}
+
+/* `draft` NULL: the id gets nothing. Returns the number of changed postings. */
+static uint64_t replace(struct search_index *index, uint32_t id, const struct search_draft *draft)
+{
+    static const struct search_record none = {.due_ms = KEYSPACE_NO_DEADLINE};
+    struct search_content *c = &index->content;
+    const struct search_record *old = c->records[id] != NULL ? c->records[id] : &none;
+    const struct search_record *new = draft != NULL ? draft->record : &none;
+    const uint64_t n = update_terms(c, id, old, new);
+
+    if (old->due_ms != new->due_ms) {
+        set_deadline(c, id, old->due_ms, false);
+        set_deadline(c, id, new->due_ms, true);
+    }
+    count(index, id, UINT64_MAX);
+    c->records[id] = replace_block(c->nodes.memory, term_span(old, old->bytes), term_span(new, new->bytes)).iov_base;
+    for (unsigned i = 0; i < index->definition.n_fields; i++) {
+        if (c->vectors[i] != NULL) {
+            c->vectors[i][id] = replace_block(c->nodes.memory, c->vectors[i][id],
+                                              draft != NULL ? draft->vectors[i] : (struct iovec){0});
+        }
+    }
+    count(index, id, 1);
+    return n;
+}
+
+uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
+{
+    struct search_content *c = &index->content;
+    struct search_draft *draft = &index->draft;
+    uint32_t id = 0;
+    const bool was_there = search_index_find(index, name, &id);
+    const bool is_there = key != NULL && search_draft_make(draft, key, time_ms, was_there ? c->records[id] : NULL);
+
+    if (!was_there && !is_there) {
+        return WORK_POSTING;
+    }
+    if (was_there != is_there) {
+        id = was_there ? id : take_id(index);
+        postings_set(&c->nodes, &c->names, name, id, is_there);
+    }
+    if (!is_there) {
+        c->free_ids[c->n_free++] = id;
+    } else if (draft->record->has_failed) {
+        index->last_failure = draft->failure;
+        (void)snprintf(index->last_failed_key, sizeof index->last_failed_key, "%.*s", SEARCH_QUOTED(name));
+    }
+    const uint64_t n_postings = 2 + replace(index, id, is_there ? draft : NULL);
+    search_draft_trim(draft);
+    (void)nodes_step(&c->nodes, STORE_GIVE_BACK_NODES);
+    (void)memory_step(c->nodes.memory, STORE_GIVE_BACK_BYTES);
+    return n_postings * WORK_POSTING + (is_there ? draft->work : 0);
+}

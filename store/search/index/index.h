@@ -1,0 +1,72 @@
+/* Inside store/search/: one index of one replica. Keys have local ids, which no reply depends on. Owns a memory of its
+ * own, so that it can be discarded at once, and holds no pointer to a key. Never pauses. Ends the process when memory
+ * is exhausted. */
+#ifndef LOCKSTEP_STORE_SEARCH_INDEX_INDEX_H
+#define LOCKSTEP_STORE_SEARCH_INDEX_INDEX_H
+
+#include "store/search/index/draft.h"
+#include "store/search/index/postings.h"
+
+/*   UNBUILT --> BUILDING --> READY
+ *    ^   ^         | out of memory  | corrupt
+ *    |   +---- DISCARDED            |
+ *    +------------------------------+
+ */
+enum search_state {
+    SEARCH_UNBUILT,  /* empty, and ignores changes */
+    SEARCH_BUILDING, /* has all keys before the cursor, and all that have changed since the backfill began */
+    SEARCH_READY,
+    SEARCH_DISCARDED /* as SEARCH_UNBUILT, until there is room */
+};
+
+/* All zero: empty. */
+struct search_content {
+    struct nodes nodes;
+    struct tree names;     /* postings of key names */
+    struct tree terms;     /* postings of terms */
+    struct tree deadlines; /* postings of the records' due times */
+    /* By id. Records of free ids are NULL, and have no vectors. */
+    struct search_record **records;
+    struct iovec *vectors[SEARCH_FIELDS_MAX]; /* of VECTOR fields */
+    uint32_t *free_ids;
+    uint32_t n_ids, n_free, capacity;
+    uint64_t n_documents, n_failed, n_words;
+    uint64_t charged_bytes; /* the sum of search_index_charge */
+};
+
+struct search_index {
+    struct search_definition definition;
+    struct analyzer analyzer;
+    struct search_draft draft;
+    struct search_content content;
+    enum search_state state;
+    uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
+    uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
+    uint64_t verified_id, verified_rank;
+    struct search_error last_failure;
+    char last_failed_key[65];
+};
+
+/* NULL: the stored definition is not valid. */
+struct search_index *search_index_new(struct iovec stored, uint64_t secret_seed, struct search_error *error);
+/* Makes it SEARCH_UNBUILT. `heir` gives its memory back step by step. */
+void search_index_clear(struct search_index *index, struct memory *heir);
+void search_index_free(struct search_index *index, struct memory *heir);
+
+static inline struct iovec search_index_name(const struct search_index *index)
+{
+    return index->definition.about.argv[1];
+}
+
+/* Makes the index agree with a key that it covers, as that is at this time. `key` NULL: it is gone. `name` may be the
+ * record's own. Returns the work, in the units of keyspace_goes_on. */
+uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
+bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
+/* A record that expiry may have outdated by this time. NULL: there is none. */
+const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms);
+/* What a key counts against maxmemory: near its real cost, but a function of the key alone. */
+uint64_t search_index_charge(const struct search_index *index, uint32_t id);
+/* The memory of the arrays by id. */
+uint64_t search_index_array_bytes(const struct search_index *index);
+
+#endif

@@ -1,0 +1,29 @@
+/* Inside store/search/: an ordered set of pairs of a byte string and a document id, in a counted B+tree. Knows nothing
+ * of what the strings mean. */
+#ifndef LOCKSTEP_STORE_SEARCH_INDEX_POSTINGS_H
+#define LOCKSTEP_STORE_SEARCH_INDEX_POSTINGS_H
+
+#include "store/search/term.h"
+#include "store/value/tree/tree.h"
+
+static inline struct iovec posting_term(const struct place *place)
+{
+    return (struct iovec){place->element.iov_base, place->element.iov_len - sizeof(uint32_t)};
+}
+
+static inline uint32_t posting_id(const struct place *place)
+{
+    uint32_t id;
+    memcpy(&id, (const uint8_t *)place->element.iov_base + place->element.iov_len - sizeof id, sizeof id);
+    return id;
+}
+
+/* Adds or removes a pair, unless the set is like that already. */
+void postings_set(struct nodes *nodes, struct tree *tree, struct iovec term, uint32_t id, bool is_member);
+bool postings_contain(const struct tree *tree, struct iovec term, uint32_t id);
+/* Puts `place` on the first pair that is not below this one. False: there is none, and the place is the end. */
+bool postings_seek(const struct tree *tree, struct iovec term, uint32_t id, struct place *place);
+/* The number of pairs with a lower string. */
+uint64_t postings_rank(const struct tree *tree, struct iovec term);
+
+#endif

@@ -1,0 +1,48 @@
+/* Inside store/search/: reads the arguments of a command in order, and keeps the first error. After an error, all
+ * functions give empty or minimal values, so callers need to check only at the end. */
+#ifndef LOCKSTEP_STORE_SEARCH_OPTIONS_H
+#define LOCKSTEP_STORE_SEARCH_OPTIONS_H
+
+#include "store/arg.h"
+
+/* For "%.*s": the beginning of a client's word. */
+#define SEARCH_QUOTED(word) (int)((word).iov_len < 64 ? (word).iov_len : 64), (const char *)(word).iov_base
+
+/* An error reply. All zero: none. */
+struct search_error {
+    char text[256];
+};
+
+/* Does nothing if there is an error already. */
+void search_fail(struct search_error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+static inline bool search_ok(const struct search_error *error)
+{
+    return error->text[0] == '\0';
+}
+
+/* Borrows the arguments. `at` is never the first argument of the command. */
+struct search_options {
+    const struct iovec *at, *end;
+    struct search_error *error;
+};
+
+static inline bool search_options_left(const struct search_options *options)
+{
+    return options->at < options->end && search_ok(options->error);
+}
+
+/* Takes the next argument if it is this keyword. */
+bool search_option_is(struct search_options *options, const char *keyword);
+struct iovec search_option_word(struct search_options *options);
+unsigned search_option_number(struct search_options *options, unsigned min, unsigned max);
+/* From 0 to `max`. */
+double search_option_real(struct search_options *options, double max);
+/* The position of the next argument among `choices`, which end with NULL. */
+unsigned search_option_choice(struct search_options *options, const char *const *choices);
+/* A count, and that many arguments. */
+struct search_options search_option_list(struct search_options *options, unsigned max);
+/* Fails at the next argument. */
+void search_option_refuse(struct search_options *options);
+
+#endif

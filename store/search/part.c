@@ -1,0 +1,41 @@
+#include "store/search/part.h"
+
+void part_fail(struct part_reader *part, const char *error)
+{
+    if (part->error.iov_base == NULL) {
+        part->error = arg_of(error);
+    }
+}
+
+struct reply_element part_take(struct part_reader *part, enum reply_kind kind, enum reply_kind other)
+{
+    struct reply_element element;
+    if (part->error.iov_base == NULL && part->reader.left > 0) {
+        reply_next(&part->reader, &element);
+        if (element.kind == kind || element.kind == other) {
+            return element;
+        }
+        if (element.kind == REPLY_ERROR) {
+            part->error = element.text;
+        }
+    }
+    part_fail(part, PART_MALFORMED);
+    return (struct reply_element){.kind = kind, .text = arg_of("")};
+}
+
+void part_take_array(struct part_reader *part, size_t n)
+{
+    if (part_take(part, REPLY_ARRAY, REPLY_ARRAY).n != n) {
+        part_fail(part, PART_MALFORMED);
+    }
+}
+
+uint64_t part_take_number(struct part_reader *part)
+{
+    return (uint64_t)part_take(part, REPLY_INTEGER, REPLY_INTEGER).integer;
+}
+
+struct iovec part_take_text(struct part_reader *part)
+{
+    return part_take(part, REPLY_BULK, REPLY_BULK).text;
+}

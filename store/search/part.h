@@ -1,0 +1,41 @@
+/* Inside store/search/: the partial results that groups give, and that store/search.h merges (FORMATS.md, section
+ * Partial search results). They hold only arrays, integers, bulk strings and nulls. */
+#ifndef LOCKSTEP_STORE_SEARCH_PART_H
+#define LOCKSTEP_STORE_SEARCH_PART_H
+
+#include "store/search/query/query.h"
+
+/* A partial result of a query is an array of these integers, and then an array of rows. */
+enum part_head { PART_VERSION, PART_FLAGS, PART_OFFSET, PART_LIMIT, PART_K, PART_TOTAL, PART_HEAD_ITEMS };
+enum part_flags { PART_CONTENT = 1, PART_SCORES = 2, PART_DESCENDING = 4, PART_KNN = 8 };
+/* A row: the key's name; the ranks of its KNN distance, its score and its sort key; the text of the sort key, or null
+ * if that is missing; and an array of names and values. */
+#define PART_ROW_ITEMS 6u
+
+/* Runs a query, and records its partial result. `is_alone`: there is no other, so rows before the offset need no
+ * content. False: see the query's error. */
+bool part_of_query(struct query *query, bool is_alone, struct reply_record *to);
+/* Gives the partial result of FT.INFO. May pause. */
+void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to);
+
+/* Reads a whole reply that may have another shape than expected. Then `error` is set, and all further values are
+ * empty. */
+struct part_reader {
+    struct reply_reader reader;
+    struct iovec error; /* the reply itself, if that is an error */
+};
+#define PART_MALFORMED "ERR a group has sent a malformed search result"
+/* `other` is allowed beside `kind`. */
+struct reply_element part_take(struct part_reader *part, enum reply_kind kind, enum reply_kind other);
+void part_take_array(struct part_reader *part, size_t n);
+uint64_t part_take_number(struct part_reader *part);
+struct iovec part_take_text(struct part_reader *part);
+/* Keeps the first error. */
+void part_fail(struct part_reader *part, const char *error);
+
+static inline void part_put_text(struct store_reply *to, struct iovec text)
+{
+    to->ops->bulk(to, text.iov_base, text.iov_len);
+}
+
+#endif

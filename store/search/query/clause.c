@@ -1,0 +1,232 @@
+#include "store/search/query/clause.h"
+
+/* With the two searches of its plan. */
+#define CLAUSE_NS 500u
+/* Of words with the same stem, so that the word as it was written ranks first. */
+#define OTHER_FORMS_WEIGHT 0.5
+
+static struct clause *clause_new(struct query *q, enum clause_kind kind, const struct search_field *field)
+{
+    struct clause *clause = arena_alloc(&q->arena, sizeof *clause);
+    clause->kind = kind;
+    clause->field = field;
+    clause->weight = 1;
+    if (++q->n_clauses > QUERY_CLAUSES_MAX) {
+        search_fail(&q->error, "ERR the query has too many terms: split it, or name the fields to search");
+    }
+    (void)query_spend(q, CLAUSE_NS);
+    return clause;
+}
+
+struct clause *clause_all(struct query *q)
+{
+    return clause_new(q, CLAUSE_ALL, NULL);
+}
+
+struct clause *clause_not(struct query *q, struct clause *operand)
+{
+    if (operand == NULL) {
+        return NULL;
+    }
+    operand->parent = clause_new(q, CLAUSE_NOT, NULL);
+    operand->parent->left = operand;
+    return operand->parent;
+}
+
+struct clause *clause_join(struct query *q, enum clause_kind kind, struct clause *left, struct clause *right)
+{
+    if (left == NULL || right == NULL) {
+        return left != NULL ? left : right;
+    }
+    struct clause *clause = clause_new(q, kind, NULL);
+    clause->left = left;
+    clause->right = right;
+    clause->has_score = left->has_score || right->has_score;
+    left->parent = right->parent = clause;
+    return clause;
+}
+
+/* --- Strings ------------------------------------------------------------------------------------------------------ */
+
+/* A zero byte follows the term. */
+static struct iovec make_term(struct query *q, uint8_t head, struct iovec value)
+{
+    uint8_t *bytes = arena_alloc(&q->arena, value.iov_len + 2);
+    bytes[0] = head;
+    memcpy(bytes + 1, value.iov_base, value.iov_len);
+    (void)query_spend(q, value.iov_len);
+    return (struct iovec){bytes, value.iov_len + 1};
+}
+
+/* The lowest string above all that begin with `prefix`, whose first byte is below 255. */
+static struct iovec successor(struct query *q, struct iovec prefix)
+{
+    struct iovec next = arena_copy(&q->arena, prefix);
+    uint8_t *bytes = next.iov_base;
+    while (++bytes[next.iov_len - 1] == 0) {
+        next.iov_len--;
+    }
+    return next;
+}
+
+static struct clause *string_clause(struct query *q, const struct search_field *field, enum term_kind kind,
+                                    const struct clause_string *s)
+{
+    struct clause *clause = clause_new(q, s->kind, field);
+    clause->low = make_term(q, term_head(field->number, kind), s->text);
+    clause->pattern = term_value(clause->low);
+    clause->radius = s->edits;
+    if (s->kind > CLAUSE_RANGE) {
+        clause->low.iov_len = 1;
+    }
+    clause->high =
+        s->kind == CLAUSE_TERM ? term_span(clause->low.iov_base, clause->low.iov_len + 1) : successor(q, clause->low);
+    clause->has_score = field->type == SEARCH_TEXT && s->text.iov_len > 0;
+    return clause;
+}
+
+static struct clause *term_clause(struct query *q, const struct search_field *field, enum term_kind kind,
+                                  struct iovec text)
+{
+    return string_clause(q, field, kind, &(struct clause_string){.kind = CLAUSE_TERM, .text = text});
+}
+
+struct clause *clause_tag(struct query *q, const struct search_field *field, const struct clause_string *tag)
+{
+    if (tag->text.iov_len == 0 && (field->flags & SEARCH_INDEXEMPTY) == 0) {
+        search_fail(&q->error, "ERR the field `%.*s` needs INDEXEMPTY to be searched for empty strings",
+                    SEARCH_QUOTED(field->name));
+    }
+    return string_clause(q, field, TERM_VALUE, tag);
+}
+
+struct clause *clause_missing(struct query *q, const struct search_field *field)
+{
+    if ((field->flags & SEARCH_INDEXMISSING) == 0) {
+        search_fail(&q->error, "ERR the field `%.*s` needs INDEXMISSING for ismissing()", SEARCH_QUOTED(field->name));
+    }
+    return term_clause(q, field, TERM_STEM, arg_of(""));
+}
+
+/* Takes the lowest TEXT field from the bits. NULL: there is none, or the query has failed. */
+static const struct search_field *next_text_field(const struct query *q, uint64_t *fields)
+{
+    const struct search_definition *d = &q->index->definition;
+    while (*fields != 0 && (unsigned)__builtin_ctzll(*fields) < d->n_fields && search_ok(&q->error)) {
+        const struct search_field *field = &d->fields[__builtin_ctzll(*fields)];
+        *fields &= *fields - 1;
+        if (field->type == SEARCH_TEXT) {
+            return field;
+        }
+    }
+    return NULL;
+}
+
+struct clause *clause_word(struct query *q, uint64_t fields, const struct clause_string *word)
+{
+    const struct analyzer *analyzer = &q->index->analyzer;
+    const bool stems = word->kind == CLAUSE_TERM && !q->is_verbatim && word->text.iov_len > 0;
+    const struct iovec stem = stems ? arena_copy(&q->arena, analyzer_stem(analyzer, word->text)) : word->text;
+    struct clause *any = NULL;
+
+    if (word->kind == CLAUSE_TERM && analyzer_is_stop_word(analyzer, word->text)) {
+        return NULL;
+    }
+    for (const struct search_field *field; (field = next_text_field(q, &fields)) != NULL;) {
+        any = clause_join(q, CLAUSE_OR, any, clause_tag(q, field, word));
+        if (stems && (field->flags & SEARCH_NOSTEM) == 0) {
+            struct clause *bare = arg_equal(stem, word->text) ? NULL : term_clause(q, field, TERM_VALUE, stem);
+            struct clause *forms = clause_join(q, CLAUSE_OR, term_clause(q, field, TERM_STEM, stem), bare);
+            forms->weight = OTHER_FORMS_WEIGHT;
+            any = clause_join(q, CLAUSE_OR, any, forms);
+        }
+    }
+    return any != NULL ? any : clause_not(q, clause_all(q));
+}
+
+struct iovec clause_phrase_text(struct query *q, struct iovec text)
+{
+    const struct iovec zero = term_span("", 1);
+    q->text.len = 0;
+    buffer_add(&q->text, zero);
+    if (query_spend(q, 20 * text.iov_len)) {
+        while (analyzer_next(&q->index->analyzer, &text, &q->word)) {
+            buffer_add(&q->text, buffer_bytes(&q->word));
+            buffer_add(&q->text, zero);
+        }
+    }
+    return buffer_bytes(&q->text);
+}
+
+struct clause *clause_phrase(struct query *q, uint64_t fields, struct iovec phrase)
+{
+    const struct iovec pattern = arena_copy(&q->arena, clause_phrase_text(q, phrase));
+    struct clause *any = NULL;
+
+    if (pattern.iov_len == 1) {
+        return NULL;
+    }
+    for (const struct search_field *field;
+         (field = next_text_field(q, &fields)) != NULL && query_spend(q, 20 * phrase.iov_len);) {
+        struct clause *all = NULL;
+        for (struct iovec rest = phrase; search_ok(&q->error) && analyzer_next(&q->index->analyzer, &rest, &q->word);) {
+            all = clause_join(q, CLAUSE_AND, all, term_clause(q, field, TERM_VALUE, buffer_bytes(&q->word)));
+        }
+        if (all != NULL && all->kind == CLAUSE_AND) {
+            struct clause *order = clause_new(q, CLAUSE_PHRASE, field);
+            order->pattern = pattern;
+            all = clause_join(q, CLAUSE_AND, all, order);
+        }
+        any = clause_join(q, CLAUSE_OR, any, all);
+    }
+    return any != NULL ? any : clause_not(q, clause_all(q));
+}
+
+/* --- Numbers ------------------------------------------------------------------------------------------------------ */
+
+static struct iovec number_term(struct query *q, const struct search_field *field, uint64_t rank)
+{
+    uint8_t bytes[TERM_NUMBER_BYTES];
+    term_store(bytes, rank);
+    return make_term(q, term_head(field->number, TERM_VALUE), term_span(bytes, sizeof bytes));
+}
+
+struct clause *clause_numbers(struct query *q, const struct search_field *field, uint64_t low, uint64_t high)
+{
+    struct clause *clause = clause_new(q, high == low + 1 ? CLAUSE_TERM : CLAUSE_RANGE, field);
+    clause->low = number_term(q, field, low);
+    clause->high = number_term(q, field, high > low ? high : low);
+    return clause;
+}
+
+/* Points sort by latitude, so the circle lies in one range of terms. */
+struct clause *clause_circle(struct query *q, const struct search_field *field, struct geo_point centre, double metres)
+{
+    const double reach = earth_degrees(metres / EARTH_RADIUS_M) + 1e-9;
+    struct clause *clause =
+        clause_numbers(q, field, term_rank(centre.latitude - reach), term_rank(centre.latitude + reach));
+    clause->kind = CLAUSE_GEO;
+    clause->centre = centre;
+    clause->radius = metres;
+    return clause;
+}
+
+struct clause *clause_vector(struct query *q, const struct search_field *field, struct iovec blob, double radius)
+{
+    enum { LINE_BYTES = 64 };
+    struct clause *clause = clause_new(q, CLAUSE_VECTOR, field);
+    uint8_t *block = arena_alloc(&q->arena, distance_stride(field) * sizeof(float) + LINE_BYTES);
+    float *vector = (void *)(block + -(uintptr_t)block % LINE_BYTES);
+
+    if (blob.iov_len != field->dimensions * sizeof(float)) {
+        search_fail(&q->error, "ERR the query vector has %zu bytes, but the field `%.*s` needs %u FLOAT32 values",
+                    blob.iov_len, SEARCH_QUOTED(field->name), field->dimensions);
+    } else if (!distance_prepare(field, memcpy(vector, blob.iov_base, blob.iov_len))) {
+        search_fail(&q->error, "ERR the query vector contains NaN or infinity");
+    }
+    (void)query_spend(q, blob.iov_len);
+    clause->vector = vector;
+    clause->kernel = distance_kernel_at(field->metric, 0);
+    clause->radius = radius;
+    return clause;
+}

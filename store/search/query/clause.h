@@ -1,0 +1,33 @@
+/* Inside store/search/: builds clauses in a query's arena, and copies what they are given. Knows nothing of syntax. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_CLAUSE_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_CLAUSE_H
+
+#include "store/search/query/query.h"
+
+struct clause *clause_all(struct query *query);
+struct clause *clause_not(struct query *query, struct clause *operand);
+/* CLAUSE_AND or CLAUSE_OR. */
+struct clause *clause_join(struct query *query, enum clause_kind kind, struct clause *left, struct clause *right);
+
+/* How a normalized tag or word is to match. */
+struct clause_string {
+    enum clause_kind kind; /* from CLAUSE_TERM to CLAUSE_FUZZY; CLAUSE_RANGE is a prefix */
+    struct iovec text;
+    unsigned edits;
+};
+struct clause *clause_tag(struct query *query, const struct search_field *field, const struct clause_string *tag);
+/* These two look in the TEXT fields among the bits of `fields`. The phrase is not normalized. */
+struct clause *clause_word(struct query *query, uint64_t fields, const struct clause_string *word);
+struct clause *clause_phrase(struct query *query, uint64_t fields, struct iovec phrase);
+/* The words of a text, each between two zero bytes, in the query's `text`. */
+struct iovec clause_phrase_text(struct query *query, struct iovec text);
+
+/* Numbers whose term_rank is at least `low`, and below `high`. */
+struct clause *clause_numbers(struct query *query, const struct search_field *field, uint64_t low, uint64_t high);
+struct clause *clause_circle(struct query *query, const struct search_field *field, struct geo_point centre,
+                             double metres);
+/* `blob` holds FLOAT32 values. */
+struct clause *clause_vector(struct query *query, const struct search_field *field, struct iovec blob, double radius);
+struct clause *clause_missing(struct query *query, const struct search_field *field);
+
+#endif

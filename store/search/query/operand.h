@@ -1,0 +1,16 @@
+/* Inside store/search/: parses the parts of a query string that contain no further query. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_OPERAND_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_OPERAND_H
+
+#include "store/search/query/scanner.h"
+
+/* A word, an affix, a fuzzy word, a phrase, `*` or ismissing(). Words are looked for among the bits of `fields`. */
+struct clause *operand_text(struct scanner *scanner, uint64_t fields);
+/* What follows the name of a field that is not TEXT. */
+struct clause *operand_field(struct scanner *scanner, const struct search_field *field);
+/* After `=>[`: sets the query's `knn`. */
+void operand_knn(struct scanner *scanner);
+/* After `=>{`. */
+void operand_attributes(struct scanner *scanner, struct clause *clause);
+
+#endif

@@ -1,0 +1,23 @@
+/* Inside store/search/: the order of results, within one group and among several. Pure. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_ORDER_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_ORDER_H
+
+#include "store/search/term.h"
+
+struct order_key {
+    bool is_missing; /* then it comes last, in both directions */
+    uint64_t rank;   /* of a number */
+    struct iovec text;
+};
+
+/* As memcmp. The caller breaks ties by the names of the keys. */
+static inline int order_compare(const struct order_key *a, const struct order_key *b, bool is_descending)
+{
+    if (a->is_missing || b->is_missing) {
+        return a->is_missing - b->is_missing;
+    }
+    const int order = a->rank != b->rank ? (a->rank > b->rank ? 1 : -1) : term_compare(a->text, b->text);
+    return is_descending ? (order < 0) - (order > 0) : order;
+}
+
+#endif

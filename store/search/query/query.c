@@ -1,0 +1,180 @@
+#include "store/search/query/query.h"
+
+#include "store/keyspace/pause.h"
+#include "store/search/query/parse.h"
+
+#define LIST_MAX 4096u
+#define WORK_PER_NS 8u
+#define OPEN_NS 300u
+
+int64_t query_budget_ns(const struct store *store)
+{
+    uint64_t us = STORE_SEARCH_BUDGET_US;
+    (void)store_setting_number(store, STORE_SEARCH_BUDGET, &us);
+    return 1000 * (int64_t)(us < UINT32_MAX ? us : UINT32_MAX);
+}
+
+bool query_spend(struct query *q, uint64_t ns)
+{
+    q->budget_ns -= (int64_t)ns;
+    if (q->budget_ns < 0) {
+        search_fail(&q->error, "ERR the query exceeds its work budget: make it more selective, ask for fewer results, "
+                               "or raise " STORE_SEARCH_BUDGET);
+    } else if (!pause_after(q->store, ns * WORK_PER_NS)) {
+        search_fail(&q->error, "ERR the query was cancelled");
+    }
+    return search_ok(&q->error);
+}
+
+bool query_open(struct query *q, const struct search_record *record)
+{
+    const struct key *key = keyspace_find_in(q->store, 0, search_record_name(record));
+    if (key == NULL || key_type(key) != q->index->definition.type ||
+        !search_source_open(&q->source, key, q->store->time_ms)) {
+        search_fail(&q->error, "ERR this node's index is corrupt, and will be rebuilt: ask another node");
+    }
+    return query_spend(q, OPEN_NS);
+}
+
+void query_close(struct query *q)
+{
+    if (q->source.json.status != JSON_OK) {
+        search_fail(&q->error, "%s", json_status_text(q->source.json.status));
+    }
+    (void)query_spend(q, search_source_work(&q->source) / WORK_PER_NS);
+}
+
+/* --- Options ------------------------------------------------------------------------------------------------------ */
+
+static void parse_return(struct query *q, struct search_options list)
+{
+    if (q->columns != NULL) {
+        search_fail(&q->error, "ERR RETURN may be given only once");
+        return;
+    }
+    q->has_content = q->has_content && list.at < list.end;
+    q->columns = arena_alloc(&q->arena, (size_t)(list.end - list.at) * sizeof *q->columns);
+    while (search_options_left(&list)) {
+        struct query_column *column = &q->columns[q->n_columns++];
+        column->location.identifier = search_option_word(&list);
+        column->name = search_option_is(&list, "AS") ? search_option_word(&list) : column->location.identifier;
+    }
+}
+
+static void parse_infields(struct query *q, struct search_options list)
+{
+    q->text_fields = list.at < list.end ? 0 : UINT64_MAX;
+    while (search_options_left(&list) && query_spend(q, 200)) {
+        const struct iovec name = search_option_word(&list);
+        const struct search_field *field = search_definition_field(&q->index->definition, name);
+        if (field == NULL) {
+            search_fail(&q->error, "Unknown field `%.*s` in INFIELDS", SEARCH_QUOTED(name));
+        } else {
+            q->text_fields |= UINT64_C(1) << field->number;
+        }
+    }
+}
+
+static void parse_option(struct query *q, struct search_options *o)
+{
+    if (search_option_is(o, "LIMIT")) {
+        q->offset = search_option_number(o, 0, UINT32_MAX);
+        q->limit = search_option_number(o, 0, UINT32_MAX);
+    } else if (search_option_is(o, "DIALECT")) {
+        q->dialect = search_option_number(o, 1, 2);
+    } else if (search_option_is(o, "RETURN")) {
+        parse_return(q, search_option_list(o, LIST_MAX));
+    } else if (search_option_is(o, "PARAMS")) {
+        q->parameters = search_option_list(o, LIST_MAX);
+        if ((q->parameters.end - q->parameters.at) % 2 != 0) {
+            search_fail(&q->error, "ERR PARAMS takes pairs of a name and a value");
+        }
+    } else if (search_option_is(o, "SORTBY")) {
+        q->sort = arena_alloc(&q->arena, sizeof *q->sort);
+        q->sort->name = search_option_word(o);
+        q->is_descending = !search_option_is(o, "ASC") && search_option_is(o, "DESC");
+    } else if (search_option_is(o, "NOCONTENT")) {
+        q->has_content = false;
+    } else if (search_option_is(o, "WITHSCORES")) {
+        q->has_scores = true;
+    } else if (search_option_is(o, "VERBATIM")) {
+        q->is_verbatim = true;
+    } else if (search_option_is(o, "INFIELDS")) {
+        parse_infields(q, search_option_list(o, LIST_MAX));
+    } else if (search_option_is(o, "SCORER")) {
+        (void)search_option_choice(o, (const char *const[]){"BM25STD", NULL});
+    } else if (search_option_is(o, "LANGUAGE")) {
+        (void)search_option_choice(o, (const char *const[]){q->index->definition.language, NULL});
+    } else if (search_option_is(o, "TIMEOUT")) { /* the budget protects other clients, so no query may change it */
+        (void)search_option_number(o, 0, UINT32_MAX);
+    } else if (!search_option_is(o, "WITHCOUNT")) {
+        search_option_refuse(o);
+    }
+}
+
+/* False: neither a distance nor a field of the schema has this name. */
+static bool resolve(const struct query *q, struct query_column *column, struct iovec name)
+{
+    for (unsigned i = 0; i < q->n_yields; i++) {
+        if (arg_equal(q->yields[i].name, name)) {
+            column->distance = q->yields[i].distance;
+            return true;
+        }
+    }
+    column->field = search_definition_field(&q->index->definition, name);
+    return column->field != NULL;
+}
+
+static void resolve_columns(struct query *q)
+{
+    if (q->sort != NULL && !resolve(q, q->sort, q->sort->name) &&
+        !(arg_begins_with(q->sort->name, arg_of("@")) && resolve(q, q->sort, term_value(q->sort->name)))) {
+        search_fail(&q->error, "Property `%.*s` not loaded nor in schema", SEARCH_QUOTED(q->sort->name));
+    }
+    for (unsigned i = 0; i < q->n_columns; i++) {
+        struct search_location *location = &q->columns[i].location;
+        if (!query_spend(q, 200 + 50 * location->identifier.iov_len) ||
+            resolve(q, &q->columns[i], location->identifier) || q->index->definition.type != KEYSPACE_JSON) {
+            continue;
+        }
+        if (arg_begins_with(location->identifier, arg_of("$"))) {
+            search_location_compile(location, &q->error);
+        } else {
+            location->identifier = (struct iovec){0};
+        }
+    }
+}
+
+bool query_init(struct query *q, struct store *store, const struct search_index *index, const struct iovec *argv,
+                unsigned argc)
+{
+    *q = (struct query){.store = store,
+                        .index = index,
+                        .budget_ns = query_budget_ns(store),
+                        .dialect = 1,
+                        .limit = 10,
+                        .has_content = true,
+                        .text_fields = UINT64_MAX};
+    for (struct search_options o = {argv + 3, argv + argc, &q->error};
+         search_options_left(&o) && query_spend(q, 200);) {
+        parse_option(q, &o);
+    }
+    if ((uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) {
+        search_fail(&q->error, "ERR offset + LIMIT exceeds the maximum of %u: page by a range of a field instead",
+                    QUERY_ROWS_MAX);
+    }
+    query_parse(q, argv[2]);
+    resolve_columns(q);
+    return search_ok(&q->error);
+}
+
+void query_fini(struct query *q)
+{
+    for (unsigned i = 0; i < q->n_columns; i++) {
+        json_path_fini(&q->columns[i].location.path);
+    }
+    search_source_fini(&q->source);
+    buffer_fini(&q->word);
+    buffer_fini(&q->text);
+    arena_fini(&q->arena);
+}

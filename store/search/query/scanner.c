@@ -1,0 +1,139 @@
+#include "store/search/query/scanner.h"
+
+#include <stdio.h>
+
+#include "store/commands/number.h"
+
+static struct iovec rest_of(const struct scanner *s)
+{
+    return term_span(s->at, (size_t)(s->end - s->at));
+}
+
+void scanner_fail(struct scanner *s, const char *reason)
+{
+    search_fail(&s->query->error, "Syntax error at offset %td: %s", s->at - s->begin, reason);
+}
+
+int scanner_peek(struct scanner *s)
+{
+    while (s->at < s->end && analyzer_is_space(*s->at)) {
+        s->at++;
+    }
+    return s->at < s->end && search_ok(&s->query->error) ? (uint8_t)*s->at : -1;
+}
+
+bool scanner_take(struct scanner *s, const char *text)
+{
+    const bool is_next = scanner_peek(s) == text[0] && arg_begins_with(rest_of(s), arg_of(text));
+    s->at += is_next ? strlen(text) : 0;
+    return is_next;
+}
+
+bool scanner_take_adjacent(struct scanner *s, char c)
+{
+    const bool is_next = s->at < s->end && *s->at == c;
+    s->at += is_next;
+    return is_next;
+}
+
+bool scanner_take_keyword(struct scanner *s, const char *keyword)
+{
+    const bool is_next = scanner_peek(s) >= 0 && arg_is(term_span(s->at, analyzer_word_bytes(rest_of(s))), keyword);
+    s->at += is_next ? strlen(keyword) : 0;
+    return is_next;
+}
+
+void scanner_expect(struct scanner *s, const char *text)
+{
+    char reason[32];
+    if (!scanner_take(s, text)) {
+        (void)snprintf(reason, sizeof reason, "expected `%s`", text);
+        scanner_fail(s, reason);
+    }
+}
+
+struct iovec scanner_word(struct scanner *s)
+{
+    const struct iovec word = term_span(s->at, analyzer_word_bytes(rest_of(s)));
+    s->at += word.iov_len;
+    return word;
+}
+
+struct iovec scanner_parameter(struct scanner *s)
+{
+    struct query *q = s->query;
+    const struct iovec name = scanner_word(s);
+    for (const struct iovec *pair = q->parameters.at; pair != q->parameters.end && query_spend(q, 10); pair += 2) {
+        if (arg_equal(pair[0], name) && query_spend(q, 4 * pair[1].iov_len)) {
+            return pair[1];
+        }
+    }
+    search_fail(&q->error, "No such parameter `%.*s`", SEARCH_QUOTED(name));
+    return arg_of("");
+}
+
+/* NULL: the string that begins here has no end. */
+static const char *closing_quote(const struct scanner *s)
+{
+    for (const char *at = s->at + 1; at < s->end; at += *at == '\\' && at + 1 < s->end ? 2 : 1) {
+        if (*at == *s->at) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+bool scanner_at_quote(struct scanner *s)
+{
+    const int c = scanner_peek(s);
+    return c == '"' || (c == '\'' && s->query->dialect > 1 && closing_quote(s) != NULL);
+}
+
+struct iovec scanner_quoted(struct scanner *s)
+{
+    const char *begin = s->at + 1, *end = closing_quote(s);
+    if (end == NULL) {
+        scanner_fail(s, "the closing quote is missing");
+        return arg_of("");
+    }
+    s->at = end + 1;
+    return term_span(begin, (size_t)(end - begin));
+}
+
+struct iovec scanner_value(struct scanner *s)
+{
+    if (scanner_take(s, "$")) {
+        return scanner_parameter(s);
+    }
+    const char *begin = s->at;
+    while (s->at < s->end && !analyzer_is_space(*s->at) && strchr("()[]{}|;,=@", *s->at) == NULL) {
+        s->at++;
+    }
+    if (s->at == begin) {
+        scanner_fail(s, "expected a value");
+    }
+    return term_span(begin, (size_t)(s->at - begin));
+}
+
+double scanner_number(struct scanner *s)
+{
+    const bool negates = scanner_take(s, "-$");
+    double number;
+    if (!number_parse_double(negates || scanner_take(s, "+$") ? scanner_parameter(s) : scanner_value(s), &number)) {
+        scanner_fail(s, "expected a number");
+        return 0;
+    }
+    return negates ? -number : number;
+}
+
+const struct search_field *scanner_field(struct scanner *s)
+{
+    struct query *q = s->query;
+    const ptrdiff_t offset = s->at - s->begin - 1;
+    const struct iovec name = analyzer_normalize(&q->word, scanner_word(s), ANALYZER_UNESCAPE);
+    const struct search_field *field = search_definition_field(&q->index->definition, name);
+    if (field == NULL) {
+        search_fail(&q->error, "Unknown field at offset %td near %.*s", offset, SEARCH_QUOTED(name));
+    }
+    return field;
+}

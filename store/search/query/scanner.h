@@ -1,0 +1,39 @@
+/* Inside store/search/: reads the tokens of a query string. Functions skip whitespace first, unless they say otherwise.
+ * Errors go to the query. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_SCANNER_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_SCANNER_H
+
+#include "store/search/query/query.h"
+
+struct scanner {
+    struct query *query;
+    const char *begin, *at, *end;
+};
+
+/* A syntax error at the current position. */
+void scanner_fail(struct scanner *scanner, const char *reason);
+/* The next byte; -1 at the end, or after an error. */
+int scanner_peek(struct scanner *scanner);
+/* Takes these bytes if they come next. */
+bool scanner_take(struct scanner *scanner, const char *text);
+/* The same for one byte, without skipping whitespace. */
+bool scanner_take_adjacent(struct scanner *scanner, char c);
+/* The same for a whole word, in any case. */
+bool scanner_take_keyword(struct scanner *scanner, const char *keyword);
+void scanner_expect(struct scanner *scanner, const char *text);
+
+/* A word with its escapes, perhaps empty. Does not skip whitespace. */
+struct iovec scanner_word(struct scanner *scanner);
+/* After `$`: the value of the parameter. */
+struct iovec scanner_parameter(struct scanner *scanner);
+/* True if a quoted string comes next. */
+bool scanner_at_quote(struct scanner *scanner);
+/* That string, with its escapes but without the quotes. */
+struct iovec scanner_quoted(struct scanner *scanner);
+/* A parameter, or the bytes up to the next delimiter. */
+struct iovec scanner_value(struct scanner *scanner);
+double scanner_number(struct scanner *scanner);
+/* After `@`. NULL: the query has failed. */
+const struct search_field *scanner_field(struct scanner *scanner);
+
+#endif

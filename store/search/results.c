@@ -1,0 +1,175 @@
+/* Merges the partial results of a query into the reply of FT.SEARCH. */
+#include <stdlib.h>
+
+#include "store/search/part.h"
+#include "store/search/query/order.h"
+
+struct row {
+    struct iovec name;
+    struct order_key key;
+    uint64_t distance, score; /* ranks */
+    bool is_descending;
+    size_t n_items;
+    struct reply_reader items; /* names and values */
+};
+
+struct results {
+    uint64_t head[PART_HEAD_ITEMS];
+    struct row *rows;
+    size_t n;
+};
+
+static void read_row(struct part_reader *part, struct row *row)
+{
+    part_take_array(part, PART_ROW_ITEMS);
+    row->name = part_take_text(part);
+    row->distance = part_take_number(part);
+    row->score = part_take_number(part);
+    row->key.rank = part_take_number(part);
+    const struct reply_element text = part_take(part, REPLY_BULK, REPLY_NULL);
+    row->key.is_missing = text.kind == REPLY_NULL;
+    row->key.text = text.text;
+    row->n_items = part_take(part, REPLY_ARRAY, REPLY_ARRAY).n;
+    row->items = part->reader;
+    if (row->n_items % 2 != 0) {
+        part_fail(part, PART_MALFORMED);
+    }
+    for (size_t i = 0; i < row->n_items; i++) {
+        (void)part_take(part, REPLY_BULK, REPLY_NULL);
+    }
+}
+
+static void read_part(struct part_reader *part, struct results *r, bool is_first)
+{
+    part_take_array(part, PART_HEAD_ITEMS + 1);
+    for (unsigned i = 0; i < PART_HEAD_ITEMS; i++) {
+        const uint64_t number = part_take_number(part);
+        if (is_first || i == PART_TOTAL) {
+            r->head[i] += number;
+        } else if (r->head[i] != number) {
+            part_fail(part, STORE_SEARCH_OTHER_VERSION);
+        }
+    }
+    const size_t n = part_take(part, REPLY_ARRAY, REPLY_ARRAY).n;
+    struct row *rows = n <= QUERY_ROWS_MAX ? realloc(r->rows, (r->n + n + 1) * sizeof *rows) : NULL;
+    if (rows == NULL) {
+        part_fail(part, n <= QUERY_ROWS_MAX ? QUERY_NO_MEMORY : PART_MALFORMED);
+        return;
+    }
+    r->rows = rows;
+    for (size_t i = 0; i < n; i++, r->n++) {
+        read_row(part, &rows[r->n]);
+        rows[r->n].is_descending = (r->head[PART_FLAGS] & PART_DESCENDING) != 0;
+    }
+}
+
+static int by_distance(const void *first, const void *second)
+{
+    const struct row *a = first, *b = second;
+    return a->distance != b->distance ? (a->distance > b->distance ? 1 : -1) : term_compare(a->name, b->name);
+}
+
+static int by_key(const void *first, const void *second)
+{
+    const struct row *a = first, *b = second;
+    const int order = order_compare(&a->key, &b->key, a->is_descending);
+    return order != 0 ? order : term_compare(a->name, b->name);
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* RESP3 names the items that RESP2 gives by position. */
+static void put_label(struct store_reply *to, int proto, const char *label)
+{
+    if (proto > 2) {
+        to->ops->status(to, label);
+    }
+}
+
+static void put_empty_list(struct store_reply *to, int proto, const char *label)
+{
+    if (proto > 2) {
+        to->ops->status(to, label);
+        to->ops->aggregate(to, STORE_ARRAY, 0);
+    }
+}
+
+static void put_row(struct store_reply *to, int proto, const struct row *row, uint64_t flags)
+{
+    put_label(to, proto, "id");
+    part_put_text(to, row->name);
+    if ((flags & PART_SCORES) != 0) {
+        put_label(to, proto, "score");
+        to->ops->real(to, term_unrank(row->score));
+    }
+    if ((flags & PART_CONTENT) != 0) {
+        struct reply_reader items = row->items;
+        put_label(to, proto, "extra_attributes");
+        to->ops->aggregate(to, STORE_MAP, row->n_items / 2);
+        for (size_t i = 0; i < row->n_items; i++) {
+            reply_play(&items, to);
+        }
+    }
+    put_empty_list(to, proto, "values");
+}
+
+static void write_cb(void *ctx, struct store_reply *to, int proto)
+{
+    const struct results *r = ctx;
+    const uint64_t flags = r->head[PART_FLAGS];
+    const size_t first = smaller(r->head[PART_OFFSET], r->n), n = smaller(r->head[PART_LIMIT], r->n - first);
+    const size_t per_row = 1u + ((flags & PART_SCORES) != 0) + ((flags & PART_CONTENT) != 0);
+
+    if (proto > 2) {
+        to->ops->aggregate(to, STORE_MAP, 5);
+        put_empty_list(to, proto, "attributes");
+        to->ops->status(to, "format");
+        to->ops->status(to, "STRING");
+        to->ops->status(to, "results");
+        to->ops->aggregate(to, STORE_ARRAY, n);
+    } else {
+        to->ops->aggregate(to, STORE_ARRAY, 1 + n * per_row);
+        to->ops->integer(to, (int64_t)r->head[PART_TOTAL]);
+    }
+    for (size_t i = first; i < first + n; i++) {
+        if (proto > 2) {
+            to->ops->aggregate(to, STORE_MAP, per_row + 1);
+        }
+        put_row(to, proto, &r->rows[i], flags);
+    }
+    if (proto > 2) {
+        to->ops->status(to, "total_results");
+        to->ops->integer(to, (int64_t)r->head[PART_TOTAL]);
+        put_empty_list(to, proto, "warning");
+    }
+}
+
+void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to)
+{
+    struct results r = {0};
+    struct part_reader part = {0};
+
+    for (unsigned i = 0; i < n; i++) {
+        part.reader = parts[i];
+        read_part(&part, &r, i == 0);
+    }
+    if (part.error.iov_base != NULL || r.rows == NULL) {
+        to->ops->error(to, part.error.iov_base, part.error.iov_len);
+        free(r.rows);
+        return;
+    }
+    const bool is_knn = (r.head[PART_FLAGS] & PART_KNN) != 0;
+    if (is_knn) {
+        qsort(r.rows, r.n, sizeof *r.rows, by_distance);
+        r.n = smaller(r.n, r.head[PART_K]);
+        r.head[PART_TOTAL] = smaller(r.head[PART_TOTAL], r.head[PART_K]);
+    }
+    if (is_knn || n > 1) {
+        qsort(r.rows, r.n, sizeof *r.rows, by_key);
+    }
+    store_reply_forms(to, (struct store_forms){write_cb, &r});
+    free(r.rows);
+}

@@ -1,0 +1,49 @@
+/* Inside store/search/: reads the values of fields from a hash or a JSON document. Expired hash fields are absent.
+ * Does not pause, unless it is allowed to. */
+#ifndef LOCKSTEP_STORE_SEARCH_SOURCE_H
+#define LOCKSTEP_STORE_SEARCH_SOURCE_H
+
+#include "store/search/definition.h"
+
+/* Only so many bytes of a string count for SORTBY. */
+#define SOURCE_SORT_BYTES_MAX 1024u
+
+/* Starts as zeros, can be opened again and again, and must not be moved. */
+struct search_source {
+    /* public */
+    const struct key *key;
+    bool is_json;
+    uint64_t due_ms;           /* when time alone may change what was read */
+    struct json_document json; /* check its status after reading, also for a hash */
+    struct value hash;
+    /* The value that search_source_next has found */
+    enum json_kind kind; /* JSON_STRING in a hash */
+    struct iovec text;   /* a string, or the JSON text of another scalar */
+    struct json_node node;
+    /* private */
+    uint64_t time_ms, work_max;
+    size_t next, n;
+    bool flattens, in_array;
+    struct json_matches matches;
+    struct json_children items;
+    struct json_buffer scratch;
+};
+
+/* Borrows the key. False: at this time, the key or all its fields have expired. */
+bool search_source_open(struct search_source *source, const struct key *key, uint64_t time_ms);
+/* Right after opening: long reads pause, and may do as much work as a JSON command. */
+void search_source_allow_pauses(struct search_source *source, struct store *store);
+void search_source_fini(struct search_source *source);
+/* What the paths have cost since the source was opened, in the units of keyspace_goes_on. */
+uint64_t search_source_work(const struct search_source *source);
+
+/* Begins to read the values at a location. `flattens`: an array stands for its items, and nulls are left out. False:
+ * nothing is there. */
+bool search_source_select(struct search_source *source, const struct search_location *location, bool flattens);
+bool search_source_next(struct search_source *source);
+/* The current value as a number. False: it is none. */
+bool search_source_number(const struct search_source *source, double *number);
+/* Replaces `to` with bytes that sort as the field's first value does. False: it has none. */
+bool search_source_sort_key(struct search_source *source, const struct search_field *field, struct buffer *to);
+
+#endif

@@ -1,0 +1,117 @@
+/* Digests don't cover postings, so each replica checks its own. Three cursors go round: every key has its record and
+ * postings, every record has its key, and every posting has its record. */
+#include "store/keyspace/pause.h"
+#include "store/search/backfill.h"
+
+#define RECORDS_PER_STEP 64u
+#define POSTINGS_PER_STEP 512u
+
+struct check {
+    struct search_index *index;
+    uint64_t time_ms, work;
+    bool is_sound;
+};
+
+static const struct search_record *record_at(const struct search_content *c, uint32_t id)
+{
+    return id < c->n_ids ? c->records[id] : NULL;
+}
+
+static bool agrees_with_draft(const struct search_index *index, uint32_t id)
+{
+    const struct search_content *c = &index->content;
+    const struct search_record *record = record_at(c, id), *fresh = index->draft.record;
+    uint8_t due[TERM_NUMBER_BYTES];
+
+    term_store(due, fresh->due_ms);
+    bool agrees =
+        record != NULL && arg_equal(term_span(record, record->bytes), term_span(fresh, fresh->bytes)) &&
+        (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, term_span(due, sizeof due), id));
+    for (uint32_t i = 0; agrees && i < fresh->n_terms; i++) {
+        const struct iovec term = search_record_term(fresh, i);
+        agrees = !term_has_posting(term) || postings_contain(&c->terms, term, id);
+    }
+    for (unsigned i = 0; agrees && i < index->definition.n_fields; i++) {
+        agrees = c->vectors[i] == NULL || term_compare(c->vectors[i][id], index->draft.vectors[i]) == 0;
+    }
+    return agrees;
+}
+
+static bool check_key_cb(void *ctx, struct key *key)
+{
+    struct check *check = ctx;
+    struct search_index *index = check->index;
+    uint32_t id = 0;
+
+    check->work += 4 * KEYSPACE_WORK_KEY;
+    if (search_definition_covers(&index->definition, key_name(key))) {
+        const bool is_there = search_index_find(index, key_name(key), &id);
+        const bool belongs = search_draft_make(&index->draft, key, check->time_ms, NULL);
+        check->is_sound = check->is_sound && is_there == belongs && (!belongs || agrees_with_draft(index, id));
+        check->work += 2 * index->draft.work;
+        search_draft_trim(&index->draft);
+    }
+    return check->work < PAUSE_EVERY;
+}
+
+static bool check_keys(const struct store *store, struct search_index *index)
+{
+    struct check check = {.index = index, .time_ms = store->time_ms, .is_sound = true};
+    index->cursor = table_walk(database_table(store, 0), index->cursor % TABLE_CURSOR_END, check_key_cb, &check);
+    store->search->idle_steps = check.work / (2 * PAUSE_EVERY);
+    return check.is_sound;
+}
+
+static bool check_records(const struct store *store, struct search_index *index)
+{
+    const struct search_content *c = &index->content;
+    for (unsigned i = 0; i < RECORDS_PER_STEP && i < c->n_ids; i++) {
+        const uint32_t id = (uint32_t)(index->verified_id++ % c->n_ids);
+        uint32_t found;
+        if (c->records[id] == NULL) {
+            continue;
+        }
+        const struct iovec name = search_record_name(c->records[id]);
+        if (keyspace_find_in(store, 0, name) == NULL || !search_index_find(index, name, &found) || found != id) {
+            return false;
+        }
+    }
+    return c->names.count == c->n_documents + c->n_failed;
+}
+
+static bool check_postings(struct search_index *index)
+{
+    struct place place;
+    bool more = tree_at(&index->content.terms, index->verified_rank, &place);
+    for (unsigned i = 0; more && i < POSTINGS_PER_STEP; i++, more = place_next(&place)) {
+        const struct search_record *record = record_at(&index->content, posting_id(&place));
+        if (record == NULL || !search_record_has(record, posting_term(&place))) {
+            return false;
+        }
+    }
+    index->verified_rank = more ? index->verified_rank + POSTINGS_PER_STEP : 0;
+    return true;
+}
+
+void store_search_verify(struct store *store)
+{
+    struct search_catalog *catalog = store->search;
+    if (catalog == NULL) {
+        return;
+    }
+    if (catalog->idle_steps > 0) {
+        catalog->idle_steps--;
+        return;
+    }
+    struct search_index *index = catalog->indexes[catalog->next_verified++ % catalog->n];
+    if (index->state != SEARCH_READY || search_backfill_is_due(store, index)) {
+        return;
+    }
+    if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index)) {
+        search_index_clear(index, store->memory);
+        search_fail(&catalog->warning,
+                    "the index %.*s disagreed with its keys, and is being rebuilt. Test this machine's memory, and "
+                    "report a bug if it is sound",
+                    SEARCH_QUOTED(search_index_name(index)));
+    }
+}

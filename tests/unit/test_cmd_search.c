@@ -1,0 +1,184 @@
+/* The replies of the search commands, and the syntax of queries. */
+#include "store/arg.h"
+#include "tests/unit/store_probe.h"
+
+/* Four printable bytes are a float: AAAA is 12.08, BBBB 48.56 and CCCC 195.26. */
+#define SHOP                                                                                                           \
+    "FT.CREATE i PREFIX 1 p SCHEMA t TEXT u TEXT NOSTEM c TAG INDEXEMPTY n NUMERIC INDEXMISSING g GEO "                \
+    "v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2; "                                                          \
+    "HSET p1 t Running\\_shoes\\_of\\_leather u red c Red,\\_dark\\_blue n 10 g 13.4,52.5 v AAAA; "                    \
+    "HSET p2 t leather\\_shoe,\\_ÄRMEL u runs c a-b@c.d n -0 g 179.99\\_0 v BBBB; "                                   \
+    "HSET p3 t users\\.7 c '' v CCCC; HSET other t shoe; SET p4 shoe"
+#define PEOPLE                                                                                                         \
+    "FT.CREATE j ON JSON SCHEMA $.a AS a TAG $.o[*].n AS n NUMERIC $.t AS t TEXT "                                     \
+    "$..v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE; "                                              \
+    "JSON.SET k $ {\"a\":[\"x,y\",null,true],\"o\":[{\"n\":1,\"v\":[1,-1]},{\"n\":5,\"v\":[-1,-1]}],"                  \
+    "\"t\":[\"one\\_two\",\"three\"]}; "
+
+static const struct {
+    const char *query, *dialect, *reply; /* a reply that is an error needs only to begin so */
+} queries[] = {
+    {"*", "1", "*4 :3 $p1 $p2 $p3"},
+    {"", "1", "*1 :0"},
+    {"the", "2", "*1 :0"},
+    {"shoe", "2", "*3 :2 $p2 $p1"},
+    {"shoes", "2", "*3 :2 $p1 $p2"},
+    {"run", "2", "*2 :1 $p1"},
+    {"the ärmel!", "2", "*2 :1 $p2"},
+    {"@t|u:run*", "2", "*3 :2 $p1 $p2"},
+    {"@t:run* | (@u:run*) => { $weight: 5.0 }", "2", "*3 :2 $p2 $p1"},
+    {"*ing *eath*", "2", "*2 :1 $p1"},
+    {"%armel%", "2", "*2 :1 $p2"},
+    {"%arme%", "2", "*1 :0"},
+    {"%%arme%%", "2", "*2 :1 $p2"},
+    {"\"shoes of leather\"", "2", "*2 :1 $p1"},
+    {"'leather shoes'", "2", "*1 :0"},
+    {"(@t:'leather running')", "1", "*2 :1 $p1"},
+    {"@t:(\"users\\.7\") @t:users\\.*", "2", "*2 :1 $p3"},
+    {"@t:leather red", "1", "*1 :0"},
+    {"@t:leather red", "2", "*2 :1 $p1"},
+    {"-red leather", "1", "*3 :2 $p2 $p3"},
+    {"-red leather", "2", "*2 :1 $p2"},
+    {"red | \"ärmel\" @n:[0 0]", "1", "*2 :1 $p2"},
+    {"red | \"ärmel\" @n:[0 0]", "2", "*3 :2 $p1 $p2"},
+    {"@c:{ RED } @c:{dark blue}@c:{dark\\ b*}", "1", "*2 :1 $p1"},
+    {"@c:{a\\-b\\@c\\.d} @c:{\"a-b@c.d\"} @c:{*\\.d}", "2", "*2 :1 $p2"},
+    {"@c:{\"\" | red}", "2", "*3 :2 $p1 $p3"},
+    {"@n:[(0 +inf]", "1", "*2 :1 $p1"},
+    {"@n:[-$x ($x]", "2", "*2 :1 $p2"},
+    {"@n:[10 0]", "2", "*1 :0"},
+    {"@n>=$x @n:[10] @n<11", "2", "*2 :1 $p1"},
+    {"@n!=10", "2", "*3 :2 $p2 $p3"},
+    {"ismissing(@n)", "2", "*2 :1 $p3"},
+    {"@g:[13.4 52.5 0 m]", "2", "*2 :1 $p1"},
+    {"@g:[-179.99 0 2.3 km]", "2", "*2 :1 $p2"},
+    {"@g:[-179.99 0 2.2 km]", "2", "*1 :0"},
+    {"*=>[KNN 2 @v $v EF_RUNTIME $x AS d]", "2", "*3 :2 $p3 $p2"},
+    {"(@t:*)=>[KNN 0 @v $v]", "2", "*1 :0"},
+    {"(leather)=>[KNN $x @v $v]=>{$YIELD_DISTANCE_AS: d}", "2", "*3 :2 $p2 $p1"},
+    {"@v:[VECTOR_RANGE 22000 $v]=>{$YIELD_DISTANCE_AS: d; $EPSILON: 0.1} shoe", "2", "*2 :1 $p2"},
+    {"(shoe", "2", "-Syntax error at offset 5: expected `)`"},
+    {"shoe)", "2", "-Syntax error at offset 5"},
+    {"shoe |", "2", "-Syntax error"},
+    {"\"shoe", "2", "-Syntax error"},
+    {"~shoe", "2", "-Syntax error at offset 0: optional terms"},
+    {"w'sh?e'", "2", "-Syntax error at offset 2: wildcard"},
+    {"shoe=>{$slop: 1}", "2", "-Syntax error"},
+    {"@c:{}", "2", "-Syntax error"},
+    {"@c:[1 2]", "2", "-Syntax error at offset 3: a TAG field"},
+    {"@n:[nan 1]", "2", "-Syntax error"},
+    {"@g:[0 91 1 m]", "2", "-Syntax error"},
+    {"@zz:a", "2", "-Unknown field at offset 0 near zz"},
+    {"$y", "2", "-No such parameter `y`"},
+    {"ismissing(@c)", "2", "-ERR the field `c` needs INDEXMISSING"},
+    {"*=>[KNN 1 @v $x]", "2", "-ERR the query vector has 2 bytes"},
+    {"red (*=>[KNN 1 @v $v])", "2", "-Syntax error"},
+    {"*=>[KNN 1 @v $v] red", "2", "-Syntax error"},
+    {"*", "3", "-ERR expected an integer from 1 to 2 after `DIALECT`"},
+};
+
+static void expect_query(const char *query, const char *dialect, const char *wanted)
+{
+    const char *words[] = {"FT.SEARCH", "i", query, "NOCONTENT", "DIALECT", dialect,
+                           "PARAMS",    "4", "x",   "10",        "v",       "CCCC"};
+    struct iovec argv[12];
+    struct probe probe;
+
+    for (unsigned i = 0; i < 12; i++) {
+        argv[i] = arg_of(words[i]);
+    }
+    probe_init(&probe);
+    probe_script(&probe, SHOP);
+    const char *reply = probe_execute(&probe, argv, 12);
+    ck_assert_msg(strncmp(reply, wanted, strlen(wanted) + (wanted[0] != '-')) == 0, "%.80s: got <%s>, want <%s>", query,
+                  reply, wanted);
+    probe_fini(&probe);
+}
+
+START_TEST(query_has_its_matches)
+{
+    expect_query(queries[_i].query, queries[_i].dialect, queries[_i].reply);
+}
+END_TEST
+
+START_TEST(huge_queries_are_refused)
+{
+    static char query[40001];
+    memset(query, '(', sizeof query - 1);
+    expect_query(query, "2", "-Syntax error at offset 257: the query is nested too deeply");
+    for (size_t i = 0; i < sizeof query - 1; i++) {
+        query[i] = "x "[i % 2];
+    }
+    expect_query(query, "2", "-ERR the query has too many terms");
+}
+END_TEST
+
+static const struct probe_row rows[] = {
+    {SHOP "; FT.CREATE i SCHEMA a TAG", "-Index already exists"},
+    {"FT.SEARCH i *", "-Unknown index name"},
+    {"FT.INFO i", "-Unknown index name"},
+    {"FT.DROPINDEX i", "-Unknown index name"},
+    {"FT.CREATE i SCHEMA a TAG a TEXT", "-Duplicate field in schema - a"},
+    {"FT.CREATE i FILTER x SCHEMA a TAG", "-ERR unknown or unsupported argument `FILTER`"},
+    {"FT.CREATE i PREFIX 9 SCHEMA a TAG", "-ERR expected 9 arguments for `PREFIX`"},
+    {"FT.CREATE i ON JSON SCHEMA $[ TAG", "-ERR invalid JSONPath `$[`"},
+    {"FT.CREATE i SCHEMA a VECTOR FLAT 2 TYPE INT8", "-ERR `INT8` is not supported after `TYPE`: use FLOAT32"},
+    {"FT.CREATE i SCHEMA a VECTOR FLAT 2 DIM 4097; FT._LIST", "~0"},
+    {"SELECT 1; FT.CREATE i SCHEMA a TAG", "-Cannot create index on db != 0"},
+    {PEOPLE SHOP "; lockstep.script flush; lockstep.script forget; FT._LIST", "~2 $i $j"},
+    {SHOP "; FLUSHDB; FT._LIST", "~0"},
+    {"FT.CREATE i SCHEMA a TAG; FLUSHALL; FT._LIST", "~0"},
+    {SHOP "; FT.INFO i; MOVE p1 1; SELECT 1; HSET p9 n 1; FLUSHDB; SELECT 0; FT.SEARCH i * RETURN 0", "*3 :2 $p2 $p3"},
+    {SHOP "; SWAPDB 1 0", "-ERR database 0 has indexes, so it can't be swapped: drop them first"},
+    {SHOP "; FT.DROPINDEX i; DBSIZE", ":5"},
+    {SHOP "; HSET p1 n x; FT.DROPINDEX i DD; lockstep.types p1 p2 p4 other", "*4 +none +none +string +hash"},
+    {SHOP "; FT.SEARCH i * LIMIT 2 5", "*3 :3 $p3 %3 $t $users\\.7 $c $ $v $CCCC"},
+    {SHOP "; FT.SEARCH i * LIMIT 0 0", "*1 :3"},
+    {SHOP "; FT.SEARCH i * LIMIT 1 100000",
+     "-ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"},
+    {SHOP "; FT.SEARCH i * SORTBY n RETURN 3 n AS m", "*7 :3 $p2 %1 $m $-0 $p1 %1 $m $10 $p3 %0"},
+    {SHOP "; FT.SEARCH i * SORTBY zz", "-Property `zz` not loaded nor in schema"},
+    {SHOP "; FT.SEARCH i shoe VERBATIM NOCONTENT", "*2 :1 $p2"},
+    {SHOP "; FT.SEARCH i red INFIELDS 1 t", "*1 :0"},
+    {SHOP "; FT.SEARCH i red HIGHLIGHT", "-ERR unknown or unsupported argument `HIGHLIGHT`"},
+    {SHOP "; FT.SEARCH i *=>[KNN\\_1\\_@v\\_$v] PARAMS 2 v BBBB RETURN 1 __v_score", "*3 :1 $p2 %1 $__v_score $0"},
+    {"FT.CREATE i STOPWORDS 1 X LANGUAGE german SCHEMA t TEXT; HSET k t the\\_Häuser; FT.SEARCH i x,the,haus RETURN 0",
+     "*2 :1 $k"},
+    {PEOPLE "FT.SEARCH j @a:{x\\,y}@a:{true}@n:[0,9] RETURN 5 n t $.a[0] $.a[2] o",
+     "*3 :1 $k %4 $n $1 $t $[\"one two\",\"three\"] $$.a[0] $x,y $$.a[2] $1"},
+    {PEOPLE "FT.SEARCH j @n:[2,4]|\"two\\_three\"", "*1 :0"},
+    {PEOPLE "FT.SEARCH j *=>[KNN\\_5\\_@v\\_$v\\_AS\\_d] PARAMS 2 v AAAAAAAA RETURN 1 d", "*3 :1 $k %1 $d $1"},
+    {PEOPLE "FT.INFO j; JSON.NUMINCRBY k $.o[0].n 2; FT.SEARCH j @n:[2,4]three NOCONTENT", "*2 :1 $k"},
+    {PEOPLE "JSON.SET k $.a 7; JSON.SET l $ {}; FT.SEARCH j *", "*3 :1 $l %1 $$ ${}"},
+};
+
+START_TEST(command_has_its_reply)
+{
+    probe_check_row(&rows[_i]);
+}
+END_TEST
+
+START_TEST(score_is_bm25)
+{
+    struct probe probe;
+    probe_init(&probe);
+    const char *reply = probe_script(
+        &probe,
+        "FT.CREATE i SCHEMA t TEXT; HSET a t x,x,y; HSET b t y; HSET c t y,z; FT.SEARCH i x WITHSCORES NOCONTENT");
+    /* ln(1 + 2.5 / 1.5) * 2 * 2.2 / (2 + 1.2 * (0.25 + 0.75 * 3 / 2)) */
+    ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.65, 1e-14);
+    probe_fini(&probe);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("search");
+    TCase *tcase = tcase_create("search");
+    tcase_add_loop_test(tcase, query_has_its_matches, 0, (int)(sizeof queries / sizeof *queries));
+    tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof *rows));
+    tcase_add_test(tcase, huge_queries_are_refused);
+    tcase_add_test(tcase, score_is_bm25);
+    suite_add_tcase(suite, tcase);
+    return suite_run(suite);
+}

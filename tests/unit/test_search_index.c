@@ -1,0 +1,339 @@
+/* The life of an index in one replica: backfill, memory, budgets, corruption, scripts, moves and formats. */
+#include <math.h>
+
+#include "store/growth.h"
+#include "store/script.h"
+#include "store/search/catalog.h"
+#include "store/search/distance.h"
+#include "tests/unit/golden.h"
+#include "tests/unit/search_probe.h"
+
+#define CREATE "FT.CREATE i PREFIX 1 k SCHEMA n NUMERIC SORTABLE c TAG t TEXT"
+#define COUNT "FT.SEARCH i * LIMIT 0 0"
+
+static struct probe probe;
+
+static void setup(void)
+{
+    probe_init(&probe);
+}
+
+static void teardown(void)
+{
+    probe_fini(&probe);
+}
+
+static void fill(unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        say(&probe, "HSET k%u n %u c c%u t word,w%u", i, i, i % 2, i);
+    }
+    ck_assert_str_eq(say(&probe, CREATE), "+OK");
+}
+
+static void expect_part(const char *text, const char *part)
+{
+    ck_assert_msg(text != NULL && strstr(text, part) != NULL, "<%s> lacks <%s>", text != NULL ? text : "", part);
+}
+
+static bool is_ready(void)
+{
+    const struct iovec argv[] = {arg_of("ft.search"), arg_of("i"), arg_of("*")};
+    return store_search_prepare(
+        probe.store, &(struct store_request){.command = store_command_find("ft.search", 9), .argv = argv, .argc = 3});
+}
+
+static void backfill(void)
+{
+    while (store_search_step(probe.store) != STORE_BACKFILL_IDLE) {
+    }
+}
+
+START_TEST(backfill_takes_steps_and_changes_no_content)
+{
+    fill(1000);
+    const uint64_t digest = store_digest(probe.store), memory = store_memory(probe.store);
+    ck_assert(!is_ready());
+    expect_part(say(&probe, "FT.INFO i"), "+indexing :1");
+    backfill();
+    ck_assert(is_ready());
+    expect_part(say(&probe, "FT.INFO i"), "+num_docs :1000");
+    reload(&probe, true);
+    ck_assert(is_ready());
+    ck_assert_uint_eq(store_digest(probe.store), digest);
+    ck_assert_uint_eq(store_memory(probe.store), memory);
+}
+END_TEST
+
+START_TEST(postings_are_charged_and_given_back)
+{
+    struct store_footprint before, after;
+    fill(3000);
+    store_footprint(probe.store, &before);
+    backfill();
+    store_footprint(probe.store, &after);
+    const uint64_t charge = store_charged_memory(probe.store) - store_memory(probe.store);
+    ck_assert_uint_gt(after.bytes, before.bytes + charge / 2);
+    ck_assert_uint_lt(after.overhead_bytes, before.overhead_bytes + charge / 4);
+
+    struct store_growth *growth = store_growth_new(probe.store);
+    const struct iovec argv[] = {arg_of("hset"), arg_of("k0"), arg_of("t"), arg_of("flying cars need long runways")};
+    const struct store_request write = {.command = store_command_find("hset", 4), .argv = argv, .argc = 4};
+    for (unsigned i = 0; i < 3000; i++) {
+        say(&probe, "DEL k%u", i);
+    }
+    ck_assert_uint_eq(store_charged_memory(probe.store), 0);
+    const uint64_t bound = store_growth_bound(growth, &write, 1);
+    probe_execute(&probe, argv, 4);
+    ck_assert_uint_le(store_charged_memory(probe.store), bound);
+    store_growth_free(growth);
+}
+END_TEST
+
+START_TEST(index_without_room_is_discarded_until_there_is_some)
+{
+    fill(1000);
+    store_search_set_limit(probe.store, store_memory(probe.store) + 50000);
+    if (_i == 1) {
+        reload(&probe, true);
+    }
+    backfill();
+    expect_part(store_search_take_warning(probe.store), "the index i does not fit");
+    ck_assert_uint_eq(store_charged_memory(probe.store), store_memory(probe.store));
+    expect_part(say(&probe, COUNT), "-OOM the index");
+    expect_part(say(&probe, "HSET knew n 1; FT.INFO i"), "OOM failure");
+    store_search_set_limit(probe.store, 1000000);
+    ck_assert_str_eq(say(&probe, COUNT), "*1 :1001");
+}
+END_TEST
+
+START_TEST(budget_stops_scans_but_not_ordered_reads)
+{
+    fill(5000);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i word LIMIT 0 0"), "*1 :5000");
+    say(&probe, "lockstep.settings always " STORE_SEARCH_BUDGET " number 100");
+    ck_assert_mem_eq(say(&probe, "FT.SEARCH i word"), "-ERR the query exceeds its work budget", 38);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i word,w77 NOCONTENT"), "*2 :1 $k77");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i * NOCONTENT LIMIT 1 2"), "*3 :5000 $k1 $k10");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @c:{c0} NOCONTENT SORTBY n DESC LIMIT 0 1"), "*2 :2500 $k4998");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=1000 NOCONTENT SORTBY n LIMIT 0 1"), "*2 :4000 $k1000");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n<4000 NOCONTENT SORTBY n DESC LIMIT 0 1"), "*2 :4000 $k3999");
+}
+END_TEST
+
+/* Runs another query in each pause, and gives up the paused one when the counter reaches 0. */
+static bool interrupt_cb(void *ctx)
+{
+    unsigned *left = ctx;
+    struct probe other = {.base.ops = &probe_ops, .store = probe.store};
+    store_set_pause(probe.store, &(struct store_pause){0});
+    ck_assert_str_eq(say(&other, "FT.SEARCH i w7 NOCONTENT"), "*2 :1 $k7");
+    store_set_pause(probe.store, &(struct store_pause){interrupt_cb, ctx});
+    free(other.text);
+    return --*left > 0;
+}
+
+START_TEST(queries_can_pause_and_be_given_up)
+{
+    unsigned left = 0, pauses = 0;
+    fill(1000);
+    store_set_pause(probe.store, &(struct store_pause){interrupt_cb, &left});
+    while (left == 0) {
+        left = ++pauses;
+        say(&probe, "FT.SEARCH i word SORTBY t DESC LIMIT 999 1 RETURN 1 n");
+        if (left == 0) {
+            ck_assert_uint_eq(probe.len, 0);
+            store_read_given_up(probe.store);
+        }
+    }
+    ck_assert_uint_gt(pauses, 3);
+    ck_assert_str_eq(probe.text, "*3 :1000 $k0 %1 $n $0");
+}
+END_TEST
+
+START_TEST(corruption_is_found_and_repaired)
+{
+    fill(200);
+    backfill();
+    struct search_index *index = search_catalog_find(probe.store, arg_of("i"));
+    struct search_content *c = &index->content;
+    if (_i == 0) {
+        postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 7, false);
+    } else if (_i == 1) {
+        postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 8, true);
+    } else if (_i == 2) {
+        search_index_update(index, arg_of("k7"), NULL, 0);
+    } else {
+        index->state = SEARCH_UNBUILT; /* it misses a write */
+        say(&probe, _i == 3 ? "RENAME k7 gone" : "HSET k7 n -1");
+        index->state = SEARCH_READY;
+    }
+    for (unsigned i = 0; i < 100; i++) {
+        store_search_verify(probe.store);
+    }
+    expect_part(store_search_take_warning(probe.store), "disagreed");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=0 LIMIT 0 0"), _i < 3 ? "*1 :200" : "*1 :199");
+}
+END_TEST
+
+START_TEST(invalid_documents_are_counted_until_they_change)
+{
+    static char text[2 * DRAFT_TERMS_MAX + 2];
+    fill(3);
+    expect_part(
+        say(&probe, "HSET k1 n x; FT.INFO i"),
+        "+indexing failures :1 +last indexing error $Invalid NUMERIC value in field `n` +last indexing error key $k1");
+    for (size_t i = 0; i < sizeof text; i++) {
+        text[i] = "x "[i % 2];
+    }
+    probe_execute(&probe, (struct iovec[]){arg_of("HSET"), arg_of("k2"), arg_of("t"), {text, sizeof text}}, 4);
+    expect_part(say(&probe, "FT.INFO i"), "+indexing failures :2 +last indexing error $Too much data");
+    ck_assert_str_eq(say(&probe, "HPEXPIRE k1 5 FIELDS 1 n; HPEXPIRE k0 5 FIELDS 3 n c t; " COUNT), "*1 :1");
+    keyspace_advance(probe.store, probe.time_ms + 5, 0);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i *"), "*3 :1 $k1 %2 $c $c1 $t $word,w1");
+}
+END_TEST
+
+START_TEST(keys_of_other_shards_are_hidden)
+{
+    say(&probe, "lockstep.slots first; " CREATE "; HSET k{a} n 2; HSET k{b} n 1"); /* slots 15495 and 3300 */
+    const unsigned long long epoch = strtoull(say(&probe, "lockstep.slots begin 1 3300") + 1, NULL, 10);
+    say(&probe, "lockstep.slots freeze %llu %llu", epoch, PROBE_START_MS + 1000);
+    ck_assert_str_eq(say(&probe, "FT.DROPINDEX i DD"), "not here");
+    ck_assert_str_eq(say(&probe, COUNT), "*1 :2");
+    say(&probe, "lockstep.slots give %llu", epoch);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i * SORTBY n LIMIT 0 1 NOCONTENT"), "*2 :1 $k{a}");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n:[1] LIMIT 0 0"), "*1 :0");
+    expect_part(say(&probe, "FT.INFO i"), "+num_docs :1 ");
+}
+END_TEST
+
+static void note_deleted_cb(void *ctx, const struct store_change *change)
+{
+    if (change->removed) {
+        append_text(ctx, 100, "%.*s", SEARCH_QUOTED(change->name));
+    }
+}
+
+START_TEST(documents_are_deleted_in_name_order)
+{
+    char names[100] = "";
+    struct store_observer observer = {.changed = note_deleted_cb, .ctx = names};
+    fill(11);
+    store_observe(probe.store, &observer);
+    say(&probe, "FT.DROPINDEX i DD");
+    store_unobserve(probe.store, &observer);
+    ck_assert_str_eq(names, "k0k1k10k2k3k4k5k6k7k8k9");
+}
+END_TEST
+
+static const char *go_on_cb(void *ctx)
+{
+    (void)ctx;
+    return NULL;
+}
+
+START_TEST(transaction_with_a_query_passes_a_trial_by)
+{
+    const struct iovec query[] = {arg_of("ft.search"), arg_of("i"), arg_of("w999"), arg_of("NOCONTENT")};
+    const struct iovec script[] = {arg_of("eval"), arg_of("return 1"), arg_of("0")};
+    const struct store_request transaction = {.commands = &(struct store_queued){query, 4, 0}, .n_commands = 1};
+    const struct store_request eval = {.command = store_command_find("eval", 4), .argv = script, .argc = 3};
+    struct store_scripts *scripts = store_scripts_new(probe.store, &(struct store_script_host){.ask = go_on_cb});
+    struct reply_record replies;
+    struct store_batch batch;
+
+    fill(1000);
+    reply_record_init(&replies);
+    store_batch_init(&batch, PROBE_BATCH_BYTES_MAX);
+    store_trial_begin(scripts, &(struct store_trial){.time_ms = probe.time_ms, .level = probe.level});
+    ck_assert_int_eq(store_trial_run(scripts, &transaction, &batch, &replies), STORE_TRIAL_LOGGED);
+    ck_assert_int_eq(store_trial_run(scripts, &eval, &batch, &replies), STORE_TRIAL_LATER);
+    store_trial_end(scripts);
+    store_scripts_free(scripts);
+    probe.len = 0;
+    probe_seal(&probe, &batch, &probe.base); /* finishes the backfill */
+    ck_assert_str_eq(probe.text, "*1 *2 :1 $k999");
+}
+END_TEST
+
+START_TEST(all_kernels_give_the_bits_of_a_scalar_sum)
+{
+    const enum search_metric metric = _i == 0 ? SEARCH_L2 : SEARCH_IP;
+    float a[1024], b[1024];
+    for (unsigned i = 0; i < 1024; i++) {
+        a[i] = sinf((float)i) * (float)(i % 7);
+        b[i] = cosf((float)(i * i));
+    }
+    for (unsigned stride = 16; stride <= 1024; stride += 16) {
+        float lanes[16] = {0};
+        for (unsigned i = 0; i < stride; i++) {
+            const volatile float product = metric == SEARCH_L2 ? (a[i] - b[i]) * (a[i] - b[i]) : a[i] * b[i];
+            lanes[i % 16] += product;
+        }
+        for (unsigned half = 8; half > 0; half /= 2) {
+            for (unsigned i = 0; i < half; i++) {
+                lanes[i] += lanes[i + half];
+            }
+        }
+        for (unsigned i = 0; i == 0 || distance_kernel_at(metric, i) != NULL; i++) {
+            ck_assert_float_eq(distance_kernel_at(metric, i)(a, b, stride, b),
+                               metric == SEARCH_L2 ? lanes[0] : 1 - lanes[0]);
+        }
+    }
+}
+END_TEST
+
+static void expect_golden(const char *name, const void *bytes, size_t len)
+{
+    uint8_t golden[1024];
+    ck_assert_uint_eq(golden_read(name, golden, sizeof golden), len);
+    ck_assert_mem_eq(golden, bytes, len);
+}
+
+START_TEST(formats_are_pinned)
+{
+    const struct iovec argv[] = {arg_of(STORE_SEARCH_PART_COMMAND), arg_of("i"), arg_of("word"), arg_of("WITHSCORES")};
+    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
+    struct reply_record parts[2];
+
+    fill(1);
+    struct bytes stream = snapshot_all(probe.store);
+    expect_golden("snapshot-index-v3.hex", stream.data, stream.len);
+    bytes_fini(&stream);
+    for (unsigned i = 0; i < 2; i++) {
+        reply_record_init(&parts[i]);
+        store_read(probe.store, command, argv, 4, &parts[i].reply);
+        say(&probe, "FT.DROPINDEX i; " CREATE " NOSTEM");
+    }
+    expect_golden("search-part-v1.hex", parts[0].data, parts[0].len);
+    probe.len = 0;
+    store_search_merge((struct reply_reader[]){{parts[0].data, parts[0].len}, {parts[1].data, parts[1].len}}, 2,
+                       &probe.base);
+    ck_assert_str_eq(probe.text, "-" STORE_SEARCH_OTHER_VERSION);
+    reply_record_fini(&parts[0]);
+    reply_record_fini(&parts[1]);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("search_index");
+    TCase *tcase = tcase_create("search_index");
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, backfill_takes_steps_and_changes_no_content);
+    tcase_add_test(tcase, postings_are_charged_and_given_back);
+    tcase_add_loop_test(tcase, index_without_room_is_discarded_until_there_is_some, 0, 2);
+    tcase_add_test(tcase, budget_stops_scans_but_not_ordered_reads);
+    tcase_add_test(tcase, queries_can_pause_and_be_given_up);
+    tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 5);
+    tcase_add_test(tcase, invalid_documents_are_counted_until_they_change);
+    tcase_add_test(tcase, keys_of_other_shards_are_hidden);
+    tcase_add_test(tcase, documents_are_deleted_in_name_order);
+    tcase_add_test(tcase, transaction_with_a_query_passes_a_trial_by);
+    tcase_add_loop_test(tcase, all_kernels_give_the_bits_of_a_scalar_sum, 0, 2);
+    tcase_add_test(tcase, formats_are_pinned);
+    suite_add_tcase(suite, tcase);
+    return suite_run(suite);
+}
