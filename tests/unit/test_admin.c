@@ -54,6 +54,7 @@ START_TEST(info_lines_are_fields_with_names_of_their_own)
         }
         char *colon = strchr(line, ':');
         ck_assert_msg(colon != NULL, "no field: %s", line);
+        colon = starts_with(line, "module:name=") ? strchr(line, ',') : colon; /* as in Redis, a line for each */
         *colon = '\0';
         for (unsigned i = 0; i < n; i++) {
             ck_assert_msg(strcmp(names[i], line) != 0, "twice: %s", line);

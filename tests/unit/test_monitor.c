@@ -55,7 +55,6 @@ END_TEST
 START_TEST(tools_find_nothing)
 {
     client_assert(&a, "COMMAND GETKEYS EVAL script 0", "*0\r\n");
-    client_assert(&a, "MODULE LIST", "*0\r\n");
     client_assert(&a, "LATENCY LATEST", "*0\r\n");
     client_assert(&a, "LATENCY HISTORY command", "*0\r\n");
     client_assert(&a, "LATENCY RESET", ":0\r\n");

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 /* `name` is a rule without its sign, in any letter case: "migrate", "cluster|reset" or "@json". Of the categories, only
- * those that Lockstep lacks are known. */
+ * those of modules are known. */
 bool redis_names_have(const char *name);
 
 #endif

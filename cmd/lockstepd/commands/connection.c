@@ -1,6 +1,7 @@
 /* Commands about the connection itself. */
 #include <string.h>
 
+#include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/commands/users/login.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -102,7 +103,7 @@ static void hello_reply(struct call *call)
     call_bulk_text(call, "role");
     call_bulk_text(call, is_primary ? "master" : "replica");
     call_bulk_text(call, "modules");
-    resp_write_array(out, 0);
+    modules_write_list(out, call->proto);
 }
 
 /* What HELLO asks for. */

@@ -1,11 +1,11 @@
-/* MODULE and LOLWUT: tools ask for them when they connect. What they ask about does not exist here, so there is nothing
- * to tell. */
+/* MODULE and LOLWUT: tools ask for them when they connect. */
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/calls/table.h"
 
 void run_module_list(struct call *call)
 {
-    resp_write_array(call->out, 0);
+    modules_write_list(call->out, call->proto);
 }
 
 void run_lolwut(struct call *call)

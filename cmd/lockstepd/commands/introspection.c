@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/commands/container.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/glob.h"
@@ -421,7 +422,7 @@ void run_command_docs(struct call *call)
 
 /* --- COMMAND LIST ------------------------------------------------------------------------------------------------- */
 
-enum list_filter { LIST_ALL, LIST_NONE, LIST_PATTERN, LIST_CATEGORY };
+enum list_filter { LIST_ALL, LIST_MODULE, LIST_PATTERN, LIST_CATEGORY };
 
 #define LIST_PATTERN_MAX 256u /* bytes: all names are much shorter */
 
@@ -449,7 +450,7 @@ static bool list_matches(const struct command_entry *entry, enum list_filter fil
     case LIST_CATEGORY:
         return in_category(entry, value);
     default:
-        return false;
+        return (entry->row->categories & modules_category(value)) != 0;
     }
 }
 
@@ -464,7 +465,7 @@ void run_command_list(struct call *call)
         } else if (arg_is(call->argv[3], "aclcat")) {
             filter = LIST_CATEGORY;
         } else if (arg_is(call->argv[3], "module")) {
-            filter = LIST_NONE; /* there are no modules */
+            filter = LIST_MODULE;
         }
     }
     if (call->argc != 2 && filter == LIST_ALL) {

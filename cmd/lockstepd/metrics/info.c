@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/calls/modules.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -57,6 +58,13 @@ void info_percentiles_write(struct resp_buffer *out, struct sample *s, const str
                           (double)meter_percentile_ns(row, 99.9) / 1000);
         }
     }
+}
+
+void info_modules_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    (void)s;
+    (void)g;
+    modules_write_info(out);
 }
 
 void info_errors_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
