@@ -70,13 +70,17 @@ void rdb_text_free(struct rdb_text *text);
 
 /* --- Values ------------------------------------------------------------------------------------------------------- */
 
-/* In the order of enum keyspace_type. */
-enum rdb_kind { RDB_STRING = 0, RDB_LIST, RDB_SET, RDB_ZSET, RDB_HASH, RDB_STREAM };
+/* With the numbers of enum keyspace_type. */
+enum rdb_kind { RDB_STRING = 0, RDB_LIST, RDB_SET, RDB_ZSET, RDB_HASH, RDB_STREAM, RDB_JSON = 32, RDB_BLOOM };
+/* The byte in front of the values of all modules. */
+#define RDB_TYPE_MODULE 7u
 
 /* What the byte in front of a value says. */
 struct rdb_type;
-/* NULL: there is no such type, or it is none that Lockstep has. */
+/* NULL: there is no such type, it is none that Lockstep has, or it is RDB_TYPE_MODULE. */
 const struct rdb_type *rdb_type_find(unsigned type, unsigned version);
+/* The same with the types of modules, whose values begin with their name. */
+const struct rdb_type *rdb_type_of(unsigned type, const struct rdb_reader *value);
 enum rdb_kind rdb_type_kind(const struct rdb_type *type);
 /* Of a type of streams: 1, 2 from Redis 7.0 on, 3 from 7.2, 4 from 8.6, and 5 from 8.8 on. 0: it is another type. */
 unsigned rdb_stream_form(const struct rdb_type *type);
@@ -112,7 +116,7 @@ struct rdb_elements {
     struct rdb_packed packed;
     struct rdb_text texts[2], node;
 };
-/* `reader` is behind the byte of the type, which is neither a string nor a stream. False: malformed. Either way
+/* `reader` is behind the byte of the type, a list, set, sorted set or hash. False: malformed. Either way
  * rdb_elements_close must follow. */
 bool rdb_elements_open(struct rdb_elements *elements, struct rdb_reader *reader, const struct rdb_type *type);
 /* The element is borrowed until the next call. Equal names may come twice. */
@@ -144,6 +148,32 @@ struct rdb_entries {
 bool rdb_entries_open(struct rdb_entries *entries, struct rdb_reader *reader);
 enum rdb_next rdb_entries_next(struct rdb_entries *entries, struct rdb_entry *entry);
 void rdb_entries_close(struct rdb_entries *entries);
+
+/* --- Values of modules -------------------------------------------------------------------------------------------- */
+
+/* Go past a value or the auxiliary data of any module. False: the bytes are malformed. */
+bool rdb_module_skip(struct rdb_reader *reader);
+/* The name of the module's type, of which `reader` is at a value or at auxiliary data. Empty if the bytes end. */
+#define RDB_MODULE_NAME_BYTES 10u
+void rdb_module_name(const struct rdb_reader *reader, char name[RDB_MODULE_NAME_BYTES]);
+
+/* The functions below return false if the bytes are malformed or exceed a limit of the type, or if `each` does. */
+
+/* A JSON document, as JSON.GET would reply it. After true, rdb_text_free must follow. */
+bool rdb_take_json(struct rdb_reader *reader, struct rdb_text *text);
+/* A Bloom filter as chunks of BF.SCANDUMP: the header, and one for each layer. They are borrowed. */
+bool rdb_take_bloom(struct rdb_reader *reader, bool (*each)(void *ctx, uint64_t iterator, struct iovec chunk),
+                    void *ctx);
+
+/* Turns a document or a filter into commands that create `key`, which must not exist. Executing them again from any
+ * command on does no harm, unless that one `is_joined` to the one before, or to the removal of the key. */
+struct rdb_pieces {
+    struct iovec key;
+    size_t bytes; /* of the data in a command. Only a longer string in a document exceeds it */
+    bool (*each)(void *ctx, const struct iovec *argv, unsigned argc, bool is_joined);
+    void *ctx;
+};
+bool rdb_take_pieces(struct rdb_reader *reader, const struct rdb_type *type, const struct rdb_pieces *to);
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 

@@ -76,6 +76,23 @@ static const struct rule {
     [STORE_EVENT_XGROUP_DESTROY] = {" xgroup ", FORM_WHOLE},
     [STORE_EVENT_XGROUP_CREATECONSUMER] = {" xgroup ", FORM_WHOLE},
     [STORE_EVENT_XGROUP_DELCONSUMER] = {" xgroup ", FORM_WHOLE},
+    [STORE_EVENT_BF_RESERVE] = {" bf.reserve ", FORM_WHOLE},
+    [STORE_EVENT_BF_ADD] = {" bf.add bf.madd bf.insert ", FORM_WHOLE},
+    [STORE_EVENT_BF_LOADCHUNK] = {" bf.loadchunk ", FORM_WHOLE},
+    [STORE_EVENT_JSON_SET] = {" json.set ", FORM_WHOLE},
+    [STORE_EVENT_JSON_MSET] = {" json.set ", FORM_WHOLE},
+    [STORE_EVENT_JSON_MERGE] = {" json.merge ", FORM_WHOLE},
+    [STORE_EVENT_JSON_DEL] = {" json.del json.forget ", FORM_WHOLE},
+    [STORE_EVENT_JSON_CLEAR] = {" json.clear ", FORM_WHOLE},
+    [STORE_EVENT_JSON_TOGGLE] = {" json.toggle ", FORM_WHOLE},
+    [STORE_EVENT_JSON_NUMINCRBY] = {" json.numincrby ", FORM_WHOLE},
+    [STORE_EVENT_JSON_NUMMULTBY] = {" json.nummultby ", FORM_WHOLE},
+    [STORE_EVENT_JSON_NUMPOWBY] = {" json.numpowby ", FORM_WHOLE},
+    [STORE_EVENT_JSON_STRAPPEND] = {" json.strappend ", FORM_WHOLE},
+    [STORE_EVENT_JSON_ARRAPPEND] = {" json.arrappend ", FORM_WHOLE},
+    [STORE_EVENT_JSON_ARRINSERT] = {" json.arrinsert ", FORM_WHOLE},
+    [STORE_EVENT_JSON_ARRPOP] = {" json.arrpop ", FORM_WHOLE},
+    [STORE_EVENT_JSON_ARRTRIM] = {" json.arrtrim ", FORM_WHOLE},
     /* What consumers have been given depends on the clock. It is left out, as in keyspace notifications. */
     [STORE_EVENT_XREADGROUP] = {"", FORM_NONE},
     [STORE_EVENT_XACK] = {"", FORM_NONE},
@@ -128,12 +145,16 @@ static void put_cb(void *ctx, const void *data, size_t len)
     payload->len += len;
 }
 
-static struct payload dump(struct store *store, const struct key *key)
+/* No bytes: they would be too many. A sparse Bloom filter is much smaller in memory. */
+static struct payload dump(struct store *store, const struct key *key, size_t bytes_max)
 {
     struct payload payload = {0};
     struct rdb_writer measure = {0}, writer = {.put = put_cb, .ctx = &payload};
     uint8_t footer[RDB_FOOTER_BYTES];
     (void)rdb_save(store, key, &measure);
+    if (measure.len > bytes_max) {
+        return payload;
+    }
     payload.bytes = malloc(measure.len + sizeof footer);
     if (payload.bytes == NULL) {
         memory_exhausted(measure.len + sizeof footer);
@@ -150,7 +171,7 @@ static void write_whole(const struct store_change *change, size_t bytes_max, str
     struct store *store = change->store;
     const struct store_pause pause = store->pause;
     const uint64_t work = store->work;
-    if (key_type(change->key) == KEYSPACE_LEDGER) { /* no Redis has them */
+    if (!rdb_has_type(key_type(change->key))) {
         effect->kind = STORE_EFFECT_NONE;
         return;
     }
@@ -163,10 +184,15 @@ static void write_whole(const struct store_change *change, size_t bytes_max, str
         return;
     }
     store->pause.ask = NULL; /* the change has not ended, and this does not take long */
-    const struct payload payload = dump(store, change->key);
+    const struct payload payload =
+        dump(store, change->key, key_type(change->key) == KEYSPACE_BLOOM ? bytes_max : SIZE_MAX);
     store->pause = pause;
     if (!store->given_up) { /* the next change may pause: this work counts */
         store->work = work + payload.len;
+    }
+    if (payload.bytes == NULL) {
+        effect->kind = STORE_EFFECT_TOO_LARGE;
+        return;
     }
     effect->payload = payload.bytes;
     add_text(effect, "RESTORE");

@@ -336,8 +336,7 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
         .at = argv[3].iov_base, .left = argv[3].iov_len, .version = rdb_payload_version(argv[3])};
     uint64_t number, bytes = 0;
     (void)argc;
-    const struct rdb_type *type =
-        rdb_take_number(&reader, 1, &number) ? rdb_type_find((unsigned)number, reader.version) : NULL;
+    const struct rdb_type *type = rdb_take_number(&reader, 1, &number) ? rdb_type_of((unsigned)number, &reader) : NULL;
     if (type != NULL) {
         /* A malformed value takes memory up to the damage. */
         (void)rdb_value_skip(&reader, type, &bytes);

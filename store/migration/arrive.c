@@ -12,6 +12,7 @@
 #include "store/slots/table.h"
 #include "store/snapshot/collection.h"
 #include "store/value/delta.h"
+#include "store/value/types.h"
 #include "store/value/value.h"
 
 /* Observers hear nothing of hidden keys. */
@@ -53,7 +54,7 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
         if (r->body.iov_len > PIECES_ABOVE) {
             return "a lock is too long";
         }
-    } else if (!value_type_known(r->type) || !collection_small_ok(r->body, value.type)) {
+    } else if (!value_type_allowed(r->type, store->level) || !collection_small_ok(r->body, value.type)) {
         return "a value is not valid";
     } else {
         value.timed = (*(const uint8_t *)r->body.iov_base & VALUE_SMALL_TIMED) != 0;

@@ -6,11 +6,13 @@
 #include "store/arg.h"
 #include "store/commands/number.h"
 #include "store/keyspace/keyspace.h"
+#include "store/rdb/modules/module.h"
 #include "store/rdb/types.h"
 
 static_assert(RDB_LIST == (int)KEYSPACE_LIST && RDB_SET == (int)KEYSPACE_SET && RDB_ZSET == (int)KEYSPACE_ZSET &&
-                  RDB_HASH == (int)KEYSPACE_HASH && RDB_STREAM == (int)KEYSPACE_STREAM,
-              "the same order");
+                  RDB_HASH == (int)KEYSPACE_HASH && RDB_STREAM == (int)KEYSPACE_STREAM &&
+                  RDB_JSON == (int)KEYSPACE_JSON && RDB_BLOOM == (int)KEYSPACE_BLOOM,
+              "the same numbers");
 
 static const struct rdb_type types[] = {
     {.number = 0, .kind = RDB_STRING},
@@ -38,6 +40,11 @@ static const struct rdb_type types[] = {
     {.number = 26, .kind = RDB_STREAM, .stream = 4},
     {.number = 27, .kind = RDB_STREAM, .stream = 5},
 };
+
+const struct rdb_type *rdb_type_of(unsigned type, const struct rdb_reader *value)
+{
+    return type == RDB_TYPE_MODULE ? rdb_module_type(value) : rdb_type_find(type, value->version);
+}
 
 const struct rdb_type *rdb_type_find(unsigned type, unsigned version)
 {

@@ -37,8 +37,10 @@ static void write_key(void *ctx, const struct key *key)
     struct saving *saving = ctx;
     struct rdb_writer *w = &saving->writer;
     const uint64_t deadline_ms = key_deadline_ms(key);
-    if (key_type(key) == KEYSPACE_LEDGER) {
-        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), "the ledger");
+    if (!rdb_has_type(key_type(key))) {
+        char what[32];
+        snprintf(what, sizeof what, "the %s", keyspace_type_name(key_type(key)));
+        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), what);
         return;
     }
     if (!rdb_saves(saving->store, key)) {

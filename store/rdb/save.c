@@ -1,11 +1,12 @@
 #include "store/rdb/save.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/rdb/codec.h"
 #include "store/rdb/stream.h"
 #include "store/value/hash.h"
-#include "store/value/zset.h"
 
 /* --- Writer ------------------------------------------------------------------------------------------------------- */
 
@@ -87,27 +88,18 @@ bool rdb_write_string(struct store *store, struct rdb_writer *w, struct iovec te
 }
 
 /* Most texts are short, and may be numbers. */
-static bool save_text(struct store *store, struct rdb_writer *w, struct iovec text)
+bool rdb_save_text(const struct rdb_saving *s, struct iovec text)
 {
     if (text.iov_len > PIECE_BYTES) {
-        return rdb_write_string(store, w, text);
+        return rdb_write_string(s->store, s->writer, text);
     }
-    rdb_write_text(w, text);
-    return keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT + text.iov_len);
+    rdb_write_text(s->writer, text);
+    return keyspace_goes_on(s->store, KEYSPACE_WORK_ELEMENT + text.iov_len);
 }
 
 /* --- Values ------------------------------------------------------------------------------------------------------- */
 
-enum {
-    TYPE_STRING = 0,
-    TYPE_LIST = 1,
-    TYPE_SET = 2,
-    TYPE_HASH = 4,
-    TYPE_ZSET = 5,
-    TYPE_STREAM = 19,
-    TYPE_HASH_TIMED = 22,
-    TYPE_STREAM_NEW = 27
-};
+enum { TYPE_STRING = 0 };
 
 static bool is_timed(const struct key *key)
 {
@@ -119,11 +111,6 @@ static bool is_timed(const struct key *key)
     return hash.timed;
 }
 
-static uint64_t count(const struct store *store, const struct value *value)
-{
-    return value->timed ? hash_count(value, store_time_ms(store)) : value->count;
-}
-
 bool rdb_saves(const struct store *store, const struct key *key)
 {
     struct value value;
@@ -131,7 +118,7 @@ bool rdb_saves(const struct store *store, const struct key *key)
         return true;
     }
     value_open(&value, key, KEYSPACE_HASH);
-    return count(store, &value) > 0;
+    return hash_count(&value, store_time_ms(store)) > 0;
 }
 
 const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *w)
@@ -144,76 +131,39 @@ const char *rdb_save_omits(const struct store *store, const struct key *key, con
     return rdb_stream_has_producers(store, &stream) ? "the settings and idempotent IDs of its producers" : NULL;
 }
 
-static unsigned type_of(const struct value *value, bool timed)
+const struct rdb_codec *rdb_codec_of(enum keyspace_type type)
 {
-    switch (value->type->type) {
-    case KEYSPACE_LIST:
-        return TYPE_LIST;
-    case KEYSPACE_SET:
-        return TYPE_SET;
-    case KEYSPACE_ZSET:
-        return TYPE_ZSET;
-    case KEYSPACE_STREAM:
-        return TYPE_STREAM;
-    default:
-        return timed ? TYPE_HASH_TIMED : TYPE_HASH;
-    }
+#define VALUE_TYPE(constant, id, name, level) [constant] = &rdb_codec_##id,
+    static const struct rdb_codec *const codecs[] = {VALUE_TYPES(VALUE_TYPE)};
+#undef VALUE_TYPE
+    assert(value_type_known(type));
+    return codecs[type];
 }
 
-static bool save_field(struct store *store, struct rdb_writer *w, struct iovec element, bool timed)
+bool rdb_has_type(enum keyspace_type type)
 {
-    struct hash_field field;
-    hash_field_read(&field, element);
-    if (field.deadline_ms <= store_time_ms(store)) {
-        return keyspace_goes_on(store, KEYSPACE_WORK_ELEMENT);
-    }
-    const bool goes_on = save_text(store, w, field.name) && save_text(store, w, field.value);
-    if (timed) {
-        rdb_write_number(w, field.deadline_ms, sizeof field.deadline_ms); /* none is UINT64_MAX, which is -1 there */
-    }
-    return goes_on;
+    return type == KEYSPACE_STRING || rdb_codec_of(type)->save != NULL;
 }
 
-static bool save_member(struct store *store, struct rdb_writer *w, struct iovec element)
+void rdb_save_begin(const struct rdb_saving *s, unsigned type, unsigned version)
 {
-    struct zset_member member;
-    uint64_t bits;
-    zset_member_read(&member, element);
-    const bool goes_on = save_text(store, w, member.name);
-    memcpy(&bits, &member.score, sizeof bits);
-    rdb_write_number(w, bits, sizeof bits);
-    return goes_on;
+    s->writer->version = version;
+    rdb_write_number(s->writer, type, 1);
+    if (s->name != NULL) {
+        rdb_write_text(s->writer, *s->name);
+    }
 }
 
 static bool save(struct store *store, const struct key *key, bool named, struct rdb_writer *w)
 {
-    struct value value;
-    struct place place;
-    const bool is_string = key_type(key) == KEYSPACE_STRING;
-    if (!is_string) {
-        value_open(&value, key, key_type(key));
+    const struct iovec name = key_name(key);
+    struct rdb_saving saving = {.store = store, .writer = w, .name = named ? &name : NULL};
+    if (key_type(key) == KEYSPACE_STRING) {
+        rdb_save_begin(&saving, TYPE_STRING, RDB_VERSION);
+        return rdb_save_text(&saving, key_value(key));
     }
-    const bool timed = !is_string && value.timed && !w->old;
-    const bool is_new_stream = !w->old && key_type(key) == KEYSPACE_STREAM && rdb_stream_is_new(store, &value);
-    w->version = timed ? RDB_VERSION_VALKEY : is_new_stream ? RDB_VERSION_STREAMS : RDB_VERSION;
-    rdb_write_number(w, is_string ? TYPE_STRING : is_new_stream ? TYPE_STREAM_NEW : type_of(&value, timed), 1);
-    if (named) {
-        rdb_write_text(w, key_name(key));
-    }
-    if (is_string) {
-        return save_text(store, w, key_value(key));
-    }
-    if (key_type(key) == KEYSPACE_STREAM) {
-        return rdb_save_stream(store, &value, is_new_stream, w);
-    }
-    rdb_write_length(w, count(store, &value));
-    bool goes_on = true;
-    for (bool more = value_at(&value, 0, &place); more && goes_on; more = place_next(&place)) {
-        goes_on = key_type(key) == KEYSPACE_HASH   ? save_field(store, w, place.element, timed)
-                  : key_type(key) == KEYSPACE_ZSET ? save_member(store, w, place.element)
-                                                   : save_text(store, w, place.element);
-    }
-    return goes_on;
+    value_open(&saving.value, key, key_type(key));
+    return rdb_codec_of(key_type(key))->save(&saving);
 }
 
 bool rdb_save(struct store *store, const struct key *key, struct rdb_writer *w)

@@ -28,6 +28,8 @@ bool rdb_write_string(struct store *store, struct rdb_writer *writer, struct iov
 /* Gives what waits in the buffer to `put`. */
 void rdb_write_end(struct rdb_writer *writer);
 
+/* False: Redis has no such values, and the functions below are not for them. */
+bool rdb_has_type(enum keyspace_type type);
 /* Does the value have anything to be saved? All fields of a hash may have expired. */
 bool rdb_saves(const struct store *store, const struct key *key);
 /* What rdb_save_key leaves out of the value, in words; NULL: nothing. */

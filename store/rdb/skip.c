@@ -1,6 +1,7 @@
 /* How long a value is, and how much memory it may take: without reading its texts, so that a leader can ask before it
  * puts a RESTORE into the log. */
 #include "store/keyspace/keyspace.h"
+#include "store/rdb/modules/module.h"
 #include "store/rdb/types.h"
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
@@ -162,6 +163,9 @@ static bool skip_stream(struct rdb_reader *r, const struct rdb_type *type, struc
 bool rdb_value_skip(struct rdb_reader *r, const struct rdb_type *type, uint64_t *bytes)
 {
     struct bound bound = {0};
+    if (type->number == RDB_TYPE_MODULE) {
+        return rdb_module_bound(r, bytes);
+    }
     if (type->deadlines == RDB_DEADLINES_OF_REDIS && !rdb_skip_bytes(r, TIME_BYTES)) {
         *bytes = 0;
         return false;

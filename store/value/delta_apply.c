@@ -3,9 +3,10 @@
 #include "store/slots.h"
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/keyspace/state.h"
 #include "store/value/delta.h"
 #include "store/value/delta_format.h"
-#include "store/value/value.h"
+#include "store/value/types.h"
 
 static const char MALFORMED[] = "a piece of a large value is malformed";
 static const char OUT_OF_STEP[] = "a piece does not fit the large value";
@@ -116,7 +117,7 @@ struct head {
 static bool head_read(const struct store *store, struct reader *r, struct iovec name, struct head *head)
 {
     const uint8_t *first = read_bytes(r, 2).iov_base;
-    if (r->failed || first[0] > DELTA_UNSTAGES || !value_type_known(first[1])) {
+    if (r->failed || first[0] > DELTA_UNSTAGES || !value_type_allowed(first[1], store->level)) {
         return false;
     }
     *head = (struct head){.flags = first[0], .type = (enum keyspace_type)first[1]};

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "store/value/murmur.h"
 #include "store/value/vector.h"
 
 /* The head: "HYLL", how the registers are written, three zeros, and a count. The highest bit of the count says that it
@@ -254,20 +255,7 @@ static uint64_t load(const uint8_t *bytes, size_t len)
 /* MurmurHash64A with the seed of Redis: strings of the two can be merged. */
 static uint64_t hash(struct iovec element)
 {
-    const uint64_t m = UINT64_C(0xc6a4a7935bd1e995);
-    const uint8_t *bytes = element.iov_base;
-    size_t len = element.iov_len;
-    uint64_t h = UINT64_C(0xadc83b19) ^ len * m;
-    for (; len >= 8; bytes += 8, len -= 8) {
-        uint64_t k = load(bytes, 8) * m;
-        k ^= k >> 47;
-        h = (h ^ k * m) * m;
-    }
-    if (len > 0) {
-        h = (h ^ load(bytes, len)) * m;
-    }
-    h = (h ^ h >> 47) * m;
-    return h ^ h >> 47;
+    return murmur_hash(element, UINT64_C(0xadc83b19));
 }
 
 static unsigned value_of(uint64_t h)

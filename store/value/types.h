@@ -4,20 +4,23 @@
 
 #include "store/value/value.h"
 
-/* X(type of key, id, what TYPE replies). The type defines `struct value_type value_ID`, and `struct rdb_codec
- * rdb_codec_ID` (store/rdb/codec.h). */
+/* X(type of key, id, what TYPE replies, feature level). The type defines `struct value_type value_ID`, and `struct
+ * rdb_codec rdb_codec_ID` (store/rdb/codec.h). */
 #define VALUE_TYPES(X)                                                                                                 \
-    X(KEYSPACE_BLOOM, bloom, "MBbloom--")                                                                              \
-    X(KEYSPACE_HASH, hash, "hash")                                                                                     \
-    X(KEYSPACE_JSON, json, "ReJSON-RL")                                                                                \
-    X(KEYSPACE_LEDGER, ledger, "ledger")                                                                               \
-    X(KEYSPACE_LIST, list, "list")                                                                                     \
-    X(KEYSPACE_SET, set, "set")                                                                                        \
-    X(KEYSPACE_STREAM, stream, "stream")                                                                               \
-    X(KEYSPACE_ZSET, zset, "zset")
+    X(KEYSPACE_BLOOM, bloom, "MBbloom--", STORE_LEVEL_DOCUMENTS)                                                       \
+    X(KEYSPACE_HASH, hash, "hash", 0)                                                                                  \
+    X(KEYSPACE_JSON, json, "ReJSON-RL", STORE_LEVEL_DOCUMENTS)                                                         \
+    X(KEYSPACE_LEDGER, ledger, "ledger", 0)                                                                            \
+    X(KEYSPACE_LIST, list, "list", 0)                                                                                  \
+    X(KEYSPACE_SET, set, "set", 0)                                                                                     \
+    X(KEYSPACE_STREAM, stream, "stream", 0)                                                                            \
+    X(KEYSPACE_ZSET, zset, "zset", 0)
 
-#define VALUE_TYPE(constant, id, name) extern const struct value_type value_##id;
+#define VALUE_TYPE(constant, id, name, level) extern const struct value_type value_##id;
 VALUE_TYPES(VALUE_TYPE)
 #undef VALUE_TYPE
+
+/* May an entry of this feature level bring such a collection from elsewhere? Replicas of an older version refuse it. */
+bool value_type_allowed(unsigned type, unsigned level);
 
 #endif

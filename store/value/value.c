@@ -10,7 +10,7 @@
 #include "store/value/types.h"
 
 static const struct value_type *const types[] = {
-#define VALUE_TYPE(constant, id, name) [constant] = &value_##id,
+#define VALUE_TYPE(constant, id, name, level) [constant] = &value_##id,
     VALUE_TYPES(VALUE_TYPE)
 #undef VALUE_TYPE
 };

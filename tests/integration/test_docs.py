@@ -291,6 +291,11 @@ def guide_ledger_archive():
 
 
 @test
+def guide_bloom():
+    return run_with_demo("bloom")
+
+
+@test
 def guide_locks():
     return run_with_demo("locks")
 

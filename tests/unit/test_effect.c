@@ -103,6 +103,13 @@ static const struct {
     {"set a 1", "flushall; set a 1; swapdb 0 3; flushall",
      "flush: FLUSHALL, set=1, swapdb: swapdb 0 3, swapdb, flush: FLUSHALL"},
     {"ping", "getfill k px 100; set k v; del k; getfill k px 100; del k", "fill, set=v, del, fill, fill"},
+    {"ping", "bf.reserve f 0.1 9; copy f g; bf.madd f a b; bf.add f a",
+     "bf.reserve: bf.reserve f 0.1 9, copy_to: RESTORE g 0 ... REPLACE, bf.add: bf.madd f a b"},
+    {"bf.reserve f 0.1 100000000", "copy f g", "copy_to too large"},
+    {"ping", "json.set j $ [1]; json.arrappend j $ 2; json.forget j $[0]; copy j k",
+     "json.set: json.set j $ [1], json.arrappend: json.arrappend j $ 2, json.del: json.forget j $[0], "
+     "copy_to: RESTORE k 0 ... REPLACE"},
+    {"json.set j $ {}", "json.mset j $.a 1 k $ 2", "json.mset: JSON.SET j $.a 1, json.mset: JSON.SET k $ 2"},
     {"ping", "idmp p 1 hset h f v; idmp p 1 hset h f v", "hset: hset h f v"},
 };
 

@@ -440,6 +440,25 @@ START_TEST(the_bytes_of_a_batch_and_of_the_table_are_pinned)
 }
 END_TEST
 
+/* Some of its replicas may not know the type. */
+START_TEST(a_target_of_a_lower_level_refuses_newer_types)
+{
+    say(&source, "bf.insert a capacity %u items 1 2 3 4 5", _i == 0 ? 100 : 1000000);
+    target.level = STORE_LEVEL_DOCUMENTS - 1;
+    moving_begin(&m, SLOT_A);
+    const char *reply = "+OK";
+    for (unsigned i = 0; i < 10 && reply[0] == '+'; i++) {
+        store_migration_step(m.migration, m.batch_bytes);
+        if (store_migration_batch(m.migration).iov_len > 0) {
+            reply = arrive(&target, m.from, m.epoch, ++m.batches, store_migration_batch(m.migration));
+            store_migration_clear(m.migration);
+        }
+    }
+    ck_assert_ptr_nonnull(strstr(reply, "value"));
+    store_migration_end(m.migration);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("migration");
@@ -449,6 +468,7 @@ int main(void)
     tcase_add_test(tests, revisions_and_tokens_rise);
     tcase_add_test(tests, a_watched_key_that_came_and_went_at_the_source_has_changed);
     tcase_add_test(tests, the_target_expires_nothing_before_it_opens);
+    tcase_add_loop_test(tests, a_target_of_a_lower_level_refuses_newer_types, 0, 2);
     tcase_add_test(tests, fills_end_with_the_move);
     tcase_add_test(tests, receipts_and_loaded_scripts_are_copied);
     tcase_add_test(tests, a_ledger_is_protected_only_where_it_is_owned);

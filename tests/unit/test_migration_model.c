@@ -111,6 +111,7 @@ static const char *const commands[] = {
     "setbit @b O 1",
     "append @b V",
     "pfadd @p M",
+    "bf.insert @o capacity 1O items M",
     "incr @n",
     "del @*",
     "pexpire @* T",

@@ -457,6 +457,7 @@ static const char *const forms[] = {
     "BITOP OR @ @ @",
     "SETBIT @ # 1",
     "PFADD @ # ~",
+    "BF.INSERT f@ CAPACITY 9000 ITEMS # ~",
     "PFMERGE @ @",
     "SADD s@ # ~ #~",
     "SADD s@ 1# 2# 3# 4# 5#",

@@ -77,6 +77,33 @@ static bool walk_string(struct walk *w)
     return w->is_done;
 }
 
+static bool walk_json(struct walk *w)
+{
+    struct reply_item reply;
+    const bool ok = ask(w, "JSON.GET", (const char *const[]){NULL}, &reply);
+    if (ok && !w->is_done) {
+        *w->digest = (struct value_digest){.elements = reply.len, .digest = XXH3_64bits(reply.text, reply.len)};
+    }
+    return ok;
+}
+
+static bool walk_bloom(struct walk *w)
+{
+    struct reply_item reply, iterator, chunk;
+    XXH3_state_t state;
+    (void)XXH3_64bits_reset(&state);
+    while (!w->is_done && ask(w, "BF.SCANDUMP", (const char *const[]){w->from, NULL}, &reply)) {
+        w->is_done =
+            w->is_done || !reply_read(&w->piece, &iterator) || !reply_read(&w->piece, &chunk) || iterator.integer == 0;
+        if (!w->is_done) {
+            (void)XXH3_64bits_update(&state, chunk.text, chunk.len);
+            snprintf(w->from, sizeof w->from, "%" PRId64, (int64_t)iterator.integer);
+        }
+    }
+    w->digest->digest = XXH3_64bits_digest(&state);
+    return w->is_done;
+}
+
 static bool walk_ordered(struct walk *w, enum rdb_kind kind)
 {
     const bool has_scores = kind == RDB_ZSET;
@@ -197,6 +224,8 @@ bool import_digest_large(struct import *import, const struct rdb_item *item, uin
                      .from = "0"};
     *digest = (struct value_digest){0};
     return kind == RDB_STRING                     ? walk_string(&w)
+           : kind == RDB_JSON                     ? walk_json(&w)
+           : kind == RDB_BLOOM                    ? walk_bloom(&w)
            : kind == RDB_STREAM                   ? walk_stream(&w)
            : kind == RDB_LIST || kind == RDB_ZSET ? walk_ordered(&w, kind)
                                                   : walk_unordered(&w, kind);

@@ -31,15 +31,30 @@ void value_digest_add(struct value_digest *digest, enum rdb_kind kind, const str
     digest->elements++;
 }
 
-static bool digest_string(struct rdb_reader *reader, struct value_digest *digest)
+static bool digest_text(struct rdb_reader *reader, enum rdb_kind kind, struct value_digest *digest)
 {
     struct rdb_text text;
-    if (!rdb_take_text(reader, RDB_TEXT_BYTES_MAX, &text)) {
+    if (!(kind == RDB_JSON ? rdb_take_json(reader, &text) : rdb_take_text(reader, RDB_TEXT_BYTES_MAX, &text))) {
         return false;
     }
     *digest = (struct value_digest){.elements = text.bytes.iov_len, .digest = hash(text.bytes, 0)};
     rdb_text_free(&text);
     return true;
+}
+
+static bool chunk_cb(void *state, uint64_t iterator, struct iovec chunk)
+{
+    (void)iterator;
+    return XXH3_64bits_update(state, chunk.iov_base, chunk.iov_len) == XXH_OK;
+}
+
+static bool digest_bloom(struct rdb_reader *reader, struct value_digest *digest)
+{
+    XXH3_state_t state;
+    (void)XXH3_64bits_reset(&state);
+    const bool ok = rdb_take_bloom(reader, chunk_cb, &state);
+    digest->digest = XXH3_64bits_digest(&state);
+    return ok;
 }
 
 /* --- Streams ------------------------------------------------------------------------------------------------------ */
@@ -145,8 +160,11 @@ bool value_digest(struct rdb_reader *reader, const struct rdb_type *type, uint64
     struct rdb_elements elements;
     struct rdb_element element;
     *digest = (struct value_digest){0};
-    if (kind == RDB_STRING) {
-        return digest_string(reader, digest);
+    if (kind == RDB_STRING || kind == RDB_JSON) {
+        return digest_text(reader, kind, digest);
+    }
+    if (kind == RDB_BLOOM) {
+        return digest_bloom(reader, digest);
     }
     if (kind == RDB_STREAM) {
         return digest_stream(reader, rdb_stream_form(type), digest);
@@ -168,6 +186,6 @@ bool value_digest_dumped(struct iovec payload, uint64_t now_ms, struct value_dig
     if (!rdb_payload_open(&reader, payload) || !rdb_take_number(&reader, 1, &number)) {
         return false;
     }
-    const struct rdb_type *type = rdb_type_find((unsigned)number, reader.version);
+    const struct rdb_type *type = rdb_type_of((unsigned)number, &reader);
     return type != NULL && value_digest(&reader, type, now_ms, digest);
 }

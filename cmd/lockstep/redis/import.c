@@ -119,7 +119,8 @@ bool import_leaves_out(struct import *import, const struct rdb_item *key)
     }
     import->passed.strange++;
     import_report(import, key->database, key->name, "left out: %s",
-                  key->type != NULL ? "there are 16 databases, 0 to 15" : "a value of a module, or of a newer Redis");
+                  key->type != NULL ? "there are 16 databases, 0 to 15"
+                                    : "a value of an unsupported module, or of a newer Redis");
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "store/commands/json/request.h"
 #include "store/commands/merge_sort.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/keyspace/state.h"
 
 enum mode { SET_ALWAYS, SET_IF_ABSENT, SET_IF_PRESENT, SET_MERGE };
 
@@ -201,10 +202,18 @@ void cmd_json_mset(struct store_call *call)
     if (!try_all(call)) {
         return;
     }
+    /* Observers see each write as a JSON.SET, so the feed need not carry whole documents. */
+    const struct store_call *running = call->store->running;
+    struct iovec argv[4] = {arg_of("JSON.SET")};
+    const struct store_call single = {
+        .command = store_command_find(argv->iov_base, argv->iov_len), .argv = argv, .argc = 4};
+    call->store->running = &single;
     for (unsigned i = 1; i < call->argc; i += 3) {
+        memcpy(argv + 1, call->argv + i, 3 * sizeof *argv);
         const enum outcome outcome = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET);
         assert(outcome != FAILED);
         (void)outcome;
     }
+    call->store->running = running;
     reply_ok(call);
 }

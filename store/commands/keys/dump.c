@@ -1,11 +1,9 @@
 /* DUMP and RESTORE: a value as bytes that redis-server reads and writes, too. */
 #include "store/commands/call.h"
 #include "store/commands/keys/expiry.h"
-#include "store/rdb/save.h"
-#include "store/rdb/stream.h"
-#include "store/value/hash.h"
-#include "store/value/set.h"
-#include "store/value/zset.h"
+#include "store/keyspace/state.h"
+#include "store/merge.h"
+#include "store/rdb/codec.h"
 
 /* --- DUMP --------------------------------------------------------------------------------------------------------- */
 
@@ -20,8 +18,9 @@ void cmd_dump(struct store_call *call)
     const struct key *key = keyspace_find_read(call->store, call->argv[1]);
     struct rdb_writer measure = {0}, writer = {.put = put_piece, .ctx = call->reply};
     uint8_t footer[RDB_FOOTER_BYTES];
-    if (key != NULL && key_type(key) == KEYSPACE_LEDGER) {
-        reply_error(call, "ERR Redis has no ledgers: a ledger can't be dumped");
+    if (key != NULL && !rdb_has_type(key_type(key))) {
+        const char *name = keyspace_type_name(key_type(key));
+        reply_error(call, "ERR Redis has no %ss: a %s can't be dumped", name, name);
         return;
     }
     if (key == NULL || !rdb_saves(call->store, key)) {
@@ -63,51 +62,6 @@ static uint64_t deadline_of(const struct restore *restore)
     return restore->deadline_ms != 0 ? (uint64_t)restore->deadline_ms : KEYSPACE_NO_DEADLINE;
 }
 
-/* False: Redis refuses the element, too, since it is there already. */
-static bool add_element(struct value_change *value, const struct rdb_element *element)
-{
-    const uint64_t time_ms = store_time_ms(value->store);
-    struct place place;
-    switch (value->value.type->type) {
-    case KEYSPACE_LIST:
-        (void)value_at(&value->value, value->value.count, &place);
-        value_insert(value, &place, (struct pieces){.at = &element->name, .n = 1});
-        return true;
-    case KEYSPACE_SET:
-        return set_add(value, element->name);
-    case KEYSPACE_ZSET:
-        if (zset_find(&value->value, element->name, &place)) {
-            return false;
-        }
-        zset_insert(value, element->name, element->score);
-        return true;
-    default:
-        return element->deadline_ms <= time_ms ||
-               hash_set(value, &(struct hash_field){element->name, element->value, element->deadline_ms});
-    }
-}
-
-/* False: the bytes are malformed. */
-static bool add_elements(struct restore *restore, struct value_change *value)
-{
-    struct rdb_elements elements;
-    struct rdb_element element;
-    enum rdb_next next = rdb_elements_open(&elements, &restore->reader, restore->type) ? RDB_ELEMENT : RDB_MALFORMED;
-    bool any = false;
-    while (next == RDB_ELEMENT && (next = rdb_elements_next(&elements, &element)) == RDB_ELEMENT) {
-        any = true;
-        if (element.name.iov_len + element.value.iov_len > STORE_VALUE_BYTES_MAX || !add_element(value, &element)) {
-            next = RDB_MALFORMED;
-        }
-        (void)keyspace_goes_on(restore->call->store, KEYSPACE_WORK_KEY + element.name.iov_len + element.value.iov_len);
-    }
-    rdb_elements_close(&elements);
-    if (next == RDB_END && any && value->value.type->type == KEYSPACE_ZSET) {
-        zset_forget_signs(value);
-    }
-    return next == RDB_END && any;
-}
-
 static bool restore_string(struct restore *restore)
 {
     struct store_call *call = restore->call;
@@ -126,11 +80,10 @@ static bool restore_collection(struct restore *restore)
 {
     struct store_call *call = restore->call;
     struct value_change value;
-    value_change_begin_new(&value, call->store, call->argv[1], (enum keyspace_type)rdb_type_kind(restore->type));
+    const enum keyspace_type type = (enum keyspace_type)rdb_type_kind(restore->type);
+    value_change_begin_new(&value, call->store, call->argv[1], type);
     value.deadline_ms = deadline_of(restore);
-    const bool ok = rdb_type_kind(restore->type) == RDB_STREAM
-                        ? rdb_load_stream(&restore->reader, restore->type, call->level, &value)
-                        : add_elements(restore, &value);
+    const bool ok = rdb_codec_of(type)->load(&restore->reader, restore->type, call->level, &value);
     if (ok && !is_dead(restore)) {
         value_change_end(&value, STORE_EVENT_RESTORE);
     } else {
@@ -231,8 +184,15 @@ void cmd_restore(struct store_call *call)
         reply_error(call, "ERR DUMP payload version or checksum are wrong");
         return;
     }
-    restore.type =
-        rdb_take_number(&restore.reader, 1, &type) ? rdb_type_find((unsigned)type, restore.reader.version) : NULL;
+    restore.type = rdb_take_number(&restore.reader, 1, &type) ? rdb_type_of((unsigned)type, &restore.reader) : NULL;
+    if (restore.type != NULL && type == RDB_TYPE_MODULE) {
+        if (!value_type_allowed(rdb_type_kind(restore.type), call->level)) {
+            restore.type = NULL;
+        } else if (call->store->merge != NULL) {
+            reply_error(call, STORE_NOMERGE);
+            return;
+        }
+    }
     if (restore.type == NULL ||
         !(rdb_type_kind(restore.type) == RDB_STRING ? restore_string(&restore) : restore_collection(&restore))) {
         reply_error(call, "ERR Bad data format");

@@ -15,7 +15,6 @@
 
 #define HEADER_BYTES 9u /* REDIS0010 or VALKEY080 */
 #define CHECKSUM_BYTES 8u
-#define TYPE_MODULE 7u
 #define CHECK_BYTES ((size_t)4 << 20)
 
 /* In place of the type of a value: */
@@ -152,39 +151,17 @@ bool rdb_file_find_end(struct rdb_file *file)
 
 /* --- Items -------------------------------------------------------------------------------------------------------- */
 
-/* What modules save: each piece says what it is. */
-static bool skip_module(struct rdb_reader *r)
+static bool take_module_aux(struct rdb_file *file, struct rdb_reader *r)
 {
-    enum { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING };
-    uint64_t piece, value;
-    struct rdb_text text;
-    while (rdb_take_length(r, &piece)) {
-        bool ok = false;
-        switch (piece) {
-        case MODULE_END:
-            return true;
-        case MODULE_SIGNED:
-        case MODULE_UNSIGNED:
-            ok = rdb_take_length(r, &value);
-            break;
-        case MODULE_FLOAT:
-        case MODULE_DOUBLE:
-            ok = rdb_take_number(r, piece == MODULE_FLOAT ? 4 : 8, &value);
-            break;
-        case MODULE_STRING:
-            ok = rdb_take_text(r, RDB_TEXT_BYTES_MAX, &text);
-            if (ok) {
-                rdb_text_free(&text);
-            }
-            break;
-        default:
-            break;
-        }
-        if (!ok) {
-            return false;
-        }
+    char name[RDB_MODULE_NAME_BYTES];
+    struct rdb_reader fields = *r;
+    uint64_t n = 0;
+    rdb_module_name(r, name);
+    /* After the id and the point of saving, RediSearch has the number of its indexes. */
+    if (strcmp(name, "ft_index0") == 0 && rdb_skip_lengths(&fields, 4) && rdb_take_length(&fields, &n)) {
+        file->has_indexes = file->has_indexes || n > 0;
     }
-    return false;
+    return rdb_module_skip(r);
 }
 
 bool rdb_skip_texts(struct rdb_reader *r, unsigned n)
@@ -266,7 +243,7 @@ static bool take_op(struct rdb_file *file, struct rdb_reader *r, uint64_t op, st
         *ok = take_aux(file, r);
         return true;
     case OP_MODULE_AUX:
-        *ok = rdb_skip_lengths(r, 3) && skip_module(r);
+        *ok = take_module_aux(file, r);
         return true;
     default:
         return false;
@@ -291,17 +268,17 @@ static enum rdb_item_kind take_key(struct rdb_reader *r, uint64_t op, struct rdb
     }
     item->name = item->text.bytes;
     item->type_number = (unsigned)op;
-    item->type = rdb_type_find((unsigned)op, r->version);
+    item->type = rdb_type_of((unsigned)op, r);
     const uint8_t *begin = r->at;
-    const bool ok = item->type != NULL ? rdb_value_skip(r, item->type, &bytes)
-                                       : op == TYPE_MODULE && rdb_skip_lengths(r, 1) && skip_module(r);
+    const bool ok =
+        item->type != NULL ? rdb_value_skip(r, item->type, &bytes) : op == RDB_TYPE_MODULE && rdb_module_skip(r);
     item->value = (struct iovec){.iov_base = (void *)(uintptr_t)begin, .iov_len = (size_t)(r->at - begin)};
     return !ok ? RDB_ITEM_FAILED : item->type != NULL ? RDB_ITEM_KEY : RDB_ITEM_STRANGE;
 }
 
 static bool is_known(uint64_t op, unsigned version)
 {
-    return op >= OP_SLOT_INFO || op == TYPE_MODULE || rdb_type_find((unsigned)op, version) != NULL;
+    return op >= OP_SLOT_INFO || op == RDB_TYPE_MODULE || rdb_type_find((unsigned)op, version) != NULL;
 }
 
 enum rdb_item_kind rdb_file_next(struct rdb_file *file, struct rdb_item *item)

@@ -16,6 +16,7 @@ struct rdb_file {
     unsigned database;        /* of the next key */
     const char *part;         /* after rdb_file_check: why the file may hold only some of the data; NULL: no reason */
     unsigned stream_database; /* after rdb_file_check: selected where the replication stream begins */
+    bool has_indexes;         /* after rdb_file_check: definitions of a search module, which are not read */
     bool is_preamble;         /* after the first item: this is an append-only file of Redis 4 to 6 */
     char error[RDB_FILE_ERROR_MAX];
     /* private */

@@ -329,7 +329,7 @@ static bool read_key(struct source *s, const struct name *name, const struct sou
             return source_fail(s, "version %u of the RDB format is not known", bytes.version);
         }
         key.type_number = (unsigned)type;
-        key.type = rdb_type_find(key.type_number, bytes.version);
+        key.type = rdb_type_of(key.type_number, &bytes);
         key.value = (struct iovec){.iov_base = (void *)(uintptr_t)bytes.at, .iov_len = bytes.left};
     }
     return reader->each(reader->ctx, &key, bytes.version);

@@ -188,6 +188,34 @@ static bool put_string(struct target *target, const struct rdb_item *key, struct
     return ok;
 }
 
+struct module_value {
+    struct target *target;
+    unsigned database;
+    bool is_sent; /* the last command */
+};
+
+static bool command_cb(void *ctx, const struct iovec *argv, unsigned argc, bool is_joined)
+{
+    struct module_value *value = ctx;
+    const struct target_request request = {
+        .database = value->database, .argv = argv, .argc = argc, .joined = is_joined};
+    value->is_sent = target_add(value->target, &request);
+    return value->is_sent;
+}
+
+static bool put_module_value(struct target *target, const struct rdb_item *key, struct rdb_reader *reader)
+{
+    struct module_value value = {.target = target, .database = key->database, .is_sent = true};
+    const bool ok =
+        rdb_take_pieces(reader, key->type, &(struct rdb_pieces){key->name, PUT_PIECE_BYTES, command_cb, &value});
+    if (!ok && value.is_sent) {
+        snprintf(target->error, sizeof target->error,
+                 "the key '%.*s' is damaged, or exceeds the limits of documents (64 MiB) or filters (512 MiB)",
+                 key->name.iov_len < 100 ? (int)key->name.iov_len : 100, (const char *)key->name.iov_base);
+    }
+    return ok;
+}
+
 static bool put_pieces(struct target *target, const struct rdb_item *key, unsigned version, uint64_t tag)
 {
     struct rdb_reader reader = {.at = key->value.iov_base, .left = key->value.iov_len, .version = version};
@@ -202,6 +230,7 @@ static bool put_pieces(struct target *target, const struct rdb_item *key, unsign
                                         .tag = tag};
     return send(target, key, del, 2) &&
            (rdb_type_kind(key->type) == RDB_STRING   ? put_string(target, key, &reader)
+            : key->type_number == RDB_TYPE_MODULE    ? put_module_value(target, key, &reader)
             : rdb_type_kind(key->type) == RDB_STREAM ? put_stream(target, key, version)
                                                      : put_elements(target, key, &reader)) &&
            target_add(target, &last);

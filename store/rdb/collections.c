@@ -1,0 +1,187 @@
+/* The codecs of lists, sets, sorted sets, hashes and streams. */
+#include "store/rdb/codec.h"
+#include "store/rdb/stream.h"
+#include "store/value/hash.h"
+#include "store/value/set.h"
+#include "store/value/zset.h"
+
+enum {
+    TYPE_LIST = 1,
+    TYPE_SET = 2,
+    TYPE_HASH = 4,
+    TYPE_ZSET = 5,
+    TYPE_STREAM = 19,
+    TYPE_HASH_TIMED = 22,
+    TYPE_STREAM_NEW = 27
+};
+
+static bool save_elements(const struct rdb_saving *s, uint64_t count,
+                          bool (*save)(const struct rdb_saving *s, struct iovec element))
+{
+    struct place place;
+    bool goes_on = true;
+    rdb_write_length(s->writer, count);
+    for (bool more = value_at(&s->value, 0, &place); more && goes_on; more = place_next(&place)) {
+        goes_on = save(s, place.element);
+    }
+    return goes_on;
+}
+
+/* `add` returns false for an element that is there already, which Redis refuses, too. */
+static bool load_elements(struct rdb_reader *reader, const struct rdb_type *type, struct value_change *change,
+                          bool (*add)(struct value_change *change, const struct rdb_element *element))
+{
+    struct rdb_elements elements;
+    struct rdb_element element;
+    enum rdb_next next = rdb_elements_open(&elements, reader, type) ? RDB_ELEMENT : RDB_MALFORMED;
+    bool any = false;
+    while (next == RDB_ELEMENT && (next = rdb_elements_next(&elements, &element)) == RDB_ELEMENT) {
+        any = true;
+        if (element.name.iov_len + element.value.iov_len > STORE_VALUE_BYTES_MAX || !add(change, &element)) {
+            next = RDB_MALFORMED;
+        }
+        (void)keyspace_goes_on(change->store, KEYSPACE_WORK_KEY + element.name.iov_len + element.value.iov_len);
+    }
+    rdb_elements_close(&elements);
+    return next == RDB_END && any;
+}
+
+/* --- Lists -------------------------------------------------------------------------------------------------------- */
+
+static bool save_list(const struct rdb_saving *s)
+{
+    rdb_save_begin(s, TYPE_LIST, RDB_VERSION);
+    return save_elements(s, s->value.count, rdb_save_text);
+}
+
+static bool add_item(struct value_change *list, const struct rdb_element *element)
+{
+    struct place place;
+    (void)value_at(&list->value, list->value.count, &place);
+    value_insert(list, &place, (struct pieces){.at = &element->name, .n = 1});
+    return true;
+}
+
+static bool load_list(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *list)
+{
+    (void)level;
+    return load_elements(reader, type, list, add_item);
+}
+
+const struct rdb_codec rdb_codec_list = {.save = save_list, .load = load_list};
+
+/* --- Sets --------------------------------------------------------------------------------------------------------- */
+
+static bool save_set(const struct rdb_saving *s)
+{
+    rdb_save_begin(s, TYPE_SET, RDB_VERSION);
+    return save_elements(s, s->value.count, rdb_save_text);
+}
+
+static bool add_member(struct value_change *set, const struct rdb_element *element)
+{
+    return set_add(set, element->name);
+}
+
+static bool load_set(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *set)
+{
+    (void)level;
+    return load_elements(reader, type, set, add_member);
+}
+
+const struct rdb_codec rdb_codec_set = {.save = save_set, .load = load_set};
+
+/* --- Sorted sets -------------------------------------------------------------------------------------------------- */
+
+static bool save_scored(const struct rdb_saving *s, struct iovec element)
+{
+    struct zset_member member;
+    zset_member_read(&member, element);
+    const bool goes_on = rdb_save_text(s, member.name);
+    rdb_write(s->writer, &member.score, sizeof member.score);
+    return goes_on;
+}
+
+static bool save_zset(const struct rdb_saving *s)
+{
+    rdb_save_begin(s, TYPE_ZSET, RDB_VERSION);
+    return save_elements(s, s->value.count, save_scored);
+}
+
+static bool add_scored(struct value_change *zset, const struct rdb_element *element)
+{
+    struct place place;
+    if (zset_find(&zset->value, element->name, &place)) {
+        return false;
+    }
+    zset_insert(zset, element->name, element->score);
+    return true;
+}
+
+static bool load_zset(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *zset)
+{
+    (void)level;
+    const bool ok = load_elements(reader, type, zset, add_scored);
+    if (ok) {
+        zset_forget_signs(zset);
+    }
+    return ok;
+}
+
+const struct rdb_codec rdb_codec_zset = {.save = save_zset, .load = load_zset};
+
+/* --- Hashes ------------------------------------------------------------------------------------------------------- */
+
+static bool keeps_deadlines(const struct rdb_saving *s)
+{
+    return s->value.timed && !s->writer->old;
+}
+
+static bool save_field(const struct rdb_saving *s, struct iovec element)
+{
+    struct hash_field field;
+    hash_field_read(&field, element);
+    if (field.deadline_ms <= store_time_ms(s->store)) {
+        return keyspace_goes_on(s->store, KEYSPACE_WORK_ELEMENT);
+    }
+    const bool goes_on = rdb_save_text(s, field.name) && rdb_save_text(s, field.value);
+    if (keeps_deadlines(s)) { /* none is UINT64_MAX, which is -1 there */
+        rdb_write_number(s->writer, field.deadline_ms, sizeof field.deadline_ms);
+    }
+    return goes_on;
+}
+
+static bool save_hash(const struct rdb_saving *s)
+{
+    const bool is_timed = keeps_deadlines(s);
+    rdb_save_begin(s, is_timed ? TYPE_HASH_TIMED : TYPE_HASH, is_timed ? RDB_VERSION_VALKEY : RDB_VERSION);
+    return save_elements(s, s->value.timed ? hash_count(&s->value, store_time_ms(s->store)) : s->value.count,
+                         save_field);
+}
+
+static bool add_field(struct value_change *hash, const struct rdb_element *element)
+{
+    return element->deadline_ms <= store_time_ms(hash->store) ||
+           hash_set(hash, &(struct hash_field){element->name, element->value, element->deadline_ms});
+}
+
+static bool load_hash(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *hash)
+{
+    (void)level;
+    return load_elements(reader, type, hash, add_field);
+}
+
+const struct rdb_codec rdb_codec_hash = {.save = save_hash, .load = load_hash};
+
+/* --- Streams and ledgers ------------------------------------------------------------------------------------------ */
+
+static bool save_stream(const struct rdb_saving *s)
+{
+    const bool is_new = !s->writer->old && rdb_stream_is_new(s->store, &s->value);
+    rdb_save_begin(s, is_new ? TYPE_STREAM_NEW : TYPE_STREAM, is_new ? RDB_VERSION_STREAMS : RDB_VERSION);
+    return rdb_save_stream(s->store, &s->value, is_new, s->writer);
+}
+
+const struct rdb_codec rdb_codec_stream = {.save = save_stream, .load = rdb_load_stream};
+
+const struct rdb_codec rdb_codec_ledger = {0};

@@ -1,0 +1,35 @@
+/* Inside store/: Bloom filters as collections: the header, and then the pages of bits that are not all zero. So an
+ * insertion rewrites a few pages, whatever the filter's size. Items set the same bits as in Redis. */
+#ifndef LOCKSTEP_STORE_VALUE_BLOOM_BLOOM_H
+#define LOCKSTEP_STORE_VALUE_BLOOM_BLOOM_H
+
+#include "store/value/bloom/header.h"
+#include "store/value/value.h"
+
+#define BLOOM_PAGE_BYTES 256u
+/* What a page adds to store_memory, with its number and length. The header adds at most as much to its own bytes. */
+#define BLOOM_PAGE_COST (BLOOM_PAGE_BYTES + 6u)
+
+/* At least what `len` bytes of bits add to store_memory, at any offset. */
+static inline uint64_t bloom_bits_cost(uint64_t len)
+{
+    return (len / BLOOM_PAGE_BYTES + 2) * BLOOM_PAGE_COST;
+}
+
+/* False: the value has no header, so there is no filter. */
+bool bloom_open(const struct value *value, struct bloom_header *header);
+void bloom_put_header(struct value_change *change, const struct bloom_header *header);
+
+bool bloom_contains(const struct value *value, const struct bloom_header *header, struct iovec item);
+enum bloom_result { BLOOM_PRESENT, BLOOM_ADDED, BLOOM_FULL };
+/* After BLOOM_ADDED, the caller puts the header before the change ends. */
+enum bloom_result bloom_add(struct value_change *change, struct bloom_header *header, struct iovec item);
+/* What to tell keyspace_goes_on for one item. */
+uint64_t bloom_work(const struct bloom_header *header, struct iovec item);
+
+/* The bits from the byte `offset` on, up to `len` bytes and no further than the end of a page. Borrowed. */
+struct iovec bloom_bits(const struct value *value, uint64_t offset, uint64_t len);
+/* Overwrites bits within the layers. May pause. */
+void bloom_put_bits(struct value_change *change, uint64_t offset, struct iovec bits);
+
+#endif

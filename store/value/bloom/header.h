@@ -1,0 +1,56 @@
+/* Inside store/: the header of a scalable Bloom filter (Almeida et al., 2007): a series of layers, each a plain filter
+ * with half the error rate of the one before. Its bytes are the first chunk of BF.SCANDUMP (docs/internals/FORMATS.md,
+ * section Bloom filters). Knows nothing of the bits. Pure. */
+#ifndef LOCKSTEP_STORE_VALUE_BLOOM_HEADER_H
+#define LOCKSTEP_STORE_VALUE_BLOOM_HEADER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+#define BLOOM_BYTES_MAX (UINT64_C(512) << 20) /* the bits of all layers */
+#define BLOOM_LAYERS_MAX 256u
+#define BLOOM_EXPANSION_MAX 32768
+
+enum bloom_flag { BLOOM_UNROUNDED = 1, BLOOM_HASH_64 = 4, BLOOM_NONSCALING = 8, BLOOM_FLAGS = 15 };
+
+struct bloom_layer {
+    uint64_t bytes, bits, items;
+    double error_rate, bits_per_item;
+    uint32_t hashes;
+    uint64_t capacity;
+    uint8_t power; /* of filters from older versions of Redis: only 2^power bits are used. 0: all are */
+} __attribute__((packed));
+
+struct bloom_header {
+    uint64_t items;
+    uint32_t n_layers, flags, expansion;
+    struct bloom_layer layers[BLOOM_LAYERS_MAX];
+} __attribute__((packed));
+
+struct bloom_options {
+    double error_rate; /* above 0 and below 1 */
+    int64_t capacity;  /* from 1 */
+    int64_t expansion;
+    bool is_nonscaling;
+};
+#define BLOOM_DEFAULTS ((struct bloom_options){.error_rate = 0.01, .capacity = 100, .expansion = 2})
+
+/* One empty layer. False: it would exceed a limit. */
+bool bloom_header_init(struct bloom_header *header, const struct bloom_options *options);
+/* Adds the next layer. False: the filter doesn't scale, or would exceed a limit. */
+bool bloom_header_extend(struct bloom_header *header);
+
+/* Borrowed from the header. */
+struct iovec bloom_header_bytes(const struct bloom_header *header);
+/* False: the bytes are malformed, or exceed a limit. */
+bool bloom_header_parse(struct bloom_header *header, struct iovec bytes);
+bool bloom_header_is_valid(const struct bloom_header *header);
+
+/* The layers' bits lie end to end. This gives the first byte of a layer; of layer `n_layers`, the total. */
+uint64_t bloom_header_offset(const struct bloom_header *header, unsigned layer);
+/* Bytes from `offset` to the end of its layer. 0: it is beyond the last one. */
+uint64_t bloom_header_rest(const struct bloom_header *header, uint64_t offset);
+uint64_t bloom_header_capacity(const struct bloom_header *header);
+
+#endif
