@@ -100,15 +100,28 @@ static void run_parts(const struct cross_call *call)
     }
 }
 
-/* A part of a valid write fails only on a protected ledger. That is rare, so it is checked only after it has happened.
- */
+/* False: the request has ended, or an error is replied. */
+static bool parts_would_succeed(const struct cross_call *call)
+{
+    struct store_split *split = split_new(call);
+    const bool ok = split != NULL && exchange_checks_pass(call->scripts, send_parts(call, split, OPERATION_DRY_RUN),
+                                                          &call->reply->reply);
+    free(split);
+    return ok;
+}
+
+/* A part of a valid write fails only on a protected ledger, or in JSON.MSET. That is rare, so it is checked only after
+ * it has happened. */
 static void run_split(const struct cross_call *call)
 {
     const struct store_request *r = &call->request;
     const bool checks = call->scripts->cross.checks_first && (r->command->flags & COMMAND_WRITE) != 0;
-    const bool lacks_value = r->command->cross == CROSS_SPLIT && r->command->keys[0].step == 2 && r->argc % 2 == 0;
+    const unsigned step = (unsigned)r->command->keys[0].step;
+    const bool lacks_value = r->command->cross == CROSS_SPLIT && step > 1 && r->argc % step != 1;
+    const bool tries = checks && (r->command->categories & CATEGORY_JSON) != 0;
     struct presence presence;
-    if ((!checks || find_keys(call, &presence)) && (!lacks_value || cross_syntax_ok(call))) {
+    if ((!checks || find_keys(call, &presence)) && (!lacks_value || cross_syntax_ok(call)) &&
+        (!tries || parts_would_succeed(call))) {
         run_parts(call);
     }
 }
@@ -169,7 +182,7 @@ static void run_group_read(const struct cross_call *call)
     }
     const bool has_group = store_command_arity_ok(call->request.command, split->parts[0].request.argc);
     if ((!has_group && !cross_syntax_ok(call)) ||
-        !exchange_checks_pass(call->scripts, send_parts(call, split, OPERATION_GROUP), &call->reply->reply)) {
+        !exchange_checks_pass(call->scripts, send_parts(call, split, OPERATION_DRY_RUN), &call->reply->reply)) {
         free(split);
         return;
     }

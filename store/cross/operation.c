@@ -1,5 +1,6 @@
 #include "store/cross/operation.h"
 
+#include "store/commands/json/set.h"
 #include "store/commands/ledger/recall.h"
 #include "store/commands/streams/read.h"
 #include "store/cross/value.h"
@@ -71,8 +72,8 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
         return arg_is(r->argv[0], GUARD_EXEC_COMMAND) && store_conditions_ok(r->argv, r->argc);
     case OPERATION_RECALL:
         return arg_is(r->argv[0], RECALL_COMMAND) && operation->operand < KEY_SLOTS && read_recall(r, &receipt);
-    case OPERATION_GROUP:
-        return arg_is(r->argv[0], "xreadgroup");
+    case OPERATION_DRY_RUN:
+        return arg_is(r->argv[0], "xreadgroup") || arg_is(r->argv[0], "json.mset");
     default:
         return false;
     }
@@ -219,8 +220,9 @@ static void check(struct store_scripts *s, const struct operation *operation, st
         check_condition(s, operation, to);
     } else if (operation->kind == OPERATION_RECALL) {
         lacks_room = check_recall(s, operation, to);
-    } else if (operation->kind == OPERATION_GROUP) {
-        run_as(s, request, COMMAND_WRITE, stream_delivery_check, reply);
+    } else if (operation->kind == OPERATION_DRY_RUN) {
+        run_as(s, request, COMMAND_WRITE,
+               arg_is(request->argv[0], "json.mset") ? json_mset_check : stream_delivery_check, reply);
     } else if (!overlay_is_unchanged(&s->overlay, request->watches, s->trial.level)) {
         to->ops->null_array(to);
     }

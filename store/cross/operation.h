@@ -19,7 +19,7 @@ enum operation_kind {
     OPERATION_WATCH,     /* a transaction with one watched key */
     OPERATION_CONDITION, /* GUARD_EXEC_COMMAND with one condition */
     OPERATION_RECALL,    /* RECALL_COMMAND; passes if there is no idempotency record */
-    OPERATION_GROUP      /* XREADGROUP; passes if the command would succeed */
+    OPERATION_DRY_RUN    /* XREADGROUP or JSON.MSET; passes if the command would succeed */
 };
 
 enum operation_flags {

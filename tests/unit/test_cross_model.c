@@ -8,8 +8,8 @@
 #define BATCH_MAX 5u
 #define TEXT_BYTES 8192u
 
-/* %s, %l, %t, %z, %h, %x, %p, %g and %b are keys that mostly hold one type, and %k is any key. %n is a digit, %w many
- * pairs of words, and a|b one of the two. */
+/* %s, %l, %t, %z, %h, %x, %p, %g, %b and %j are keys that mostly hold one type, and %k is any key. %n is a digit, %w
+ * many pairs of words, and a|b one of the two. */
 static const char *const commands[] = {"set %s %n%n%n",
                                        "set %s %n px %n1",
                                        "setrange %s 40000 %n",
@@ -46,6 +46,11 @@ static const char *const commands[] = {"set %s %n%n%n",
                                        "ledger.open %b u|v nofloor",
                                        "ledger.open %b u|v nofloor",
                                        "ledger.transfer %b t%n%n u v 1",
+                                       "json.set %j $ {\"a\":[%n]}",
+                                       "json.numincrby %j $..* %n",
+                                       "json.mget %j %j %k $.a|.a|$[",
+                                       "json.mset %j $ {\"a\":[%n]} %j $|$.b|$.a[0] %n|[]",
+                                       "json.mset %j $ 1 %j $",
                                        "mget %s %s %k",
                                        "mset %s %n %s %n %s %n",
                                        "mset %s 1 %s",
@@ -140,7 +145,7 @@ static void add_char(char *text, char c)
 
 static void add_symbol(char *text, char symbol)
 {
-    static const char types[] = "sltzhxpgb";
+    static const char types[] = "sltzhxpgbj";
     if (symbol == 'n') {
         add_char(text, (char)('0' + draw(10)));
     } else if (symbol == 'w') {
@@ -149,7 +154,7 @@ static void add_symbol(char *text, char symbol)
         }
     } else {
         append_text(text, TEXT_BYTES, "{%c}%c", "abcd"[draw(4)],
-                    symbol == 'k' || draw(40) == 0 ? types[draw(9)] : symbol);
+                    symbol == 'k' || draw(40) == 0 ? types[draw(10)] : symbol);
     }
 }
 

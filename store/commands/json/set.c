@@ -181,8 +181,16 @@ static bool try_all(struct store_call *call)
     }
     void *arrays[] = {memory, memory + n};
     bool ok = merge_sort(call->store, arrays, n, &(struct merge_sort){sizeof *memory, by_key, call});
-    const unsigned *at = arrays[0];
-    for (unsigned first = 0, end = 1; ok && first < n; first = end++) {
+    unsigned *at = arrays[0], *rank = arrays[1];
+    for (unsigned i = 0; i < n; i++) {
+        rank[at[i] / 3] = i;
+    }
+    for (unsigned i = 0; ok && i < n; i++) { /* each key where it is first named */
+        const unsigned first = rank[i];
+        unsigned end = first + 1;
+        if (first > 0 && by_key(call, &at[first - 1], &at[first]) == 0) {
+            continue;
+        }
         while (end < n && by_key(call, &at[first], &at[end]) == 0) {
             end++;
         }
