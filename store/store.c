@@ -284,7 +284,8 @@ void store_stats(const struct store *store, struct store_stats *stats)
         stats->libraries = store->scripts.n_libraries;
         stats->table_bytes += table_bytes(database_table(store, i)) + deadlines_bytes(database_deadlines(store, i));
     }
-    size_t bytes = memory_bytes(store->memory);
+    uint64_t bytes = memory_bytes(store->memory), used_bytes = 0;
+    search_add_footprint(store, &bytes, &used_bytes);
     stats->entry_bytes = bytes > stats->table_bytes ? bytes - stats->table_bytes : 0;
 }
 

@@ -1,0 +1,66 @@
+"""Indexes in one group of real nodes."""
+
+from cluster import Cluster, wait_for
+from harness import expect, expect_equal, expect_error, test
+
+DOCUMENTS = 5000
+
+
+def count(client, query="*"):
+    return client.call("FT.SEARCH", "i", query, "LIMIT", 0, 0)[0]
+
+
+def check_backfill(cluster, client):
+    client.write_all([("HMSET", "k%d" % i, "n", i, "t", "word w%d" % i) for i in range(DOCUMENTS)])
+    before = int(cluster.nodes[0].info()["used_memory"])
+    client.call("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "n", "NUMERIC", "SORTABLE", "t", "TEXT")
+    for node in cluster.nodes:
+        expect_equal(count(node), DOCUMENTS, "the first query")
+    wait_for(lambda: int(cluster.nodes[0].info()["used_memory"]) > before + 100 * DOCUMENTS, what="the postings to count")
+    for i, node in enumerate(cluster.nodes * 5):
+        client.call("HSET", "k%d" % i, "n", -1)
+        expect_equal(count(node, "@n:[-1 -1]"), i + 1, "a query after a write")
+
+
+def check_protocols(node):
+    query = ("FT.SEARCH", "i", "w77", "RETURN", 1, "n")
+    with node.client() as client:
+        expect_equal(client.call(*query), [1, b"k77", [b"n", b"77"]], "RESP2")
+        expect_equal(client.call("FT.INFO", "i")[7][0][5:], [b"NUMERIC", "SORTABLE"], "a field in RESP2")
+        client.hello(3)
+        row = {"id": b"k77", "extra_attributes": {b"n": b"77"}, "values": []}
+        reply = {"attributes": [], "format": "STRING", "results": [row], "total_results": 1, "warning": []}
+        expect_equal(client.call(*query), reply, "RESP3")
+        expect_equal(client.pipeline([("MULTI",), ("SET", "x", 1), query, ("EXEC",)])[-1], ["OK", reply], "a transaction")
+        expect_equal(client.call("FT.INFO", "i")["attributes"][0]["flags"], ["SORTABLE"], "a field in RESP3")
+
+
+def check_limits(client):
+    expect_error(client, "ERR", "EVAL", "return redis.call('FT.SEARCH', 'i', '*')", 0)
+    expect_error(client, "ERR", "EVAL", "return redis.call('SWAPDB', 0, 1)", 0)
+    client.call("CONFIG", "SET", "search-budget", 100)
+    expect_error(client, "ERR", "FT.SEARCH", "i", "word")
+    client.call("CONFIG", "SET", "search-budget", 20000, "maxmemory", "1mb", "maxmemory-policy", "noeviction")
+    expect_error(client, "OOM", "HSET", "k", "n", 1)  # the keys alone take a quarter of that
+    client.call("DEL", "x")
+    client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    wait_for(lambda: count(client, "word") == client.call("DBSIZE") < DOCUMENTS, what="evictions")
+    expect(count(client) > DOCUMENTS / 2, "too many keys were evicted")
+
+
+@test
+def queries_see_every_write_at_every_node():
+    """Through a backfill, a kill of the leader and evictions, in both protocols."""
+    with Cluster(3) as cluster:
+        with cluster.nodes[0].client() as client:
+            check_backfill(cluster, client)
+        check_protocols(cluster.followers()[0])
+        leader = cluster.leader()
+        leader.call("SAVE")
+        leader.kill()
+        leader.start()
+        cluster.wait_serving()
+        with leader.client() as client:
+            expect_equal(count(client, "word"), DOCUMENTS, "after the restart")
+            check_limits(client)
+        cluster.wait_converged()
