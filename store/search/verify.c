@@ -72,7 +72,8 @@ static bool check_records(const struct store *store, struct search_index *index)
             continue;
         }
         const struct iovec name = search_record_name(c->records[id]);
-        if (keyspace_find_in(store, 0, name) == NULL || !search_index_find(index, name, &found) || found != id) {
+        if (!search_definition_covers(&index->definition, name) || keyspace_find_in(store, 0, name) == NULL ||
+            !search_index_find(index, name, &found) || found != id) {
             return false;
         }
     }

@@ -78,7 +78,7 @@ static void measure_queries(unsigned n)
     struct store_footprint footprint;
     uint64_t ns = 0;
 
-    run("FT.CREATE;i;SCHEMA;owner;TAG;state;TAG;price;NUMERIC;SORTABLE;title;TEXT");
+    run("FT.CREATE;i;PREFIX;1;item:;SCHEMA;owner;TAG;state;TAG;price;NUMERIC;SORTABLE;title;TEXT");
     run("FT.INFO;i");
     for (unsigned i = 0; i < n; i++) {
         const unsigned owner = (unsigned)(i * UINT64_C(2654435761) % owners);
@@ -121,6 +121,10 @@ int main(int argc, char **argv)
     store = store_new(&(struct store_config){0});
     require(store != NULL, "out of memory");
     reply_record_init(&reply);
+    static struct store_reply_ops ops;
+    ops = *reply.reply.ops;
+    ops.forms = NULL; /* only RESP2, as a connection takes only one form */
+    reply.reply.ops = &ops;
     (dimensions > 0 ? measure_vectors : measure_queries)(n);
     reply_record_fini(&reply);
     store_free(store);

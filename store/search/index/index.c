@@ -94,10 +94,20 @@ static uint32_t take_id(struct search_index *index)
     return c->n_ids++;
 }
 
+/* The tree compares the first 8 bytes much faster than the rest, so it leaves out a prefix that all names have. */
+static struct iovec name_term(const struct search_index *index, struct iovec name)
+{
+    const struct store_index *about = &index->definition.about;
+    const size_t shared = about->n_prefixes == 1 ? about->prefixes[0].iov_len : 0;
+    assert(name.iov_len >= shared);
+    return term_span((const char *)name.iov_base + shared, name.iov_len - shared);
+}
+
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id)
 {
     struct place place;
-    if (!postings_seek(&index->content.names, name, 0, &place) || !arg_equal(posting_term(&place), name)) {
+    const struct iovec term = name_term(index, name);
+    if (!postings_seek(&index->content.names, term, 0, &place) || !arg_equal(posting_term(&place), term)) {
         return false;
     }
     *id = posting_id(&place);
@@ -231,7 +241,7 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
     }
     if (was_there != is_there) {
         id = was_there ? id : take_id(index);
-        postings_set(&c->nodes, &c->names, name, id, is_there);
+        postings_set(&c->nodes, &c->names, name_term(index, name), id, is_there);
     }
     if (!is_there) {
         c->free_ids[c->n_free++] = id;

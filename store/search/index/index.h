@@ -61,6 +61,7 @@ static inline struct iovec search_index_name(const struct search_index *index)
 /* Makes the index agree with a key that it covers, as that is at this time. `key` NULL: it is gone. `name` may be the
  * record's own. Returns the work, in the units of keyspace_goes_on. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
+/* The index covers this name. */
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
 const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms);

@@ -163,7 +163,7 @@ struct candidates plan_candidates(struct query *q)
     while (driver->kind == CLAUSE_AND) {
         driver = cheaper_operand(driver);
     }
-    const bool is_dense = most > n_ids || (driver->kind != CLAUSE_TERM && most > 4 + n_words / 64);
+    const bool is_dense = most > n_ids || (driver->kind != CLAUSE_TERM && most > 4 + n_words / 32);
     struct id_set set = {.ids = malloc(((most < n_ids ? most : n_ids) + 1) * sizeof *set.ids),
                          .bits = is_dense ? calloc(n_words, sizeof *set.bits) : NULL};
     struct candidates candidates = {.ids = set.ids, .proven = driver->is_exact && !driver->has_score ? driver : NULL};

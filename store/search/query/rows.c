@@ -9,6 +9,7 @@
 
 #define RESULT_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PAIR_NS 100u
+#define KEYS_AHEAD 16u
 
 struct writer {
     struct query *query;
@@ -132,6 +133,16 @@ static void put_row(struct writer *w, const struct selected *row, bool has_conte
     to->ops->close(to, STORE_ARRAY, 2 * w->n_pairs);
 }
 
+static void prefetch_keys(const struct query *q, const struct selection *selection, uint32_t first)
+{
+    struct iovec names[KEYS_AHEAD];
+    unsigned n = 0;
+    for (; n < KEYS_AHEAD && first + n < selection->n; n++) {
+        names[n] = search_record_name(q->index->content.records[selection->rows[first + n].id]);
+    }
+    store_prefetch(q->store, 0, names, n);
+}
+
 bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
 {
     const struct selection selection = select_rows(q);
@@ -153,7 +164,11 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
     }
     w.to->ops->aggregate(w.to, STORE_ARRAY, selection.n);
     for (uint32_t i = 0; i < selection.n && !record->failed && query_spend(q, 3 * PAIR_NS); i++) {
-        put_row(&w, &selection.rows[i], q->has_content && i >= first_shown);
+        const bool has_content = q->has_content && i >= first_shown;
+        if (has_content && (i - first_shown) % KEYS_AHEAD == 0) {
+            prefetch_keys(q, &selection, i);
+        }
+        put_row(&w, &selection.rows[i], has_content);
     }
     if (record->failed) {
         search_fail(&q->error, record->lacks_memory ? QUERY_NO_MEMORY

@@ -124,9 +124,12 @@ static bool is_match(struct query *q, const struct candidates *candidates, uint3
     const uint32_t id = id_at(candidates, i);
 
     __builtin_prefetch(&records[id_at(candidates, i + 2 * RECORDS_AHEAD)]);
-    const uintptr_t ahead = (uintptr_t)records[id_at(candidates, i + RECORDS_AHEAD)];
-    __builtin_prefetch((const void *)ahead);
-    __builtin_prefetch((const void *)(ahead + 64));
+    for (uint32_t next = i == 0 ? 0 : i + RECORDS_AHEAD; next <= i + RECORDS_AHEAD; next++) {
+        const uintptr_t record = (uintptr_t)records[id_at(candidates, next)];
+        for (unsigned line = 0; line < 3; line++) {
+            __builtin_prefetch((const void *)(record + 64 * line));
+        }
+    }
     return is_visible(q, records[id]) && query_spend(q, RECORD_NS) &&
            (candidates->proven == q->root || match_document(q, id, id_at(candidates, i + 2), candidates->proven));
 }
