@@ -88,10 +88,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             reply_record_fini(&reply);
         }
     } else if (size > 0) {
-        struct store *store = store_new(&(struct store_config){0});
-        execute_lines(store, prelude, sizeof prelude - 1);
+        static struct store *store; /* making one takes much longer than a query, so it stays until it is written */
+        if (store == NULL) {
+            store = store_new(&(struct store_config){0});
+            execute_lines(store, prelude, sizeof prelude - 1);
+        }
+        const uint64_t revision = store_revision(store);
         execute_lines(store, (const char *)data, size);
-        store_free(store);
+        if (store_revision(store) != revision) {
+            store_free(store);
+            store = NULL;
+        }
     }
     return 0;
 }

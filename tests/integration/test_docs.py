@@ -297,7 +297,7 @@ def guide_bloom():
 
 @test
 def guide_locks():
-    return run_with_demo("locks")
+    return run_with_demo("locks", "search")
 
 
 @test
