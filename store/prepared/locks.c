@@ -51,14 +51,15 @@ static void search_cb(void *ctx, unsigned slot)
     search->found = search->found || slot_set_has(search->locks, slot);
 }
 
-/* SCRIPT, FUNCTION and the commands of nodes have the flag, too, and don't depend on keys. */
+/* SCRIPT, FUNCTION and the commands of nodes have the flag, too. Of those, only search depends on keys. */
 static bool is_about_all_keys(struct store_request one)
 {
     const struct store_command *command =
         one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
 
     return command != NULL && !STORE_PLANT(STORE_PLANT_SCAN_IGNORES_LOCK) &&
-           (command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL | COMMAND_SCRIPT)) == COMMAND_ALL_KEYS;
+           ((command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL | COMMAND_SCRIPT)) == COMMAND_ALL_KEYS ||
+            (command->categories & CATEGORY_SEARCH) != 0);
 }
 
 static bool is_read(const struct store_request *request)

@@ -1,5 +1,6 @@
 #include "store/search/backfill.h"
 
+#include "store/search_shared.h"
 #include "store/keyspace/pause.h"
 #include "store/search/hooks.h"
 
@@ -109,7 +110,7 @@ bool search_backfill_finish(struct store *store, struct search_index *index)
 bool store_search_prepare(struct store *store, const struct store_request *read)
 {
     const char *name = read->command->name;
-    if (store->search == NULL || (strcmp(name, "ft.search") != 0 && strcmp(name, STORE_SEARCH_PART_COMMAND) != 0)) {
+    if (store->search == NULL || (strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0)) {
         return true;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);

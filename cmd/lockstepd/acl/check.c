@@ -55,7 +55,7 @@ static void check_key(void *ctx, struct iovec key, unsigned use)
 
     check->n++;
     const bool allowed = check->follows && feed_name_is(key)
-                             ? acl_selector_reads_prefix(check->part, feed_name_prefix(key))
+                             ? acl_selector_has_prefix(check->part, feed_name_prefix(key), ACL_READ)
                              : acl_selector_has_key(check->part, key, access_of(use));
     if (check->refused_at == 0 && (use & KEY_NOT_KEY) == 0 && !allowed) {
         check->refused = key;
@@ -202,6 +202,20 @@ static const char *find_pattern(const struct iovec *argv, unsigned argc)
     return NULL;
 }
 
+bool acl_check_prefix(const struct acl_user *user, const struct command_table *table, const struct iovec *argv,
+                      unsigned argc, struct iovec prefix)
+{
+    const struct command_entry *entry = command_table_find(table, argv[0].iov_base, argv[0].iov_len);
+    const bool deletes = arg_is(argv[0], "ft.dropindex") && argc > 2 && arg_is(argv[2], "dd");
+    bool allowed = user->allows_all;
+
+    for (unsigned i = 0; i < user->n_parts && !allowed; i++) {
+        allowed = acl_selector_has_command(user->parts[i], table, entry, argv, argc) &&
+                  acl_selector_has_prefix(user->parts[i], prefix, ACL_READ | (deletes ? ACL_WRITE : 0u));
+    }
+    return allowed;
+}
+
 const char *acl_check_patterns(const struct acl_user *user, const struct command_table *table,
                                const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
@@ -209,6 +223,9 @@ const char *acl_check_patterns(const struct acl_user *user, const struct command
     unsigned place;
 
     entry = behind != NULL ? behind : entry;
+    if ((entry->row->categories & CATEGORY_SEARCH) != 0 && !acl_check_prefix(user, table, argv, argc, arg_of(""))) {
+        return "ERR search in a transaction needs permissions for all keys: send the command on its own";
+    }
     if (user->allows_all || entry->row->reaches == NULL) {
         return NULL;
     }

@@ -18,9 +18,13 @@ struct acl_decision acl_check(const struct acl_user *user, const struct command_
 /* The same for a command that a script calls. */
 struct acl_decision acl_check_called(const struct acl_user *user, const struct command_table *table,
                                      const struct command_entry *entry, const struct iovec *argv, unsigned argc);
-/* NULL, or the text of the error that SORT gives: BY and GET read keys that the command does not name. */
+/* NULL, or the text of the error for a command that uses keys which it does not name: SORT with BY or GET, and FT.*.
+ * They need all keys. */
 const char *acl_check_patterns(const struct acl_user *user, const struct command_table *table,
                                const struct command_entry *entry, const struct iovec *argv, unsigned argc);
+/* May this command of search use an index with this prefix? */
+bool acl_check_prefix(const struct acl_user *user, const struct command_table *table, const struct iovec *argv,
+                      unsigned argc, struct iovec prefix);
 /* Of one channel, or of a pattern of PSUBSCRIBE. */
 bool acl_check_channel(const struct acl_user *user, struct iovec channel, bool is_pattern);
 

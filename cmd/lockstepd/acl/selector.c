@@ -290,13 +290,14 @@ static bool is_open_ended(const char *pattern)
 }
 
 /* Such a pattern that fits the prefix also fits whatever follows the prefix. */
-bool acl_selector_reads_prefix(const struct acl_selector *s, struct iovec prefix)
+bool acl_selector_has_prefix(const struct acl_selector *s, struct iovec prefix, unsigned access)
 {
     bool found = s->all_keys;
 
     for (unsigned i = 0; i < s->keys.n && !found; i++) {
         const char *pattern = pattern_of(s->keys.at[i]);
-        found = (access_of(s->keys.at[i]) & ACL_READ) != 0 && is_open_ended(pattern) && fits(arg_of(pattern), prefix);
+        found =
+            (access_of(s->keys.at[i]) & access) == access && is_open_ended(pattern) && fits(arg_of(pattern), prefix);
     }
     return found;
 }

@@ -45,7 +45,7 @@ bool acl_selector_has_key(const struct acl_selector *selector, struct iovec key,
 /* A pattern of PSUBSCRIBE must be among the selector's patterns, byte for byte. */
 bool acl_selector_has_channel(const struct acl_selector *selector, struct iovec channel, bool is_pattern);
 /* May it read every key that begins with this? */
-bool acl_selector_reads_prefix(const struct acl_selector *selector, struct iovec prefix);
+bool acl_selector_has_prefix(const struct acl_selector *selector, struct iovec prefix, unsigned access);
 /* May it read every key? SORT needs that for BY and GET. */
 bool acl_selector_reads_all(const struct acl_selector *selector);
 bool acl_selector_allows_all(const struct acl_selector *selector);

@@ -15,6 +15,7 @@
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/search/search.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -303,6 +304,9 @@ static bool execute(struct session *s, const struct client_request *r, struct re
 /* As `execute`. */
 static bool queue_or_execute(struct session *s, struct client_request r, struct resp_buffer *out)
 {
+    if (search_may_concern(r.entry->row) && search_takes(s, &r, out)) {
+        return true;
+    }
     struct iovec *with_text = sent_scripts_concern(r.entry->row) ? sent_scripts_supply(s, &r) : NULL;
     bool is_answered = true;
 

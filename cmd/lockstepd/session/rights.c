@@ -443,7 +443,8 @@ const char *rights_check(struct session *s, const struct command_entry *entry, c
     }
     const struct acl_decision decision = acl_check(s->user, rights->users.table, entry, argv, argc);
     if (decision.verdict == ACL_ALLOWED) {
-        return acl_check_patterns(s->user, rights->users.table, entry, argv, argc);
+        const bool is_lone_search = (entry->row->categories & CATEGORY_SEARCH) != 0 && !s->in_multi;
+        return is_lone_search ? NULL : acl_check_patterns(s->user, rights->users.table, entry, argv, argc);
     }
     note(rights, &decision, s->user->name, s);
     if (decision.verdict != ACL_NO_COMMAND) {
@@ -452,6 +453,15 @@ const char *rights_check(struct session *s, const struct command_entry *entry, c
     (void)snprintf(rights->error, sizeof rights->error, "NOPERM this user has no permissions to run the '%.*s' command",
                    (int)decision.object.iov_len, (const char *)decision.object.iov_base);
     return rights->error;
+}
+
+const char *rights_check_prefix(struct session *s, const struct iovec *argv, unsigned argc, struct iovec prefix)
+{
+    if (s->is_trusted && acl_check_prefix(s->user, s->owner->commands, argv, argc, prefix)) {
+        return NULL;
+    }
+    note(s->owner->rights, &(struct acl_decision){ACL_NO_KEY, prefix}, s->user->name, s);
+    return "NOPERM this user has no permissions to access all keys that the index covers";
 }
 
 const char *rights_check_kept(struct session *s, const struct iovec *argv, unsigned argc)

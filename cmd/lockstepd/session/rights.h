@@ -99,7 +99,10 @@ bool rights_allow(const struct session *session, const struct command_entry *ent
 /* The same, but logs a refusal. NULL, or the text of the error, which is borrowed until the next check. */
 const char *rights_check(struct session *session, const struct command_entry *entry, const struct iovec *argv,
                          unsigned argc);
-/* The same for a command that has waited. The user may have changed since, or the client is trusted no longer. */
+/* Outside of a transaction, rights_check leaves the keys of FT.* to this: call it for each prefix of the index. */
+const char *rights_check_prefix(struct session *session, const struct iovec *argv, unsigned argc, struct iovec prefix);
+/* As rights_check, for a command that has waited. The user may have changed since, or the client is trusted no longer.
+ */
 const char *rights_check_kept(struct session *session, const struct iovec *argv, unsigned argc);
 /* The same for a command that stands in a transaction. The text is static. */
 const char *rights_check_again(struct session *session, const struct command_entry *entry, const struct iovec *argv,

@@ -1,6 +1,7 @@
 /* FT.CREATE, FT.DROPINDEX, FT._LIST, FT.SEARCH and FT.INFO in one group. */
 #include "store/commands/call.h"
 #include "store/commands/merge_sort.h"
+#include "store/commands/search/documents.h"
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
 #include "store/search/part.h"
@@ -85,13 +86,12 @@ static int by_name(void *ctx, const void *a, const void *b)
 }
 
 /* All replicas must delete the same keys in the same order, so neither postings nor the table's order may decide. */
-static void delete_documents(struct store *store, const struct search_definition *definition)
+void search_delete_documents(struct store *store, const struct search_definition *definition)
 {
     struct documents documents = {.definition = definition};
     struct buffer spare = {0};
     uint64_t cursor = 0;
 
-    slots_interrupt(store); /* as a flush does: a move could otherwise bring deleted documents back */
     do {
         cursor = keyspace_scan(store, cursor, collect_cb, &documents);
         (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
@@ -122,7 +122,8 @@ void cmd_ft_dropindex(struct store_call *call)
     }
     if (deletes) {
         search_index_clear(index, call->store->memory);
-        delete_documents(call->store, &index->definition);
+        slots_interrupt(call->store); /* as a flush does: a move could otherwise bring deleted documents back */
+        search_delete_documents(call->store, &index->definition);
     }
     search_catalog_drop(call->store, index);
     reply_ok(call);

@@ -117,6 +117,13 @@ static bool is_for_all_shards(const struct store *store, const struct store_comm
     return (command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) == COMMAND_ALL_KEYS && !has_all_keys(store);
 }
 
+/* It was submitted or queued before the second shard came. Every client expects the whole index. */
+static bool is_partial_search(const struct store *store, const struct store_command *command)
+{
+    return (command->categories & CATEGORY_SEARCH) != 0 && (command->flags & COMMAND_INTERNAL) == 0 &&
+           !has_all_keys(store);
+}
+
 bool sharding_is_partial(const struct executor *ex, const struct exec_session *s, const struct store_request *in)
 {
     const bool is_client = !s->is_internal && !s->is_proxy;
@@ -130,7 +137,7 @@ bool sharding_is_partial(const struct executor *ex, const struct exec_session *s
         const struct store_command *command =
             one.command != NULL ? store_command_guarded(one.command, &one.argv, &one.argc) : NULL;
         if (command != NULL &&
-            (is_for_all_copies(command, &one) ||
+            (is_for_all_copies(command, &one) || is_partial_search(ex->config.store, command) ||
              (s->wants_all_shards && !s->declines_later && is_for_all_shards(ex->config.store, command, &one)))) {
             return true;
         }

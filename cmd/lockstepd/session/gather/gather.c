@@ -281,7 +281,9 @@ static const char *ask_group(struct gather *g, struct group *group)
 {
     struct session *s = g->wait.session;
     struct session_part *part = parts_get(s, group);
-    const uint64_t shards = router_shards_of(s->owner->forwarding->router, group);
+    /* A flush also drops the indexes, whose catalog is in the first shard even if that has no slots. */
+    const bool needs_catalog = is_flush(g) && group == s->owner->first_group;
+    const uint64_t shards = router_shards_of(s->owner->forwarding->router, group) | needs_catalog;
     bool has_memory = part != NULL;
 
     if (!g->reduction.spans_shards && replica_is_loading(group_replica(group))) {

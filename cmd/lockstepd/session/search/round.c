@@ -1,0 +1,170 @@
+#include "cmd/lockstepd/session/search/round.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/session/shards/forward/forward.h"
+#include "cmd/lockstepd/session/submit.h"
+#include "consensus/plant.h"
+
+static void fail(struct search_round *round, struct iovec error, bool is_refused)
+{
+    if (round->error[0] == '\0') {
+        (void)snprintf(round->error, sizeof round->error, "%.*s", (int)error.iov_len, (const char *)error.iov_base);
+        round->is_refused = is_refused;
+    }
+}
+
+static void end_round(struct search_round *round)
+{
+    for (unsigned i = 0; i < round->n_replies && round->error[0] == '\0'; i++) {
+        struct search_reply *reply = &round->replies[i];
+        const size_t end = i + 1 < round->n_replies ? reply[1].at : round->recorded.len;
+        reply_reader_init(&reply->value, round->recorded.data + reply->at, end - reply->at);
+    }
+    wait_go(round->wait);
+}
+
+static void keep(struct search_round *round, struct iovec resp)
+{
+    struct reply_record record;
+
+    reply_record_init(&record);
+    if (resp.iov_len > 0 && render_read(&record, resp.iov_base, resp.iov_len)) {
+        resp_buffer_append(&round->recorded, record.data, record.len);
+    } else {
+        fail(round, arg_of(ERROR_UNKNOWN), false);
+    }
+    if (round->recorded.failed) {
+        fail(round, arg_of("OOM the results of all shards exceed client-output-limit: lower LIMIT, or use RETURN"),
+             false);
+    }
+    reply_record_fini(&record);
+}
+
+static void take_cb(struct router_operation *operation, enum exec_outcome outcome, struct iovec resp)
+{
+    struct search_round *round = LIST_OWNER(operation, struct search_round, operation);
+
+    round->replies[round->n_taken++].at = round->recorded.len;
+    if (resp.iov_len > 3 && *(const char *)resp.iov_base == '-') {
+        fail(round, (struct iovec){(char *)resp.iov_base + 1, resp.iov_len - 3}, outcome == EXEC_EXECUTED);
+    } else {
+        keep(round, resp);
+    }
+    if (operation->n_pending == 0) {
+        end_round(round);
+    }
+}
+
+/* A plain client's queue keeps its tunnels. Other sessions must not get one: their own requests stay in this shard.
+ * False: out of memory. */
+static bool open_operation(struct search_round *round, struct session *s)
+{
+    struct router_queue *queue = session_forwards(s) ? submit_queue(s) : NULL;
+
+    round->operation.take = take_cb;
+    if (queue != NULL) {
+        router_operation_begin(&round->operation, queue);
+    } else if (!router_operation_detach(&round->operation, s->owner->forwarding->router)) {
+        return false;
+    }
+    round->replies = malloc((size_t)node_groups(s->owner->node) * STORE_SHARDS_MAX * sizeof *round->replies);
+    return round->replies != NULL;
+}
+
+/* A bit for each shard whose group is to be asked. */
+static uint64_t shards_in_scope(const struct sessions *owner, struct group *group, enum search_scope scope)
+{
+    const uint64_t catalog = group == owner->first_group;
+    const uint64_t with_keys = owner->is_sharded ? router_shards_of(owner->forwarding->router, group) : 1;
+    const uint64_t copies = group_merges(group) ? 0 : (with_keys != 0 ? with_keys : 1) & ~catalog;
+
+    return ((scope & SEARCH_CATALOG) != 0 ? catalog : 0) | ((scope & SEARCH_COPIES) != 0 ? copies : 0);
+}
+
+static void ask(struct search_round *round, const struct store_request *in, struct group *group, unsigned shard)
+{
+    struct session *s = round->wait->session;
+    struct router_input input = submit_input(s, FORWARD_RECORD, in, STORE_NO_SLOT);
+
+    input.to.group = group;
+    input.to.shard = shard;
+    input.flags = s->owner->is_sharded ? 0 : ROUTER_HERE;
+    input.mode = EXEC_LINEARIZABLE;
+    input.head.read_mode = EXEC_LINEARIZABLE;
+    input.head.flags = (uint8_t)((input.head.flags & ~FORWARD_TRACKS) | FORWARD_MODE_CHOSEN);
+    if (!s->owner->is_sharded && replica_is_loading(group_replica(group))) {
+        fail(round, arg_of(ERROR_LOADING), false);
+    } else if (router_operation_add(&round->operation, &input, false)) {
+        round->replies[round->n_replies++].group = node_number_of(s->owner->node, group);
+    } else {
+        fail(round, arg_of(ERROR_NO_MEMORY), false);
+    }
+}
+
+void search_round_begin(struct search_round *round, struct wait *wait, enum search_scope scope,
+                        const struct iovec *argv, unsigned argc)
+{
+    const struct sessions *owner = wait->session->owner;
+    const unsigned database = wait->session->database;
+    const struct store_request in = {.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
+                                     .argv = argv,
+                                     .argc = argc,
+                                     .database = database};
+
+    round->error[0] = '\0';
+    round->is_refused = false;
+    round->n_replies = round->n_taken = 0;
+    if (round->replies == NULL && !open_operation(round, wait->session)) {
+        fail(round, arg_of(ERROR_NO_MEMORY), false);
+    }
+    round->wait = wait;
+    for (unsigned i = 0; i < node_groups(owner->node) && round->replies != NULL; i++) {
+        struct group *group = destination_group_at(owner->node, i);
+        for (uint64_t left = shards_in_scope(owner, group, scope); left != 0; left &= left - 1) {
+            ask(round, &in, group, (unsigned)__builtin_ctzll(left));
+        }
+    }
+    resp_buffer_fini(&round->recorded);
+    round->recorded = (struct resp_buffer){.max = owner->config->client_output_bytes};
+    if (round->n_replies == 0) {
+        end_round(round);
+    }
+}
+
+bool search_round_covers_all(struct search_round *round)
+{
+    struct slot_set covered = {{0}}, own;
+    struct reply_element slots;
+    uint64_t twice = 0;
+
+    for (struct search_reply *r = round->replies, *end = r + round->n_replies; r < end; r++) {
+        reply_next(&r->value, &slots);
+        if (slots.kind != REPLY_BULK || slots.text.iov_len != sizeof own) {
+            return false;
+        }
+        memcpy(&own, slots.text.iov_base, sizeof own);
+        for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
+            twice |= covered.words[i] & own.words[i];
+            covered.words[i] |= own.words[i];
+        }
+        if (r + 1 < end && r[1].group == r->group) {
+            continue;
+        }
+        if ((twice != 0 || slot_set_count(&covered) < KEY_SLOTS) && !PLANT(PLANT_SLOTS_UNCOUNTED)) {
+            return false;
+        }
+        covered = (struct slot_set){{0}};
+    }
+    return true;
+}
+
+void search_round_fini(struct search_round *round)
+{
+    router_operation_end(&round->operation);
+    resp_buffer_fini(&round->recorded);
+    free(round->replies);
+}

@@ -1,0 +1,39 @@
+/* Sends one internal command of search (store/search_shared.h) to several groups and shards, and keeps their replies.
+ * The catalog is in the first group of the first shard. Merge groups have no indexes. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_ROUND_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_ROUND_H
+
+#include "cmd/lockstepd/router/operation.h"
+
+struct wait;
+
+enum search_scope { SEARCH_CATALOG = 1, SEARCH_COPIES = 2, SEARCH_ALL = SEARCH_CATALOG | SEARCH_COPIES };
+
+struct search_reply {
+    unsigned group;            /* node_number_of */
+    size_t at;                 /* private */
+    struct reply_reader value; /* once the round has ended without an error */
+};
+
+/* Starts as zeros. */
+struct search_round {
+    /* public, read only, until the next round */
+    struct search_reply *replies; /* group by group, the catalog's first */
+    unsigned n_replies;
+    char error[512]; /* the first one; "": none */
+    bool is_refused; /* that error comes from a group, which has executed the command */
+    /* private */
+    struct wait *wait;
+    struct router_operation operation;
+    struct resp_buffer recorded;
+    unsigned n_taken;
+};
+
+/* The wait's `run` is called when the round has ended. The words may be borrowed from the replies of the last round. */
+void search_round_begin(struct search_round *round, struct wait *wait, enum search_scope scope,
+                        const struct iovec *argv, unsigned argc);
+/* Takes a set of slots from each reply. True if, for each group, they have every slot exactly once. */
+bool search_round_covers_all(struct search_round *round);
+void search_round_fini(struct search_round *round);
+
+#endif

@@ -1,0 +1,439 @@
+#include "cmd/lockstepd/session/search/search.h"
+
+#include <stdlib.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/multi.h"
+#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/search/round.h"
+#include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/forward/forward.h"
+#include "store/merge.h"
+#include "store/prefixes.h"
+#include "store/search_shared.h"
+
+#define UNEXPECTED "ERR unexpected answer of a group"
+#define QUERY_ELEMENTS 4u
+
+/* Each stage but the first waits for one round.
+ *
+ *   FT.SEARCH, FT.INFO   STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
+ *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
+ *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
+ *   FT._LIST             STARTING -> LISTING */
+enum stage { STARTING, QUERYING, LISTING, FINDING, PURGING, CHANGING, FETCHING, COPYING };
+
+struct search {
+    struct wait wait; /* first */
+    const struct command_entry *entry;
+    enum stage stage;
+    struct search_round round;
+    uint64_t until_ms; /* of retries; scale of uv_now */
+    enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
+    struct iovec *dropped; /* the definition */
+};
+
+static bool is_command(const struct search *x, const char *name)
+{
+    return strcmp(x->entry->name, name) == 0;
+}
+
+static bool deletes_documents(const struct search *x)
+{
+    return x->wait.argc > 2 && arg_is(x->wait.argv[2], "dd");
+}
+
+static struct sessions *owner_of(const struct search *x)
+{
+    return x->wait.session->owner;
+}
+
+/* Once the catalog has changed, the command has succeeded: the next query repairs the copies. */
+static void end(struct search *x, const char *error)
+{
+    if (x->progress == CATALOG_CHANGED) {
+        resp_write_status(wait_call(&x->wait).out, "OK");
+        wait_end(&x->wait);
+        return;
+    }
+    owner_of(x)->observer.meter.rows[x->entry->number].failed++;
+    wait_fail(&x->wait, x->progress == DOCUMENTS_PURGED && !x->round.is_refused ? ERROR_DROP_PARTIAL : error);
+}
+
+static void retry(struct search *x, const char *error)
+{
+    if (uv_now(owner_of(x)->loop) >= x->until_ms) {
+        end(x, error);
+        return;
+    }
+    x->stage = STARTING;
+    wait_retry(&x->wait, false);
+}
+
+static void enter(struct search *x, enum stage stage, const struct iovec *argv, unsigned argc)
+{
+    const bool asks_all = stage == QUERYING || stage == PURGING;
+
+    x->stage = stage;
+    search_round_begin(&x->round, &x->wait,
+                       asks_all           ? SEARCH_ALL
+                       : stage == COPYING ? SEARCH_COPIES
+                                          : SEARCH_CATALOG,
+                       argv, argc);
+}
+
+/* The client's arguments after other words. `how` may be NULL. */
+static void enter_with_arguments(struct search *x, enum stage stage, const char *name, const char *how)
+{
+    struct iovec *argv = malloc((x->wait.argc + 1) * sizeof *argv);
+    unsigned n = 0;
+
+    if (argv == NULL) {
+        end(x, ERROR_NO_MEMORY);
+        return;
+    }
+    argv[n++] = arg_of(name);
+    if (how != NULL) {
+        argv[n++] = arg_of(how);
+    }
+    memcpy(argv + n, x->wait.argv + 1, (x->wait.argc - 1) * sizeof *argv);
+    enter(x, stage, argv, n + x->wait.argc - 1);
+    free(argv);
+}
+
+static void read_catalog(struct search *x, enum stage stage)
+{
+    const struct iovec name = arg_of(STORE_INDEXES_COMMAND);
+
+    enter(x, stage, &name, 1);
+}
+
+/* False: the reply has ended, or has something else. */
+static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply_element *element)
+{
+    if (reader->left == 0) {
+        return false;
+    }
+    reply_next(reader, element);
+    return element->kind == kind;
+}
+
+/* After read_catalog: the definitions, and their number. */
+static struct reply_reader definitions_of(const struct search *x, size_t *n)
+{
+    struct reply_reader reader = x->round.replies[0].value;
+    struct reply_element array;
+
+    *n = take(&reader, REPLY_ARRAY, &array) ? array.n : 0;
+    if (x->wait.session->database != 0 && x->stage != FETCHING) { /* only database 0 has indexes */
+        reader.left = 0;
+    }
+    return reader;
+}
+
+/* --- Who may use an index ----------------------------------------------------------------------------------------- */
+
+static bool overlaps_merge_prefix(struct node *node, struct iovec prefix)
+{
+    struct store_prefix row;
+
+    for (unsigned group = 0; group < node_groups(node); group++) {
+        const struct store *store = group_store(node_group(node, group));
+        bool overlaps = store_prefix_of_key(store, prefix, &row) && store_merge_rules_of(row.group) != 0;
+        for (unsigned i = 0; !overlaps && store_prefix_at(store, i, &row); i++) {
+            overlaps = store_merge_rules_of(row.group) != 0 && arg_begins_with(row.prefix, prefix);
+        }
+        if (overlaps) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Takes the index. NULL stands for none, which the catalog reports by itself. False: the command has ended. */
+static bool admit(struct search *x, struct store_index *index)
+{
+    struct wait *wait = &x->wait;
+    const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
+    const char *error = NULL;
+
+    for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
+        error = rights_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
+        if (error == NULL && uses_keys && overlaps_merge_prefix(owner_of(x)->node, index->prefixes[i])) {
+            error = ERROR_NOMERGE_INDEX;
+        }
+    }
+    store_index_free(index);
+    if (error != NULL) {
+        end(x, error);
+    }
+    return error == NULL;
+}
+
+static bool is_listed(const struct search *x, const struct store_index *index)
+{
+    bool is_allowed = index != NULL;
+
+    for (unsigned i = 0; is_allowed && i < index->n_prefixes; i++) {
+        is_allowed = acl_check_prefix(x->wait.session->user, owner_of(x)->commands, x->wait.argv, x->wait.argc,
+                                      index->prefixes[i]);
+    }
+    return is_allowed;
+}
+
+/* --- Stages ------------------------------------------------------------------------------------------------------- */
+
+static void start(struct search *x)
+{
+    const struct sessions *owner = owner_of(x);
+    const char *error = rights_check_kept(x->wait.session, x->wait.argv, x->wait.argc);
+
+    if (x->until_ms == 0) {
+        x->until_ms = uv_now(owner->loop) + router_timeout_ms(owner->forwarding->router);
+    }
+    if (error != NULL) {
+        end(x, error);
+    } else if (is_command(x, "ft.search") || is_command(x, "ft.info")) {
+        enter_with_arguments(x, QUERYING, is_command(x, "ft.info") ? STORE_QUERY_INFO_COMMAND : STORE_QUERY_COMMAND,
+                             NULL);
+    } else if (!is_command(x, "ft.create")) {
+        read_catalog(x, is_command(x, "ft._list") ? LISTING : FINDING);
+    } else if (admit(x, store_index_parse(x->wait.argv, x->wait.argc))) {
+        enter_with_arguments(x, CHANGING, STORE_INDEX_COMMAND, "create");
+    }
+}
+
+static void merge(struct search *x)
+{
+    struct reply_reader *parts = malloc(x->round.n_replies * sizeof *parts);
+    struct render render;
+
+    if (parts == NULL) {
+        end(x, ERROR_NO_MEMORY);
+        return;
+    }
+    for (unsigned i = 0; i < x->round.n_replies; i++) {
+        parts[i] = x->round.replies[i].value;
+    }
+    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
+    render.reply.has_error = false;
+    (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies, &render.reply);
+    owner_of(x)->observer.meter.rows[x->entry->number].failed += render.reply.has_error;
+    free(parts);
+    wait_end(&x->wait);
+}
+
+/* Other indexes may change all the time, so differences in them are repaired only once. */
+static void compare_definitions(struct search *x)
+{
+    struct reply_element digest[2] = {0}, definition[2] = {0}; /* of the catalog, and of a copy */
+    bool differs = false;
+
+    for (unsigned i = 0; i < x->round.n_replies; i++) {
+        struct reply_reader *reply = &x->round.replies[i].value;
+        if (!take(reply, REPLY_INTEGER, &digest[i > 0]) || !take(reply, REPLY_BULK, &definition[i > 0])) {
+            end(x, UNEXPECTED);
+            return;
+        }
+        differs = differs || !arg_equal(definition[i > 0].text, definition[0].text) ||
+                  (x->progress != CATALOG_COPIED && digest[i > 0].integer != digest[0].integer);
+    }
+    if (differs) {
+        read_catalog(x, FETCHING);
+    } else if (admit(x, store_index_decode(definition[0].text))) {
+        merge(x);
+    }
+}
+
+static void queried(struct search *x)
+{
+    struct reply_element array;
+
+    for (unsigned i = 0; i < x->round.n_replies; i++) {
+        if (!take(&x->round.replies[i].value, REPLY_ARRAY, &array) || array.n != QUERY_ELEMENTS) {
+            end(x, UNEXPECTED);
+            return;
+        }
+    }
+    if (search_round_covers_all(&x->round)) {
+        compare_definitions(x);
+    } else {
+        retry(x, ERROR_SLOT_MOVING);
+    }
+}
+
+static void listed(struct search *x)
+{
+    struct reply_element definition;
+    struct render render;
+    size_t n, n_listed = 0;
+    struct reply_reader reader = definitions_of(x, &n);
+
+    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
+    render_ops.open(&render.reply);
+    while (take(&reader, REPLY_BULK, &definition)) {
+        struct store_index *index = store_index_decode(definition.text);
+        if (is_listed(x, index)) {
+            render_ops.bulk(&render.reply, index->argv[1].iov_base, index->argv[1].iov_len);
+            n_listed++;
+        }
+        store_index_free(index);
+    }
+    render_ops.close(&render.reply, STORE_SET, n_listed);
+    wait_end(&x->wait);
+}
+
+static void drop(struct search *x, enum stage stage)
+{
+    const struct iovec argv[] = {arg_of(STORE_INDEX_COMMAND), arg_of(stage == PURGING ? "purge" : "drop"), *x->dropped};
+
+    x->progress = stage == PURGING ? DOCUMENTS_PURGED : x->progress;
+    enter(x, stage, argv, 3);
+}
+
+/* The documents go first, so that the command can be repeated after a failure. */
+static void found(struct search *x)
+{
+    struct reply_element definition;
+    size_t n;
+
+    for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
+        struct store_index *index = store_index_decode(definition.text);
+        if (index == NULL || !arg_equal(index->argv[1], x->wait.argv[1])) {
+            store_index_free(index);
+            continue;
+        }
+        if (!admit(x, index)) {
+            return;
+        }
+        free(x->dropped);
+        x->dropped = args_copy(&definition.text, 1);
+        if (x->dropped == NULL) {
+            end(x, ERROR_NO_MEMORY);
+        } else {
+            drop(x, deletes_documents(x) ? PURGING : CHANGING);
+        }
+        return;
+    }
+    end(x, STORE_INDEX_UNKNOWN);
+}
+
+static void purged(struct search *x)
+{
+    if (search_round_covers_all(&x->round)) {
+        drop(x, CHANGING);
+    } else {
+        retry(x, ERROR_SLOT_MOVING);
+    }
+}
+
+static void changed(struct search *x)
+{
+    x->progress = CATALOG_CHANGED;
+    read_catalog(x, FETCHING);
+}
+
+static void fetched(struct search *x)
+{
+    struct reply_element definition;
+    size_t n;
+    struct reply_reader reader = definitions_of(x, &n);
+    struct iovec *argv = malloc((2 + n) * sizeof *argv);
+    unsigned argc = 0;
+
+    if (argv == NULL) {
+        end(x, ERROR_NO_MEMORY);
+        return;
+    }
+    argv[argc++] = arg_of(STORE_INDEX_COMMAND);
+    argv[argc++] = arg_of("copy");
+    while (argc < 2 + n && take(&reader, REPLY_BULK, &definition)) {
+        argv[argc++] = definition.text;
+    }
+    enter(x, COPYING, argv, argc);
+    free(argv);
+}
+
+static void copied(struct search *x)
+{
+    if (x->progress == CATALOG_CHANGED) {
+        end(x, NULL);
+    } else if (x->progress == CATALOG_COPIED) {
+        retry(x, STORE_SEARCH_OTHER_VERSION);
+    } else {
+        x->progress = CATALOG_COPIED;
+        start(x);
+    }
+}
+
+static void run_cb(struct wait *wait)
+{
+    static void (*const stages[])(struct search * x) = {
+        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found,
+        [PURGING] = purged, [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
+    struct search *x = (struct search *)wait;
+
+    if (x->round.error[0] == '\0') {
+        stages[x->stage](x);
+    } else { /* the client of a query has written nothing, whatever became of a copy */
+        end(x, x->stage == COPYING && arg_begins_with(arg_of(x->round.error), arg_of("UNKNOWN")) ? ERROR_TRYAGAIN
+                                                                                                 : x->round.error);
+    }
+}
+
+static void release_cb(struct wait *wait)
+{
+    struct search *x = (struct search *)wait;
+
+    search_round_fini(&x->round);
+    free(x->dropped);
+    wait_free(wait);
+}
+
+/* --- Which requests ----------------------------------------------------------------------------------------------- */
+
+/* Returns NULL, or an error. */
+static const char *begin(struct session *s, const struct client_request *r)
+{
+    struct sessions *owner = s->owner;
+
+    if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
+        (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* they came with the same level */
+        return ERROR_NOT_YET;
+    }
+    if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&
+        (r->argc > 3 || (r->argv[2].iov_len > 0 && !arg_is(r->argv[2], "dd")))) {
+        return "ERR syntax error";
+    }
+    struct search *x = wait_new(s, sizeof *x, r->argv, r->argc);
+    if (x == NULL) {
+        return ERROR_NO_MEMORY;
+    }
+    x->entry = r->entry;
+    x->wait.run = run_cb;
+    x->wait.release = release_cb;
+    x->wait.looks = true;
+    owner->observer.meter.rows[r->entry->number].calls++;
+    session_wait(s, &x->wait);
+    return NULL;
+}
+
+bool search_takes(struct session *s, const struct client_request *r, struct resp_buffer *out)
+{
+    const struct iovec *argv = r->argv;
+    unsigned argc = r->argc;
+    const struct store_command *command = store_command_guarded(r->entry->row, &argv, &argc);
+    const bool has_one_store = !s->owner->is_sharded && node_groups(s->owner->node) == 1;
+
+    if (command == NULL || (command->categories & CATEGORY_SEARCH) == 0 ||
+        (has_one_store && rights_allow(s, r->entry, r->argv, r->argc))) {
+        return false;
+    }
+    const bool is_alone = command == r->entry->row && !s->in_multi;
+    const char *error = is_alone ? begin(s, r) : s->owner->is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS;
+    if (error != NULL) {
+        resp_write_error(out, error, strlen(error));
+        multi_abort(s);
+    }
+    return true;
+}

@@ -1,0 +1,20 @@
+/* FT.* where one store can't answer alone: with several groups or shards, and for a user who may use only some keys
+ * (docs/internals/SEARCH.md, section Across groups and shards). Loop thread only.
+ *
+ * A query goes to all groups. Each replies with its rows, its slots and its definition of the index, all of one moment.
+ * The rows are merged if every slot is there exactly once, and every definition is the catalog's. Otherwise the query
+ * is repeated, after the catalog has been copied to all groups if they differ. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_SEARCH_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_SEARCH_SEARCH_H
+
+#include "cmd/lockstepd/session/dispatch.h"
+
+static inline bool search_may_concern(const struct store_command *command)
+{
+    return (command->categories & CATEGORY_SEARCH) != 0 || (command->flags & COMMAND_GUARD) != 0;
+}
+/* For a valid request of such a command, also in a transaction. True: an error is written to `out`, or the reply comes
+ * later. False: it takes the ordinary path. */
+bool search_takes(struct session *session, const struct client_request *request, struct resp_buffer *out);
+
+#endif

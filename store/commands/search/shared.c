@@ -1,0 +1,206 @@
+/* The commands of store/search_shared.h. */
+#include "store/search_shared.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "store/commands/call.h"
+#include "store/commands/search/documents.h"
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/recovery.h"
+#include "store/search/catalog.h"
+#include "store/slots.h"
+
+static_assert(offsetof(struct search_definition, about) == 0, "one pointer is both");
+
+struct store_index *store_index_decode(struct iovec definition)
+{
+    struct search_definition *decoded = malloc(sizeof *decoded);
+    if (decoded == NULL) {
+        memory_exhausted(sizeof *decoded);
+    }
+    if (!search_definition_init(decoded, definition, &(struct search_error){{0}})) {
+        store_index_free(&decoded->about);
+        return NULL;
+    }
+    return &decoded->about;
+}
+
+struct store_index *store_index_parse(const struct iovec *argv, unsigned argc)
+{
+    struct buffer stored = {0};
+    struct store_index *index =
+        search_definition_encode(&stored, argv, argc) ? store_index_decode(buffer_bytes(&stored)) : NULL;
+    buffer_fini(&stored);
+    return index;
+}
+
+void store_index_free(struct store_index *index)
+{
+    if (index != NULL) {
+        search_definition_fini((struct search_definition *)index);
+        free(index);
+    }
+}
+
+/* Executes another command, with the arguments from `skipped` on. */
+static void call_as(const struct store_call *call, const char *name, unsigned skipped)
+{
+    struct store_call inner = *call;
+    inner.command = store_command_find(name, strlen(name));
+    inner.argv += skipped;
+    inner.argc -= skipped;
+    if (store_command_arity_ok(inner.command, inner.argc)) {
+        inner.command->exec(&inner);
+    } else {
+        reply_syntax_error(&inner);
+    }
+}
+
+/* The slots whose keys are visible. False: some are frozen for a move or a recovery, so their keys must not change. */
+static bool find_slots(const struct store *store, struct slot_set *slots)
+{
+    bool are_open = !store_is_recovering(store);
+    *slots = (struct slot_set){{0}};
+    for (unsigned slot = 0, end; slot < KEY_SLOTS; slot = end) {
+        const enum store_slot_state state = store_is_sharded(store) ? store_slot_state(store, slot) : STORE_SLOT_OPEN;
+        end = store_slot_run_end(store, slot);
+        (void)slot_set_put(slots, slot, end, state == STORE_SLOT_OPEN || state == STORE_SLOT_FROZEN);
+        are_open = are_open && state != STORE_SLOT_FROZEN;
+    }
+    return are_open;
+}
+
+/* --- Reads -------------------------------------------------------------------------------------------------------- */
+
+static void reply_definition(struct store_call *call, const struct store_index *index)
+{
+    struct buffer stored = {0};
+    (void)search_definition_encode(&stored, index->argv, index->argc);
+    reply_bulk(call, buffer_bytes(&stored));
+    buffer_fini(&stored);
+}
+
+void cmd_indexes(struct store_call *call)
+{
+    struct store_index index;
+    unsigned n = 0;
+    reply_array_open(call);
+    for (; store_index_at(call->store, n, &index); n++) {
+        reply_definition(call, &index);
+    }
+    reply_array_close(call, n);
+}
+
+static void reply_query(struct store_call *call, const char *part)
+{
+    struct store_index index;
+    struct slot_set slots;
+    uint64_t digest = 0;
+    (void)find_slots(call->store, &slots);
+    for (unsigned i = 0; store_index_at(call->store, i, &index); i++) {
+        digest += index.version;
+    }
+    reply_array(call, 4);
+    reply_bulk(call, (struct iovec){&slots, sizeof slots});
+    reply_integer(call, (int64_t)(digest >> 1));
+    if (store_index_find(call->store, call->argv[1], &index)) {
+        reply_definition(call, &index);
+    } else {
+        reply_text(call, "");
+    }
+    call_as(call, part, 0);
+}
+
+void cmd_query(struct store_call *call)
+{
+    reply_query(call, STORE_SEARCH_PART_COMMAND);
+}
+
+void cmd_query_info(struct store_call *call)
+{
+    reply_query(call, STORE_SEARCH_INFO_PART_COMMAND);
+}
+
+/* --- Writes ------------------------------------------------------------------------------------------------------- */
+
+static bool is_among(const struct store_index *index, struct store_index *const *list, unsigned n)
+{
+    bool found = false;
+    for (unsigned i = 0; i < n && !found; i++) {
+        found = list[i]->version == index->version;
+    }
+    return found;
+}
+
+static void copy(struct store_call *call, struct store_index *const *wanted, unsigned n)
+{
+    struct search_error error = {{0}};
+    struct store_index own;
+    for (unsigned i = 0; store_index_at(call->store, i, &own);) {
+        if (is_among(&own, wanted, n)) {
+            i++;
+        } else {
+            search_catalog_drop(call->store, search_catalog_find(call->store, own.argv[1]));
+        }
+    }
+    for (unsigned i = 0; i < n && search_ok(&error); i++) {
+        if (!store_index_find(call->store, wanted[i]->argv[1], &own)) {
+            search_catalog_create(call->store, wanted[i]->argv, wanted[i]->argc, &error);
+        }
+    }
+    if (search_ok(&error)) {
+        reply_ok(call);
+    } else {
+        reply_error(call, "%s", error.text);
+    }
+}
+
+static void drop(struct store_call *call, const struct store_index *expected)
+{
+    struct search_index *index = search_catalog_find(call->store, expected->argv[1]);
+    if (index == NULL || index->definition.about.version != expected->version) {
+        reply_error(call, STORE_INDEX_UNKNOWN); /* another client has dropped it */
+        return;
+    }
+    search_catalog_drop(call->store, index);
+    reply_ok(call);
+}
+
+static void purge(struct store_call *call, const struct store_index *index)
+{
+    struct slot_set slots;
+    if (find_slots(call->store, &slots)) {
+        search_delete_documents(call->store, (const struct search_definition *)index);
+    } else {
+        slots = (struct slot_set){{0}};
+    }
+    reply_bulk(call, (struct iovec){&slots, sizeof slots});
+}
+
+void cmd_index(struct store_call *call)
+{
+    struct store_index *given[SEARCH_INDEXES_MAX];
+    const struct iovec how = call->argv[1];
+    unsigned n = 0;
+    if (arg_is(how, "create")) {
+        call_as(call, "ft.create", 1);
+        return;
+    }
+    while (n < SEARCH_INDEXES_MAX && n + 2 < call->argc && (given[n] = store_index_decode(call->argv[n + 2])) != NULL) {
+        n++;
+    }
+    const bool is_valid = n + 2 == call->argc;
+    if (is_valid && arg_is(how, "copy")) {
+        copy(call, given, n);
+    } else if (is_valid && n == 1 && arg_is(how, "drop")) {
+        drop(call, given[0]);
+    } else if (is_valid && n == 1 && arg_is(how, "purge")) {
+        purge(call, given[0]);
+    } else {
+        reply_syntax_error(call);
+    }
+    while (n > 0) {
+        store_index_free(given[--n]);
+    }
+}

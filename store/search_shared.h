@@ -1,0 +1,29 @@
+/* Indexes whose keys are in several groups or shards. The definitions of one group are the *catalog*, and the others
+ * have copies. The commands here are for nodes, not for clients. A DEFINITION is the stored form of one index
+ * (docs/internals/FORMATS.md, section Index definitions), and SLOTS are the bytes of a struct slot_set. Any thread. */
+#ifndef LOCKSTEP_STORE_SEARCH_SHARED_H
+#define LOCKSTEP_STORE_SEARCH_SHARED_H
+
+#include "store/search.h"
+
+/* Replies with an array of all definitions. */
+#define STORE_INDEXES_COMMAND "lockstep.indexes"
+/* create ARGUMENTS...   as FT.CREATE
+ * drop DEFINITION       fails unless the index still has this definition
+ * copy DEFINITION...    the store has exactly these afterwards. Unchanged indexes keep their postings
+ * purge DEFINITION      deletes the keys that such an index covers, and replies with the SLOTS that have none left */
+#define STORE_INDEX_COMMAND "lockstep.index"
+/* These take the arguments of FT.SEARCH and FT.INFO. They reply with an array of the SLOTS whose keys were read, a
+ * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
+#define STORE_QUERY_COMMAND "lockstep.query"
+#define STORE_QUERY_INFO_COMMAND "lockstep.queryinfo"
+
+#define STORE_INDEX_UNKNOWN "Unknown index name"
+
+/* These give a definition, from its stored form or from a call of FT.CREATE, until store_index_free. NULL: it is not
+ * valid. They end the process if memory is exhausted. */
+struct store_index *store_index_decode(struct iovec definition);
+struct store_index *store_index_parse(const struct iovec *argv, unsigned argc);
+void store_index_free(struct store_index *index); /* NULL is fine */
+
+#endif
