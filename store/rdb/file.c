@@ -5,6 +5,7 @@
 #include "store/export.h"
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
+#include "store/search.h"
 
 enum { OP_FUNCTION = 245, OP_RESIZE = 251, OP_DEADLINE_MS = 252, OP_DATABASE = 254, OP_END = 255 };
 
@@ -29,6 +30,14 @@ static void write_libraries(struct saving *saving)
             rdb_write_text(&saving->writer, text.text);
             saving->figures->libraries++;
         }
+    }
+}
+
+static void report_indexes(const struct saving *saving)
+{
+    struct store_index index;
+    for (unsigned i = 0; store_index_at(saving->store, i, &index); i++) {
+        saving->figures->left_out(saving->figures->ctx, 0, index.argv[1], "the index");
     }
 }
 
@@ -84,6 +93,7 @@ static void write_head(struct saving *saving)
              figures->for_import ? RDB_VERSION_VALKEY : RDB_VERSION);
     rdb_write(&saving->writer, header, strlen(header));
     write_libraries(saving);
+    report_indexes(saving);
 }
 
 void store_export_rdb(struct store *store, struct store_export *figures)

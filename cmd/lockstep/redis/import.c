@@ -169,6 +169,15 @@ void import_is_part(struct import *import, const char *why)
     }
 }
 
+void import_note_indexes(struct import *import, bool has_indexes)
+{
+    if (has_indexes && !import->has_noted_indexes) {
+        import_fail(
+            "warning: the file has search indexes, which are not copied. Create them with FT.CREATE, or use --from");
+        import->has_noted_indexes = true;
+    }
+}
+
 void import_fail(const char *format, ...)
 {
     va_list args;

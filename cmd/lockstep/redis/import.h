@@ -35,6 +35,7 @@ struct import {
     uint64_t functions, bytes, refused; /* refused: by the cluster */
     struct import_passed passed;
     uint64_t users, users_left_out;
+    bool has_noted_indexes;
     bool is_of_users; /* FILE has no keys */
     uint64_t equal, different;
     uint64_t others;        /* keys of the cluster that the source does not have */
@@ -71,6 +72,9 @@ __attribute__((format(printf, 1, 2))) void import_fail(const char *format, ...);
 bool import_no_memory(struct import *import);
 /* The source has only some of the data, for this reason. NULL: nothing says so. */
 void import_is_part(struct import *import, const char *why);
+
+/* If a file has indexes, warns once that they are not copied. */
+void import_note_indexes(struct import *import, bool has_indexes);
 
 /* The replies that follow are those to writes. All earlier commands are answered. */
 void import_copy_begin(struct import *import);

@@ -238,6 +238,7 @@ static int copy_and_check(struct import *import, struct rdb_file *file, const ch
     }
     progress_clear();
     import_is_part(import, file->part);
+    import_note_indexes(import, file->has_indexes);
     if (!target_find_shards(&import->target)) {
         import_fail("%s", import->target.error);
         return EXIT_FAILED;

@@ -75,6 +75,7 @@ static bool load_snapshot(struct aof *aof, struct command_file *commands, uint64
         import_fail("%s", file.error);
     }
     import_is_part(aof->import, ok && (file.part != rdb_file_is_base || !aof->is_listed) ? file.part : NULL);
+    import_note_indexes(aof->import, file.has_indexes);
     ok = ok && load_items(aof, &file, path);
     commands->at = file.bytes;
     rdb_file_close(&file);
@@ -110,6 +111,7 @@ static bool replay_commands(struct aof *aof, struct command_file *commands, uint
             progress_show(commands->at, bytes);
         }
     }
+    import_note_indexes(aof->import, replay.has_indexes);
     if (next == COMMAND_FILE_END && commands->at == bytes && !replay.in_transaction) {
         return true;
     }

@@ -64,6 +64,13 @@ static unsigned adapt(struct iovec *argv, unsigned argc)
     return arg_is(argv[0], "XADD") || arg_is(argv[0], "XTRIM") ? adapt_stream_options(argv, argc) : argc;
 }
 
+/* RediSearch replicates FT.CREATE and FT.DROPINDEX under names of its own, and deleted documents one by one. */
+static bool is_about_index(struct iovec name)
+{
+    return name.iov_len > 4 &&
+           (arg_is((struct iovec){name.iov_base, 3}, "FT.") || arg_is((struct iovec){name.iov_base, 4}, "_FT."));
+}
+
 bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, struct target_request *write)
 {
     if (arg_is(argv[0], "SELECT") && argc == 2) {
@@ -72,6 +79,10 @@ bool replay_command(struct replay *replay, struct iovec *argv, unsigned argc, st
     }
     if (arg_is(argv[0], "MULTI") || arg_is(argv[0], "EXEC")) {
         replay->in_transaction = arg_is(argv[0], "MULTI");
+        return false;
+    }
+    if (is_about_index(argv[0])) {
+        replay->has_indexes = true;
         return false;
     }
     if (changes_no_data(argv[0])) {

@@ -8,6 +8,7 @@
 /* Begins as zeros. */
 struct replay {
     unsigned database; /* may be one that Lockstep does not have */
+    bool has_indexes;  /* commands about them were skipped */
     bool in_transaction;
 };
 

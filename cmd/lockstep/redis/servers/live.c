@@ -442,7 +442,7 @@ static bool copy_all(struct live *live)
         return false;
     }
     live_copy_ledgers(live);
-    return renew_topology(live, false) && note_parts(live);
+    return live_copy_indexes(live) && renew_topology(live, false) && note_parts(live);
 }
 
 /* --- Before the first key ----------------------------------------------------------------------------------------- */

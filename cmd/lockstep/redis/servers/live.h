@@ -48,6 +48,8 @@ struct live {
 /* A source_reader's `each`; `ctx` is the live import. */
 bool live_copy_key(void *ctx, const struct rdb_item *item, unsigned version);
 bool live_copy_functions(struct live *live);
+/* Reports those that it has to leave out. */
+bool live_copy_indexes(struct live *live);
 /* Reports and counts those that it has to leave out. */
 void live_copy_ledgers(struct live *live);
 /* The comparison deletes this key from the cluster if the source lacks it. False: not enough memory. */

@@ -203,7 +203,7 @@ void source_close(struct source *s)
     free(s->requests.data);
 }
 
-static bool select_database(struct source *s, unsigned database)
+bool source_select(struct source *s, unsigned database)
 {
     char digits[16];
     const char *const words[] = {"SELECT", digits, NULL};
@@ -221,7 +221,7 @@ static bool count_in_shards(struct source *s)
     static const char *const dbsize[] = {"DBSIZE", NULL};
     struct reply_item item;
     for (unsigned database = 0; database < STORE_DATABASES; database++) {
-        if (!select_database(s, database) || !ask(s, dbsize, &item)) {
+        if (!source_select(s, database) || !ask(s, dbsize, &item)) {
             return false;
         }
         s->keys[database] = (uint64_t)item.integer;
@@ -267,7 +267,7 @@ bool source_scan(struct source *s, unsigned database, char cursor[SOURCE_CURSOR_
     const char *const words[] = {"SCAN", cursor, "COUNT", "1000", NULL};
     struct reply_cursor reply;
     struct reply_item item = {0}, text;
-    if (!select_database(s, database) || !source_ask_array(s, words, &reply)) {
+    if (!source_select(s, database) || !source_ask_array(s, words, &reply)) {
         return false;
     }
     if (!reply_read(&reply, &text) || text.len >= SOURCE_CURSOR_MAX) {
@@ -340,7 +340,7 @@ bool source_read(struct source *s, const struct name *names, size_t n, const str
     bool ok = true;
     for (size_t at = 0; ok && at < n; at += READ_KEYS) {
         const size_t some = n - at < READ_KEYS ? n - at : READ_KEYS;
-        ok = select_database(s, names[0].database) && request_keys(s, names + at, some);
+        ok = source_select(s, names[0].database) && request_keys(s, names + at, some);
         for (size_t i = 0; ok && i < some; i++) {
             ok = read_key(s, &names[at + i], reader);
         }
@@ -354,7 +354,7 @@ bool source_stream_info(struct source *s, const struct name *name, struct iovec 
     const size_t lens[] = {5, 6, name->text.iov_len};
     struct reply_cursor inside = {0};
     struct reply_item item = {0};
-    if (!select_database(s, name->database) ||
+    if (!source_select(s, name->database) ||
         !(connection_send(s->data, 3, words, lens) || source_fail(s, "%s", connection_error(s->data))) ||
         !read_reply(s, s->data, &inside, &item)) {
         return false;

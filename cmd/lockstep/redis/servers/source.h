@@ -53,6 +53,7 @@ void source_close(struct source *source);
 bool source_describe(struct source *source);
 /* May the user read keys? */
 bool source_is_readable(struct source *source);
+bool source_select(struct source *source, unsigned database);
 bool source_sizes(struct source *source);
 /* Its replication offset. */
 bool source_offset(struct source *source, uint64_t *offset);

@@ -1,0 +1,23 @@
+/* Turns the reply of FT.INFO, in RESP2, back into the FT.CREATE of that index. Options that Lockstep lacks are kept, so
+ * that the cluster refuses the index instead of creating another one. Pure. */
+#ifndef LOCKSTEP_LOCKSTEP_REDIS_SERVERS_INDEX_INFO_H
+#define LOCKSTEP_LOCKSTEP_REDIS_SERVERS_INDEX_INFO_H
+
+#include <sys/uio.h>
+
+#include "cmd/lockstep/client/reply.h"
+
+#define INDEX_INFO_WORDS_MAX 4096u
+
+/* The words are borrowed from the reply and from the struct. */
+struct index_command {
+    struct iovec argv[INDEX_INFO_WORDS_MAX];
+    unsigned argc;
+    /* private */
+    char numbers[INDEX_INFO_WORDS_MAX][24];
+};
+
+/* `info` is at the elements of the reply. False: it has another shape, or too many words. */
+bool index_info_read(struct index_command *command, struct reply_cursor info);
+
+#endif
