@@ -137,6 +137,7 @@ static const struct probe_row rows[] = {
     {SHOP "; FT.SEARCH i * LIMIT 1 100000",
      "-ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"},
     {SHOP "; FT.SEARCH i * SORTBY n RETURN 3 n AS m", "*7 :3 $p2 %1 $m $-0 $p1 %1 $m $10 $p3 %0"},
+    {SHOP "; FT.SEARCH i red RETURN 3 n u n", "*3 :1 $p1 %2 $n $10 $u $red"},
     {SHOP "; FT.SEARCH i * SORTBY zz", "-Property `zz` not loaded nor in schema"},
     {SHOP "; FT.SEARCH i shoe VERBATIM NOCONTENT", "*2 :1 $p2"},
     {SHOP "; FT.SEARCH i red INFIELDS 1 t", "*1 :0"},

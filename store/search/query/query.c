@@ -46,6 +46,16 @@ void query_close(struct query *q)
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
 
+/* A map in RESP3 must not have a key twice. */
+static bool is_returned(struct query *q, struct iovec name)
+{
+    bool is = false;
+    for (unsigned i = 0; i < q->n_columns && !is && query_spend(q, 2 + name.iov_len / 16); i++) {
+        is = arg_equal(q->columns[i].name, name);
+    }
+    return is;
+}
+
 static void parse_return(struct query *q, struct search_options list)
 {
     if (q->columns != NULL) {
@@ -55,9 +65,10 @@ static void parse_return(struct query *q, struct search_options list)
     q->has_content = q->has_content && list.at < list.end;
     q->columns = arena_alloc(&q->arena, (size_t)(list.end - list.at) * sizeof *q->columns);
     while (search_options_left(&list)) {
-        struct query_column *column = &q->columns[q->n_columns++];
+        struct query_column *column = &q->columns[q->n_columns];
         column->location.identifier = search_option_word(&list);
         column->name = search_option_is(&list, "AS") ? search_option_word(&list) : column->location.identifier;
+        q->n_columns += !is_returned(q, column->name);
     }
 }
 
