@@ -1,9 +1,8 @@
 /* FT.INFO: one group's statistics, and the reply from those of all. Clients read some items by position, so their order
  * is RediSearch's. */
-#include "store/keyspace/state.h"
+#include "store/search/hidden.h"
 #include "store/search/backfill.h"
 #include "store/search/part.h"
-#include "store/slots/table.h"
 
 /* A partial result is an array of the stored definition, these sums, the last failure and its key. */
 enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM_DISCARDED, SUM_PROGRESS, SUMS };
@@ -13,7 +12,7 @@ static void leave_out_hidden(struct store *store, const struct search_content *c
 {
     sums[SUM_DOCUMENTS] = sums[SUM_FAILED] = 0;
     for (uint32_t id = 0; keyspace_goes_on(store, KEYSPACE_WORK_KEY) && id < c->n_ids; id++) {
-        if (c->records[id] != NULL && !slots_hide(store, search_record_name(c->records[id]))) {
+        if (c->records[id] != NULL && !search_hides(store, search_record_name(c->records[id]))) {
             sums[c->records[id]->has_failed ? SUM_FAILED : SUM_DOCUMENTS]++;
         }
     }
@@ -31,7 +30,7 @@ void part_of_info(struct store *store, const struct search_index *index, struct 
                            [SUM_DISCARDED] = index->state == SEARCH_DISCARDED,
                            [SUM_PROGRESS] = (uint64_t)(search_backfill_progress(index) * PROGRESS_WHOLE)};
 
-    if (store->hidden_keys > 0) {
+    if (search_may_hide(store)) {
         leave_out_hidden(store, c, sums);
     }
     (void)search_definition_encode(&stored, index->definition.about.argv, index->definition.about.argc);

@@ -2,10 +2,9 @@
 
 #include <stdlib.h>
 
-#include "store/keyspace/state.h"
+#include "store/search/hidden.h"
 #include "store/search/query/match.h"
 #include "store/search/query/plan.h"
-#include "store/slots/table.h"
 
 #define RECORD_NS 30u
 #define RANDOM_RECORD_NS 120u
@@ -108,8 +107,8 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
 static bool is_visible(struct query *q, const struct search_record *record)
 {
     return record != NULL && !record->has_failed &&
-           (q->store->hidden_keys == 0 ||
-            (query_spend(q, record->name_len) && !slots_hide(q->store, search_record_name(record))));
+           (!search_may_hide(q->store) ||
+            (query_spend(q, record->name_len) && !search_hides(q->store, search_record_name(record))));
 }
 
 static uint32_t id_at(const struct candidates *candidates, uint32_t i)
@@ -156,7 +155,7 @@ static uint64_t scan(struct best *best, const struct candidates *candidates)
 static uint64_t scan_nearest(struct best *best, const struct candidates *candidates)
 {
     struct query *q = best->query;
-    const bool needs_records = candidates->proven != q->root || q->store->hidden_keys > 0;
+    const bool needs_records = candidates->proven != q->root || search_may_hide(q->store);
     const uint32_t ahead = 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field));
     uint64_t total = 0;
     float distance;
@@ -250,7 +249,7 @@ static uint64_t find(struct best *best)
 {
     struct query *q = best->query;
     const struct clause *root = q->root;
-    const bool may_walk = q->knn == NULL && !root->has_score && q->store->hidden_keys == 0;
+    const bool may_walk = q->knn == NULL && !root->has_score && !search_may_hide(q->store);
     const bool is_counted = root->kind == CLAUSE_ALL || root->kind == CLAUSE_TERM || is_range_of_sort_keys(q);
     uint64_t total = root->kind == CLAUSE_ALL ? q->index->content.n_documents : root->estimate;
 
