@@ -186,6 +186,28 @@ START_TEST(a_node_that_stops_finishes_first)
 }
 END_TEST
 
+/* The query would ride on the write after it, and finish the backfill inside that entry. */
+START_TEST(a_query_awaits_its_index_outside_the_log)
+{
+    void *data;
+    size_t len;
+
+    make_entry("FT.CREATE i SCHEMA n NUMERIC", 1, &data, &len);
+    store_apply(store, data, len, NULL);
+    free(data);
+    struct test_request *query = submit("FT.SEARCH i *"), *write = submit("SET a 1");
+    ck_assert_uint_eq(session.parked, 2);
+    for (unsigned i = 0; fake.n == 0; i++) {
+        ck_assert_uint_lt(i, 100);
+        turn();
+    }
+    commit_next();
+    finish();
+    assert_reply(query, "*1\r\n:0");
+    assert_reply(write, "+OK");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("exec_work");
@@ -199,6 +221,7 @@ int main(void)
     tcase_add_test(tcase, requests_end_in_order_when_leadership_is_lost_meanwhile);
     tcase_add_test(tcase, a_read_ends_early_when_nobody_takes_more);
     tcase_add_test(tcase, a_node_that_stops_finishes_first);
+    tcase_add_test(tcase, a_query_awaits_its_index_outside_the_log);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

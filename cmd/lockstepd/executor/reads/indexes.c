@@ -1,12 +1,22 @@
 #include "cmd/lockstepd/executor/reads/indexes.h"
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "store/search.h"
 
-void indexes_await(struct executor *ex, struct exec_request *request)
+bool indexes_check(struct executor *ex, const struct store_request *in)
 {
-    ex->reads.await_index = true;
-    executor_turn_again(ex);
-    queue_report(request, EXEC_INDEX_LAGS);
+    if (ex->work.kind == WORK_ENTRY || !store_has_indexes(ex->config.store)) {
+        return false;
+    }
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        const struct store_request one = store_request_at(in, i);
+        if (one.command != NULL && one.argc > 1 && !store_search_prepare(ex->config.store, &one)) {
+            ex->reads.await_index = true;
+            executor_turn_again(ex);
+            return true;
+        }
+    }
+    return false;
 }
 
 void indexes_turn(struct executor *ex)

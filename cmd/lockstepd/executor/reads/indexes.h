@@ -3,15 +3,16 @@
 #define LOCKSTEP_CMD_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
 
 #include "cmd/lockstepd/executor/request.h"
-#include "store/search.h"
 
-/* False: the read is a query that should wait. */
-static inline bool indexes_are_ready(struct store *store, const struct store_request *in)
+bool indexes_check(struct executor *ex, const struct store_request *in);
+
+/* True if the request has a query that should be parked as EXEC_INDEX_LAGS. While an entry is applied nobody can tell,
+ * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
+static inline bool indexes_lag(struct executor *ex, const struct store_request *in)
 {
-    return (in->command->categories & CATEGORY_SEARCH) == 0 || store_search_prepare(store, in);
+    return (in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0) && indexes_check(ex, in);
 }
 
-void indexes_await(struct executor *ex, struct exec_request *request);
 /* Once in each loop iteration. */
 void indexes_turn(struct executor *ex);
 

@@ -280,8 +280,8 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_report(request, EXEC_SLOT_LOCKED);
         return;
     }
-    if (ex->work.kind != WORK_ENTRY && !indexes_are_ready(ex->config.store, in)) { /* a rider can't wait */
-        indexes_await(ex, request);
+    if (indexes_lag(ex, in)) {
+        queue_report(request, EXEC_INDEX_LAGS);
         return;
     }
     if (ex->ownership.judges && sharding_is_partial(ex, request->session, in)) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/plant.h"
 #include "store/merge.h"
 #include "store/once.h"
@@ -259,6 +260,8 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
                route_awaits_log(ex)) {
         obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
+    } else if (obstacle == EXEC_UNDECIDED && indexes_lag(ex, in)) {
+        obstacle = EXEC_INDEX_LAGS; /* before it can get into an entry, or ride on one */
     }
     if (obstacle != EXEC_UNDECIDED) {
         put_off(ex, request, in, obstacle);
