@@ -16,6 +16,7 @@ static const char *const rows[][2] = {
     {"BF.MADD f a b a; BF.CARD f", ":2"},
     {"BF.ADD f a; BF.INFO f",
      "%5 +Capacity :100 +Size :240 +Number of filters :1 +Number of items inserted :1 +Expansion rate :2"},
+    {"BF.ADD f a; BF.DEBUG f", "*2 $size:1 $bytes:144 bits:1152 hashes:8 hashwidth:64 capacity:100 size:1 ratio:0.005"},
     {"BF.INFO f", "-ERR not found"},
     {"BF.ADD f a; BF.INFO f colour", "-Invalid information value"},
     {"BF.RESERVE f 0.001 50000; BF.INFO f SIZE", "*1 :98976"},

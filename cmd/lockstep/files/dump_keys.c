@@ -130,8 +130,9 @@ static const struct {
     const char *type, *command;
     const char *words[3];
 } readers[] = {
-    {"string", "get", {NULL}},   {"hash", "hgetall", {NULL}},      {"list", "lrange", {"0", "-1"}},
-    {"set", "smembers", {NULL}}, {"stream", "xrange", {"-", "+"}}, {"zset", "zrange", {"0", "-1", "withscores"}},
+    {"string", "get", {NULL}},         {"hash", "hgetall", {NULL}},       {"list", "lrange", {"0", "-1"}},
+    {"set", "smembers", {NULL}},       {"stream", "xrange", {"-", "+"}},  {"zset", "zrange", {"0", "-1", "withscores"}},
+    {"ReJSON-RL", "json.get", {NULL}}, {"MBbloom--", "bf.debug", {NULL}},
 };
 
 /* The strings of the value; a collection has any number of them. */

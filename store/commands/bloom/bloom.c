@@ -1,6 +1,9 @@
 /* The commands of Bloom filters. */
 #include "store/value/bloom/bloom.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "store/commands/bloom/insertion.h"
 #include "store/commands/collections/collection.h"
 
@@ -213,6 +216,26 @@ void cmd_bf_info(struct store_call *call)
         }
     }
     reply_error(call, "Invalid information value");
+}
+
+void cmd_bf_debug(struct store_call *call)
+{
+    struct bloom_header header;
+    struct value value;
+    char line[192];
+    if (!read_existing(call, &value, &header)) {
+        return;
+    }
+    reply_array(call, 1 + (size_t)header.n_layers);
+    (void)snprintf(line, sizeof line, "size:%" PRIu64, header.items);
+    reply_text(call, line);
+    for (const struct bloom_layer *layer = header.layers; layer < header.layers + header.n_layers; layer++) {
+        (void)snprintf(line, sizeof line,
+                       "bytes:%" PRIu64 " bits:%" PRIu64 " hashes:%u hashwidth:64 capacity:%" PRIu64 " size:%" PRIu64
+                       " ratio:%g",
+                       layer->bytes, layer->bits, layer->hashes, layer->capacity, layer->items, layer->error_rate);
+        reply_text(call, line);
+    }
 }
 
 /* --- Chunks: the iterator is 1 after the header, and grows by the length of each further chunk -------------------- */
