@@ -9,6 +9,7 @@ from harness import cluster_test, expect, expect_equal, expect_error, test
 from merge import Merged
 from shards import sharded_test
 from test_backup import run
+from test_shard_backup import restored
 from test_shard_tools import address
 
 COUNT = 60
@@ -88,6 +89,12 @@ def an_index_spans_all_shards(cluster):
         client.call("RENAME", "{b}large", "{a}large")
         for key in ("{b}small", "{a}large"):
             expect_equal(client.call("BF.MEXISTS", key, *keys), [1] * COUNT, "the items of a moved filter")
+
+        backup = os.path.join(cluster.dir, "backup")
+        run("backup", backup, "--addr", address(cluster.first))
+        with restored(backup, (1, 1)) as shards:
+            expect_found(shards[1].nodes[0], "docs", keys)
+            expect_equal(shards[0].nodes[0].call("BF.MEXISTS", "{a}large", *keys), [1] * COUNT, "a restored filter")
 
         with second.redirect_client() as routed:
             routed.call("FLUSHALL")  # drops this shard's copy of the definition

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/search.h"
 #include "tests/sim/shards/steps.h"
 
 /* A key comes and goes at the second shard, while the first one has a fill and a watch of it. */
@@ -152,6 +153,54 @@ static void shards_all_keys(struct sim_cluster *first)
     pipeline_require(&p, 1, "{m}key");
 }
 
+#define CREATE "FT.CREATE i SCHEMA n NUMERIC"
+#define SEARCH "FT.SEARCH i * NOCONTENT SORTBY n"
+
+/* Sends the command while neither shard owns the moving slot. */
+static void expect_between_owners(struct sharded *s, unsigned from, const char *line, const char *reply)
+{
+    struct pipeline p;
+
+    (void)shard_step_begin_move(s, from);
+    shard_step_await(s, from, STORE_MOVE_GIVEN);
+    const unsigned leader = (unsigned)(shard_step_leader(s, from) - s->processes);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        network_block(&s->network, leader, (1 - from) * s->n_nodes + i, true);
+    }
+    pipeline_connect(&p, shard_step_follower(s, from), false);
+    pipeline_send(&p, line);
+    shard_step_run(s, 100 * MS);
+    network_heal(&s->network);
+    pipeline_finish(&p);
+    pipeline_require(&p, 0, reply);
+    shard_step_settle(s, 1 - from);
+}
+
+static void shards_search(struct sim_cluster *first)
+{
+    static const char all[] = "3 {t}d {m}d {s}d";
+    struct sharded *s = shard_step_begin(first);
+
+    shard_step_expect(s, TARGET, CREATE, "OK");
+    shard_step_expect(s, TARGET, "HSET {t}d n 1", "1");
+    shard_step_expect(s, SOURCE, "HSET {m}d n 2", "1");
+    shard_step_expect(s, SOURCE, "HSET {s}d n 3", "1");
+    expect_between_owners(s, SOURCE, SEARCH, all);
+
+    (void)shard_step_begin_move(s, TARGET);
+    shard_step_await(s, SOURCE, STORE_MOVE_READY); /* both shards have the document */
+    shard_step_expect(s, SOURCE, SEARCH, all);
+    shard_step_settle(s, SOURCE);
+
+    shard_step_require(s, shard_step_inject(s, TARGET, NULL, "ft.dropindex i ; ft.create i SCHEMA other TAG"),
+                       "the second shard gets a stale definition");
+    shard_step_expect(s, TARGET, SEARCH, all);
+
+    expect_between_owners(s, SOURCE, "FT.DROPINDEX i DD", "OK");
+    pipeline_expect(shard_step_leader(s, SOURCE), "DBSIZE", "0");
+    shard_step_require(s, !store_has_indexes(sharded_store(s, TARGET)), "the copy of the index is dropped");
+}
+
 static void require_whole(struct sharded *s, const char *reply, const char *whole)
 {
     if (strcmp(reply, whole) != 0 && strncmp(reply, "TRYAGAIN ", 9) != 0 && strncmp(reply, "CLUSTERDOWN ", 12) != 0) {
@@ -225,6 +274,7 @@ const struct sim_scenario sim_scenarios_shard_keys[] = {
     {"shards-expiry", "a key expires while its slot is frozen", 3, 3, shards_expiry},
     {"shards-flush", "a flush aborts a move, or waits for it", 3, 3, shards_flush},
     {"shards-all-keys", "commands over all keys find a moving key once", 3, 3, shards_all_keys},
+    {"shards-search", "queries and FT.DROPINDEX DD find a moving document once", 3, 3, shards_search},
     {"shards-replay", "commands over all keys at a node that has not applied its log yet", 3, 3, shards_replay},
     {"shards-together", "the keys of a prefix move as one slot, and all nodes find them", 3, 3, shards_together},
     {0},

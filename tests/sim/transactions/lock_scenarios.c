@@ -43,6 +43,18 @@ static void cross_locks(struct sim_cluster *first)
     cross_step_finish(&watcher, "1");
 }
 
+static void cross_locks_search(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline transaction, query;
+
+    cross_step_expect(s, SHARD_A, "FT.CREATE i SCHEMA n NUMERIC", "OK");
+    cross_step_hold_committed(s, &transaction, "MULTI ; HSET {a}k n 1 ; HSET {b}k n 2 ; EXEC");
+    cross_step_start(&query, shard_step_leader(s, SHARD_B), "FT.SEARCH i * NOCONTENT");
+    release_after(s, 50 * MS, &transaction, "1 1");
+    cross_step_finish(&query, "2 {a}k {b}k");
+}
+
 static void cross_locks_all_keys(struct sim_cluster *first)
 {
     struct sharded *s = cross_step_begin(first);
@@ -192,6 +204,7 @@ static void cross_recover_participant(struct sim_cluster *first)
 
 const struct sim_scenario sim_scenarios_cross_locks[] = {
     {"cross-locks", "reads, writes and WATCH wait for a locked slot, and other slots don't", 1, 2, cross_locks},
+    {"cross-locks-search", "a query waits for a prepared batch", 1, 2, cross_locks_search},
     {"cross-locks-all-keys", "a scan and a flush meet a prepared batch", 1, 2, cross_locks_all_keys},
     {"cross-locks-move", "a locked slot moves", 1, 2, cross_locks_move},
     {"cross-locks-follower", "a follower with a grant has not applied `prepare`", 3, 6, cross_locks_follower},
