@@ -146,6 +146,16 @@ static const char *ask_repeated(struct probe *probe, unsigned n, const char *con
 #define EXPECT(word, n, ...)                                                                                           \
     ck_assert_ptr_nonnull(strstr(ask_repeated(&probe, n, (const char *[5]){__VA_ARGS__}), word))
 
+START_TEST(a_large_object_keeps_one_member_of_each_name)
+{
+    struct probe probe;
+    probe_init(&probe);
+    EXPECT("+OK", 100, "JSON.SET k $ {", "\"b\":0,\"a\":1,", "\"b\":2}");
+    ck_assert_str_eq(probe_ask(&probe, "JSON.GET k"), "${\"b\":2,\"a\":1}");
+    probe_fini(&probe);
+}
+END_TEST
+
 START_TEST(nesting_is_limited)
 {
     struct probe probe;
@@ -169,9 +179,11 @@ START_TEST(multiplication_by_a_path_is_limited)
     struct probe probe;
     probe_init(&probe);
     EXPECT("+OK", 2000, "JSON.SET k $ [[0", ",0", "]]");
+    EXPECT("+OK", 2000, "JSON.SET j $ [[\"", "x", "\"]]");
     const uint64_t revision = store_revision(probe.store);
     EXPECT("exceed 64 MiB", 40000, "JSON.SET k $[0][*] \"", "x", "\"");
-    EXPECT("too many values", 2000, "JSON.DEL k $[0", ",0", "][*]");
+    EXPECT("too many values", 50, "JSON.DEL k $[0", ",0", "][*]");
+    EXPECT("too many values", 50, "JSON.ARRPOP j $[0", ",0", "]");
     ck_assert_uint_eq(store_revision(probe.store), revision);
     probe_fini(&probe);
 }
@@ -184,6 +196,7 @@ int main(void)
     tcase_add_loop_test(tests, command_replies, 0, sizeof rows / sizeof rows[0]);
     tcase_add_loop_test(tests, only_changes_are_mutations, 0, sizeof mutations / sizeof mutations[0]);
     tcase_add_test(tests, texts_become_those_of_the_golden_file);
+    tcase_add_test(tests, a_large_object_keeps_one_member_of_each_name);
     tcase_add_test(tests, nesting_is_limited);
     tcase_add_test(tests, multiplication_by_a_path_is_limited);
     tcase_set_timeout(tests, 120);

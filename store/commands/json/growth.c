@@ -11,6 +11,9 @@
 /* Heads and references, if an edit splits all containers around it. */
 #define SPLIT_BYTES (JSON_DEPTH_MAX * 2 * JSON_ELEMENT_BYTES_MAX)
 
+/* What each replica needs for one match while it plans the write. */
+#define PLANNING_BYTES 160u
+
 /* What one match gets. */
 struct addition {
     uint64_t bytes;
@@ -84,7 +87,7 @@ static uint64_t grow_at(struct store_growth *g, struct iovec name, struct json_p
         least(texts * JSON_INLINE_VALUES_MAX, values_before) * JSON_ELEMENT_BYTES_MAX + (n > 0 ? SPLIT_BYTES : 0);
     growth_note_keep(g, name, (struct growth_note){p.anywhere, p.below << 8 | (UINT8_MAX - p.depth)});
     more = most < JSON_BYTES_MAX ? more : 0;
-    return growth_add(g, name, more) - more + bytes + split;
+    return growth_add(g, name, more) - more + bytes + split + n * PLANNING_BYTES;
 }
 
 static uint64_t grow(struct store_growth *g, struct iovec name, struct iovec text, struct addition add, bool replaces)

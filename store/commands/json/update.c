@@ -252,6 +252,7 @@ static const char *pop_item(struct json_request *r, const struct json_node *arra
     if (json_item(&r->document, array, index, &item)) {
         json_plan_remove(&r->plan, &item, &item);
         (void)json_write(&r->document, &item, &r->results);
+        (void)json_check(&r->document, r->results.len > json_repeats_max(&r->document) ? JSON_TOO_COSTLY : JSON_OK);
     }
     return NULL;
 }

@@ -1,4 +1,4 @@
-/* Inside store/value/json/: how a document lies in a collection (docs/internals/FORMATS.md, section Collections).
+/* Inside store/value/json/: how a document lies in a collection (docs/internals/FORMATS.md, section JSON documents).
  *
  * A value is *inline*, as its canonical text, unless it is a long array or object. Such a container is *split*: it gets
  * an id, a head element, and one element for each child, and its parent holds a reference to the id. So a change

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <yyjson.h>
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "store/value/json/text.h"
 
 /* yyjson keeps the value of a member directly after its name. */
@@ -27,28 +30,35 @@ static int compare_names(yyjson_val *a, yyjson_val *b)
     return len != other ? (len < other ? -1 : 1) : memcmp(unsafe_yyjson_get_str(a), unsafe_yyjson_get_str(b), len);
 }
 
-/* False: all names differ. Spares small objects the sorting. */
-static bool may_repeat(const struct frame *object)
+/* `slots` is an empty hash table of offsets of names, plus one. Gives up if a client has chosen names that collide. */
+static bool names_differ(const struct frame *object, uint32_t *slots, size_t mask)
 {
-    enum { MEMBERS_MAX = 128, SLOTS = 256 };
-    yyjson_val *names[MEMBERS_MAX], *name = object->next;
-    if (object->left < 2 || object->left > MEMBERS_MAX) {
-        return object->left > MEMBERS_MAX;
-    }
-    uint8_t slots[SLOTS] = {0}; /* an index into `names`, plus one */
-    for (unsigned i = 0; i < object->left; i++, name = unsafe_yyjson_get_next(name + 1)) {
-        const uint8_t *bytes = (const uint8_t *)unsafe_yyjson_get_str(name);
-        const size_t len = unsafe_yyjson_get_len(name);
-        size_t slot = len < 2 ? bytes[0] : len * 83 + bytes[0] * 29u + bytes[len - 2] * 11u + bytes[len - 1];
-        for (; slots[slot % SLOTS] != 0; slot++) {
-            if (compare_names(names[slots[slot % SLOTS] - 1], name) == 0) {
-                return true;
+    yyjson_val *name = object->next;
+    size_t probes_left = 16 + 4 * object->left;
+    for (size_t i = 0; i < object->left; i++, name = unsafe_yyjson_get_next(name + 1)) {
+        size_t slot = XXH3_64bits(unsafe_yyjson_get_str(name), unsafe_yyjson_get_len(name));
+        for (; slots[slot & mask] != 0; slot++) {
+            if (probes_left-- == 0 || compare_names(object->next + slots[slot & mask] - 1, name) == 0) {
+                return false;
             }
         }
-        names[i] = name;
-        slots[slot % SLOTS] = (uint8_t)(i + 1);
+        slots[slot & mask] = (uint32_t)(name - object->next) + 1;
     }
-    return false;
+    return true;
+}
+
+/* False: all names differ, which spares the sorting. */
+static bool may_repeat(const struct frame *object)
+{
+    enum { FEW_SLOTS = 64 };
+    if (object->left <= FEW_SLOTS / 2) {
+        return object->left > 1 && !names_differ(object, (uint32_t[FEW_SLOTS]){0}, FEW_SLOTS - 1);
+    }
+    const size_t n_slots = (size_t)2 << (64 - __builtin_clzll(object->left));
+    uint32_t *slots = calloc(n_slots, sizeof *slots);
+    const bool differ = slots != NULL && names_differ(object, slots, n_slots - 1);
+    free(slots);
+    return !differ;
 }
 
 static int last_first(const void *a, const void *b)

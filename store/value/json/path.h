@@ -9,6 +9,13 @@
 /* Values that a path may select, or pass through in one step. */
 #define JSON_MATCHES_MAX (1u << 21)
 
+/* A path can select one value many times. This bounds the matches, and the bytes that a write may copy of them, so that
+ * a small document can't take much memory on all replicas. */
+static inline uint64_t json_repeats_max(const struct json_document *document)
+{
+    return 16384 + 2 * value_bytes(&document->value);
+}
+
 struct json_path {
     /* public */
     bool is_legacy;

@@ -17,6 +17,7 @@ struct machine {
     struct json_document *document;
     const struct json_path *path;
     struct json_buffer *nodes;
+    size_t height_max;
     unsigned n_lists, n_loops;
     size_t lists[PATH_NESTING_MAX + 1];                    /* where each begins */
     char numbers[PATH_NESTING_MAX + 1][JSON_NUMBER_BYTES]; /* by list: the result of a function */
@@ -37,7 +38,7 @@ static struct json_node *node_at(const struct machine *m, size_t i)
 
 static void add(struct machine *m, struct json_node node)
 {
-    if (json_check(m->document, height(m) < JSON_MATCHES_MAX ? JSON_OK : JSON_TOO_COSTLY)) {
+    if (json_check(m->document, height(m) < m->height_max ? JSON_OK : JSON_TOO_COSTLY)) {
         json_buffer_add(m->nodes, &node, sizeof node);
         (void)json_check(m->document, m->nodes->status);
     }
@@ -320,6 +321,7 @@ static void run(struct json_document *document, const struct json_path *path, st
     m.document = document;
     m.path = path;
     m.nodes = &matches->nodes;
+    m.height_max = json_repeats_max(document) < JSON_MATCHES_MAX ? json_repeats_max(document) : JSON_MATCHES_MAX;
     m.n_lists = m.n_loops = 0;
     m.nodes->len = 0;
     for (uint32_t i = 0; i < path_length(path) && json_work(document, WORK_STEP); i++) {
