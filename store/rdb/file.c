@@ -5,6 +5,7 @@
 #include "store/export.h"
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
+#include "store/search.h"
 
 enum { OP_FUNCTION = 245, OP_RESIZE = 251, OP_DEADLINE_MS = 252, OP_DATABASE = 254, OP_END = 255 };
 
@@ -32,13 +33,23 @@ static void write_libraries(struct saving *saving)
     }
 }
 
+static void report_indexes(const struct saving *saving)
+{
+    struct store_index index;
+    for (unsigned i = 0; store_index_at(saving->store, i, &index); i++) {
+        saving->figures->left_out(saving->figures->ctx, 0, index.argv[1], "the index");
+    }
+}
+
 static void write_key(void *ctx, const struct key *key)
 {
     struct saving *saving = ctx;
     struct rdb_writer *w = &saving->writer;
     const uint64_t deadline_ms = key_deadline_ms(key);
-    if (key_type(key) == KEYSPACE_LEDGER) {
-        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), "the ledger");
+    if (!rdb_has_type(key_type(key))) {
+        char what[32];
+        snprintf(what, sizeof what, "the %s", keyspace_type_name(key_type(key)));
+        saving->figures->left_out(saving->figures->ctx, saving->database, key_name(key), what);
         return;
     }
     if (!rdb_saves(saving->store, key)) {
@@ -82,6 +93,7 @@ static void write_head(struct saving *saving)
              figures->for_import ? RDB_VERSION_VALKEY : RDB_VERSION);
     rdb_write(&saving->writer, header, strlen(header));
     write_libraries(saving);
+    report_indexes(saving);
 }
 
 void store_export_rdb(struct store *store, struct store_export *figures)

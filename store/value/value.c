@@ -9,15 +9,15 @@
 #include "store/value/tree/sum.h"
 #include "store/value/types.h"
 
-static const struct value_type *const types[KEY_TYPE_MASK + 1] = {
-#define VALUE_TYPE(constant, row) [constant] = &(row),
+static const struct value_type *const types[] = {
+#define VALUE_TYPE(constant, id, name, level) [constant] = &value_##id,
     VALUE_TYPES(VALUE_TYPE)
 #undef VALUE_TYPE
 };
 
 bool value_type_known(unsigned type)
 {
-    return type <= KEY_TYPE_MASK && types[type] != NULL;
+    return type < sizeof types / sizeof types[0] && types[type] != NULL;
 }
 
 const struct value_type *value_type_of(enum keyspace_type type)
@@ -116,20 +116,6 @@ uint64_t value_next_deadline(const struct key *key)
     }
     value_open(&value, key, key_type(key));
     return value_deadline(&value);
-}
-
-bool value_is_protected(const struct key *key)
-{
-    struct value value;
-    if (key_type(key) != KEYSPACE_LEDGER) {
-        return false;
-    }
-    const struct large *large = key_large(key);
-    if (large != NULL) {
-        return large->n_special > 0;
-    }
-    value_open(&value, key, KEYSPACE_LEDGER);
-    return value_special(&value) > 0;
 }
 
 /* --- Large values ------------------------------------------------------------------------------------------------- */
@@ -337,6 +323,11 @@ static void map_change(struct nodes *nodes, const struct value_type *type, struc
     }
 }
 
+static bool has_derived(const struct value_type *type)
+{
+    return type->special != NULL || type->index_element != NULL || type->map_items != NULL;
+}
+
 /* What depends on an element that is in the tree. */
 static void large_count(struct nodes *nodes, const struct value_type *type, struct large *large, struct iovec element,
                         bool erase)
@@ -417,6 +408,17 @@ void value_change_begin_new(struct value_change *change, struct store *store, st
 {
     value_change_begin(change, store, name, NULL, type);
     change->makes_new = true;
+}
+
+void value_change_begin_copy(struct value_change *change, struct store *store, struct key *key, enum keyspace_type type)
+{
+    value_change_begin(change, store, (struct iovec){0}, key, type);
+    change->makes_new = true;
+    change->changed = change->value.large != NULL;
+    if (change->changed) {
+        key_large(key)->owners++;
+        change->value.large = change->large = large_own(&store->nodes, key_large(key));
+    }
 }
 
 /* Before the first change. From here on the value is the caller's: the run in `change`, or a tree that is taken from
@@ -524,7 +526,7 @@ static void large_splice(struct value_change *change, const struct place *place,
     const struct value_type *type = change->value.type;
     const struct tree_edit edit = {
         .nodes = nodes, .tree = &large->tree, .order = &type->order, .keeps_sums = !change->spliced};
-    const bool counts = type->special != NULL || type->index_element != NULL;
+    const bool counts = has_derived(type);
     uint8_t bytes[WHOLE_BYTES];
     change->spliced = true;
     struct iovec whole = {.iov_base = bytes};
@@ -725,7 +727,7 @@ static void append_range(struct value_change *change, struct large *to, const st
 static void leave_leaf(struct value_change *change, const struct place *place, unsigned n, struct tree *gone)
 {
     const struct value_type *type = change->value.type;
-    const bool list = type->order.mark == NULL, counts = type->special != NULL || type->index_element != NULL;
+    const bool list = type->order.mark == NULL, counts = has_derived(type);
     const uint8_t *from = place->run + place->offset, *at = from;
     gone->count += n;
     if (list && place->index + n == place->run_n) {

@@ -119,7 +119,8 @@ bool import_leaves_out(struct import *import, const struct rdb_item *key)
     }
     import->passed.strange++;
     import_report(import, key->database, key->name, "left out: %s",
-                  key->type != NULL ? "there are 16 databases, 0 to 15" : "a value of a module, or of a newer Redis");
+                  key->type != NULL ? "there are 16 databases, 0 to 15"
+                                    : "a value of an unsupported module, or of a newer Redis");
     return true;
 }
 
@@ -165,6 +166,15 @@ void import_is_part(struct import *import, const char *why)
     if (why != NULL && !import->wants_part) {
         import_fail("warning: %s. If you want just this part, add --part", why);
         import->incomplete = why;
+    }
+}
+
+void import_note_indexes(struct import *import, bool has_indexes)
+{
+    if (has_indexes && !import->has_noted_indexes) {
+        import_fail(
+            "warning: the file has search indexes, which are not copied. Create them with FT.CREATE, or use --from");
+        import->has_noted_indexes = true;
     }
 }
 

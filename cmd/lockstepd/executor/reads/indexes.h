@@ -1,0 +1,19 @@
+/* Inside the executor: builds indexes between entries, and parks queries until theirs is up to date. */
+#ifndef LOCKSTEP_CMD_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
+#define LOCKSTEP_CMD_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
+
+#include "cmd/lockstepd/executor/request.h"
+
+bool indexes_check(struct executor *ex, const struct store_request *in);
+
+/* True if the request has a query that should be parked as EXEC_INDEX_LAGS. While an entry is applied nobody can tell,
+ * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
+static inline bool indexes_lag(struct executor *ex, const struct store_request *in)
+{
+    return (in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0) && indexes_check(ex, in);
+}
+
+/* Once in each loop iteration. */
+void indexes_turn(struct executor *ex);
+
+#endif
