@@ -1,5 +1,6 @@
 #include "store/search/query/plan.h"
 
+#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -25,6 +26,7 @@ static double logarithm(double x)
 
 static struct clause *cheaper_operand(const struct clause *clause)
 {
+    assert(clause->left != NULL && clause->right != NULL);
     return clause->right->estimate < clause->left->estimate ? clause->right : clause->left;
 }
 
@@ -40,6 +42,7 @@ static void estimate(const struct search_content *c, struct clause *clause)
     } else if (clause->kind == CLAUSE_AND) {
         clause->estimate = cheaper_operand(clause)->estimate;
     } else if (clause->kind == CLAUSE_OR) {
+        assert(clause->left != NULL && clause->right != NULL);
         const uint64_t sum = clause->left->estimate + clause->right->estimate;
         clause->estimate = sum < SCAN ? sum : SCAN;
         clause->is_exact = clause->left->is_exact && clause->right->is_exact;

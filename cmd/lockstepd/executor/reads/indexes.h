@@ -1,6 +1,6 @@
 /* Inside the executor: builds indexes between entries, and parks queries until theirs is up to date. */
-#ifndef LOCKSTEP_CMD_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
-#define LOCKSTEP_CMD_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
 
 #include "cmd/lockstepd/executor/request.h"
 
