@@ -48,7 +48,7 @@ def run(args: Any, say: Any) -> int:
                 cluster.revive(cluster.of(restarted))
                 for region in (running, restarted):
                     start_clients(args, cluster.of(region)[-1])
-                print(f"  ok: {dead} is dead, and all clients work in {running} and in the restarted {restarted}", flush=True)
+                print(f"  ok: {dead} is dead: all clients work in {running} and in the restarted {restarted}", flush=True)
                 cluster.revive(cluster.of(dead))
                 cluster.wait_whole()
     return 0
