@@ -131,6 +131,8 @@ enum plant {
     PLANT_BATCH_UNTRACKED,        /* keys that the coordinator has read are never invalidated */
     PLANT_WAKE_UP_LOST,           /* a stand-in of a blocked client does not check its keys when it registers */
     PLANT_TURN_KEPT,              /* a stand-in that was called leaves without calling the next waiter */
+    PLANT_CONVERTED_UNDRAINED,    /* a prefix is given to the merge groups without its last changes */
+    PLANT_CONVERTED_UNMERGED,     /* ... or before all regions have merged its keys */
     PLANT_TOKEN_WITHOUT_UUID      /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 

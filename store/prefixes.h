@@ -18,7 +18,7 @@
  * group. The other group opens the prefix when it has seen the row that says `away`. That row never changes again, so
  * two groups never own the same key. The command for this is for the nodes themselves, not for clients:
  *
- *   lockstep.prefix freeze PREFIX UNTIL-MS              gives the revision of the freeze
+ *   lockstep.prefix freeze PREFIX UNTIL-MS [TARGET]     gives the revision of the freeze
  *   lockstep.prefix reopen PREFIX REVISION
  *   lockstep.prefix give PREFIX REVISION GROUP [FLOOR TOKEN]
  *   lockstep.prefix receive PREFIX REVISION TOKEN [LONGER GROUP]...
@@ -28,6 +28,7 @@
  *   lockstep.prefix take PREFIX GROUP
  *   lockstep.prefix first PREFIX GROUP [PREFIX GROUP]...
  *   lockstep.prefix copy PREFIX GROUP [PREFIX GROUP]...
+ *   lockstep.prefix all                                 the first row of a first group: it has all keys
  *   lockstep.prefix only
  *   lockstep.prefix follow REVISION TOKEN FROZEN PREFIX GROUP [PREFIX GROUP]...
  *
@@ -38,6 +39,9 @@
  * prefixes away at once. It must be the first command in a group without rows. It skips every prefix that a key begins
  * with. `only` forgets all rows: it is for a new cluster that was made from the content of one group, and has no other.
  * `copy` gives rows to a group that has neither rows nor keys.
+ *
+ * A freeze with a TARGET is that of a conversion (store/conversion.h), which has copied the keys to that merge group.
+ * The frozen row names the group, and the prefix need not be empty. `follow` then has that row among its pairs, too.
  *
  * With shards (store/slots.h), only the first one changes rows. Its `give` needs FLOOR and TOKEN, the highest revision
  * and token of the other shards. These only `follow`: they take all rows that the first had at REVISION. FROZEN is the
@@ -52,6 +56,8 @@
 #define STORE_PREFIXES_SHARDED "ERR this shard can't change its prefixes in that way"
 #define STORE_PREFIX_BUSY "TRYAGAIN a prefix is being given away"
 #define STORE_PREFIX_SLOTS_MOVE "TRYAGAIN slots are being moved: wait for the end, or run `lockstep shard stop`"
+#define STORE_PREFIX_THAWED "ERR the prefix is not frozen any more"
+#define STORE_PREFIX_HAS_KEYS "ERR there are keys with this prefix: only an empty prefix can be given away"
 #define STORE_PREFIX_MERGES "ERR these keys belong to a merge prefix, which can't be divided or given on"
 
 /* Bounds. */

@@ -58,6 +58,7 @@ uint64_t growth_radius(struct store_growth *growth, const struct iovec *argv, un
 uint64_t growth_search(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_setbit(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_setrange(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_swapdb(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 
 #endif

@@ -6,6 +6,7 @@
 #include "store/keyspace/digest/pieces.h"
 #include "store/keyspace/state.h"
 #include "store/migration/send.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -202,7 +203,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
             return;
         }
     }
-    if (store->observers != NULL && !database_is_internal(store->selected)) {
+    if (store->observers != NULL && !database_is_internal(store->selected) && !marker_hides(store, key)) {
         tell_all(store, &(struct store_change){.event = event,
                                                .database = store->selected,
                                                .name = key_name(key),
@@ -239,7 +240,7 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         end_fill(m->store, m->old);
     }
     removals_add(&m->store->removals, m->store->selected, key_name(m->old), m->revision);
-    if (m->store->observers != NULL) {
+    if (m->store->observers != NULL && !marker_hides(m->store, m->old)) {
         tell_all(m->store, &(struct store_change){.event = event,
                                                   .database = m->store->selected,
                                                   .name = key_name(m->old),

@@ -115,12 +115,14 @@ static void count(struct settings *settings, const struct store_setting *added)
 {
     settings->bytes += setting_bytes(added);
     settings->digests += digest_setting(added);
+    settings->n_markers += arg_begins_with(added->name, arg_of(SETTINGS_MARKER));
 }
 
 static void discount(struct settings *settings, const struct store_setting *removed)
 {
     settings->bytes -= setting_bytes(removed);
     settings->digests -= digest_setting(removed);
+    settings->n_markers -= arg_begins_with(removed->name, arg_of(SETTINGS_MARKER));
 }
 
 void settings_put(struct settings *settings, const struct store_setting *setting)

@@ -5,12 +5,16 @@
 
 #include "store/settings.h"
 
+/* Begins the name of a conversion's marker (store/conversion.h). */
+#define SETTINGS_MARKER "converting-"
+
 struct setting;
 
 struct settings {
     /* public, read only */
     size_t bytes;     /* as STORE_SETTINGS_BYTES_MAX counts them */
     uint64_t digests; /* sum of the digests of all settings; 0 without any */
+    unsigned n_markers;
     /* private */
     struct setting **at;
     unsigned n, capacity;

@@ -1,6 +1,7 @@
 /* Walks over keys, for SCAN and KEYS, and random keys. In an overlay they include the keys beneath it. */
 #include "store/keyspace/keys.h"
 #include "store/keyspace/pause.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
 
 struct live_walk {
@@ -21,11 +22,12 @@ static bool is_hidden(const struct store *store, const struct key *key)
     return store->beneath->hides(store->beneath->ctx, key);
 }
 
-/* Alive, and of no other shard. */
+/* Alive, and of no other shard or group. */
 static bool is_visible(const struct store *store, const struct key *key)
 {
     const bool may_be_foreign = store->hidden_keys > 0 || store->slots_beneath != NULL;
-    return !keyspace_is_dead(store, key) && !(may_be_foreign && slots_hide(store, key_name(key)));
+    return !keyspace_is_dead(store, key) && !(may_be_foreign && slots_hide(store, key_name(key))) &&
+           (!marker_hides(store, key) || database_is_internal(store->selected));
 }
 
 uint64_t keyspace_size(const struct store *store)

@@ -9,6 +9,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge/hooks.h"
 #include "store/merge_eviction.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
 
 /* Keys that are compared; and the most places that are looked at to find so many. */
@@ -154,10 +155,10 @@ static unsigned choose_database(struct store *store)
     return 0;
 }
 
-/* Ledgers and locks are never evicted, nor are keys of slots that are locked or not open. */
+/* Ledgers and locks are never evicted, nor are hidden keys, or those of slots that are locked or not open. */
 static bool stays(const struct store *store, const struct key *key)
 {
-    return key_type(key) == KEYSPACE_LEDGER || keyspace_is_lock(key) ||
+    return key_type(key) == KEYSPACE_LEDGER || keyspace_is_lock(key) || marker_hides(store, key) ||
            (store->slots != NULL && !slots_is_usable(store->slots, slots_key_slot(store->slots, key_name(key))));
 }
 

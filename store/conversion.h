@@ -1,0 +1,69 @@
+/* The store's part in a *conversion*, which makes a prefix with keys a merge prefix (docs/internals/CONVERSION.md).
+ * Knows nothing of nodes and shards. Called from the store's thread, between entries.
+ *
+ * Each group that takes part has a *marker* with the prefix and the number of the attempt. While it has one, its keys
+ * of prefixes that are away are hidden. The commands are for the nodes themselves, and reply the store's revision:
+ *
+ *   lockstep.convert claim PREFIX FLOOR          the reply is a new attempt, above FLOOR
+ *   lockstep.convert mark PREFIX ATTEMPT         fences lower attempts
+ *   lockstep.convert drop PREFIX ATTEMPT BATCH   deletes hidden keys
+ *   lockstep.convert end PREFIX ATTEMPT
+ *   lockstep.stage RULES PREFIX ATTEMPT BATCH    writes hidden keys in a merge group */
+#ifndef LOCKSTEP_STORE_CONVERSION_H
+#define LOCKSTEP_STORE_CONVERSION_H
+
+#include "store/prefixes.h"
+
+#define STORE_CONVERT_COMMAND "lockstep.convert"
+#define STORE_STAGE_COMMAND "lockstep.stage"
+#define STORE_LEVEL_CONVERSION 9u
+
+#define STORE_CONVERSION_BUSY "TRYAGAIN another change of prefixes has to end first, which needs all regions"
+#define STORE_CONVERSION_ERROR_MAX 250u
+
+struct store_marker {
+    struct iovec prefix; /* borrowed until the next entry is applied */
+    uint64_t attempt;
+};
+/* `*cursor` is 0 at first. False: there are no more. */
+bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker);
+/* The attempt of the marker with this prefix; 0: there is none. */
+uint64_t store_marker_attempt(const struct store *store, struct iovec prefix);
+
+/* --- Passes over the keys of a prefix ----------------------------------------------------------------------------- */
+
+enum store_pass_kind {
+    STORE_PASS_CHECK, /* fails at its end if there are keys that can't be merged, and names some */
+    STORE_PASS_COPY,  /* gives batches for `stage`: all keys, and then their changes */
+    STORE_PASS_SWEEP  /* gives batches for `drop` */
+};
+
+/* All is borrowed until store_pass_free. */
+struct store_pass_config {
+    enum store_pass_kind kind;
+    struct store *store;
+    const struct store *giver; /* a pass leaves out the longer prefixes that have rows there */
+    struct iovec prefix;
+    unsigned rules;
+    size_t entry_bytes_max;
+    uint64_t seed; /* of hash tables; clients must not know it */
+};
+
+struct store_pass_status {
+    const char *error;  /* NULL: none. Otherwise the pass gives no more batches */
+    bool has_caught_up; /* it has visited all keys, and further rounds would hardly shorten the backlog */
+    bool is_drained;    /* it has visited all keys, and has no backlog */
+    uint64_t keys;      /* of the prefix, visited so far */
+};
+
+/* Lives in one process. NULL: out of memory. Free it before its store. */
+struct store_pass *store_pass_new(const struct store_pass_config *config);
+/* Allowed at any time, and for NULL. */
+void store_pass_free(struct store_pass *pass);
+/* Does a bounded amount of work. Gives the next batch, which may be empty; it is borrowed until the next call. */
+struct iovec store_pass_next(struct store_pass *pass);
+/* The part of that batch whose keys `wants` accepts. Borrowed until the next call of either function. */
+struct iovec store_pass_select(struct store_pass *pass, bool (*wants)(void *ctx, struct iovec key), void *ctx);
+struct store_pass_status store_pass_status(const struct store_pass *pass);
+
+#endif

@@ -1,0 +1,204 @@
+/* STORE_CONVERT_COMMAND and STORE_STAGE_COMMAND (store/conversion.h). A batch that fails may have been applied in part:
+ * its keys are hidden, and the next attempt drops them. */
+#include <stdio.h>
+
+#include "store/commands/call.h"
+#include "store/commands/growth.h"
+#include "store/commands/number.h"
+#include "store/keyspace/key.h"
+#include "store/merge/state.h"
+#include "store/prefixes/conversion/marker.h"
+#include "store/prefixes/conversion/staged.h"
+#include "store/slots.h"
+
+#define SYNTAX "ERR syntax error"
+#define FENCED "TRYAGAIN another attempt to convert the prefix has begun"
+#define FULL "ERR the settings of the cluster are full: delete some users"
+
+enum argument { ACTION = 1, RULES = 1, PREFIX, ATTEMPT, BATCH, ARGC_WITH_BATCH };
+
+void cmd_convert(struct store_call *call);
+void cmd_stage(struct store_call *call);
+
+static bool read_marker(const struct store_call *call, struct store_marker *marker)
+{
+    marker->prefix = call->argv[PREFIX];
+    return marker->prefix.iov_len > 0 && marker->prefix.iov_len <= STORE_PREFIX_BYTES_MAX &&
+           arg_digits(call->argv[ATTEMPT], &marker->attempt) && marker->attempt < KEY_REVISION_MAX - 1;
+}
+
+/* --- Batches ------------------------------------------------------------------------------------------------------ */
+
+/* NULL: a batch can't have this command. Each of these writes only its first argument. */
+static const struct store_command *command_of(const struct staged *s, bool only_deletes)
+{
+    static const char *const words[] = {"set",
+                                        "pexpireat",
+                                        "hset",
+                                        "sadd",
+                                        "zadd",
+                                        "incrby",
+                                        "persist",
+                                        "hmset",
+                                        "hsetnx",
+                                        "hdel",
+                                        "hincrby",
+                                        "hincrbyfloat",
+                                        "srem",
+                                        "geoadd",
+                                        "zincrby",
+                                        "zrem",
+                                        "zremrangebyrank",
+                                        "zremrangebyscore",
+                                        "zremrangebylex",
+                                        "zpopmin",
+                                        "zpopmax"};
+    const bool is_known = arg_is(s->argv[0], "del")
+                              ? s->argc == 2
+                              : !only_deletes && arg_is_one_of(s->argv[0], words, sizeof words / sizeof *words);
+    const struct store_command *command = is_known ? store_command_find(s->argv[0].iov_base, s->argv[0].iov_len) : NULL;
+
+    return command != NULL && store_command_arity_ok(command, s->argc) ? command : NULL;
+}
+
+/* Returns NULL, or the error; so do the functions below. */
+static const char *execute(const struct store_call *outer, const struct store_command *command, struct staged *s)
+{
+    char scores[STAGED_WORDS_MAX / 2][NUMBER_DOUBLE_BYTES_MAX];
+    struct store *store = outer->store;
+    const struct iovec name = s->argv[1];
+    struct store_call call = {
+        .store = store, .command = command, .argv = s->argv, .argc = s->argc, .level = outer->level};
+
+    if (!prefix_begins(outer->argv[PREFIX], name) || !marker_is_away(store, name)) {
+        return "TRYAGAIN the prefixes of a group have changed";
+    }
+    if (store_is_sharded(store) && store_slot_state(store, store_key_slot(store, name)) != STORE_SLOT_OPEN) {
+        return STORE_PREFIX_SLOTS_MOVE;
+    }
+    database_select(store, s->database);
+    if (s->flags == STAGED_DELTA && keyspace_find(store, name) == NULL) {
+        return "TRYAGAIN the copy of a key has expired before its last changes arrived";
+    }
+    for (unsigned i = 2; s->flags == STAGED_SCORES && i < s->argc; i += 2) {
+        double score;
+        memcpy(&score, s->argv[i].iov_base, sizeof score);
+        s->argv[i] = (struct iovec){scores[i / 2], number_format_double(score, scores[i / 2])};
+    }
+    call_execute(&call);
+    s->argc = 0; /* its words may be in `scores` */
+    return call.has_failed ? "TRYAGAIN a client has used a command that a merge prefix refuses" : NULL;
+}
+
+static const char *run_batch(struct store_call *call, bool only_deletes)
+{
+    struct store *store = call->store;
+    const unsigned selected = store->selected;
+    struct reader r = reader_of(call->argv[BATCH]);
+    const char *error = NULL;
+    struct staged staged;
+
+    while (error == NULL && staged_read(&r, &staged)) {
+        const struct store_command *command = command_of(&staged, only_deletes);
+        error = command != NULL ? execute(call, command, &staged) : SYNTAX;
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    database_select(store, selected);
+    return r.ok ? error : SYNTAX;
+}
+
+/* The prefix has no row here yet, so the batch runs under one of its own. That is `regional`, since the giver has
+ * already decided who wins. */
+static const char *run_stage(struct store_call *call)
+{
+    struct merge *merge = call->store->merge;
+    const unsigned rules = store_merge_rules_of(call->argv[RULES]);
+    const char *word = (rules & STORE_MERGE_BOUNDED) != 0       ? "+br"
+                       : (rules & STORE_MERGE_DELETE_WINS) != 0 ? "+dr"
+                                                                : "+r";
+    struct store_marker marker;
+    struct prefixes table;
+
+    if (rules == 0 || !read_marker(call, &marker)) {
+        return SYNTAX;
+    }
+    if (merge == NULL || marker.attempt == 0 || store_marker_attempt(call->store, marker.prefix) != marker.attempt) {
+        return FENCED;
+    }
+    const struct prefixes *own = merge->prefixes;
+    prefixes_init(&table);
+    prefixes_put(&table,
+                 &(struct store_prefix){.prefix = marker.prefix, .state = STORE_PREFIX_OPEN, .group = arg_of(word)});
+    merge->prefixes = &table;
+    const char *error = run_batch(call, false);
+    merge->prefixes = own;
+    prefixes_fini(&table);
+    return error;
+}
+
+/* A key has a body, a head and perhaps cells of elements, each with its name. */
+uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, unsigned argc)
+{
+    enum { HEAD_BYTES = 128, CELL_BYTES = 32 };
+    struct staged s;
+    uint64_t bytes = 2 * argv[argc - 1].iov_len;
+
+    (void)growth;
+    for (struct reader r = reader_of(argv[argc - 1]); staged_read(&r, &s);) {
+        bytes += s.argc > 2 ? s.argv[1].iov_len + (uint64_t)3 * KEYSPACE_KEY_BYTES + HEAD_BYTES : 0;
+        bytes += (uint64_t)(s.argc - 2) * CELL_BYTES;
+    }
+    return bytes;
+}
+
+/* --- The commands ------------------------------------------------------------------------------------------------- */
+
+static const char *run_convert(struct store_call *call)
+{
+    struct store *store = call->store;
+    const struct iovec action = call->argv[ACTION];
+    struct store_marker marker;
+
+    if (call->argc != (arg_is(action, "drop") ? ARGC_WITH_BATCH : BATCH) || !read_marker(call, &marker)) {
+        return SYNTAX;
+    }
+    const uint64_t known = store_marker_attempt(store, marker.prefix);
+    if (arg_is(action, "claim")) {
+        mutation_raise(store, marker.attempt);
+        marker.attempt = store->revision + 1;
+        return marker_put(store, &marker) ? NULL : FULL;
+    }
+    if (marker.attempt == 0 || marker.attempt < known) {
+        return FENCED;
+    }
+    if (arg_is(action, "mark")) {
+        return marker_put(store, &marker) ? NULL : FULL;
+    }
+    if (arg_is(action, "drop")) {
+        return marker.attempt == known ? run_batch(call, true) : FENCED;
+    }
+    if (!arg_is(action, "end")) {
+        return SYNTAX;
+    }
+    marker_remove(store, marker.prefix);
+    return NULL;
+}
+
+static void reply_outcome(struct store_call *call, const char *error)
+{
+    if (error != NULL) {
+        reply_error(call, "%s", error);
+    } else {
+        reply_integer(call, (int64_t)call->store->revision);
+    }
+}
+
+void cmd_convert(struct store_call *call)
+{
+    reply_outcome(call, run_convert(call));
+}
+
+void cmd_stage(struct store_call *call)
+{
+    reply_outcome(call, run_stage(call));
+}

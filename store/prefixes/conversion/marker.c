@@ -1,0 +1,100 @@
+#include "store/prefixes/conversion/marker.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <xxhash.h>
+
+#include "store/arg.h"
+#include "store/keyspace/mutation.h"
+
+/* The name ends in the hash of the prefix. The value is the attempt in so many digits, and then the prefix. */
+#define NAME_BYTES (sizeof SETTINGS_MARKER + 16)
+#define ATTEMPT_DIGITS 20u
+
+static struct iovec name_of(struct iovec prefix, char name[NAME_BYTES])
+{
+    (void)snprintf(name, NAME_BYTES, SETTINGS_MARKER "%016" PRIx64, XXH3_64bits(prefix.iov_base, prefix.iov_len));
+    return arg_of(name);
+}
+
+static bool marker_read(const struct store_setting *setting, struct store_marker *marker)
+{
+    const struct iovec value = setting->value;
+
+    if (!arg_begins_with(setting->name, arg_of(SETTINGS_MARKER)) || value.iov_len <= ATTEMPT_DIGITS ||
+        value.iov_len > ATTEMPT_DIGITS + STORE_PREFIX_BYTES_MAX) {
+        return false;
+    }
+    marker->prefix = (struct iovec){(char *)value.iov_base + ATTEMPT_DIGITS, value.iov_len - ATTEMPT_DIGITS};
+    return arg_digits((struct iovec){value.iov_base, ATTEMPT_DIGITS}, &marker->attempt);
+}
+
+bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker)
+{
+    struct store_setting setting;
+
+    while (store->settings.n_markers > 0 && settings_at(&store->settings, (*cursor)++, &setting)) {
+        if (marker_read(&setting, marker)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t store_marker_attempt(const struct store *store, struct iovec prefix)
+{
+    struct store_setting setting;
+    struct store_marker marker;
+    char name[NAME_BYTES];
+
+    return settings_find(&store->settings, name_of(prefix, name), &setting) && marker_read(&setting, &marker)
+               ? marker.attempt
+               : 0;
+}
+
+bool marker_overlaps(const struct store *store, struct iovec prefix)
+{
+    struct store_marker marker;
+
+    for (unsigned cursor = 0; store_marker_next(store, &cursor, &marker);) {
+        if (prefix_begins(marker.prefix, prefix) || prefix_begins(prefix, marker.prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool marker_is_away(const struct store *store, struct iovec name)
+{
+    struct store_prefix row;
+
+    return prefixes_of_key(&store->prefixes, name, &row) && row.state == STORE_PREFIX_AWAY;
+}
+
+bool marker_put(struct store *store, const struct store_marker *marker)
+{
+    char name[NAME_BYTES], value[ATTEMPT_DIGITS + STORE_PREFIX_BYTES_MAX];
+    struct store_setting setting = {.name = name_of(marker->prefix, name),
+                                    .value = {value, ATTEMPT_DIGITS + marker->prefix.iov_len},
+                                    .type = STORE_SETTING_TEXT};
+
+    assert(marker->prefix.iov_len <= STORE_PREFIX_BYTES_MAX);
+    if (store_marker_attempt(store, marker->prefix) == 0 &&
+        store->settings.bytes + setting_bytes(&setting) > (size_t)STORE_SETTINGS_BYTES_MAX) {
+        return false;
+    }
+    (void)snprintf(value, sizeof value, "%0*" PRIu64, (int)ATTEMPT_DIGITS, marker->attempt);
+    memcpy(value + ATTEMPT_DIGITS, marker->prefix.iov_base, marker->prefix.iov_len);
+    setting.revision = mutation_table(store, STORE_EVENT_SETTINGS);
+    settings_put(&store->settings, &setting);
+    return true;
+}
+
+void marker_remove(struct store *store, struct iovec prefix)
+{
+    char name[NAME_BYTES];
+
+    (void)mutation_table(store, STORE_EVENT_SETTINGS);
+    settings_remove(&store->settings, name_of(prefix, name));
+}

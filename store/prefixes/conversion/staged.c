@@ -1,0 +1,183 @@
+#include "store/prefixes/conversion/staged.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "store/arg.h"
+#include "store/merge/merged.h"
+#include "store/prefixes.h"
+#include "store/shares.h"
+#include "store/value/hash.h"
+#include "store/value/hll.h"
+#include "store/value/zset.h"
+
+/* A command takes no further element once it has so many bytes. */
+#define CHUNK_BYTES 4096u
+/* Of an entry: the most that it has beside a name and the last value. */
+#define OVERHEAD_BYTES ((size_t)CHUNK_BYTES + 4096)
+
+void staged_write(struct buffer *out, const struct staged *command)
+{
+    assert(command->argc >= 2);
+    assert(command->argc <= STAGED_WORDS_MAX);
+    buffer_add_fixed(out, command->database, 1);
+    buffer_add_fixed(out, command->flags, 1);
+    buffer_add_fixed(out, command->argc, 2);
+    for (unsigned i = 0; i < command->argc; i++) {
+        buffer_add_text(out, command->argv[i]);
+    }
+}
+
+bool staged_read(struct reader *r, struct staged *command)
+{
+    if (!reader_has_more(r)) {
+        return false;
+    }
+    command->database = (unsigned)take_fixed(r, 1);
+    command->flags = (unsigned)take_fixed(r, 1);
+    command->argc = (unsigned)take_fixed(r, 2);
+    r->ok = r->ok && command->database < STORE_DATABASES && command->flags <= STAGED_SCORES && command->argc >= 2 &&
+            command->argc <= STAGED_WORDS_MAX;
+    for (unsigned i = 0; r->ok && i < command->argc; i++) {
+        command->argv[i] = take_text(r, i == 1 ? MERGED_NAME_BYTES_MAX : STORE_VALUE_BYTES_MAX);
+        const bool is_score = command->flags == STAGED_SCORES && i >= 2 && i % 2 == 0;
+        r->ok = r->ok && (!is_score || command->argv[i].iov_len == sizeof(double));
+    }
+    return r->ok;
+}
+
+/* --- Obstacles ---------------------------------------------------------------------------------------------------- */
+
+static bool fits(const struct key *key, size_t entry_bytes_max)
+{
+    const size_t fixed = OVERHEAD_BYTES + key_name(key).iov_len;
+    struct value all;
+    struct place place;
+
+    if (key_name(key).iov_len > MERGED_NAME_BYTES_MAX || key_value_bytes(key) > STAGED_KEY_BYTES_MAX) {
+        return false;
+    }
+    bool does = fixed + key_value_bytes(key) <= entry_bytes_max;
+    if (!does && key_type(key) != KEYSPACE_STRING) {
+        value_open(&all, key, key_type(key));
+        (void)value_at(&all, 0, &place);
+        do {
+            does = fixed + place.element.iov_len <= entry_bytes_max;
+        } while (does && place_next(&place));
+    }
+    return does;
+}
+
+const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max)
+{
+    const bool is_string = key_type(key) == KEYSPACE_STRING, is_bounded = (rules & STORE_MERGE_BOUNDED) != 0;
+    int64_t units;
+
+    if (!is_string && (is_bounded || !type_is_collection(key_type(key)))) {
+        return keyspace_type_name(key_type(key));
+    }
+    if (keyspace_is_lock(key)) {
+        return "lock";
+    }
+    if (is_string && hll_check(key_value(key)) == HLL_OK) {
+        return "HyperLogLog";
+    }
+    if (is_bounded && (!arg_integer(key_value(key), &units) || units < 0 || units > STORE_BOUNDED_MAX)) {
+        return "not 0 to 10^17";
+    }
+    if (value_next_deadline(key) != KEYSPACE_NO_DEADLINE) {
+        return "field TTLs";
+    }
+    return fits(key, entry_bytes_max) ? NULL : "too large";
+}
+
+/* --- Whole keys --------------------------------------------------------------------------------------------------- */
+
+static void begin(struct staged *command, const char *word, unsigned database, struct iovec name)
+{
+    command->database = database;
+    command->flags = 0;
+    command->argv[0] = arg_of(word);
+    command->argv[1] = name;
+    command->argc = 2;
+}
+
+static void add(struct staged *command, struct iovec word)
+{
+    command->argv[command->argc++] = word;
+}
+
+void staged_write_delete(struct buffer *out, unsigned database, struct iovec name)
+{
+    struct staged command;
+
+    begin(&command, "del", database, name);
+    staged_write(out, &command);
+}
+
+/* The command borrows `score`. */
+static void add_element(struct staged *command, enum keyspace_type type, struct iovec element, double *score)
+{
+    struct hash_field field;
+    struct zset_member member;
+
+    if (type == KEYSPACE_HASH) {
+        hash_field_read(&field, element);
+        add(command, field.name);
+        add(command, field.value);
+    } else if (type == KEYSPACE_ZSET) {
+        zset_member_read(&member, element);
+        *score = member.score;
+        command->flags = STAGED_SCORES;
+        add(command, (struct iovec){score, sizeof *score});
+        add(command, member.name);
+    } else {
+        add(command, element);
+    }
+}
+
+static void write_elements(struct buffer *out, unsigned database, const struct key *key)
+{
+    const enum keyspace_type type = key_type(key);
+    const char *word = type == KEYSPACE_HASH ? "hset" : type == KEYSPACE_ZSET ? "zadd" : "sadd";
+    double scores[STAGED_WORDS_MAX / 2];
+    struct staged command;
+    struct value all;
+    struct place place;
+
+    value_open(&all, key, type);
+    for (bool more = value_at(&all, 0, &place); more;) {
+        begin(&command, word, database, key_name(key));
+        for (size_t bytes = 0; more && bytes < CHUNK_BYTES && command.argc < STAGED_WORDS_MAX;) {
+            add_element(&command, type, place.element, &scores[command.argc / 2]);
+            bytes += place.element.iov_len;
+            more = place_next(&place);
+        }
+        staged_write(out, &command);
+    }
+}
+
+void staged_write_key(struct buffer *out, unsigned database, const struct key *key, unsigned rules)
+{
+    const bool is_string = key_type(key) == KEYSPACE_STRING, is_bounded = (rules & STORE_MERGE_BOUNDED) != 0;
+    struct staged command;
+    char deadline[STORE_PREFIX_NUMBER_BYTES];
+
+    if (!is_string || is_bounded) {
+        staged_write_delete(out, database, key_name(key));
+    }
+    if (is_string) {
+        begin(&command, is_bounded ? "incrby" : "set", database, key_name(key));
+        add(&command, key_value(key));
+        staged_write(out, &command);
+    } else {
+        write_elements(out, database, key);
+    }
+    if (key_deadline_ms(key) != KEYSPACE_NO_DEADLINE) {
+        (void)snprintf(deadline, sizeof deadline, "%" PRIu64, key_deadline_ms(key));
+        begin(&command, "pexpireat", database, key_name(key));
+        add(&command, arg_of(deadline));
+        staged_write(out, &command);
+    }
+}
