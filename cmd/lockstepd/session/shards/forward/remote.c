@@ -216,11 +216,11 @@ bool remotes_are_fit(void *all, struct group *group)
     return is_fit(((struct remotes *)all)->sessions) && is_served(group);
 }
 
-/* NULL: this node does not have it. */
+/* Without a name it is the first one. NULL: this node does not have it. */
 static struct group *group_named(struct node *node, const struct forward_head *head)
 {
     for (unsigned i = 0; i < node_groups(node); i++) {
-        if (strncmp(group_name(node_group(node, i)), head->group, sizeof head->group) == 0) {
+        if (head->group[0] == '\0' || strncmp(group_name(node_group(node, i)), head->group, sizeof head->group) == 0) {
             return node_group(node, i);
         }
     }
