@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/executor/outcome.h"
 #include "cmd/lockstepd/executor/remote/calls.h"
 #include "cmd/lockstepd/executor/remote/settlement.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/session/crowd.h"
@@ -234,7 +235,7 @@ static bool enter_group(struct remote *r, const struct forward_head *head)
     struct node *node = s->owner->node;
     struct group *group = head->protocol == 0 ? legacy_group_of(node, head) : group_named(node, head);
 
-    if (group == NULL || (group != s->at->group && s->replies.n_pending > 0) ||
+    if (group == NULL || merge_group_is_foreign(node, group) || (group != s->at->group && s->replies.n_pending > 0) ||
         (head->kind != FORWARD_PING && !is_served(group))) {
         return false;
     }
