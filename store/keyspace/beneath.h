@@ -11,6 +11,7 @@ struct beneath {
     /* Has the overlay its own idea of this key of that table? */
     bool (*hides)(void *ctx, const struct key *key);
     void *ctx;
+    const struct store *store; /* for its prefixes and slots */
 };
 
 #endif

@@ -664,7 +664,7 @@ bool overlay_init(struct overlay *o, struct store *beneath)
         return false;
     }
     o->store->settings_beneath = &beneath->settings;
-    o->view = (struct beneath){.table = view_table_cb, .hides = view_hides_cb, .ctx = o};
+    o->view = (struct beneath){.table = view_table_cb, .hides = view_hides_cb, .ctx = o, .store = beneath};
     o->store->beneath = &o->view;
     memory_keep_region(o->store->memory);
     o->observer = (struct store_observer){.changed = changed_cb, .ctx = o};

@@ -5,6 +5,8 @@
 
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keyspace.h"
+#include "store/keyspace/state.h"
+#include "store/slots.h"
 #include "store/value/hash.h"
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
@@ -17,10 +19,40 @@ bool sort_pattern_leads(struct iovec pattern)
 /* IDMP stores errors, so their texts depend on the feature level. */
 #define LEVEL_REMEDY 9u
 
+/* From this feature level on, a group takes patterns that lead only to its own keys. */
+#define LEVEL_LOCAL_PATTERNS 9u
+
+static bool has_hash_tag(struct iovec name)
+{
+    const char *bytes = name.iov_base, *open = memchr(bytes, '{', name.iov_len);
+    const char *close = open != NULL ? memchr(open, '}', name.iov_len - (size_t)(open - bytes)) : NULL;
+    return close != NULL && close > open + 1;
+}
+
+/* Does the part before the star put every key into this group, and into the slot of the sorted key? */
+static bool stays_local(const struct store_call *call, struct iovec pattern)
+{
+    const struct store *store = call->store->beneath != NULL ? call->store->beneath->store : call->store;
+    const char *star = memchr(pattern.iov_base, '*', pattern.iov_len);
+    const struct iovec start = {pattern.iov_base, (size_t)(star - (const char *)pattern.iov_base)};
+    struct store_prefix row;
+    if (call->level < LEVEL_LOCAL_PATTERNS || store->is_part ||
+        (store_prefix_of_key(store, start, &row) && row.state != STORE_PREFIX_OPEN)) {
+        return false;
+    }
+    for (unsigned i = 0; store_prefix_at(store, i, &row); i++) {
+        if (row.state != STORE_PREFIX_OPEN && prefix_begins(start, row.prefix)) {
+            return false;
+        }
+    }
+    return !store_is_sharded(store) ||
+           (has_hash_tag(start) && store_key_slot(store, start) == store_key_slot(store, call->argv[1]));
+}
+
 /* Keys that a pattern leads to may belong to another group. */
 static bool pattern_ok(struct store_call *call, const char *option, struct iovec pattern)
 {
-    if (!keyspace_is_whole(call->store)) {
+    if (!keyspace_is_whole(call->store) && !stays_local(call, pattern)) {
         reply_error(call, "ERR %s option of SORT denied in cluster mode%s", option,
                     call->level >= LEVEL_REMEDY ? ": read the pattern's keys with GET or HGET" : "");
         return false;
