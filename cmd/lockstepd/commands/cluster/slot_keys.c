@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 
 #define STEP_KEYS "1000"
@@ -14,6 +15,8 @@ struct slot_walk {
     uint64_t n, n_max;        /* keys that were found */
     struct resp_buffer names; /* rendered */
     char cursor[24];
+    unsigned group;          /* of the node, which is being walked */
+    struct session_part *at; /* of the session, before the walk */
 };
 
 /* --- The walk ----------------------------------------------------------------------------------------------------- */
@@ -32,6 +35,17 @@ static void finish(struct slot_walk *walk)
         resp_write_integer(out, (int64_t)walk->n);
     }
     wait_end(&walk->wait);
+}
+
+/* False: there is none. Other regions' merge groups hold only copies. */
+static bool next_group(struct slot_walk *walk)
+{
+    struct node *node = walk->wait.session->owner->node;
+
+    do {
+        walk->group++;
+    } while (walk->group < node_groups(node) && merge_group_is_foreign(node, node_group(node, walk->group)));
+    return walk->group < node_groups(node);
 }
 
 static void step_read_cb(struct wait *wait, struct reply_view *reply)
@@ -53,7 +67,7 @@ static void step_read_cb(struct wait *wait, struct reply_view *reply)
             resp_write_bulk(&walk->names, name.text.iov_base, name.text.iov_len);
         }
     }
-    if (arg_is(cursor.text, "0") || walk->n == walk->n_max || walk->names.failed) {
+    if ((arg_is(cursor.text, "0") && !next_group(walk)) || walk->n == walk->n_max || walk->names.failed) {
         finish(walk);
     } else {
         (void)arg_text(cursor.text, walk->cursor, sizeof walk->cursor);
@@ -65,29 +79,35 @@ static void step_cb(struct wait *wait)
 {
     const struct slot_walk *walk = (struct slot_walk *)wait;
     const struct iovec argv[] = {arg_of("SCAN"), arg_of(walk->cursor), arg_of("COUNT"), arg_of(STEP_KEYS)};
+    struct session *s = wait->session;
+    struct session_part *part = parts_get(s, node_group(s->owner->node, walk->group));
 
-    wait->session->at->exec.wants_all_shards = false; /* the walk is about this shard */
+    if (part == NULL) {
+        wait_fail(wait, ERROR_NO_MEMORY);
+        return;
+    }
+    s->at->exec.wants_all_shards = !s->is_routed;
+    s->at = part;
+    s->at->exec.wants_all_shards = false; /* the walk is about this shard */
     wait_ask(wait, &(struct wait_question){.reader = step_read_cb, .argv = argv, .argc = 4, .is_look = true});
 }
 
 static void release_cb(struct wait *wait)
 {
     wait->session->at->exec.wants_all_shards = !wait->session->is_routed;
+    wait->session->at = ((struct slot_walk *)wait)->at;
     resp_buffer_fini(&((struct slot_walk *)wait)->names);
     wait_free(wait);
 }
 
 static void walk_start(struct call *call, unsigned slot, bool lists, uint64_t n_max)
 {
-    if (node_groups(call->session->owner->node) > 1) {
-        call_error(call, ERROR_ONE_GROUP);
-        return;
-    }
     struct slot_walk *walk = wait_new_for(call, sizeof *walk);
     if (walk == NULL) {
         return;
     }
     walk->slot = slot;
+    walk->at = call->session->at;
     walk->lists = lists;
     walk->n_max = n_max;
     walk->cursor[0] = '0';
@@ -144,7 +164,8 @@ void run_cluster_countkeysinslot(struct call *call)
         call_not_integer(call);
     } else if (slot < 0 || slot >= KEY_SLOTS) {
         call_error(call, "ERR Invalid slot");
-    } else if (store_is_sharded(store) && store_slots_are_counted(store)) {
+    } else if (store_is_sharded(store) && store_slots_are_counted(store) &&
+               node_groups(call->session->owner->node) == 1) {
         count_start(call, (unsigned)slot);
     } else {
         walk_start(call, (unsigned)slot, false, UINT64_MAX);
