@@ -8,6 +8,7 @@
 #include "store/keyspace/state.h"
 #include "store/merge.h"
 #include "store/plant.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/prepared.h"
 #include "store/slots.h"
 
@@ -219,7 +220,7 @@ static bool find_frozen(struct store_call *call, struct store_prefix *row)
     }
     if (!prefixes_find(&call->store->prefixes, call->argv[PREFIX], row) || row->state != STORE_PREFIX_FROZEN ||
         row->revision != revision) {
-        reply_error(call, "ERR the prefix is not frozen any more");
+        reply_error(call, STORE_PREFIX_THAWED);
         return false;
     }
     return true;
@@ -237,6 +238,8 @@ static void freeze(struct store_call *call)
 {
     struct store *store = call->store;
     struct store_prefix row = {.prefix = call->argv[PREFIX], .state = STORE_PREFIX_FROZEN}, known;
+    const bool converts = call->argc > PREFIX + 2;
+    row.group = converts ? call->argv[PREFIX + 2] : row.group;
     if (!read_number(call, PREFIX + 1, &row.until_ms) || !check_row(call, &row)) {
         return;
     }
@@ -244,6 +247,8 @@ static void freeze(struct store_call *call)
         reply_error(call, "ERR the empty prefix can't be given away");
     } else if (store_is_sharded(store) && prefixes_have_frozen(&store->prefixes)) {
         reply_error(call, STORE_PREFIX_BUSY);
+    } else if (converts ? store_marker_attempt(store, row.prefix) == 0 : marker_overlaps(store, row.prefix)) {
+        reply_error(call, STORE_CONVERSION_BUSY);
     } else if (is_moving(store)) {
         reply_error(call, STORE_PREFIX_SLOTS_MOVE);
     } else if (prefixes_of_key(&store->prefixes, row.prefix, &known) && store_merge_rules_of(known.group) != 0) {
@@ -276,11 +281,12 @@ static void reopen(struct store_call *call)
     }
 }
 
-/* Replies the error if there are keys. */
-static bool check_empty(struct store_call *call, struct iovec prefix)
+/* Replies the error if there are keys, unless the frozen row names the group that has got them. */
+static bool check_empty(struct store_call *call, const struct store_prefix *frozen)
 {
-    if (has_keys(call->store, prefix)) {
-        reply_error(call, "ERR there are keys with this prefix: only an empty prefix can be given away");
+    const struct iovec prefix = frozen->prefix;
+    if (frozen->group.iov_len == 0 && has_keys(call->store, prefix)) {
+        reply_error(call, STORE_PREFIX_HAS_KEYS);
         return false;
     }
     if (store_is_sharded(call->store) && has_receipts(call->store, prefix)) {
@@ -292,7 +298,7 @@ static bool check_empty(struct store_call *call, struct iovec prefix)
 
 static void empty(struct store_call *call)
 {
-    if (check_empty(call, call->argv[PREFIX])) {
+    if (check_empty(call, &(struct store_prefix){.prefix = call->argv[PREFIX]})) {
         reply_ok(call);
     }
 }
@@ -308,7 +314,7 @@ static void give(struct store_call *call)
                (call->argc == 5 || (store_merge_rules_of(row.group) != 0 && call->level < SHARDED_MERGE_LEVEL))) {
         reply_error(call, STORE_PREFIXES_SHARDED);
     } else if ((call->argc == 5 || read_counters(call, 5, &floor, &token)) && check_row(call, &row) &&
-               find_frozen(call, &frozen) && check_empty(call, row.prefix)) {
+               find_frozen(call, &frozen) && check_empty(call, &frozen)) {
         if (!STORE_PLANT(STORE_PLANT_PREFIX_OWN_COUNTERS)) {
             mutation_raise(call->store, floor);
             tokens_raise(&call->store->tokens, token);
@@ -449,6 +455,15 @@ static void copy(struct store_call *call)
     reply_ok(call);
 }
 
+/* The cluster began with this group alone, which has keys or slots by now. */
+static void all(struct store_call *call)
+{
+    if (call->store->prefixes.n == 0) {
+        put(call, &(struct store_prefix){.prefix = arg_of(""), .state = STORE_PREFIX_OPEN});
+    }
+    reply_ok(call);
+}
+
 /* Has this group taken a later table? Its rows have the revision of that table. The end of a freeze by time has no
  * revision of its own. */
 static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool freezes)
@@ -486,7 +501,10 @@ static void follow(struct store_call *call)
         reply_error(call, STORE_PREFIX_SLOTS_MOVE);
         return;
     }
-    if (freezes && !check_empty(call, frozen.prefix)) {
+    for (unsigned i = ROWS; freezes && i < call->argc; i += 2) {
+        frozen.group = arg_equal(call->argv[i], frozen.prefix) ? call->argv[i + 1] : frozen.group;
+    }
+    if (freezes && (!check_row(call, &frozen) || !check_empty(call, &frozen))) {
         return;
     }
     prefixes_init(&table);
@@ -527,7 +545,7 @@ void cmd_prefix(struct store_call *call)
         void (*run)(struct store_call *call);
         enum shard_kind shard; /* which may do it, too */
     } changes[] = {
-        {"freeze", 4, 4, freeze, FIRST_SHARD},
+        {"freeze", 4, 5, freeze, FIRST_SHARD},
         {"reopen", 4, 4, reopen, FIRST_SHARD},
         {"give", 5, 7, give, FIRST_SHARD},
         {"open", 3, UINT32_MAX, open_prefix, NO_SHARD},
@@ -537,6 +555,7 @@ void cmd_prefix(struct store_call *call)
         {"take", 4, 4, take, FIRST_SHARD},
         {"first", 4, UINT32_MAX, first, NO_SHARD},
         {"copy", 4, UINT32_MAX, copy, NO_SHARD},
+        {"all", 2, 2, all, FIRST_SHARD},
         {"only", 2, 2, only, NO_SHARD},
         {"follow", 7, UINT32_MAX, follow, FURTHER_SHARD},
     };

@@ -7,6 +7,7 @@
 
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
@@ -63,6 +64,9 @@ struct env *group_env(struct group *group)
 /* clang-format off */
 struct config *node_config(struct node *node) { return &config; }
 struct group *node_first_group(struct node *node) { return NULL; }
+struct group *node_group(struct node *node, unsigned i) { return NULL; }
+struct group *node_group_of_key(struct node *node, struct iovec key) { return NULL; }
+const char *node_region(const struct node *node) { return ""; }
 unsigned node_groups(const struct node *node) { return 1; }
 bool addition_find(struct node *node, struct addition *addition) { return false; }
 bool successor_comes_after(struct node *node, const uint8_t early[16], const uint8_t late[16]) { return false; }
@@ -81,6 +85,8 @@ bool replica_lacks_content(const struct replica *replica) { return false; }
 bool group_is_retired(const struct group *group) { return false; }
 bool replica_is_loading(const struct replica *replica) { return false; }
 bool replica_read_local(struct replica *replica, uint64_t *received) { *received = 0; return true; }
+uint64_t replica_cluster_time(struct replica *replica) { return 0; }
+bool replica_reads_refused(struct replica *replica) { return false; }
 uint64_t replica_applied(const struct replica *replica) { return 0; }
 uint64_t replica_fresh_us(struct replica *replica) { return 0; }
 uint32_t replica_feature_level(const struct replica *replica) { return STORE_LEVEL_SHARDS; }
@@ -91,6 +97,7 @@ void executor_turn_again(struct executor *executor) {}
 void executor_turn_at(struct executor *executor, uint64_t at_us) {}
 bool executor_uses_store(const struct executor *executor) { return false; }
 bool executor_change_prefixes(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
+bool executor_call(struct executor *executor, const struct iovec *argv, unsigned argc, executor_prefix_cb *done, void *ctx) { return false; }
 void exec_session_init(struct executor *executor, struct exec_session *session) {}
 void exec_session_detach(struct executor *executor, struct exec_session *session) {}
 uint64_t shard_transport_bytes(struct node *node, const struct shard_node *to) { return 0; }

@@ -19,8 +19,8 @@ def prefix_merge_adds_groups_and_is_repeatable():
     """Obstacles are found before any node restarts. Then a node restarts at most twice, also if the command is killed."""
     with Merged() as cluster:
         eu, us, asia = cluster.nodes
-        eu.call("SET", "used:1", "v")
-        for words, reason in ((["used:"], "there are keys"), (["us:"], "for good"), ([""], "for good"),
+        eu.call("RPUSH", "used:1", "v")
+        for words, reason in ((["used:"], "(list)"), (["us:"], "for good"), ([""], "for good"),
                               (["a:", "bounded", "delete-wins"], "rules")):
             expect(reason in cluster.run("prefix", "merge", *words, code=1), "the refusal of %r", words)
         expect("prefix merge" in cluster.run("group", "add", "eu+", "eu", code=1), "group add with such a name")

@@ -595,6 +595,12 @@ uint64_t replica_leader(const struct replica *replica)
     (void)replica;
     return fake_leader;
 }
+bool replica_is_voter(const struct replica *replica)
+{
+    (void)replica;
+    return true;
+}
+
 bool replica_is_removed(const struct replica *replica)
 {
     (void)replica;

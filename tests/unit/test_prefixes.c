@@ -1,5 +1,5 @@
 /* Which group owns a key: how the log changes the table of prefixes, and that a group executes only what is its own. */
-#include "store/prefixes.h"
+#include "store/conversion.h"
 #include "store/succession.h"
 #include "tests/unit/store_probe.h"
 #include "tests/unit/suite.h"
@@ -30,6 +30,11 @@ static const struct {
     const char *commands, *reply, *rows;
 } changes[] = {
     {"lockstep.prefix freeze p: " SOON, ":1", "p: frozen @1"},
+    {"set p:k v; lockstep.convert claim p: 0; lockstep.prefix freeze p: " SOON " eu+; lockstep.prefix give p: 3 +",
+     "+OK", "p: + @4"},
+    {"lockstep.prefix freeze p: " SOON " eu+", "-" STORE_CONVERSION_BUSY, ""},
+    {"lockstep.convert claim p:q 0; lockstep.prefix freeze p: " SOON, "-" STORE_CONVERSION_BUSY, ""},
+    {"set k v; lockstep.prefix all; lockstep.prefix all", "+OK", " open @2"},
     {FROZEN "lockstep.prefix reopen p: 1", "+OK", ""},
     {FROZEN "lockstep.prefix give p: 1 us", "+OK", "p: us @2"},
     {FROZEN "lockstep.prefix give p: 1 us; flushall", "+OK", "p: us @2"},

@@ -17,35 +17,37 @@
 #define TIMEOUT_MS 15000
 #define STATUS_TIMEOUT_MS 1000
 
-static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
-                                 "Show which group of a cluster owns which keys, and change it.\n"
-                                 "\n"
-                                 "Actions:\n"
-                                 "  list                show each prefix and the group that owns it\n"
-                                 "  give PREFIX GROUP   let GROUP own all keys that begin with PREFIX\n"
-                                 "  merge PREFIX [delete-wins | bounded] [regional]\n"
-                                 "                      let every region write these keys, also when it is cut off.\n"
-                                 "                      The first time, this adds a merge group for each region, and\n"
-                                 "                      all nodes restart, one after the other. Run it again after\n"
-                                 "                      an interruption, or when a region was added\n"
-                                 "\n"
-                                 "Rules of a merge prefix:\n"
-                                 "  delete-wins  a delete beats a concurrent update; by default the update wins\n"
-                                 "  bounded      the keys are counters that never go below zero\n"
-                                 "  regional     allow SET NX, WATCH and the like; each region has its own winner\n"
-                                 "\n"
-                                 "The longest prefix of a key decides. A prefix can be given away once, and only\n"
-                                 "while no key begins with it. Later, move its group to another region instead:\n"
-                                 "lockstep region move.\n"
-                                 "With several shards, the first one has all slots of the first merge prefix, until\n"
-                                 "lockstep shard rebalance spreads them.\n"
-                                 "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30)\n"
-                                 "  --json                  print the list as one JSON object, also after a change\n"
-                                 "  --yes                   merge: don't ask at a terminal\n"
-                                 "  --help                  show this help\n"
-                                 "\n"
-                                 "Exit codes:\n"
-                                 "  0  done\n" EXIT_CHANGE_TEXT;
+static const char usage_text[] =
+    "Usage: lockstep prefix [OPTION]... ACTION\n"
+    "Show which group of a cluster owns which keys, and change it.\n"
+    "\n"
+    "Actions:\n"
+    "  list                show each prefix and the group that owns it\n"
+    "  give PREFIX GROUP   let GROUP own all keys that begin with PREFIX\n"
+    "  merge PREFIX [delete-wins | bounded] [regional]\n"
+    "                      let every region write these keys, also when it is cut off.\n"
+    "                      Keys that exist keep their values and TTLs.\n"
+    "                      The first time, this adds a merge group for each region, and\n"
+    "                      all nodes restart, one after the other. Run it again after\n"
+    "                      an interruption, or when a region was added\n"
+    "\n"
+    "Rules of a merge prefix:\n"
+    "  delete-wins  a delete beats a concurrent update; by default the update wins\n"
+    "  bounded      the keys are counters that never go below zero\n"
+    "  regional     allow SET NX, WATCH and the like; each region has its own winner\n"
+    "\n"
+    "The longest prefix of a key decides. A prefix can be given to a group once, and only\n"
+    "while no key begins with it. Later, move its group to another region instead:\n"
+    "lockstep region move.\n"
+    "With several shards, the first one has all slots of the first merge prefix, until\n"
+    "lockstep shard rebalance spreads them.\n"
+    "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30)\n"
+    "  --json                  print the list as one JSON object, also after a change\n"
+    "  --yes                   merge: don't ask at a terminal\n"
+    "  --help                  show this help\n"
+    "\n"
+    "Exit codes:\n"
+    "  0  done\n" EXIT_CHANGE_TEXT;
 
 struct prefix_options {
     struct seeds seeds;
@@ -189,6 +191,7 @@ static int list(const struct prefix_options *o)
 /* Asks the seeds in turn, and the leader that each names, until one decides. True: done. */
 static bool ask(const struct prefix_options *o, int argc, const char *const *words, char reply[LEADER_REPLY_MAX])
 {
+    static const char progress[] = "-TRYAGAIN the conversion goes on: ";
     const time_t until = time(NULL) + (time_t)o->wait_s;
     struct address leader;
 
@@ -196,6 +199,11 @@ static bool ask(const struct prefix_options *o, int argc, const char *const *wor
         if (leader_ask(&o->seeds.at[i % o->seeds.n], TIMEOUT_MS, argc, words, reply) ||
             (leader_named(reply, &leader) && leader_ask(&leader, TIMEOUT_MS, argc, words, reply))) {
             return true;
+        }
+        if (strncmp(reply, progress, strlen(progress)) == 0) { /* an attempt that stalls ends by itself */
+            fprintf(stderr, "%s\n", reply + strlen(progress));
+            i--; /* this seed answers */
+            continue;
         }
         /* What was given already is not given again. */
         if ((!leader_ask_again(reply) && strncmp(reply, "-UNKNOWN", 8) != 0) || time(NULL) > until) {

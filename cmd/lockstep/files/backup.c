@@ -25,6 +25,7 @@
 #include "cmd/lockstep/files/fetch.h"
 #include "cmd/lockstep/s3/spool.h"
 #include "cmd/lockstep/s3/transfer.h"
+#include "store/merge.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
 
@@ -395,6 +396,21 @@ static int set_run(struct backup *b, struct backup_set *set)
     return is_whole ? EXIT_OK : EXIT_FAILED;
 }
 
+/* The keys of a prefix that becomes a merge prefix meanwhile leave their group only after the merge groups have them.
+ */
+static void put_merge_groups_last(struct backup_set *set)
+{
+    char name[sizeof set->groups[0]];
+
+    for (unsigned i = 0, placed = 0; i < set->n; i++) {
+        if (!store_is_merge_group(set->groups[i])) {
+            memcpy(name, set->groups[i], sizeof name);
+            memmove(set->groups + placed + 1, set->groups + placed, (i - placed) * sizeof name);
+            memcpy(set->groups[placed++], name, sizeof name);
+        }
+    }
+}
+
 /* If no node answers, there are none: the backup of a single group then waits for one, or says why it can't. */
 static void find_groups(const struct backup *b, struct backup_set *set)
 {
@@ -403,6 +419,7 @@ static void find_groups(const struct backup *b, struct backup_set *set)
 
     if (cluster_view_get(&view, &b->seeds, b->fetch.timeout_ms, error)) {
         set->n = cluster_view_groups(&view, set->groups);
+        put_merge_groups_last(set);
         cluster_view_free(&view);
     }
 }

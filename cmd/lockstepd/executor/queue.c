@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
+#include "store/conversion.h"
 #include "store/once.h"
 #include "store/reply_record.h"
 
@@ -342,6 +343,13 @@ static void fail(struct exec_request *request, enum exec_outcome outcome, const 
     }
 }
 
+/* The freeze of a prefix with keys lasts until all regions have them, which may take as long as a move. */
+static bool awaits_conversion(const struct executor *ex, enum exec_outcome outcome)
+{
+    return (outcome == EXEC_FROZEN || outcome == EXEC_OTHER_PREFIXES) &&
+           store_marker_next(ex->config.store, &(unsigned){0}, &(struct store_marker){0});
+}
+
 static void fail_for(struct exec_request *request, enum exec_outcome reason)
 {
     const bool is_slot = reason == EXEC_OTHER_PREFIXES && request->session->executor->ownership.is_sharded;
@@ -419,7 +427,8 @@ static uint64_t deadline_of(const struct executor *ex, struct exec_request *requ
         if (request->patience_us == 0) {
             request->patience_us = now_us + (uint64_t)ex->config.election_timeout_ms * 1000;
         }
-        if (patience == EXEC_UNTIL_MOVE_TIMEOUT && ownership_is_by_slots(ex) && now_us >= request->patience_us) {
+        if (now_us >= request->patience_us &&
+            ((patience == EXEC_UNTIL_MOVE_TIMEOUT && ownership_is_by_slots(ex)) || awaits_conversion(ex, outcome))) {
             return request->patience_us + (uint64_t)ex->config.forward_timeout_ms * 1000 * MOVE_TIMEOUTS;
         }
         return request->patience_us;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tests/sim/merge/conversion.h"
 #include "tests/sim/merge/finish.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_regions.h"
@@ -298,5 +299,9 @@ const struct sim_scenario sim_scenarios_merge[] = {
     {"merge-replay", "a node that replays its log does not refuse keys of two merge prefixes for good", 3, 0, replay},
     {"merge-new-origin", "a cut-off merge group goes on under a new origin, and all seal the old one", 5, 0,
      new_origin},
+    {"merge-convert", "prefixes with keys become merge prefixes, and no client notices", 3, 0, scenario_convert},
+    {"merge-convert-faults", "a cut and crashes interrupt conversions, which lose and revive nothing", 3, 0,
+     scenario_convert_faults},
+    {"merge-convert-shards", "the same with two shards, whose slots move meanwhile", 3, 3, scenario_convert_faults},
     {NULL, NULL, 0, 0, NULL},
 };

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/giving.h"
 #include "cmd/lockstepd/node/groups/routing.h"
+#include "cmd/lockstepd/node/merge/conversion/conversion.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/prefix_copy.h"
 #include "cmd/lockstepd/session/session.h"
@@ -18,6 +19,8 @@
 #define FREEZE_TIMEOUTS 5u
 /* The other group opens the prefix when its leader has seen that it was given away. */
 #define OPEN_MS_MAX 10000u
+/* A conversion may take long, so the command reports its progress after this time, and is sent again. */
+#define PROGRESS_MS 2000u
 
 /* --- LIST --------------------------------------------------------------------------------------------------------- */
 
@@ -75,6 +78,7 @@ struct give_wait {
     char
         lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the group that has the prefix and is missing; without it lost_len is 0 */
     size_t lost_len;
+    bool converts;     /* the prefix may have keys: a conversion takes the place of `giving` */
     uint64_t asked_us; /* when the command began */
     char prefix[STORE_PREFIX_BYTES_MAX];
     size_t prefix_len;
@@ -98,6 +102,42 @@ static struct group *find_unopened(const struct give_wait *w)
     return is_open ? NULL : w->to;
 }
 
+static struct conversion *conversion_in(const struct sessions *owner, struct group *giver)
+{
+    return conversion_of(shards_of(owner->shards, giver));
+}
+
+static struct conversion_request request_of(const struct give_wait *w, struct iovec prefix)
+{
+    return (struct conversion_request){.prefix = prefix, .rules = w->rules, .only_checks = w->lacks[0] != '\0'};
+}
+
+/* Starts the conversion, unless it is under way. True: answered. Once it has succeeded, `from` is NULL. */
+static bool follow_conversion(struct give_wait *w, struct call *call, bool late)
+{
+    struct conversion *conversion = conversion_in(call->session->owner, w->from);
+    const struct conversion_request request = request_of(w, prefix_of(w));
+    const char *refusal = conversion_start(conversion, &request);
+    char text[STORE_CONVERSION_ERROR_MAX];
+
+    if (refusal != NULL) {
+        call_error(call, "%s", refusal);
+        return true;
+    }
+    if (!conversion_take_outcome(conversion, &request, text)) {
+        late = late || group_now_us(w->from) > w->asked_us + UINT64_C(1000) * PROGRESS_MS;
+        if (late) {
+            call_error(call, ERROR_CONVERTING, text);
+        }
+        return late;
+    }
+    if (text[0] != '\0') {
+        call_error(call, "%s", text);
+    }
+    w->from = NULL;
+    return text[0] != '\0';
+}
+
 /* False: out of memory. */
 static bool start(struct give_wait *w)
 {
@@ -116,7 +156,7 @@ static void begin_cb(struct wait *wait)
 
     w->asked_us = group_now_us(node_first_group(call.session->owner->node));
     wait->deadline_ms = uv_now(call.session->owner->loop) + OPEN_MS_MAX; /* earlier commands may have taken longer */
-    if (w->from != NULL && w->lost_len == 0 && !start(w)) {
+    if (w->from != NULL && w->lost_len == 0 && !w->converts && !start(w)) {
         call_error(&call, ERROR_NO_MEMORY);
         wait_end(wait);
     }
@@ -151,6 +191,17 @@ static bool answer_cb(struct wait *wait, bool late)
     struct call call = wait_call(wait);
     const char *error = "";
 
+    if (w->to == NULL && w->giving != NULL && giving_is_done(w->giving, &error) &&
+        arg_begins_with(arg_of(error), arg_of(STORE_PREFIX_HAS_KEYS))) {
+        w->converts = true;
+        error = "";
+    }
+    if (w->from != NULL && w->converts) {
+        const bool is_answered = follow_conversion(w, &call, late);
+        if (is_answered || w->from != NULL) {
+            return is_answered;
+        }
+    }
     if (w->from != NULL && w->giving == NULL) {
         return look_for_lost(w, &call, late);
     }
@@ -251,6 +302,8 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
         }
     } else if (from == to) {
         call_ok(call);
+    } else if (conversion_blocks(owner->node, prefix)) {
+        call_error(call, STORE_CONVERSION_BUSY);
     } else if (owner->is_sharded && prefix_copy_lacks_shard(shards_of(owner->shards, from), obstacle)) {
         call_error(call, "%s", obstacle);
     } else if (owner->is_sharded && is_being_added(owner, to)) {
@@ -393,6 +446,10 @@ static void merge_new(struct call *call, struct give_wait *what)
     } else if (!have_room(node, what->from, prefix)) {
         call_error(call, "ERR the merge groups have too many prefixes: use one that they have");
     } else {
+        /* An empty prefix is simply given away, which works while a region is down. */
+        const struct conversion_request request = request_of(what, prefix);
+        what->converts = conversion_blocks(node, prefix) || (request.only_checks && call->session->owner->is_sharded) ||
+                         conversion_knows(conversion_in(call->session->owner, what->from), &request);
         give(call, what, (struct iovec){0});
     }
 }
@@ -417,7 +474,7 @@ static void run_merge(struct call *call)
     const unsigned rules = routing_merge_rules(owner->node, call->argv[3], &len);
 
     if (group_name(owner->first_group)[0] == '\0') {
-        call_error(call, "ERR this cluster has no regions, so there is nothing to merge: every node writes all keys");
+        call_error(call, "ERR this cluster has no regions, so there is nothing to merge: see `lockstep region name`");
     } else if (owner->is_outside) {
         call_error(call, ERROR_OUTSIDE);
     } else if (node_is_in_further_shard(owner->node)) {

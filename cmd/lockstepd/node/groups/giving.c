@@ -17,9 +17,10 @@
  *      +-- refused -----+-- refused -----------------------------> DONE
  *
  * With shards, SPREADING comes before GIVING: it waits until they have frozen the prefix, or leads to REOPENING.
+ * In a conversion, HELD comes right before GIVING, and lasts until giving_resume; giving_release leads to REOPENING.
  * ASKING, of a giving to nobody, leads straight to DONE. TAKING comes only if the prefix belongs to a group that the
  * cluster does not have. If the prefix is to stay in the group that takes it back, nothing follows. */
-enum giving_state { ASKING, TAKING, FREEZING, SPREADING, GIVING, REOPENING, DONE };
+enum giving_state { ASKING, TAKING, FREEZING, SPREADING, HELD, GIVING, REOPENING, DONE };
 
 struct giving {
     struct group *from;
@@ -28,10 +29,11 @@ struct giving {
     char prefix[STORE_PREFIX_BYTES_MAX];
     size_t prefix_len;
     char to[STORE_PREFIX_GROUP_BYTES_MAX + 1];
-    char lost[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* the group that the cluster does not have */
-    char until[24];                              /* the freeze ends by itself */
-    char revision[24];                           /* of the freeze */
-    char floor[24], token[24];                   /* of the further shards; "": there are none */
+    char lost[STORE_PREFIX_GROUP_BYTES_MAX + 1];   /* the group that the cluster does not have */
+    char target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* of a conversion; "": it is none */
+    char until[24];                                /* the freeze ends by itself */
+    char revision[24];                             /* of the freeze */
+    char floor[24], token[24];                     /* of the further shards; "": there are none */
     char error[GIVING_ERROR_MAX];
     bool released;
 };
@@ -52,10 +54,11 @@ static bool change(struct giving *g, const char *action, const char *argument)
                                  arg_of(action),
                                  {g->prefix, g->prefix_len},
                                  arg_of(argument),
-                                 arg_of(g->to),
+                                 arg_of(g->state == FREEZING ? g->target : g->to),
                                  arg_of(g->floor),
                                  arg_of(g->token)};
-    const unsigned argc = g->state == ASKING ? 3 : g->state != GIVING ? 4 : g->floor[0] == '\0' ? 5 : 7;
+    const bool names_group = g->state == GIVING || (g->state == FREEZING && g->target[0] != '\0');
+    const unsigned argc = g->state == ASKING ? 3 : !names_group ? 4 : g->floor[0] == '\0' ? 5 : 7;
 
     return executor_change_prefixes(group_executor(g->from), argv, argc, changed_cb, g);
 }
@@ -74,6 +77,18 @@ static void go_on(struct giving *g, enum giving_state state, const char *action,
     }
 }
 
+static void frozen_everywhere(struct giving *g)
+{
+    if (g->target[0] == '\0') {
+        go_on(g, GIVING, "give", g->revision);
+    } else if (g->released) {
+        go_on(g, REOPENING, "reopen", g->revision);
+    } else {
+        g->state = HELD;
+        executor_turn_again(group_executor(g->from));
+    }
+}
+
 static void spread_cb(void *ctx, const char *error, uint64_t revision, uint64_t token)
 {
     struct giving *g = ctx;
@@ -86,7 +101,7 @@ static void spread_cb(void *ctx, const char *error, uint64_t revision, uint64_t 
     }
     (void)snprintf(g->floor, sizeof g->floor, "%" PRIu64, revision);
     (void)snprintf(g->token, sizeof g->token, "%" PRIu64, token);
-    go_on(g, GIVING, "give", g->revision);
+    frozen_everywhere(g);
 }
 
 static void changed_cb(void *ctx, const struct reply_element *reply)
@@ -106,7 +121,7 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
             g->state = SPREADING;
             prefix_copy_await(g->shards, (uint64_t)reply->integer, spread_cb, g);
         } else {
-            go_on(g, GIVING, "give", g->revision);
+            frozen_everywhere(g);
         }
     } else if (g->state == GIVING && refused) {
         go_on(g, REOPENING, "reopen", g->revision);
@@ -115,11 +130,9 @@ static void changed_cb(void *ctx, const struct reply_element *reply)
     }
 }
 
-struct giving *giving_start(struct group *from, struct shards *shards, const struct store_prefix *row, const char *to,
-                            uint32_t freeze_ms)
+static struct giving *giving_new(struct group *from, struct shards *shards, struct iovec prefix, const char *to,
+                                 uint32_t freeze_ms)
 {
-    const struct iovec prefix = row->prefix;
-    const bool is_lost = row->group.iov_len > 0;
     struct giving *g = calloc(1, sizeof *g);
 
     assert(prefix.iov_len <= STORE_PREFIX_BYTES_MAX);
@@ -131,14 +144,54 @@ struct giving *giving_start(struct group *from, struct shards *shards, const str
     g->prefix_len = prefix.iov_len;
     memcpy(g->prefix, prefix.iov_base, prefix.iov_len);
     (void)snprintf(g->to, sizeof g->to, "%s", to);
-    (void)snprintf(g->lost, sizeof g->lost, "%.*s", (int)row->group.iov_len, (const char *)row->group.iov_base);
     (void)snprintf(g->until, sizeof g->until, "%" PRIu64, replica_cluster_time(group_replica(from)) + freeze_ms);
+    return g;
+}
+
+struct giving *giving_start(struct group *from, struct shards *shards, const struct store_prefix *row, const char *to,
+                            uint32_t freeze_ms)
+{
+    const bool is_lost = row->group.iov_len > 0;
+    struct giving *g = giving_new(from, shards, row->prefix, to, freeze_ms);
+
+    if (g == NULL) {
+        return NULL;
+    }
+    (void)snprintf(g->lost, sizeof g->lost, "%.*s", (int)row->group.iov_len, (const char *)row->group.iov_base);
     g->state = to[0] == '\0' ? ASKING : is_lost ? TAKING : FREEZING;
     if (!change(g, to[0] == '\0' ? "empty" : is_lost ? "take" : "freeze", is_lost ? g->lost : g->until)) {
         free(g);
         return NULL;
     }
     return g;
+}
+
+struct giving *giving_start_held(struct group *from, struct shards *shards, const struct store_prefix *row,
+                                 const char *to, uint32_t freeze_ms)
+{
+    struct giving *g = giving_new(from, shards, row->prefix, to, freeze_ms);
+
+    if (g == NULL) {
+        return NULL;
+    }
+    (void)snprintf(g->target, sizeof g->target, "%.*s", (int)row->group.iov_len, (const char *)row->group.iov_base);
+    g->state = FREEZING;
+    if (!change(g, "freeze", g->until)) {
+        free(g);
+        return NULL;
+    }
+    return g;
+}
+
+bool giving_is_held(const struct giving *g)
+{
+    return g->state == HELD;
+}
+
+void giving_resume(struct giving *g)
+{
+    assert(g->state == HELD);
+    go_on(g, GIVING, "give", g->revision);
 }
 
 bool giving_is_done(const struct giving *g, const char **error)
@@ -152,5 +205,7 @@ void giving_release(struct giving *g)
     g->released = true;
     if (g->state == DONE) {
         free(g);
+    } else if (g->state == HELD) {
+        go_on(g, REOPENING, "reopen", g->revision);
     }
 }

@@ -20,6 +20,12 @@ struct shards;
  * giving_release. `shards` is that of `from`, or NULL if the cluster can't have any. */
 struct giving *giving_start(struct group *from, struct shards *shards, const struct store_prefix *row, const char *to,
                             uint32_t freeze_ms);
+/* The same for a prefix whose keys a conversion copies to the merge group `row->group`. It stops when the prefix is
+ * frozen in all shards: giving_resume then gives it away, and giving_release reopens it. */
+struct giving *giving_start_held(struct group *from, struct shards *shards, const struct store_prefix *row,
+                                 const char *to, uint32_t freeze_ms);
+bool giving_is_held(const struct giving *giving);
+void giving_resume(struct giving *giving);
 /* False: not done yet. `*error` is "" if the prefix was given away, and borrowed until giving_release. */
 bool giving_is_done(const struct giving *giving, const char **error);
 void giving_release(struct giving *giving);

@@ -243,7 +243,7 @@ static void send_table(struct follower *f, const struct shard *shard)
     argv[argc++] = arg_of(token);
     argv[argc++] = find_frozen(store, &row) ? row.prefix : arg_of("");
     for (unsigned i = 0; store_prefix_at(store, i, &row); i++) {
-        if (row.state != STORE_PREFIX_FROZEN) {
+        if (row.state != STORE_PREFIX_FROZEN || row.group.iov_len > 0) {
             argv[argc++] = row.prefix;
             argv[argc++] = row.group;
         }

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/merge/conversion/conversion.h"
 #include "store/recovery.h"
 
 /* As on a link: a single frame may be larger. */
@@ -44,7 +45,8 @@ struct shards *shards_new(struct node *node)
     shards->has_changed = true; /* the modules learn whether this node begins outside */
     list_init(&shards->loopback);
     shards->calls = shard_calls_attach(shards);
-    if (shards->calls == NULL || !prefix_copy_attach(shards)) {
+    shards->conversion = shards->calls != NULL ? conversion_attach(shards) : NULL;
+    if (shards->conversion == NULL || !prefix_copy_attach(shards)) {
         shards_free(shards);
         return NULL;
     }
@@ -389,6 +391,7 @@ static void end_turn(struct shards *shards)
     if (shards->own != SHARD_UNLISTED || shards_are_on(shards)) {
         EACH_MODULE(shards, turn_end)
     }
+    conversion_turn_end(shards->conversion);
     if (shards->log.is_due) {
         directory_log_write(shards);
     }

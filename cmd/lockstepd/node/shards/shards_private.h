@@ -101,6 +101,7 @@ struct shards {
     struct list_check list_check;
     struct shard_calls *calls;
     struct prefix_copy *prefix_copy;
+    struct conversion *conversion;
     struct list loopback; /* frames to this node itself */
     uint64_t loopback_bytes;
     bool is_stopped;

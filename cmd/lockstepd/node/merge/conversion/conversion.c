@@ -1,0 +1,437 @@
+/* The coordinator. It takes all workers through the phases of worker.h, one phase at a time:
+ *
+ *   CHECK -> CLAIM -> MARK -> CLEAR .. CLEARED -> COPY .. GIVE -> DROP -> UNMARK -> RELEASE
+ *              ^        |                 |                        ^        ^
+ *   a marker --+        |                 +-- nobody asks ---------|--------+
+ *                       +-- the prefix is away --------------------+
+ *
+ * An error ends the attempt in any phase. Its marker then causes another one, for which nobody asks. */
+#include "cmd/lockstepd/node/merge/conversion/conversion.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/groups/giving.h"
+#include "cmd/lockstepd/node/merge/conversion/worker.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/lockstepd/node/shards/shards_private.h"
+
+/* The freeze covers two commits of the giver, one in each merge group, and a round trip between regions. */
+#define FREEZE_TIMEOUTS 8u
+#define REST_US 1000000u    /* between two clean-ups */
+#define OUTCOME_US 2000000u /* for so long an outcome waits for the operator's next poll */
+
+/* What a worker has replied. */
+struct report {
+    struct conversion *conversion;
+    bool is_called;
+    uint64_t step; /* of that call, or of `facts` */
+    uint64_t facts[WORKER_FACTS];
+};
+
+/* What an operator has asked for. */
+struct order {
+    enum { ORDER_NONE, ORDER_RUNS, ORDER_ENDED } state;
+    struct conversion_job job;
+    bool only_checks;
+    uint64_t ended_us;
+    char error[STORE_CONVERSION_ERROR_MAX];
+};
+
+struct conversion {
+    struct shards *shards;
+    struct shards_module module;
+    struct worker *worker;
+    struct order order;
+    struct conversion_job job;
+    enum conversion_phase phase;
+    uint64_t term;
+    uint64_t step;         /* rises with each phase, so that late replies are recognised */
+    uint64_t command_step; /* of the giver's command that is on its way; 0: none is */
+    struct report reports[STORE_SHARDS_MAX];
+    struct giving *giving;
+    uint64_t rests_until_us;
+};
+
+static struct group *giver_of(const struct conversion *c)
+{
+    return shards_group(c->shards);
+}
+
+static bool has_state(const struct conversion *c, enum store_prefix_state state)
+{
+    struct store_prefix row;
+
+    return store_prefix_of_key(group_store(giver_of(c)), job_prefix(&c->job), &row) && row.state == state;
+}
+
+/* --- Transitions -------------------------------------------------------------------------------------------------- */
+
+static void end_order(struct conversion *c, struct iovec error)
+{
+    if (c->order.state == ORDER_RUNS) {
+        c->order.state = ORDER_ENDED;
+        c->order.ended_us = group_now_us(giver_of(c));
+        (void)snprintf(c->order.error, sizeof c->order.error, "%.*s", (int)error.iov_len, (const char *)error.iov_base);
+    }
+}
+
+static void enter(struct conversion *c, enum conversion_phase phase)
+{
+    assert(phase == PHASE_IDLE || phase > c->phase);
+    c->phase = phase;
+    c->step++;
+    if (phase == PHASE_IDLE && c->giving != NULL) {
+        giving_release(c->giving);
+        c->giving = NULL;
+    }
+    executor_turn_again(group_executor(giver_of(c)));
+}
+
+/* After the commit point, only the clean-up can fail. */
+static void fail(struct conversion *c, struct iovec error)
+{
+    if (c->phase != PHASE_IDLE) {
+        c->rests_until_us = group_now_us(giver_of(c)) + REST_US;
+        end_order(c, c->phase > PHASE_GIVE ? arg_of("") : error);
+        enter(c, PHASE_IDLE);
+    }
+}
+
+static void advance(struct conversion *c)
+{
+    const bool is_wanted = c->order.state == ORDER_RUNS;
+
+    if (c->phase == PHASE_RELEASE || (c->phase == PHASE_CHECK && c->order.only_checks)) {
+        end_order(c, arg_of(""));
+        enter(c, PHASE_IDLE);
+    } else if (c->phase == PHASE_MARK && has_state(c, STORE_PREFIX_AWAY)) {
+        end_order(c, arg_of(STORE_CONVERSION_BUSY)); /* the next request finds out who has it */
+        enter(c, PHASE_DROP);
+    } else {
+        enter(c, c->phase == PHASE_CLEARED && !is_wanted ? PHASE_UNMARK : c->phase + 1);
+    }
+}
+
+/* --- Phases of the workers ---------------------------------------------------------------------------------------- */
+
+static void replied_cb(void *ctx, struct reply_reader *reply)
+{
+    struct report *r = ctx;
+    struct conversion *c = r->conversion;
+    struct reply_element element = {.kind = REPLY_NULL};
+
+    r->is_called = false;
+    executor_turn_again(group_executor(giver_of(c)));
+    if (r->step != c->step) {
+        return;
+    }
+    if (reply != NULL) {
+        reply_next(reply, &element);
+    }
+    bool is_valid = element.kind == REPLY_ARRAY && element.n == WORKER_FACTS;
+    for (unsigned i = 0; i < WORKER_FACTS && is_valid; i++) {
+        reply_next(reply, &element);
+        is_valid = element.kind == REPLY_INTEGER;
+        r->facts[i] = is_valid ? (uint64_t)element.integer : 0;
+    }
+    if (!is_valid) {
+        fail(c, element.kind == REPLY_ERROR ? element.text : arg_of(ERROR_CONVERSION_LEADER));
+    }
+}
+
+static void call_worker(struct conversion *c, unsigned shard)
+{
+    struct report *r = &c->reports[shard];
+    char attempt[STORE_PREFIX_NUMBER_BYTES], phase[STORE_PREFIX_NUMBER_BYTES];
+
+    (void)snprintf(attempt, sizeof attempt, "%" PRIu64, c->job.attempt);
+    (void)snprintf(phase, sizeof phase, "%u", (unsigned)c->phase);
+    const struct iovec argv[] = {arg_of(WORKER_SERVICE), arg_of(attempt),      arg_of(phase),
+                                 job_prefix(&c->job),    arg_of(c->job.rules), arg_of(c->job.target)};
+    if (r->step != c->step) {
+        *r = (struct report){.conversion = c, .step = c->step};
+    }
+    r->is_called = shard_call(c->shards, shard, argv, sizeof argv / sizeof *argv, replied_cb, r);
+}
+
+static uint64_t sum_of(const struct conversion *c, enum worker_fact fact)
+{
+    uint64_t sum = 0;
+
+    for (const struct report *r = c->reports; r < c->reports + STORE_SHARDS_MAX; r++) {
+        sum += r->step == c->step ? r->facts[fact] : 0;
+    }
+    return sum;
+}
+
+/* The slots of the workers add up only if none is missing, and if all regions divide them alike. */
+static void run_workers(struct conversion *c)
+{
+    bool is_done = true;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        const struct report *r = &c->reports[shard];
+        if ((shard > 0 && shards_get(c->shards, shard) == NULL) ||
+            (r->step == c->step && r->facts[WORKER_IS_DONE] != 0)) {
+            continue;
+        }
+        is_done = false;
+        if (!r->is_called) {
+            call_worker(c, shard);
+        }
+    }
+    if (is_done && c->phase > PHASE_MARK && c->phase < PHASE_UNMARK &&
+        (sum_of(c, WORKER_GIVER_SLOTS) != KEY_SLOTS ||
+         (merge_group_own(shards_node(c->shards)) != NULL && sum_of(c, WORKER_MERGE_SLOTS) != KEY_SLOTS))) {
+        fail(c, arg_of(STORE_PREFIX_SLOTS_MOVE));
+    } else if (is_done) {
+        advance(c);
+    }
+}
+
+/* --- Phases of the coordinator ------------------------------------------------------------------------------------ */
+
+static void commanded_cb(void *ctx, const struct reply_element *reply)
+{
+    struct conversion *c = ctx;
+    const bool is_current = c->command_step == c->step;
+
+    c->command_step = 0;
+    if (is_current && reply->kind != REPLY_INTEGER) {
+        fail(c, reply->kind == REPLY_ERROR ? reply->text : arg_of(ERROR_CONVERSION_LEADER));
+    } else if (is_current) {
+        c->job.attempt = (uint64_t)reply->integer;
+        advance(c);
+    }
+}
+
+static void run_command(struct conversion *c, const char *action, uint64_t number)
+{
+    char text[STORE_PREFIX_NUMBER_BYTES];
+
+    if (c->command_step != 0) {
+        return;
+    }
+    (void)snprintf(text, sizeof text, "%" PRIu64, number);
+    const struct iovec argv[] = {arg_of(STORE_CONVERT_COMMAND), arg_of(action), job_prefix(&c->job), arg_of(text)};
+    c->command_step = c->step;
+    if (!executor_call(group_executor(giver_of(c)), argv, 4, commanded_cb, c)) {
+        c->command_step = 0;
+        fail(c, arg_of(ERROR_STOPPING));
+    }
+}
+
+/* Of the markers of this prefix in the node's merge groups, or in its other groups. 0: there is none. */
+static uint64_t highest_attempt(struct node *node, struct iovec prefix, bool merges)
+{
+    uint64_t highest = 0;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        const uint64_t attempt = group_merges(group) == merges ? store_marker_attempt(group_store(group), prefix) : 0;
+        highest = attempt > highest ? attempt : highest;
+    }
+    return highest;
+}
+
+static void run_giving(struct conversion *c)
+{
+    const char *error = ERROR_STOPPING;
+
+    if (c->giving == NULL) {
+        const struct store_prefix row = {.prefix = job_prefix(&c->job), .group = arg_of(c->job.target)};
+        c->giving = giving_start_held(giver_of(c), c->shards, &row, c->job.rules,
+                                      FREEZE_TIMEOUTS * replica_election_timeout_ms(group_replica(giver_of(c))));
+    }
+    if (c->giving == NULL || (giving_is_done(c->giving, &error) && error[0] != '\0')) {
+        fail(c, arg_of(strcmp(error, STORE_PREFIX_THAWED) == 0 ? ERROR_GIVE_LATE : error));
+    } else if (giving_is_held(c->giving) && c->phase == PHASE_GIVE) {
+        giving_resume(c->giving);
+    } else if (giving_is_held(c->giving) || giving_is_done(c->giving, &error)) {
+        advance(c);
+    }
+}
+
+void conversion_turn_end(struct conversion *c)
+{
+    worker_turn_end(c->worker);
+    if (c->phase == PHASE_IDLE) {
+        return;
+    }
+    if (!replica_is_leader(group_replica(giver_of(c))) || group_term(giver_of(c)) != c->term) {
+        fail(c, arg_of(ERROR_CONVERSION_LEADER));
+    } else if (c->phase > PHASE_FREEZE && c->phase < PHASE_GIVE && !has_state(c, STORE_PREFIX_FROZEN)) {
+        fail(c, arg_of(ERROR_GIVE_LATE));
+    } else if (c->phase == PHASE_CLAIM) {
+        run_command(c, "claim", highest_attempt(shards_node(c->shards), job_prefix(&c->job), true));
+    } else if (c->phase == PHASE_RELEASE) {
+        run_command(c, "end", c->job.attempt);
+    } else if (c->phase == PHASE_FREEZE || c->phase == PHASE_GIVE) {
+        run_giving(c);
+    } else {
+        run_workers(c);
+    }
+}
+
+/* --- Beginning ---------------------------------------------------------------------------------------------------- */
+
+static void begin(struct conversion *c, struct iovec prefix, enum conversion_phase phase)
+{
+    struct env *env = group_env(giver_of(c));
+
+    enter(c, PHASE_IDLE);
+    c->job = (struct conversion_job){.attempt = env->ops->random(env), .prefix_len = prefix.iov_len};
+    memcpy(c->job.prefix, prefix.iov_base, prefix.iov_len);
+    c->term = group_term(giver_of(c));
+    enter(c, phase);
+}
+
+/* A giver that was restored or recovered may lack a marker that merge groups have. */
+static bool is_own_orphan(const struct conversion *c, struct iovec prefix)
+{
+    struct node *node = shards_node(c->shards);
+    struct group *owner = node_group_of_key(node, prefix);
+
+    return highest_attempt(node, prefix, false) == 0 &&
+           (group_merges(owner) ? node_first_group(node) : owner) == giver_of(c);
+}
+
+static bool find_leftover(const struct conversion *c, struct store_marker *marker)
+{
+    struct node *node = shards_node(c->shards);
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        for (unsigned cursor = 0; store_marker_next(group_store(group), &cursor, marker);) {
+            if (group == giver_of(c) ||
+                (group_merges(group) && group_is_current(group) && is_own_orphan(c, marker->prefix))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void tick_cb(void *ctx)
+{
+    struct conversion *c = ctx;
+    struct group *giver = giver_of(c);
+    struct store_marker marker;
+
+    if (c->phase == PHASE_IDLE && !group_merges(giver) && !shards_is_further(c->shards) &&
+        replica_is_leader(group_replica(giver)) && group_now_us(giver) >= c->rests_until_us &&
+        find_leftover(c, &marker)) {
+        begin(c, marker.prefix, PHASE_CLAIM);
+    }
+}
+
+/* --- Operators ---------------------------------------------------------------------------------------------------- */
+
+static bool is_order(const struct order *order, const struct conversion_request *request)
+{
+    return arg_equal(job_prefix(&order->job), request->prefix) && strcmp(order->job.rules, request->rules) == 0 &&
+           order->only_checks == request->only_checks;
+}
+
+bool conversion_knows(const struct conversion *c, const struct conversion_request *request)
+{
+    return (c->order.state == ORDER_RUNS ||
+            (c->order.state == ORDER_ENDED && group_now_us(giver_of(c)) < c->order.ended_us + OUTCOME_US)) &&
+           is_order(&c->order, request);
+}
+
+/* A check replaces any clean-up, which begins again afterwards. An attempt replaces that of its own prefix. */
+const char *conversion_start(struct conversion *c, const struct conversion_request *request)
+{
+    struct group *target = merge_group_own(shards_node(c->shards));
+    struct store_marker marker;
+
+    if (conversion_knows(c, request)) {
+        return NULL;
+    }
+    if (replica_feature_level(group_replica(giver_of(c))) < STORE_LEVEL_CONVERSION) {
+        return "ERR there are keys with this prefix, and merging them needs feature level 9: upgrade all nodes, then "
+               "run `lockstep upgrade`";
+    }
+    if (c->order.state == ORDER_RUNS ||
+        (!request->only_checks &&
+         (target == NULL || (find_leftover(c, &marker) && !arg_equal(marker.prefix, request->prefix))))) {
+        return STORE_CONVERSION_BUSY;
+    }
+    begin(c, request->prefix, PHASE_CHECK);
+    (void)snprintf(c->job.rules, sizeof c->job.rules, "%s", request->rules);
+    (void)snprintf(c->job.target, sizeof c->job.target, "%s", request->only_checks ? "" : group_name(target));
+    c->order = (struct order){.state = ORDER_RUNS, .job = c->job, .only_checks = request->only_checks};
+    return NULL;
+}
+
+bool conversion_take_outcome(struct conversion *c, const struct conversion_request *request,
+                             char text[STORE_CONVERSION_ERROR_MAX])
+{
+    static const char *const verbs[PHASES] = {[PHASE_CHECK] = "checked",
+                                              [PHASE_CLEAR] = "of an earlier attempt dropped",
+                                              [PHASE_COPY] = "copied",
+                                              [PHASE_DROP] = "dropped from their old group"};
+
+    if (!is_order(&c->order, request)) {
+        (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, STORE_CONVERSION_BUSY);
+        return true;
+    }
+    if (c->order.state != ORDER_RUNS) {
+        memcpy(text, c->order.error, sizeof c->order.error);
+        c->order.state = ORDER_NONE;
+        return true;
+    }
+    if (verbs[c->phase] != NULL) {
+        (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, "%" PRIu64 " keys %s", sum_of(c, WORKER_KEYS),
+                       verbs[c->phase]);
+    } else {
+        (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, "waiting for all regions");
+    }
+    return false;
+}
+
+bool conversion_blocks(struct node *node, struct iovec prefix)
+{
+    struct store_marker marker;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        for (unsigned cursor = 0; store_marker_next(group_store(node_group(node, i)), &cursor, &marker);) {
+            if (arg_begins_with(prefix, marker.prefix) || arg_begins_with(marker.prefix, prefix)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* --- The module --------------------------------------------------------------------------------------------------- */
+
+static void stop_cb(void *ctx)
+{
+    fail(ctx, arg_of(ERROR_STOPPING));
+}
+
+struct conversion *conversion_attach(struct shards *shards)
+{
+    struct worker *worker = worker_attach(shards);
+    struct conversion *c = worker != NULL ? calloc(1, sizeof *c) : NULL;
+
+    if (c != NULL) {
+        c->shards = shards;
+        c->worker = worker;
+        c->module = (struct shards_module){.ctx = c, .tick = tick_cb, .stop = stop_cb, .free = free};
+        shards_attach(shards, &c->module);
+    }
+    return c;
+}
+
+struct conversion *conversion_of(const struct shards *shards)
+{
+    return shards->conversion;
+}

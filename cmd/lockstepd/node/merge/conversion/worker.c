@@ -1,0 +1,634 @@
+/* Nothing is retried: a command whose outcome is unknown fails the attempt. A batch is sent only when the one before it
+ * has been applied, so the changes of a key keep their order. */
+#include "cmd/lockstepd/node/merge/conversion/worker.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/calls.h"
+#include "consensus/plant.h"
+#include "store/prepared.h"
+
+/* BATCH_SERVICE ATTEMPT BATCH: from the worker that has the keys to the one whose shard gets them. */
+#define BATCH_SERVICE "shard.stage"
+/* Nothing wakes a worker when a copy has applied an entry. */
+#define POLL_US 2000u
+/* An attempt fails after so many election timeouts without progress, but not before PATIENCE_US_MIN. */
+#define PATIENCE_TIMEOUTS 20u
+#define PATIENCE_US_MIN 10000000u
+
+/* The giver or a merge group. */
+struct party {
+    struct exec_session session;
+    bool has_session;
+    uint64_t revision;   /* after this worker's last command */
+    uint64_t last_write; /* what the other merge groups have to merge in this phase */
+};
+
+struct worker {
+    struct shards *shards;
+    struct shards_module module;
+    struct shard_service service, batch_service;
+    struct party parties[CONFIG_GROUPS_MAX]; /* by the numbers of the node's groups */
+    struct conversion_job job;
+    uint64_t term, layout; /* when the attempt began */
+    enum conversion_phase phase;
+    bool has_begun, is_done; /* the phase */
+    unsigned visited;        /* so many of the node's groups has the phase visited */
+    struct store_pass *pass;
+    unsigned pending; /* commands and batches of this attempt */
+    uint64_t keys, merged_stamps, progress_us;
+    struct shard_answer *answer; /* the coordinator's call */
+    char error[STORE_CONVERSION_ERROR_MAX];
+};
+
+/* A command to a group, or a batch to a worker. It may outlive its attempt. */
+struct errand {
+    struct exec_request request; /* first */
+    struct reply_record reply;
+    struct worker *worker;
+    uint64_t attempt;
+    unsigned party;
+    struct shard_answer *answer; /* gets the reply; NULL: the errand counts as pending */
+};
+
+static struct node *node_of(const struct worker *w)
+{
+    return shards_node(w->shards);
+}
+
+static struct group *giver_of(const struct worker *w)
+{
+    return shards_group(w->shards);
+}
+
+/* NULL: group `i` is no living merge group. */
+static struct group *merge_group_at(const struct worker *w, unsigned i)
+{
+    struct group *group = node_group(node_of(w), i);
+
+    return group_merges(group) && !group_is_retired(group) ? group : NULL;
+}
+
+static void fail(struct worker *w, struct iovec error)
+{
+    if (w->error[0] == '\0') {
+        (void)snprintf(w->error, sizeof w->error, "%.*s", (int)error.iov_len, (const char *)error.iov_base);
+    }
+}
+
+static void note_progress(struct worker *w)
+{
+    w->progress_us = group_now_us(giver_of(w));
+    executor_turn_again(group_executor(giver_of(w)));
+}
+
+/* --- Errands ------------------------------------------------------------------------------------------------------ */
+
+static struct errand *errand_new(struct worker *w, struct shard_answer *answer)
+{
+    struct errand *e = malloc(sizeof *e);
+
+    if (e == NULL) {
+        fail(w, arg_of(ERROR_NO_MEMORY));
+        return NULL;
+    }
+    *e = (struct errand){.worker = w, .attempt = w->job.attempt, .party = CONFIG_GROUPS_MAX, .answer = answer};
+    reply_record_init(&e->reply);
+    w->pending += answer == NULL;
+    return e;
+}
+
+static void errand_ended_cb(void *ctx, struct reply_reader *reader)
+{
+    struct errand *e = ctx;
+    struct worker *w = e->worker;
+    struct reply_element reply = {.kind = REPLY_NULL};
+
+    if (reader != NULL) {
+        reply_next(reader, &reply);
+    }
+    const struct iovec error = reply.kind == REPLY_ERROR ? reply.text : arg_of(ERROR_CONVERSION_LEADER);
+    if (e->answer != NULL) {
+        struct store_reply *out = shard_answer_reply(e->answer);
+        if (reply.kind == REPLY_INTEGER) {
+            out->ops->integer(out, reply.integer);
+        } else {
+            out->ops->error(out, error.iov_base, error.iov_len);
+        }
+        shard_answer_end(e->answer);
+    }
+    if (w->phase != PHASE_IDLE && e->attempt == w->job.attempt) {
+        w->pending -= e->answer == NULL;
+        if (reply.kind != REPLY_INTEGER) {
+            fail(w, error);
+        } else if (e->party < CONFIG_GROUPS_MAX) {
+            w->parties[e->party].revision = (uint64_t)reply.integer;
+        }
+        if (w->phase != PHASE_COPIED) { /* clients write on while a region merges nothing */
+            note_progress(w);
+        }
+    }
+    reply_record_fini(&e->reply);
+    free(e);
+}
+
+static struct store_reply *request_begin_cb(struct exec_request *request)
+{
+    return &((struct errand *)request)->reply.reply;
+}
+
+static void request_end_cb(struct exec_request *request)
+{
+    struct errand *e = (struct errand *)request;
+    struct reply_reader reader;
+    const bool has_reply = !e->reply.failed && e->reply.len > 0;
+
+    if (has_reply) {
+        reply_reader_init(&reader, e->reply.data, e->reply.len);
+    }
+    errand_ended_cb(e, has_reply ? &reader : NULL);
+}
+
+/* `action` NULL: stage the batch. Takes `e`, which may be NULL. */
+static void submit(struct errand *e, struct group *group, const char *action, struct iovec batch)
+{
+    static const struct exec_request_ops ops = {.begin = request_begin_cb, .end = request_end_cb};
+    char attempt[STORE_PREFIX_NUMBER_BYTES];
+
+    if (e == NULL) {
+        return;
+    }
+    struct worker *w = e->worker;
+    (void)snprintf(attempt, sizeof attempt, "%" PRIu64, w->job.attempt);
+    const struct iovec argv[] = {arg_of(action != NULL ? STORE_CONVERT_COMMAND : STORE_STAGE_COMMAND),
+                                 arg_of(action != NULL ? action : w->job.rules), job_prefix(&w->job), arg_of(attempt),
+                                 batch};
+    e->party = node_number_of(node_of(w), group);
+    struct party *party = &w->parties[e->party];
+    if (!party->has_session) {
+        exec_session_init(group_executor(group), &party->session);
+        party->session.is_internal = party->has_session = true;
+    }
+    exec_request_init(&e->request, &ops, 2);
+    e->request.reads_reply = e->request.is_look = true;
+    e->request.only_here = group == giver_of(w);
+    executor_submit(group_executor(group), &party->session, &e->request,
+                    store_command_find(argv[0].iov_base, argv[0].iov_len), argv, batch.iov_len > 0 ? 5 : 4);
+}
+
+/* The coordinator looks after the giver of the first shard. */
+static void tell_all(struct worker *w, const char *action)
+{
+    for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
+        struct group *group = node_group(node_of(w), i);
+        if (merge_group_at(w, i) != NULL || (group == giver_of(w) && shards_own(w->shards) != 0)) {
+            submit(errand_new(w, NULL), group, action, (struct iovec){0});
+        }
+    }
+}
+
+struct destination {
+    const struct shards *target;
+    unsigned shard;
+};
+
+static bool is_for_cb(void *ctx, struct iovec key)
+{
+    const struct destination *d = ctx;
+
+    return shards_owner(d->target, store_key_slot(group_store(shards_group(d->target)), key), NULL) == d->shard;
+}
+
+/* Each group divides the slots in its own way. */
+static void send_batch(struct worker *w, struct iovec batch)
+{
+    struct group *target = node_group_named(node_of(w), arg_of(w->job.target));
+    struct destination d = {.target = shards_of(w->shards, target)};
+    char attempt[STORE_PREFIX_NUMBER_BYTES];
+    size_t sent = 0;
+
+    if (!shards_are_on(d.target)) {
+        submit(errand_new(w, NULL), target, NULL, batch);
+        return;
+    }
+    (void)snprintf(attempt, sizeof attempt, "%" PRIu64, w->job.attempt);
+    for (; d.shard < STORE_SHARDS_MAX && sent < batch.iov_len; d.shard++) {
+        const struct iovec argv[] = {arg_of(BATCH_SERVICE), arg_of(attempt), store_pass_select(w->pass, is_for_cb, &d)};
+        struct errand *e = argv[2].iov_len > 0 ? errand_new(w, NULL) : NULL;
+        if (e != NULL && !shard_call(w->shards, d.shard, argv, 3, errand_ended_cb, e)) {
+            errand_ended_cb(e, NULL);
+        }
+        sent += argv[2].iov_len;
+    }
+    if (sent != batch.iov_len) {
+        fail(w, arg_of(STORE_PREFIX_SLOTS_MOVE));
+    }
+}
+
+/* --- What the copies show ----------------------------------------------------------------------------------------- */
+
+/* Is the copy between two entries, and has it applied this worker's commands? */
+static bool is_readable(const struct worker *w, struct group *group)
+{
+    return !executor_uses_store(group_executor(group)) && !replica_reads_refused(group_replica(group)) &&
+           store_revision(group_store(group)) >= w->parties[node_number_of(node_of(w), group)].revision;
+}
+
+static bool has_state(const struct worker *w, struct group *group, enum store_prefix_state state)
+{
+    struct store_prefix row;
+
+    return store_prefix_of_key(group_store(group), job_prefix(&w->job), &row) && row.state == state;
+}
+
+static bool owns(const struct store *store, unsigned slot)
+{
+    return !store_is_sharded(store) || store_slot_state(store, slot) == STORE_SLOT_OPEN;
+}
+
+/* The slots of the giver, and those that all merge groups own. */
+static void count_slots(const struct worker *w, uint64_t facts[WORKER_FACTS])
+{
+    for (unsigned slot = 0, end; slot < KEY_SLOTS; slot = end) {
+        bool is_merged = true;
+        end = KEY_SLOTS;
+        for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
+            const struct store *store = group_store(node_group(node_of(w), i));
+            const unsigned run_end = store_is_sharded(store) ? store_slot_run_end(store, slot) : KEY_SLOTS;
+            end = run_end < end ? run_end : end;
+            is_merged = is_merged && (merge_group_at(w, i) == NULL || owns(store, slot));
+        }
+        facts[WORKER_GIVER_SLOTS] += owns(group_store(giver_of(w)), slot) ? end - slot : 0;
+        facts[WORKER_MERGE_SLOTS] += is_merged ? end - slot : 0;
+    }
+}
+
+/* Changes with the slots of any party. 0: some are moving. */
+static uint64_t layout_of(const struct worker *w)
+{
+    uint64_t layout = 0;
+
+    for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
+        struct group *group = node_group(node_of(w), i);
+        const struct store *store = group_store(group);
+        if (group != giver_of(w) && merge_group_at(w, i) == NULL) {
+            continue;
+        }
+        if (store_is_sharded(store) && store_move(store)->stage != STORE_MOVE_NONE) {
+            return 0;
+        }
+        layout = layout * 31 + store_slots_digest(store);
+    }
+    return layout | 1;
+}
+
+/* --- Phases: each function goes on with one, and returns whether it is done --------------------------------------- */
+
+static void end_pass(struct worker *w)
+{
+    store_pass_free(w->pass);
+    w->pass = NULL;
+}
+
+/* Begins the pass, or sends its next batch. True: it has nothing to send, and nothing is on its way. */
+static bool run_pass(struct worker *w, enum store_pass_kind kind, struct group *group)
+{
+    struct env *env = group_env(group);
+
+    if (w->pending > 0 || !is_readable(w, group)) {
+        return false;
+    }
+    if (w->pass == NULL) {
+        w->pass =
+            store_pass_new(&(struct store_pass_config){.kind = kind,
+                                                       .store = group_store(group),
+                                                       .giver = group_store(giver_of(w)),
+                                                       .prefix = job_prefix(&w->job),
+                                                       .rules = store_merge_rules_of(arg_of(w->job.rules)),
+                                                       .entry_bytes_max = node_config(node_of(w))->entry_bytes_max,
+                                                       .seed = env->ops->random(env)});
+    }
+    if (w->pass == NULL) {
+        fail(w, arg_of(ERROR_NO_MEMORY));
+        return false;
+    }
+    const struct iovec batch = store_pass_next(w->pass);
+    const struct store_pass_status status = store_pass_status(w->pass);
+    w->keys = status.keys;
+    if (status.error != NULL) {
+        fail(w, arg_of(status.error));
+    } else if (batch.iov_len > 0 && kind == STORE_PASS_COPY) {
+        send_batch(w, batch);
+    } else if (batch.iov_len > 0) {
+        submit(errand_new(w, NULL), group, "drop", batch);
+    } else if (!status.is_drained) {
+        note_progress(w);
+    }
+    return status.is_drained && batch.iov_len == 0;
+}
+
+static bool tell_once(struct worker *w, const char *action)
+{
+    bool is_seen = true;
+
+    if (!w->has_begun) {
+        w->has_begun = true;
+        tell_all(w, action);
+    }
+    for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
+        is_seen = is_seen && store_revision(group_store(node_group(node_of(w), i))) >= w->parties[i].revision;
+    }
+    return w->pending == 0 && is_seen;
+}
+
+static bool clear(struct worker *w)
+{
+    for (; w->visited < node_groups(node_of(w)); w->visited++) {
+        struct group *group = merge_group_at(w, w->visited);
+        if (group != NULL && !run_pass(w, STORE_PASS_SWEEP, group)) {
+            return false;
+        }
+        end_pass(w);
+    }
+    return true;
+}
+
+static uint64_t stamp_in(struct group *group, uint32_t origin)
+{
+    struct store_merge_info info;
+    uint64_t stamp = 0;
+
+    store_merge_info(group_store(group), &info);
+    for (unsigned i = 0; i < info.n_origins; i++) {
+        stamp = info.origins[i].origin == origin ? info.origins[i].stamp : stamp;
+    }
+    return stamp;
+}
+
+/* Notes the last write of each merge group, once its copy has this worker's commands. */
+static bool note_last_writes(struct worker *w)
+{
+    struct store_merge_info info;
+
+    for (; w->visited < node_groups(node_of(w)); w->visited++) {
+        struct group *group = merge_group_at(w, w->visited);
+        if (group == NULL) {
+            continue;
+        }
+        store_merge_info(group_store(group), &info);
+        if (!is_readable(w, group) || info.origin != store_merge_origin_of(group_uuid(group))) {
+            return false;
+        }
+        w->parties[w->visited].last_write = info.last_write;
+    }
+    return true;
+}
+
+static bool await_merges(struct worker *w)
+{
+    const unsigned n = node_groups(node_of(w));
+    uint64_t stamps = 0;
+    bool is_merged = true;
+
+    if (!note_last_writes(w)) {
+        return false;
+    }
+    for (unsigned i = 0; i < n * n; i++) {
+        struct group *from = merge_group_at(w, i / n), *to = merge_group_at(w, i % n);
+        const uint64_t stamp =
+            from != NULL && to != NULL ? stamp_in(to, store_merge_origin_of(group_uuid(from))) : UINT64_MAX;
+        if (stamp < w->parties[i / n].last_write) {
+            is_merged = false;
+            stamps += stamp;
+        }
+    }
+    if (stamps != w->merged_stamps) {
+        w->merged_stamps = stamps;
+        note_progress(w);
+    }
+    return is_merged || PLANT(PLANT_CONVERTED_UNMERGED);
+}
+
+/* Until a merge group has opened the prefix, its marker fences the sweeps of deposed leaders. */
+static bool unmark(struct worker *w)
+{
+    const bool is_given = has_state(w, giver_of(w), STORE_PREFIX_AWAY);
+    struct store_prefix row;
+
+    for (unsigned i = 0; is_given && !w->has_begun && i < node_groups(node_of(w)); i++) {
+        if (merge_group_at(w, i) != NULL && !has_state(w, merge_group_at(w, i), STORE_PREFIX_OPEN) &&
+            store_prefix_of_key(group_store(giver_of(w)), job_prefix(&w->job), &row) &&
+            store_merge_rules_of(row.group) != 0) {
+            return false;
+        }
+    }
+    return tell_once(w, "end");
+}
+
+static bool run_phase(struct worker *w)
+{
+    struct group *giver = giver_of(w);
+
+    switch (w->phase) {
+    case PHASE_CHECK:
+        return run_pass(w, STORE_PASS_CHECK, giver);
+    case PHASE_MARK: /* PHASE_DRAIN must not take an earlier freeze for its own */
+        return tell_once(w, "mark") && !has_state(w, giver, STORE_PREFIX_FROZEN);
+    case PHASE_CLEAR:
+        return clear(w);
+    case PHASE_COPY:
+        return w->pass != NULL && store_pass_status(w->pass).has_caught_up;
+    case PHASE_DRAIN: /* a transaction that was prepared before the freeze may still commit */
+        return PLANT(PLANT_CONVERTED_UNDRAINED) ||
+               (run_pass(w, STORE_PASS_COPY, giver) && has_state(w, giver, STORE_PREFIX_FROZEN) &&
+                store_prepared(group_store(giver)) == NULL);
+    case PHASE_DROP:
+        return has_state(w, giver, STORE_PREFIX_AWAY) && run_pass(w, STORE_PASS_SWEEP, giver);
+    case PHASE_UNMARK:
+        return unmark(w);
+    default:
+        return await_merges(w);
+    }
+}
+
+/* --- Calls -------------------------------------------------------------------------------------------------------- */
+
+static void answer_coordinator(struct worker *w)
+{
+    uint64_t facts[WORKER_FACTS] = {[WORKER_IS_DONE] = w->is_done, [WORKER_KEYS] = w->keys};
+
+    if (w->answer == NULL) {
+        return;
+    }
+    struct store_reply *reply = shard_answer_reply(w->answer);
+    if (w->error[0] != '\0') {
+        reply->ops->error(reply, w->error, strlen(w->error));
+    } else {
+        count_slots(w, facts);
+        reply->ops->aggregate(reply, STORE_ARRAY, WORKER_FACTS);
+        for (unsigned i = 0; i < WORKER_FACTS; i++) {
+            reply->ops->integer(reply, (int64_t)facts[i]);
+        }
+    }
+    shard_answer_end(w->answer);
+    w->answer = NULL;
+}
+
+static bool streams(const struct worker *w)
+{
+    return w->phase == PHASE_COPY || w->phase == PHASE_COPIED;
+}
+
+static void check_health(struct worker *w)
+{
+    struct group *giver = giver_of(w);
+    const uint64_t idle_us = group_now_us(giver) - w->progress_us;
+
+    if (!replica_is_leader(group_replica(giver)) || group_term(giver) != w->term) {
+        fail(w, arg_of(ERROR_CONVERSION_LEADER));
+    } else if (w->phase > PHASE_MARK && w->phase < PHASE_UNMARK && (w->layout == 0 || layout_of(w) != w->layout)) {
+        fail(w, arg_of(STORE_PREFIX_SLOTS_MOVE));
+    } else if (!w->is_done && idle_us > PATIENCE_US_MIN &&
+               idle_us > (uint64_t)PATIENCE_TIMEOUTS * 1000 * replica_election_timeout_ms(group_replica(giver))) {
+        fail(w, arg_of(ERROR_CONVERSION_STALLS));
+    }
+}
+
+void worker_turn_end(struct worker *w)
+{
+    if (w->phase == PHASE_IDLE || (w->is_done && !streams(w) && w->answer == NULL)) {
+        return;
+    }
+    check_health(w);
+    /* Further batches would keep a lagging copy from ever having the last one. */
+    if (w->error[0] == '\0' && streams(w) && (w->phase == PHASE_COPY || w->visited == node_groups(node_of(w)))) {
+        (void)run_pass(w, STORE_PASS_COPY, giver_of(w));
+    }
+    if (w->error[0] == '\0' && !w->is_done) {
+        w->is_done = run_phase(w);
+        w->layout = w->phase == PHASE_MARK ? layout_of(w) : w->layout;
+    }
+    if (w->error[0] != '\0' || (w->is_done && !streams(w))) {
+        end_pass(w);
+    } else {
+        executor_turn_at(group_executor(giver_of(w)), group_now_us(giver_of(w)) + POLL_US);
+    }
+    if (w->error[0] != '\0' || w->is_done) {
+        answer_coordinator(w);
+    }
+}
+
+static bool copy_word(struct iovec word, char *text, size_t size)
+{
+    return (size_t)snprintf(text, size, "%.*s", (int)word.iov_len, (const char *)word.iov_base) < size;
+}
+
+static bool read_call(const struct iovec *argv, unsigned argc, struct conversion_job *job, uint64_t *phase)
+{
+    if (argc != 6 || !arg_digits(argv[1], &job->attempt) || !arg_digits(argv[2], phase) || *phase == PHASE_IDLE ||
+        *phase >= PHASES || argv[3].iov_len == 0 || argv[3].iov_len > sizeof job->prefix) {
+        return false;
+    }
+    job->prefix_len = argv[3].iov_len;
+    memcpy(job->prefix, argv[3].iov_base, job->prefix_len);
+    return copy_word(argv[4], job->rules, sizeof job->rules) && copy_word(argv[5], job->target, sizeof job->target);
+}
+
+static void begin_attempt(struct worker *w, const struct conversion_job *job)
+{
+    end_pass(w);
+    w->job = *job;
+    w->term = group_term(giver_of(w));
+    w->phase = PHASE_IDLE;
+    w->pending = 0;
+    w->keys = 0;
+    w->error[0] = '\0';
+    if (job->target[0] != '\0' && node_group_named(node_of(w), arg_of(job->target)) == NULL) {
+        (void)snprintf(w->error, sizeof w->error, ERROR_MERGE_LACKS, job->target);
+    }
+}
+
+static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    struct worker *w = ctx;
+    struct conversion_job job;
+    uint64_t phase;
+
+    if (!read_call(argv, argc, &job, &phase)) {
+        shard_answer_end(answer);
+        return;
+    }
+    answer_coordinator(w);
+    if (w->phase == PHASE_IDLE || job.attempt != w->job.attempt) {
+        if (phase > PHASE_MARK) { /* another leader has done the earlier phases */
+            shard_answer_end(answer);
+            return;
+        }
+        begin_attempt(w, &job);
+    }
+    if (phase != w->phase) {
+        w->phase = (enum conversion_phase)phase;
+        w->has_begun = w->is_done = false;
+        w->visited = 0;
+        note_progress(w);
+    }
+    w->answer = answer;
+}
+
+static void serve_batch_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    struct worker *w = ctx;
+    uint64_t attempt;
+    const bool is_expected = argc == 3 && arg_digits(argv[1], &attempt) && attempt == w->job.attempt &&
+                             argv[2].iov_len > 0 && w->phase >= PHASE_CLEARED && w->phase <= PHASE_DRAIN &&
+                             w->job.target[0] != '\0' && w->error[0] == '\0';
+    struct errand *e = is_expected ? errand_new(w, answer) : NULL;
+
+    if (e != NULL) {
+        submit(e, node_group_named(node_of(w), arg_of(w->job.target)), NULL, argv[2]);
+    } else {
+        shard_answer_end(answer);
+    }
+}
+
+/* --- The module --------------------------------------------------------------------------------------------------- */
+
+static void tick_cb(void *ctx)
+{
+    answer_coordinator(ctx);
+}
+
+static void stop_cb(void *ctx)
+{
+    struct worker *w = ctx;
+
+    fail(w, arg_of(ERROR_STOPPING));
+    answer_coordinator(w);
+    end_pass(w);
+    w->phase = PHASE_IDLE;
+    for (unsigned i = 0; i < CONFIG_GROUPS_MAX; i++) {
+        if (w->parties[i].has_session) {
+            exec_session_detach(group_executor(node_group(node_of(w), i)), &w->parties[i].session);
+        }
+    }
+}
+
+struct worker *worker_attach(struct shards *shards)
+{
+    struct worker *w = calloc(1, sizeof *w);
+
+    if (w != NULL) {
+        w->shards = shards;
+        w->module = (struct shards_module){.ctx = w, .tick = tick_cb, .stop = stop_cb, .free = free};
+        w->service = (struct shard_service){.name = WORKER_SERVICE, .ctx = w, .serve = serve_cb};
+        w->batch_service = (struct shard_service){.name = BATCH_SERVICE, .ctx = w, .serve = serve_batch_cb};
+        shards_attach(shards, &w->module);
+        shard_serve(shards, &w->service);
+        shard_serve(shards, &w->batch_service);
+    }
+    return w;
+}

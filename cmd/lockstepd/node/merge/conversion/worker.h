@@ -1,0 +1,54 @@
+/* The work of a conversion (conversion.h) in one shard, at the leader of the giver. It reads its node's copies of the
+ * giver and of all merge groups, and writes to their leaders. The coordinator calls it with
+ *
+ *   WORKER_SERVICE ATTEMPT PHASE PREFIX RULES TARGET
+ *
+ * where TARGET is the merge group that gets the keys. The reply is an error or the numbers of enum worker_fact, and
+ * comes when the phase is done, or with the next tick. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
+#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
+
+#include "cmd/lockstepd/node/merge/conversion/conversion.h"
+
+#define WORKER_SERVICE "shard.convert"
+
+/* In their order; the numbers are part of the call. Workers have no part in those marked with a star. */
+enum conversion_phase {
+    PHASE_IDLE,
+    PHASE_CHECK,   /* can all keys be merged? */
+    PHASE_CLAIM,   /* (*) the attempt gets its number */
+    PHASE_MARK,    /* all groups get the marker */
+    PHASE_CLEAR,   /* the merge groups drop what earlier attempts have staged */
+    PHASE_CLEARED, /* all regions merge that */
+    PHASE_COPY,    /* the keys are staged in the target, and from now on their changes */
+    PHASE_COPIED,  /* all regions merge that */
+    PHASE_FREEZE,  /* (*) */
+    PHASE_DRAIN,   /* the last changes are staged */
+    PHASE_DRAINED, /* all regions merge that */
+    PHASE_GIVE,    /* (*) the commit point */
+    PHASE_DROP,    /* the giver drops its keys */
+    PHASE_UNMARK,  /* all markers but the coordinator's are removed */
+    PHASE_RELEASE, /* (*) that one, too */
+    PHASES
+};
+
+enum worker_fact { WORKER_IS_DONE, WORKER_KEYS, WORKER_GIVER_SLOTS, WORKER_MERGE_SLOTS, WORKER_FACTS };
+
+/* What is converted. */
+struct conversion_job {
+    uint64_t attempt;
+    char prefix[STORE_PREFIX_BYTES_MAX];
+    size_t prefix_len;
+    char rules[sizeof "+dr"], target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* "" in a clean-up */
+};
+
+static inline struct iovec job_prefix(const struct conversion_job *job)
+{
+    return (struct iovec){.iov_base = (void *)(uintptr_t)job->prefix, .iov_len = job->prefix_len};
+}
+
+/* For the group of `shards`, which frees it. NULL: out of memory. */
+struct worker *worker_attach(struct shards *shards);
+void worker_turn_end(struct worker *worker);
+
+#endif
