@@ -266,6 +266,16 @@ def guide_shards():
         return "%d blocks run, %d left out" % run_page(read("docs/guides/shards.md"), machines)
 
 
+@test
+def guide_grow():
+    """Grow into regions: machines 4 to 6 as a second region of the installed cluster."""
+    with Machines(6) as machines:
+        install(machines)
+        for machine in machines[3:]:
+            machine.run("ADDRESS=10.0.0.%d\n" % machine.number)
+        return "%d blocks run, %d left out" % run_page(read("docs/guides/grow.md"), machines)
+
+
 def run_with_demo(*names):
     """These guides, one after the other, with the cluster of ./dev demo."""
     with Machines(1) as machines:

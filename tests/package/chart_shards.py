@@ -66,6 +66,23 @@ def selects(selector, labels):
             and all(labels.get(rule["key"]) in rule["values"] for rule in selector.get("matchExpressions", [])))
 
 
+@test
+def a_further_region_joins_each_shard_as_spares():
+    values = "shards=2,region=us,joinNamespace=europe,otherRegions={europe}"
+    text = subprocess.run([HELM, "template", "lockstep", CHART, "--namespace", "america", "--set", values],
+                          stdout=subprocess.PIPE, check=True).stdout
+    objects = {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all(text) if d}
+    expect(all(kind != "Job" for kind, _ in objects), "only the first region admits shards")
+    others = objects["NetworkPolicy", "lockstep"]["spec"]["ingress"][1]["from"][1]
+    expect(selects(others["namespaceSelector"], {"kubernetes.io/metadata.name": "europe"}), "europe is shut out")
+    for name in ("lockstep", "lockstep-shard-1"):
+        pod = objects["StatefulSet", name]["spec"]["template"]
+        env = {each["name"]: each.get("value") for each in pod["spec"]["containers"][0]["env"]}
+        expect_equal((env["INITIAL_NODES"], env["JOIN"], env["SPARE"]),
+                     ("0", f"{name}-nodes.europe.svc:7379", f"$(POD_NAME).{name}-nodes.america.svc:7379 us"), name)
+        expect(selects(others["podSelector"], pod["metadata"]["labels"]), "%s is shut out", name)
+
+
 def run_job(job, cluster, hosts=()):
     """`hosts` stand for the pods of shard-1, shard-2, ..."""
     script = job["spec"]["template"]["spec"]["containers"][0]["command"]

@@ -100,6 +100,12 @@ struct executor *group_executor(struct group *group)
     (void)group;
     return NULL;
 }
+const char *group_name(const struct group *group)
+{
+    (void)group;
+    return "";
+}
+
 const uint8_t *group_uuid(const struct group *group)
 {
     (void)group;

@@ -138,7 +138,9 @@ static bool has_groups(const struct config *config, const struct node_dir *dir, 
     unsigned copy;
 
     for (unsigned i = 0; i < config->n_joined && same; i++) {
-        same = strcmp(config->joined[i].name, node_dir_name(dir, i)) == 0;
+        const bool was_named = config->joined[i].name[0] == '\0' &&
+                               small_file_exists(node_dir_group(dir, i), file_name); /* since it joined */
+        same = was_named || strcmp(config->joined[i].name, node_dir_name(dir, i)) == 0;
     }
     for (unsigned i = config->n_joined; i < node_dir_groups(dir) && same; i++) {
         same = uuid_file_read(node_dir_group(dir, i), uuid, &copy); /* the group was added since */

@@ -24,6 +24,7 @@
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/merge/heirs.h"
 #include "cmd/lockstepd/node/merge/merging.h"
+#include "cmd/lockstepd/node/naming/naming.h"
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/memory.h"
 #include "cmd/lockstepd/node/groups/prefixes.h"
@@ -43,6 +44,7 @@ struct node {
     struct node_sessions sessions;
     struct log *log;
     struct groups *groups;
+    struct naming naming;
     struct node_prefixes prefixes;
     struct merging *merging; /* NULL: there are no merge groups */
     struct shards *shards;
@@ -275,6 +277,7 @@ static void cron_cb(uv_timer_t *handle)
     struct node *node = handle->data;
 
     groups_tidy(node->groups);
+    naming_tick(&node->naming, node);
     node_prefixes_tick(&node->prefixes);
     merging_tick(node->merging);
     heirs_tick(node);

@@ -259,8 +259,8 @@ enum start_error node_dir_name_groups(struct node_dir *d, const char *const *nam
     if (!d->is_new || n == 0) {
         if (n > 0 && d->list.groups[0].name[0] == '\0') {
             dir_log(d, LOG_LEVEL_WARNING,
-                    "the member lines name regions, but the data directory %s is that of a cluster without regions, "
-                    "and stays so",
+                    "the member lines name regions, but the data directory %s is that of a cluster without regions: "
+                    "`lockstep region name` gives it one",
                     d->path);
         }
         return START_OK;

@@ -192,7 +192,8 @@ void upstreams_tick(struct router_queue *q)
 
 static void send_head(struct upstream *u, struct forward_head head)
 {
-    const char *name = group_name(u->group);
+    /* The first group has no name here, since shards take its name one after the other (node/naming/naming.h). */
+    const char *name = u->group != node_first_group(u->queue->router->config.node) ? group_name(u->group) : "";
 
     head.protocol = u->protocol;
     head.options |= u->reports ? FORWARD_REPORTS : 0;

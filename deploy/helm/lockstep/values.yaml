@@ -25,6 +25,13 @@ idsAbove: 0
 # The same for the further shards, for example {shard-1: 3}.
 shardIdsAbove: {}
 
+# Each region is a release of the same name, in a namespace of its own: docs/guides/grow.md.
+region: ""
+# In all but the first region: the namespace of the first one's release.
+joinNamespace: ""
+# The namespaces of the other regions, whose nodes the network policy admits.
+otherRegions: []
+
 # Further options of lockstepd, for example {maxmemory-policy: allkeys-lru}: docs/reference/options.md.
 # A new release has {standalone: yes, sentinel-port: 26379} unless you give other values; an upgrade adds neither.
 options: {}

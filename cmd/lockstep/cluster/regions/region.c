@@ -9,6 +9,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/regions/group_add.h"
+#include "cmd/lockstep/cluster/regions/growth/growth.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/cluster/view/locate.h"
 #include "cmd/lockstep/cluster/regions/recover.h"
@@ -34,10 +35,13 @@
 
 static const char region_usage[] =
     "Usage: lockstep region [OPTION]... ACTION\n"
-    "Show the regions of a cluster, and move the homes of its groups.\n"
+    "Show the regions of a cluster, add and remove them, and move the homes of groups.\n"
     "\n"
     "Actions:\n"
     "  status             show regions, groups, and replication lag\n"
+    "  name REGION        put all nodes of a cluster without regions into this one\n"
+    "  add REGION NODES   add a region of so many nodes in each shard, which wait as\n"
+    "                     spares; all nodes restart, one after the other\n"
     "  move GROUP REGION  move the home of a group; its leader and its voters\n"
     "                     follow, without downtime\n"
     "  recover            when a region is lost for good: make new groups of all groups\n"
@@ -90,7 +94,7 @@ static const char group_usage[] =
     "  repair GROUP NODE        give a node a new copy of the group, if its own one\n"
     "                           is damaged or lost; the node restarts\n"
     "\n"
-    "With shards, set changes all of them, and add is refused.\n" NODE_NAME_TEXT "\n"
+    "With shards, set and add cover all of them.\n" NODE_NAME_TEXT "\n"
     "Settings:\n"
     "  survives node     all voters are at home: writes are fast, and stop while\n"
     "                    the region is lost\n"
@@ -132,7 +136,7 @@ static int regions_get(const struct region_options *o, struct cluster_view *view
     const bool is_certain = view->leader != NULL; /* a node that starts does not know its groups yet */
     cluster_view_free(view);
     snprintf(error, CONNECTION_ERROR_MAX, "%s",
-             is_certain ? "this cluster has no regions: they stand in the member lines of a new cluster"
+             is_certain ? "this cluster has no regions: `lockstep region name REGION` gives it the first one"
                         : "no node knows the regions of this cluster, and there is no leader");
     return is_certain ? -1 : 0;
 }
@@ -457,6 +461,22 @@ static int thaw(const struct region_options *o, const char *whose)
                                               .yes = o->yes});
 }
 
+/* `nodes` NULL: the first region is named. */
+static int grow(const struct region_options *o, const char *region, const char *nodes)
+{
+    uint64_t n = 0;
+
+    if (!region_name_is_valid(region)) {
+        return wrong("region", "a REGION of 1 to 16 lower-case letters, digits and '-', a letter first");
+    }
+    if (nodes != NULL && !option_u64("NODES", nodes, 1, NODE_GROUP_MEMBERS_MAX, &n)) {
+        return EXIT_USAGE;
+    }
+    const struct growth_options growth = {
+        .seeds = &o->seeds, .timeout_ms = o->timeout_ms, .wait_s = o->wait_s, .region = region, .nodes = (unsigned)n};
+    return changed(o, nodes != NULL ? region_add(&growth) : region_name(&growth));
+}
+
 int command_region(int argc, char **argv)
 {
     struct region_options o = {.timeout_ms = TIMEOUT_MS_DEFAULT, .wait_s = 60};
@@ -482,6 +502,12 @@ int command_region(int argc, char **argv)
         return status(&o);
     }
     terminal_divert(o.json);
+    if (strcmp(argv[optind], "name") == 0 && argc - optind == 2) {
+        return grow(&o, argv[optind + 1], NULL);
+    }
+    if (strcmp(argv[optind], "add") == 0 && argc - optind == 3) {
+        return grow(&o, argv[optind + 1], argv[optind + 2]);
+    }
     if (strcmp(argv[optind], "move") == 0 && argc - optind == 3) {
         /* Nodes allow any region, for `region remove`. */
         if (store_is_merge_group(argv[optind + 1]) && !region_has_merge_group(argv[optind + 2], argv[optind + 1])) {
@@ -501,7 +527,8 @@ int command_region(int argc, char **argv)
     if (strcmp(argv[optind], "thaw") == 0 && argc - optind <= 2) {
         return thaw(&o, argc - optind == 2 ? argv[optind + 1] : NULL);
     }
-    return wrong("region", "status, move GROUP REGION, recover, remove REGION, or thaw [WHOSE]");
+    return wrong("region",
+                 "status, name REGION, add REGION NODES, move GROUP REGION, recover, remove REGION, or thaw [WHOSE]");
 }
 
 /* Without regions there is no status of groups. */

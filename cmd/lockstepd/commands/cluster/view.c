@@ -59,14 +59,13 @@ static void take_other(struct cluster_shard *to, const struct shard *shard)
     }
 }
 
-/* NULL: clients are not told of such a shard, or it is this node's. With regions, a slot has no single
- * shard, so clients are told only of this one, which forwards. */
-static const struct shard *other_shard(const struct shards *shards, unsigned number)
+/* NULL: clients are not told of such a shard, or it is this node's. */
+static const struct shard *other_shard(const struct session *s, unsigned number)
 {
-    const struct shard *shard =
-        shards_are_on(shards) && number != shards_own(shards) && group_name(shards_group(shards))[0] == '\0'
-            ? shards_get(shards, number)
-            : NULL;
+    const struct shards *shards = s->owner->shards;
+    const struct shard *shard = shards_are_on(shards) && number != shards_own(shards) && redirect_names_shards(s)
+                                    ? shards_get(shards, number)
+                                    : NULL;
 
     return shard != NULL && shard->n_members > 0 ? shard : NULL;
 }
@@ -79,14 +78,14 @@ struct cluster_view *cluster_view_new(const struct session *s)
     unsigned n = 1;
 
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        n += other_shard(shards, number) != NULL;
+        n += other_shard(s, number) != NULL;
     }
     struct cluster_view *view = calloc(1, sizeof *view + n * sizeof view->shards[0]);
     if (view == NULL) {
         return NULL;
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        const struct shard *other = other_shard(shards, number);
+        const struct shard *other = other_shard(s, number);
         places[number] = (uint8_t)view->n_shards;
         if (other != NULL) {
             take_other(&view->shards[view->n_shards++], other);
@@ -95,7 +94,7 @@ struct cluster_view *cluster_view_new(const struct session *s)
         }
     }
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        places[number] = other_shard(shards, number) != NULL ? places[number] : places[own];
+        places[number] = other_shard(s, number) != NULL ? places[number] : places[own];
     }
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         view->owners[slot] = n > 1 ? places[shards_owner(shards, slot, NULL)] : 0;

@@ -1,13 +1,16 @@
-/* LOCKSTEP GROUP, which moves the homes of groups. */
+/* LOCKSTEP GROUP, which moves the homes of groups, and names the first one. */
 #include "cmd/lockstepd/commands/lockstep/groups.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/naming/naming.h"
 #include "cmd/lockstepd/session/session.h"
+#include "consensus/members/replacement.h"
 
 /* --- Settings ----------------------------------------------------------------------------------------------------- */
 
@@ -101,9 +104,58 @@ static void set_timeout(struct call *call, struct group *group)
     reply_change(call, group, status, why);
 }
 
+/* Why the members can't be put into the region now; NULL: they can. */
+static const char *why_unnamed(struct replica *replica, const char *region)
+{
+    struct replacement_status replacement;
+    struct replica_info info;
+
+    replica_info(replica, &info);
+    if (info.feature_level < NAMING_LEVEL) {
+        return "this needs feature level 9: upgrade all nodes, then run `lockstep upgrade`";
+    }
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        if (strlen(info.servers[i].address) + 1 + strlen(region) > REPLICA_ADDRESS_MAX) {
+            return "the address of a member is too long to take a region: see `lockstep member address`";
+        }
+    }
+    replacement_status(replica, &replacement);
+    return replacement.last.stage == REPLACEMENT_RUNNING ? "a node is being replaced: wait until that has ended" : NULL;
+}
+
+/* OK says only that the name is proposed: LOCKSTEP STATUS shows which one counts. */
+static void set_name(struct call *call, struct group *first)
+{
+    char region[REGION_NAME_MAX + 1];
+
+    if (!arg_text(call->argv[4], region, sizeof region) || !region_name_is_valid(region)) {
+        call_error(call, "ERR the name of a region is 1 to 16 lower-case letters, digits and '-', a letter first");
+        return;
+    }
+    const char *why = why_unnamed(group_replica(first), region);
+    if (group_name(first)[0] != '\0' && strcmp(group_name(first), region) != 0) {
+        call_error(call, "ERR the first region is %s, and keeps that name", group_name(first));
+    } else if (group_name(first)[0] != '\0') {
+        call_ok(call);
+    } else if (!replica_is_leader(group_replica(first))) {
+        reply_change(call, first, REPLICA_NOT_LEADER, "");
+    } else if (why != NULL) {
+        call_error(call, "ERR %s", why);
+    } else if (!naming_record(first, region)) {
+        call_error(call, ERROR_NO_MEMORY);
+    } else {
+        call_ok(call);
+    }
+}
+
 void run_lockstep_group(struct call *call)
 {
     struct group *only = call->session->owner->first_group;
+
+    if (call->argv[2].iov_len == 0 && arg_is(call->argv[3], "name")) {
+        set_name(call, only);
+        return;
+    }
     const bool is_only = call->argv[2].iov_len == 0 && group_name(only)[0] == '\0'; /* there are no regions */
     struct group *group = is_only ? only : groups_find(call, call->argv[2]);
     struct replica_info info;

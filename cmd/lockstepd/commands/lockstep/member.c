@@ -69,7 +69,7 @@ static bool region_argument(struct call *call, uint64_t id, struct config_member
     if (call->argc == 6 && (!has_regions || !arg_text(call->argv[5], member->region, sizeof member->region) ||
                             !config_is_region(member->region))) {
         call_error(call, has_regions ? "ERR the name of a region is 1 to 16 lower-case letters, digits and '-'"
-                                     : "ERR this cluster has no regions");
+                                     : "ERR this cluster has no regions: first run `lockstep region name`");
         return false;
     }
     replica_info(group_replica(call->session->owner->first_group), &info);

@@ -809,6 +809,12 @@ const char *group_dir(const struct group *group)
     return group->config.dir;
 }
 
+void group_take_name(struct group *group, const char *name)
+{
+    assert(group->name[0] == '\0');
+    (void)snprintf(group->name, sizeof group->name, "%s", name);
+}
+
 const char *group_name(const struct group *group)
 {
     return group->name;

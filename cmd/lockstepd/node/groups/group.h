@@ -141,5 +141,7 @@ const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
 bool group_is_joined(const struct group *group);
 /* 0 until the replica is open, and for NULL. */
 uint64_t group_term(const struct group *group);
+/* The cluster gets its first region (node/naming/naming.h). */
+void group_take_name(struct group *group, const char *name);
 
 #endif

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/naming/naming.h"
 #include "store/arg.h"
 #include "store/libraries.h"
 #include "store/prefixes.h"
@@ -186,6 +187,10 @@ static void look(struct group_prefixes *p)
         return; /* it follows the first shard (node/shards/prefix_copy.h) */
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
         argc = first_words(p, argv, names);
+    } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&
+               replica_feature_level(group_replica(group)) >= NAMING_LEVEL) {
+        argv[argc++] = arg_of(STORE_PREFIX_COMMAND); /* further shards can follow only a table with a row */
+        argv[argc++] = arg_of("all");
     }
     const bool may_open = !merge_group_lacks_origin(group);
     for (unsigned i = 0; i < node_groups(p->node) && may_open && argc == 0 && !p->changing; i++) {

@@ -508,7 +508,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     replica_info(group_replica(config->group), &info);
     /* While a group loads its snapshot, its members are not known yet. Other groups need the port nevertheless. */
     l->listening = info.n_servers > 1 || c->n_members > 1 || c->n_joined > 0 || config->links_of != NULL ||
-                   config->is_in_further_shard;
+                   config->is_in_further_shard || group_name(config->group)[0] != '\0';
     if (l->listening && !config->shares_port && peers_listen(l->peers, c->addresses, c->peer_port, error) != 0) {
         return l; /* the caller sees *error and closes */
     }
@@ -614,7 +614,7 @@ void node_links_update(struct node_links *l, bool changed)
         return;
     }
     replica_info(group_replica(l->config.group), &info);
-    if (info.n_servers > 1) {
+    if (info.n_servers > 1 || group_name(l->config.group)[0] != '\0') { /* a new region's nodes call as spares */
         node_links_listen(l);
     }
     link_members(l, &info);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/naming/naming.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "consensus/members/replacement.h"
 #include "net/peer.h"
@@ -56,11 +57,36 @@ static const char *objection(const struct replica_info *info, const char *addres
         }
         has_region = has_region || strcmp(member.region, spare.region) == 0;
     }
-    if (!has_region) {
-        return spare.region[0] == '\0' ? "the cluster has regions: name one after the address in the option spare"
-                                       : "no member is in its region: check the option spare";
+    if (has_region) {
+        return NULL;
     }
-    return NULL;
+    if (spare.region[0] == '\0') {
+        return "the cluster has regions: name one after the address in the option spare";
+    }
+    return info->placement.home[0] == '\0' ? "the cluster has no regions yet: run `lockstep region name`" : NULL;
+}
+
+static bool has_member_in(const struct replica_info *info, const char *region)
+{
+    bool has = false;
+
+    for (unsigned i = 0; i < info->n_servers && !has; i++) {
+        has = strcmp(region_of(info->servers[i].address), region) == 0;
+    }
+    return has;
+}
+
+/* A spare without a region was configured before the cluster had any (naming.h), so it is in the first one. */
+static void complete_address(struct group *first, struct offer *offer)
+{
+    const size_t len = strlen(offer->address);
+    char region[REGION_NAME_MAX + 1];
+
+    if (region_of(offer->address)[0] == '\0' && naming_find(first, region) &&
+        len + 1 + strlen(region) < sizeof offer->address) {
+        offer->address[len] = ' ';
+        memcpy(offer->address + len + 1, region, strlen(region) + 1);
+    }
 }
 
 /* As many as fit. */
@@ -107,6 +133,7 @@ size_t spare_answer(struct group *first, const void *bytes, size_t len, const st
         return 0;
     }
     replica_info(group_replica(first), &info);
+    complete_address(first, &offer);
     const char *problem = objection(&info, offer.address, tls);
     if (problem == NULL && (info.leader == 0 || info.role == REPLICA_REMOVED || group_is_retired(first))) {
         problem = "no leader is known, and no node is replaced without a quorum";
@@ -119,6 +146,9 @@ size_t spare_answer(struct group *first, const void *bytes, size_t len, const st
         problem = "";
         if (memcmp(offer.group, answer.group, sizeof offer.group) == 0) {
             answer.id = replacement_offer(group_replica(first), &spare, &problem);
+        }
+        if (!has_member_in(&info, region_of(offer.address))) {
+            problem = "no member is in its region: run `lockstep region add`, or check the option spare";
         }
     }
     (void)snprintf(answer.problem, sizeof answer.problem, "%s", problem);

@@ -27,10 +27,15 @@ static bool stays_routed(const struct session *s)
     return s->is_routed && s->owner->redirects != NULL && s->owner->redirects->port_of != NULL;
 }
 
+bool redirect_names_shards(const struct session *s)
+{
+    return group_name(s->first.group)[0] == '\0' || (s->is_routed && s->owner->config->standalone);
+}
+
 bool redirect_is_cluster_mode(const struct session *s)
 {
     return s->owner->config->redirect ||
-           (((s->is_routed && s->owner->is_sharded) || stays_routed(s)) && group_name(s->first.group)[0] == '\0');
+           (((s->is_routed && s->owner->is_sharded) || stays_routed(s)) && redirect_names_shards(s));
 }
 
 const struct shard_member *redirect_contact(const struct shard *shard)
@@ -77,7 +82,7 @@ unsigned redirect_port_here(const struct session *s, const struct member *member
     const struct sessions *sessions = s->owner;
     const struct shards *shards = sessions->shards;
     const struct shard *own =
-        sessions->is_sharded && member->region[0] == '\0' ? shards_get(shards, shards_own(shards)) : NULL;
+        sessions->is_sharded && redirect_names_shards(s) ? shards_get(shards, shards_own(shards)) : NULL;
 
     for (unsigned i = 0; own != NULL && i < own->n_members; i++) {
         if (own->members[i].id == member->id) {
@@ -85,7 +90,7 @@ unsigned redirect_port_here(const struct session *s, const struct member *member
         }
     }
     const unsigned port =
-        stays_routed(s) && member->region[0] == '\0' ? sessions->redirects->port_of(sessions, member->id) : 0;
+        stays_routed(s) && redirect_names_shards(s) ? sessions->redirects->port_of(sessions, member->id) : 0;
     return port != 0 ? port : member->port;
 }
 

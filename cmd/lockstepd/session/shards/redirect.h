@@ -33,6 +33,10 @@ bool redirects_attach(struct sessions *sessions);
 bool redirect_is_port_of(const struct sessions *sessions, const struct conn *conn);
 /* Do HELLO and INFO tell this client that the node is part of a Redis Cluster? */
 bool redirect_is_cluster_mode(const struct session *session);
+/* Is the client told of all shards, at redirect-port? With regions a slot has no single shard, so clients are sent to
+ * `port` of their own shard, which forwards. But under `standalone` that port takes no cluster clients. They then get
+ * the slots of the first group, and -MOVED where another group differs. */
+bool redirect_names_shards(const struct session *session);
 /* The node of a shard that clients are sent to: its leader, or while that is lost, a node that is linked. Every node
  * takes every command of its shard. NULL: no member is known. */
 const struct shard_member *redirect_contact(const struct shard *shard);

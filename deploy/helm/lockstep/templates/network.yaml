@@ -23,4 +23,10 @@ spec:
       from:
         - podSelector:
             {{- include "lockstep.allNodes" . | nindent 12 }}
+        {{- range .Values.otherRegions }}
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: {{ . | quote }}}
+          podSelector:
+            {{- include "lockstep.allNodes" $ | nindent 12 }}
+        {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $shards := include "lockstep.shards" . | int }}
 {{- $name := include "lockstep.name" . }}
-{{- if gt $shards 1 }}
+{{- if and (gt $shards 1) (not .Values.joinNamespace) }}
 # Admits new shards. It is no hook: with --wait, hooks come when all pods are ready, and a shard's are not before this.
 apiVersion: batch/v1
 kind: Job

@@ -1,3 +1,4 @@
+{{- if and .Values.joinNamespace (not .Values.region) }}{{ fail "joinNamespace needs region" }}{{ end }}
 {{- range $shard := until (include "lockstep.shards" . | int) }}
 {{- with set (omit $ "Shard") "Shard" $shard }}
 {{- if .Shard }}
@@ -103,14 +104,14 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: IDS_ABOVE
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: idsAbove}}
-            - {name: INITIAL_NODES, value: {{ .Values.initialNodes | quote }}}
+            - {name: INITIAL_NODES, value: {{ ternary .Values.initialNodes 0 (not .Values.joinNamespace) | quote }}}
             - name: MEMBERS
               value: |
                 {{- range $i := until (int .Values.initialNodes) }}
-                {{ add1 $i }} {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7379
+                {{ add1 $i }} {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7379{{ with $.Values.region }} {{ . }}{{ end }}
                 {{- end }}
-            - {name: JOIN, value: "{{ $name }}-nodes.{{ .Release.Namespace }}.svc:7379"}
-            - {name: SPARE, value: "$(POD_NAME).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:7379"}
+            - {name: JOIN, value: "{{ $name }}-nodes.{{ .Values.joinNamespace | default .Release.Namespace }}.svc:7379"}
+            - {name: SPARE, value: "$(POD_NAME).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:7379{{ with .Values.region }} {{ . }}{{ end }}"}
             {{- if .Shard }}
             - {name: SHARD_OF, value: "{{ include "lockstep.name" . }}.{{ .Release.Namespace }}.svc:7379"}
             {{- end }}

@@ -412,7 +412,7 @@ static bool read_head(struct renewal *r)
         r->group++;
     }
     r->is_added = r->group == node_dir_groups(r->dir);
-    return r->group < GROUPS_MAX;
+    return r->group < GROUPS_MAX && node_dir_name(r->dir, 0)[0] != '\0'; /* else the file `groups` is still missing */
 }
 
 /* The new group begins with this node as its only voter. The leader brings the voters into line with the new home. */

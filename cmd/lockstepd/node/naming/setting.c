@@ -1,0 +1,40 @@
+/* The setting that records the name (naming.h). */
+#include <stdio.h>
+
+#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/util/uuid.h"
+#include "store/settings.h"
+
+#define SETTING_BYTES (sizeof "name-of-" + UUID_TEXT_BYTES)
+
+static void setting_of(struct group *first, char name[SETTING_BYTES])
+{
+    char uuid[UUID_TEXT_BYTES];
+
+    uuid_format(group_uuid(first), uuid);
+    (void)snprintf(name, SETTING_BYTES, "name-of-%s", uuid);
+}
+
+bool naming_record(struct group *first, const char *region)
+{
+    char name[SETTING_BYTES];
+
+    setting_of(first, name);
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("absent"), arg_of(name), arg_of("text"),
+                                 arg_of(region)};
+    return executor_command(group_executor(first), argv, sizeof argv / sizeof *argv, EXECUTOR_DROP);
+}
+
+bool naming_find(struct group *first, char region[REGION_NAME_MAX + 1])
+{
+    struct store_setting setting;
+    char name[SETTING_BYTES];
+
+    setting_of(first, name);
+    if (!store_setting_find(group_store(first), name, &setting)) {
+        return false;
+    }
+    (void)snprintf(region, REGION_NAME_MAX + 1, "%.*s", (int)setting.value.iov_len,
+                   (const char *)setting.value.iov_base);
+    return region_name_is_valid(region);
+}
