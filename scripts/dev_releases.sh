@@ -1,6 +1,7 @@
 # releases: upgrades from each release under writes, or records a new release
 #
 # usage: ./dev releases upgrade [--from VERSION]... [--topology NAME]... [--programs DIR]...
+#        ./dev releases walk [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -8,6 +9,9 @@
 # No acknowledged write may be lost or doubled. It takes some minutes, and CI does not run it.
 # The topologies are plain, regions, shards (slots move in each step) and merge (regions write merge
 # prefixes, and are cut off in each step). The default is all that a release has.
+#
+# walk takes three nodes of the last release through an upgrade, three regions, merge prefixes, two
+# shards, a cut, a backup and a restore, under writes. Counters must be exact, and no stock oversold.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups and archives that it has written. ./dev test holds today's

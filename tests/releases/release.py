@@ -16,6 +16,7 @@ import offers  # noqa: E402
 import rolling  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
+import walk  # noqa: E402
 from cluster import ROOT  # noqa: E402
 
 # Lines of offers.txt. Merge prefixes and the connector came with shards.
@@ -72,13 +73,17 @@ def recorded():
     return sorted(path.parent.name for path in HERE.glob("*/commit"))
 
 
+def programs_of(prebuilt: dict[str, str], version: str) -> str:
+    return prebuilt.get(version) or build((HERE / version / "commit").read_text(encoding="utf-8").strip())
+
+
 def upgrade(prebuilt, versions, topologies):
     runs = [(version, name) for version in versions for name in topologies
             if name not in NEEDS or NEEDS[name] in (HERE / version / "offers.txt").read_text(encoding="utf-8").splitlines()]
     if not runs:
         sys.exit("these releases have none of these topologies")
     for version, name in runs:
-        old = prebuilt.get(version) or build((HERE / version / "commit").read_text(encoding="utf-8").strip())
+        old = programs_of(prebuilt, version)
         print(f"ok   from {version}, {name}: {rolling.upgrade(old, name, can_go_back(old))}", flush=True)
 
 
@@ -90,12 +95,15 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading):
+    for action in (recording, upgrading, actions.add_parser("walk")):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
     if args.action == "record":
         record(args.commit, prebuilt)
+    elif args.action == "walk":
+        version = recorded()[-1]
+        print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
     else:
         upgrade(prebuilt, args.versions or recorded(), args.topology or list(rolling.TOPOLOGIES))
 
