@@ -37,6 +37,7 @@ struct run {
     struct writer writers[WRITERS];
     struct caller admin;
     bool has_faults;
+    int64_t done_at_giver; /* by the first writer, at least */
 };
 
 static void ask(struct merged *m, const char *expected, const char *format, ...) __attribute__((format(printf, 3, 4)));
@@ -90,6 +91,22 @@ static bool is_frozen_with_keys(struct merged *m)
            row.group.iov_len > 0;
 }
 
+/* From the commit point on, any region may be lost. */
+static void check_commit_point(struct run *r)
+{
+    struct store_prefix row;
+
+    if (!store_prefix_of_key(r->m->clusters[0].witness.store, arg_of("c:"), &row) || row.state != STORE_PREFIX_AWAY) {
+        r->done_at_giver = r->writers[0].done;
+        return;
+    }
+    for (unsigned region = 0; region < MERGE_REGIONS; region++) {
+        if (merge_read_number(merged_store(r->m, region), "GET c:count:a") < r->done_at_giver) {
+            sim_world_violation(&r->m->world, "conversion", "the prefix is given, but %c lacks writes", 'a' + region);
+        }
+    }
+}
+
 /* Lets a few milliseconds pass. Without faults, the first writer never rests. */
 static void write_on(struct run *r)
 {
@@ -105,6 +122,9 @@ static void write_on(struct run *r)
         }
     }
     sim_cluster_run(m->clusters, r->has_faults ? 6 * MS : 2 * MS);
+    if (m->n_shards == 1) {
+        check_commit_point(r);
+    }
 }
 
 static void begin(struct run *r, struct sim_cluster *first)
