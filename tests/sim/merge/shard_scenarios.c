@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "store/merge_slots.h"
+#include "store/prepared.h"
 #include "tests/sim/merge/finish.h"
 #include "tests/sim/merge/sharding.h"
 #include "tests/sim/scenarios/steps.h"
@@ -145,11 +146,62 @@ static void window(struct sim_cluster *first)
     step_require(first, m->workload.moves_aborted == 0, "no move is aborted");
 }
 
+/* --- Transactions across shards ----------------------------------------------------------------------------------- */
+
+/* The stock is in the second shard, and the count of sales in the first. */
+#define SELL "EVAL redis.call('DECR',KEYS[1])return(redis.call('INCR',KEYS[2])) 2 b:{b}stock u:{a}sold"
+#define STOCK 24
+#define TILLS 4u
+
+static bool is_sold_out(struct merged *m)
+{
+    return merge_read_number(merged_store_in(m, 1, A), "GET b:{b}stock") == 0 &&
+           merge_read_number(merged_store_in(m, 0, A), "GET u:{a}sold") >= STOCK;
+}
+
+/* Two regions sell the stock of the third, whose units reach them between their batches. */
+static void sales(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+    struct caller tills[TILLS];
+    bool has_crashed = false;
+
+    merge_clients_stop(&m->clients);
+    ask(m, MOVE_HALF);
+    merged_until(m, sharding_is_settled, "the slots move");
+    (void)merged_ask(m, 1 + C, "INCRBY b:{b}stock 24");
+    step_require(first, m->caller.number == STOCK, "the stock is there");
+    merged_until(m, merge_has_converged, "each region has a share");
+    for (unsigned i = 0; i < TILLS; i++) {
+        caller_init(&tills[i], sim_random_fork(&m->random, i));
+    }
+    for (unsigned round = 0; round < 2000 && !m->world.violated && !is_sold_out(m); round++) {
+        for (unsigned i = 0; i < TILLS; i++) {
+            if (!tills[i].busy) {
+                caller_ask(&tills[i], &m->processes[i % 2 == 0 ? A : B], SELL);
+            }
+        }
+        if (!has_crashed && store_prepared(merged_store_in(m, 1, B)) != NULL &&
+            merge_read_number(merged_store_in(m, 0, B), "GET u:{a}sold") > 0) {
+            has_crashed = true;
+            merged_restart(m, B, 300 * MS);
+        }
+        sim_cluster_run(first, has_crashed ? 100 * MS : MS);
+    }
+    for (unsigned i = 0; i < TILLS; i++) {
+        caller_give_up(&tills[i]);
+    }
+    step_require(first, has_crashed && is_sold_out(m), "all is sold, although a coordinator crashes after `prepare`");
+    merged_until(m, merge_has_converged, "the regions converge");
+    step_require(first, merge_read_number(merged_store_in(m, 0, C), "GET u:{a}sold") == STOCK, "no unit is sold twice");
+}
+
 const struct sim_scenario sim_scenarios_merge_shards[] = {
     {"merge-shards-cut-early", "a cut aborts a move of merged keys, and no client gets an error", 3, 3, cut_early},
     {"merge-shards-cut-late", "two regions give their slots, and the third is cut off before it knows", 3, 3, cut_late},
     {"merge-shards-no-room", "a region that was left behind has no memory to follow", 3, 3, no_room},
     {"merge-shards-removal", "a region crashes while a shard with merged keys is removed", 3, 3, removal},
     {"merge-shards-window", "a move fills a quarter of its target's memory at once", 3, 3, window},
+    {"merge-shards-sales", "scripts across shards sell a bounded counter in two regions", 3, 3, sales},
     {NULL, NULL, 0, 0, NULL},
 };
