@@ -18,6 +18,7 @@
 #include "cmd/files/new_group.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/regions/copy.h"
 #include "cmd/lockstep/cluster/regions/ending.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
@@ -65,19 +66,6 @@ static const struct node_group *answer_of(const struct recovery *r, unsigned i, 
     return r->view.nodes[i].up ? node_status_group(&r->view.nodes[i].status, name) : NULL;
 }
 
-/* Has the node given up its copy for that of a new group? */
-static bool is_retired(const struct node_group *group)
-{
-    return group != NULL && strcmp(group->role, "retired") == 0 && group->successor.uuid[0] != '\0';
-}
-
-/* Others have refused the node, since its group was lost. It has not caught up with the groups that say which one takes
- * the place. An interrupted repair looks the same. */
-static bool is_uninformed(const struct node_group *group)
-{
-    return group != NULL && strcmp(group->role, "retired") == 0 && group->successor.uuid[0] == '\0';
-}
-
 /* Has a node just begun to retire a copy? In a moment it will say more. */
 static bool is_retiring(const struct recovery *r)
 {
@@ -85,7 +73,7 @@ static bool is_retiring(const struct recovery *r)
         const struct cluster_node *node = &r->view.nodes[i];
         for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
             const struct node_group *said = &node->status.groups[g];
-            if (strcmp(said->role, "retiring") == 0 || is_uninformed(said)) {
+            if (strcmp(said->role, "retiring") == 0 || copy_is_uninformed(said)) {
                 return true;
             }
         }
@@ -97,7 +85,7 @@ static bool is_retiring(const struct recovery *r)
 static bool is_closed_somewhere(const struct recovery *r, const struct region_group *group)
 {
     for (unsigned i = 0; i < r->view.n; i++) {
-        if (is_retired(answer_of(r, i, group->state->name))) {
+        if (copy_is_retired(answer_of(r, i, group->state->name))) {
             return true;
         }
     }
@@ -239,15 +227,6 @@ static struct lost_group *find_lost(struct recovery *r, const char *name)
     return NULL;
 }
 
-/* Is the first copy newer? That of a later group is, whatever the entries are. */
-static bool is_newer(const struct node_group *a, const struct node_group *b)
-{
-    if (a->successor.generations != b->successor.generations) {
-        return a->successor.generations < b->successor.generations;
-    }
-    return a->last_term > b->last_term || (a->last_term == b->last_term && a->last > b->last);
-}
-
 /* The node with the newest copy of a group, except those that are not to be used; view.n: nobody has a copy. */
 static unsigned newest_copy(const struct recovery *r, const char *name)
 {
@@ -257,7 +236,7 @@ static unsigned newest_copy(const struct recovery *r, const char *name)
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, name);
         if (said != NULL && said->last > 0 && !is_given_up(r, r->view.nodes[i].member.id) &&
-            (best == NULL || is_newer(said, best))) {
+            (best == NULL || copy_is_newer(said, best))) {
             best = said;
             at = i;
         }
@@ -325,7 +304,7 @@ static bool is_closed(const struct recovery *r, struct lost_group *lost)
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, lost->name);
         all = all && (said == NULL || strcmp(said->cluster, lost->successor) == 0 ||
-                      (is_retired(said) && strcmp(said->successor.uuid, lost->successor) == 0));
+                      (copy_is_retired(said) && strcmp(said->successor.uuid, lost->successor) == 0));
     }
     return all;
 }
@@ -345,7 +324,7 @@ static bool is_agreed(const struct recovery *r, const struct lost_group *lost)
 
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, lost->name);
-        all = all && (!is_retired(said) || said->successor.is_agreed);
+        all = all && (!copy_is_retired(said) || said->successor.is_agreed);
     }
     return all;
 }
@@ -523,7 +502,7 @@ static enum result renew_nodes(struct recovery *r, struct lost_group *lost, cons
         return record(r, lost, 2, follow);
     }
     for (unsigned i = 0; i < r->view.n; i++) {
-        if (is_retired(answer_of(r, i, lost->name))) {
+        if (copy_is_retired(answer_of(r, i, lost->name))) {
             return renew(r, i, lost);
         }
     }
@@ -534,7 +513,7 @@ static enum result recover_group(struct recovery *r, struct lost_group *lost)
 {
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, lost->name);
-        if (is_uninformed(said) && strcmp(said->cluster, lost->successor) != 0) {
+        if (copy_is_uninformed(said) && strcmp(said->cluster, lost->successor) != 0) {
             snprintf(r->text, sizeof r->text, "node %s learns of the new group %s",
                      NAMED(r, r->view.nodes[i].member.id), lost->name);
             return WAITS;
@@ -657,7 +636,7 @@ static void give_up(const struct recovery *r, struct lost_group *lost)
 {
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, lost->name);
-        if (is_retired(said) && is_given_up(r, said->successor.source) &&
+        if (copy_is_retired(said) && is_given_up(r, said->successor.source) &&
             !regions_is_served_as(&r->view, lost->name, said->successor.uuid)) {
             memcpy(lost->given_up, said->successor.uuid, sizeof lost->given_up);
             memcpy(lost->uuid, said->successor.uuid, sizeof lost->uuid);
@@ -805,18 +784,6 @@ static bool find_all(struct recovery *r, int *code)
     return true;
 }
 
-/* ", and ends at ...". A node that has restarted does not know the time before it hears what is committed. */
-static void format_end(const struct node_group *copy, char *text, size_t size)
-{
-    const time_t at = copy != NULL ? (time_t)(copy->time_ms / 1000) : 0;
-    struct tm tm;
-
-    text[0] = '\0';
-    if (at != 0 && gmtime_r(&at, &tm) != NULL) {
-        (void)strftime(text, size, ", and ends at %Y-%m-%d %H:%M:%S UTC", &tm);
-    }
-}
-
 static void explain(const struct recovery *r, const struct lost_group *lost)
 {
     const struct region_group *group = regions_group(&r->regions, lost->name);
@@ -838,7 +805,7 @@ static void explain(const struct recovery *r, const struct lost_group *lost)
     char when[48], text[STEPS_TEXT_MAX], nodes[IDS_BYTES] = "";
     bool answers = false; /* one that has no copy */
 
-    format_end(newest < r->view.n ? answer_of(r, newest, lost->name) : NULL, when, sizeof when);
+    copy_format_end(newest < r->view.n ? answer_of(r, newest, lost->name) : NULL, when, sizeof when);
     for (unsigned i = 0, len = 0; i < group->state->n_members && len + 24 < sizeof nodes; i++) {
         const struct group_member *member = &group->state->members[i];
         if (member->voter && !regions_has_copy(&r->view, lost->name, member->id)) {

@@ -1,0 +1,17 @@
+/* What a node's status says of its copy of a lost group. Pure. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_COPY_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_COPY_H
+
+#include "cmd/lockstep/cluster/view/node_groups.h"
+
+/* Has the node given up its copy for that of a new group? */
+bool copy_is_retired(const struct node_group *group);
+/* Others have refused the node, since its group was lost. It has not caught up with the groups that say which one takes
+ * the place. An interrupted repair looks the same. */
+bool copy_is_uninformed(const struct node_group *group);
+/* Is the first copy newer? That of a later group is, whatever the entries are. */
+bool copy_is_newer(const struct node_group *a, const struct node_group *b);
+/* ", and ends at ...". A node that has restarted does not know the time before it hears what is committed. */
+void copy_format_end(const struct node_group *copy, char *text, size_t size);
+
+#endif
