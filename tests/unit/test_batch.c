@@ -271,7 +271,7 @@ static const struct {
     {"another database than 0 at level 1", 21, 1, STORE_MALFORMED},
     {"a database that does not exist", 21, STORE_DATABASES, STORE_VERSION},
     {"an unknown command", 22, 63, STORE_VERSION},
-    {"an unknown command of two bytes", 23, 3, STORE_VERSION},
+    {"an unknown command of two bytes", 23, 4, STORE_VERSION},
     {"too few arguments", 24, 1, STORE_MALFORMED},
     {"too many arguments", 24, 3, STORE_MALFORMED},
     {"a million arguments", 26, 16, STORE_MALFORMED},
