@@ -107,6 +107,12 @@ static const char *const lines[] = {
     "PERSIST @h%",
     "DEL @s%",
     "DEL @t%",
+    "JSON.SET @j% $ {\"a\":[],\"o\":{\"n\":#}} NX",
+    "JSON.ARRINSERT @j% $.a % \"~~~\" {\"n\":#,\"~\":\"~~~\"}",
+    "JSON.MERGE @j% $ {\"o\":{\"~\":\"~~~\",\"~\":null}}",
+    "JSON.MSET @j% $.a [#] @j% $.o.~ #",
+    "JSON.NUMINCRBY @j% $..n #.#",
+    "JSON.DEL @j% $.*[#]",
 };
 
 static void remove_done(struct sim_mixer *mixer, bool all)

@@ -191,8 +191,13 @@ static void add_growth(struct workload_client *client, unsigned tag)
     static const struct {
         char type;
         const char *words; /* of redis.call, with the key k and the new member m */
-    } ways[] = {{'s', "'SADD',k,m"},  {'z', "'ZADD',k,i%10,m"},    {'h', "'HSET',k,m,i"},
-                {'l', "'RPUSH',k,m"}, {'x', "'XADD',k,'*',m,'1'"}, {'b', "'APPEND',k,m"}};
+    } ways[] = {{'s', "'SADD',k,m"},
+                {'z', "'ZADD',k,i%10,m"},
+                {'h', "'HSET',k,m,i"},
+                {'l', "'RPUSH',k,m"},
+                {'x', "'XADD',k,'*',m,'1'"},
+                {'b', "'APPEND',k,m"},
+                {'j', "'JSON.MERGE',k,'$','{\"'..m..'\":1}'"}};
     struct workload_call *call = add_call(client, SIM_OTHER, tag % MIXED_TAGS);
     const uint64_t way = below(client, sizeof ways / sizeof ways[0]);
 

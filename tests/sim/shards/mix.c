@@ -5,9 +5,10 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "tests/sim/shards/sharded.h"
 
-enum { WRITERS, READERS, HOARDERS, TRANSACTIONS, N_APPS };
+enum { WRITERS, READERS, HOARDERS, TRANSACTIONS, SEARCHERS, N_APPS };
 
-static const struct app *const table[N_APPS] = {&app_writers, &app_readers, &app_hoarders, &app_transactions};
+static const struct app *const table[N_APPS] = {&app_writers, &app_readers, &app_hoarders, &app_transactions,
+                                                &app_sharded_searchers};
 
 void mix_start(struct sharded *s)
 {
@@ -52,7 +53,7 @@ void mix_fini(struct sharded *s)
         app_client_fini(client);
     }
     for (unsigned i = 0; i < N_APPS; i++) {
-        if (s->apps.states[i] != NULL) {
+        if (s->apps.states[i] != NULL && table[i]->fini != NULL) {
             table[i]->fini(s->apps.states[i]);
         }
         free(s->apps.states[i]);

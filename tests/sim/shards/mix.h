@@ -5,6 +5,7 @@
  *   readers        a blocked XREAD skips no entry
  *   hoarders       replies that clients leave unread stay within maxmemory-clients
  *   transactions   requests over keys of all shards are strictly serializable (transactions/clients.c)
+ *   searchers      every query returns what a scan finds; this one also runs without shards
  *
  * Owns the applications. Borrows the cluster. */
 #ifndef LOCKSTEP_TESTS_SIM_SHARDS_MIX_H
@@ -14,7 +15,7 @@
 
 struct sharded;
 
-extern const struct app app_writers, app_readers, app_hoarders, app_transactions;
+extern const struct app app_writers, app_readers, app_hoarders, app_transactions, app_sharded_searchers;
 
 /* Of the requests of app_transactions. */
 struct mix_counts {
