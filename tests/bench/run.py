@@ -17,6 +17,7 @@ sys.path.insert(0, HERE)
 import clients  # noqa: E402
 import compare  # noqa: E402
 import cost  # noqa: E402
+import documents  # noqa: E402
 import expiry  # noqa: E402
 import failover  # noqa: E402
 import gigabyte  # noqa: E402
@@ -39,8 +40,8 @@ from cluster import RespError, lockstepd_path  # noqa: E402
 from meters import load, say  # noqa: E402
 
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
-    compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
-    resharding, long_cut, merge_apps, sync_cache, sync_ledger, ledger_archive, sweep, instructions)}
+    documents, compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry,
+    memory_limit, resharding, long_cut, merge_apps, sync_cache, sync_ledger, ledger_archive, sweep, instructions)}
 
 
 def arguments():
@@ -53,6 +54,7 @@ def arguments():
                         "a join, restarts and replacement of all nodes with 10 million keys; "
                         "regions: three regions with delayed links, kills and moves; "
                         "values: CPU time of all types, and eviction; "
+                        "documents: CPU time and memory of JSON beside strings; "
                         "expiry: 10 million keys expire together, then a restart; "
                         "cost: how each command's cost grows with the data; "
                         "sweep: each command's CPU time beside Valkey's, with 1000 elements; "
