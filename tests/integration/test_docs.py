@@ -296,6 +296,11 @@ def guide_bloom():
 
 
 @test
+def guide_json():
+    return run_with_demo("json")
+
+
+@test
 def guide_locks():
     return run_with_demo("locks", "search")
 
