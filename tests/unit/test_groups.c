@@ -720,13 +720,17 @@ END_TEST
 /* A command over all keys without a rule for several groups is refused there. */
 START_TEST(every_command_over_all_keys_is_known)
 {
+    /* session/search/search.c has stages for exactly these. */
+    static const char *const of_search[] = {"ft.create", "ft.dropindex", "ft._list", "ft.info", "ft.search"};
     const struct store_command *command;
 
     client_assert(&a, "SWAPDB 0 1", "-CROSSSLOT this command needs a cluster with one group: not executed\r\n");
     for (unsigned i = 0; (command = store_command_at(i)) != NULL; i++) {
         const bool of_clients = (command->flags & COMMAND_ALL_KEYS) != 0 && (command->flags & COMMAND_INTERNAL) == 0;
         const bool refused = strcmp(command->name, "swapdb") == 0;
-        ck_assert_msg(!of_clients || (reducer_find(command, arg_of("")) == NULL) == refused, "%s", command->name);
+        const bool has_rule = reducer_find(command, arg_of("")) != NULL ||
+                              arg_is_one_of(arg_of(command->name), of_search, sizeof of_search / sizeof of_search[0]);
+        ck_assert_msg(!of_clients || has_rule != refused, "%s", command->name);
     }
 }
 END_TEST
