@@ -1,5 +1,5 @@
 # Profile-guided and link-time optimisation with gcc. `./dev build pgo` runs both stages, and the training between them.
-set(LOCKSTEP_PGO "" CACHE STRING "generate: programs that write a profile; use: optimise with the profile beside the objects")
+set(LOCKSTEP_PGO "" CACHE STRING "generate: programs write a profile; use: optimise with it")
 
 if(LOCKSTEP_PGO STREQUAL generate)
     add_compile_options(-fprofile-generate)
