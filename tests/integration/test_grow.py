@@ -71,14 +71,18 @@ def a_cluster_with_shards_grows_into_regions_with_its_keys():
 
 
 @test
-def a_single_node_gains_a_region_whose_prefix_is_in_use():
-    with Growing(("eu", "us"), 1) as cluster:
-        eu, us = cluster.nodes
+def a_single_node_gains_regions_before_and_after_a_merge_prefix():
+    with Growing(("eu", "us", "asia"), 1) as cluster:
+        eu, us, asia = cluster.nodes
         eu.call("SET", "us:old", 1)
         cluster.run("region", "name", "eu")
         us.start()
         expect("us: stays where it is" in cluster.run("region", "add", "us", 1), "no note on the prefix")
         expect_equal(us.call("INCR", "us:old"), 2, "the old key")
+        cluster.run("prefix", "merge", "us:", "--yes")
+        asia.start()
+        cluster.run("region", "add", "asia", 1)
+        expect_equal(asia.call("INCR", "us:old"), 3, "the merged key, as soon as the region is added")
 
 
 @test
