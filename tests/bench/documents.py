@@ -1,4 +1,4 @@
-"""Scenario "documents": what JSON documents cost beside strings, in the leader's CPU time and in resident memory."""
+"""Scenario "documents": what JSON documents cost beside strings, in the leader's CPU time and in the memory of the dataset."""
 
 import argparse
 import json
@@ -61,11 +61,11 @@ def measure_speed(args: argparse.Namespace, say: Callable[[str], None]) -> None:
 def measure_memory(args: argparse.Namespace, say: Callable[[str], None]) -> None:
     for title, make in SHAPES.items():
         text = make()
-        n = 4 * 10 ** 7 // len(text)
+        n = max(1, 5 * 10 ** 6 // len(text))
         with Own(os.path.join(args.dir, "documents"), 1) as own:
-            before = own.process.rss_bytes()
             fill(own.port, (("JSON.SET", "j:%d" % i, "$", text) for i in range(n)))
-            say(line(title, "MB", (own.process.rss_bytes() - before) / 1e6, n * len(text) / 1e6, 1.5))
+            used = int(own.cluster.leader().info()["used_memory_dataset"])
+            say(line(title, "MB", used / 1e6, n * len(text) / 1e6, 1.5))
 
 
 def run(args: argparse.Namespace, say: Callable[[str], None]) -> int:
