@@ -1,4 +1,4 @@
-"""Scenario "documents": what JSON documents cost beside strings, in the leader's CPU time and in the memory of the dataset."""
+"""Scenario "documents": what JSON documents cost beside strings, in the leader's CPU time and in memory."""
 
 import argparse
 import json

@@ -35,7 +35,7 @@ def check_scripts(client, key):
     expect_equal(client.call("EVAL", "return #redis.call('JSON.RESP', KEYS[1])", 1, key), 2, "the deepest reply")
     document = {"name%d" % i: [i] for i in range(20000)}
     client.call("JSON.SET", key, "$", json.dumps(document))
-    script = "local k = KEYS[1]; redis.call('JSON.MSET', k, 'new', '[0]', k, 'new[0]', 1); return redis.call('JSON.OBJLEN', k)"
+    script = "local k=KEYS[1] redis.call('JSON.MSET', k, 'new', '[0]', k, 'new[0]', 1); return redis.call('JSON.OBJLEN', k)"
     expect_equal(client.call("EVAL", script, 1, key), 20001, "a script's own writes")
     return dict(document, new=[1])
 
