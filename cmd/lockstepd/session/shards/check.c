@@ -139,7 +139,7 @@ static struct finding find_in_command(struct store_request one, bool is_queued)
         return (struct finding){.command = name, .reason = &swaps};
     }
     if (command != NULL && (is_queued || command != one.command)) {
-        if (changes_code(&one)) {
+        if (changes_code(&one) || (command->categories & CATEGORY_SEARCH) != 0) {
             return (struct finding){.command = name, .reason = &not_alone};
         }
         if ((command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) == COMMAND_ALL_KEYS) {
