@@ -513,7 +513,7 @@ static enum result recover_group(struct recovery *r, struct lost_group *lost)
 {
     for (unsigned i = 0; i < r->view.n; i++) {
         const struct node_group *said = answer_of(r, i, lost->name);
-        if (copy_is_uninformed(said) && strcmp(said->cluster, lost->successor) != 0) {
+        if (said != NULL && copy_is_uninformed(said) && strcmp(said->cluster, lost->successor) != 0) {
             snprintf(r->text, sizeof r->text, "node %s learns of the new group %s",
                      NAMED(r, r->view.nodes[i].member.id), lost->name);
             return WAITS;
