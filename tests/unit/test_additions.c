@@ -57,6 +57,18 @@ bool store_prefix_at(const struct store *store, unsigned i, struct store_prefix 
     return i == 0;
 }
 
+bool successor_is_recorded(struct group *group, const uint8_t uuid[16])
+{
+    (void)group, (void)uuid;
+    return false;
+}
+
+bool successor_is_tombstone(struct group *group, const uint8_t uuid[16])
+{
+    (void)group, (void)uuid;
+    return false;
+}
+
 bool successor_record(struct node *node, struct group *group, enum successor_step step, const char *uuid,
                       const char *value)
 {

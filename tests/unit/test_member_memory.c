@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
+#include "store/search.h"
 #include "store/settings.h"
 #include "tests/unit/fake_group.h"
 #include "tests/unit/suite.h"
@@ -59,7 +60,11 @@ struct store *group_store(struct group *group)
 {
     return (struct store *)group;
 }
-uint64_t store_memory(const struct store *store)
+void store_search_set_limit(struct store *store, uint64_t bytes)
+{
+    (void)store, (void)bytes;
+}
+uint64_t store_charged_memory(const struct store *store)
 {
     return ((const struct group *)store)->bytes;
 }
