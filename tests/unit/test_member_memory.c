@@ -66,6 +66,10 @@ void store_search_set_limit(struct store *store, uint64_t bytes)
 }
 uint64_t store_charged_memory(const struct store *store)
 {
+    return store_memory(store);
+}
+uint64_t store_memory(const struct store *store)
+{
     return ((const struct group *)store)->bytes;
 }
 void store_footprint(const struct store *store, struct store_footprint *footprint)
