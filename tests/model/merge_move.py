@@ -1,10 +1,10 @@
 """A random model of moves of merged keys (docs/internals/MERGE_MOVES.md), for run.py.
 
 Three regions have two shards each, and each of three slots has one cell. A group is one state machine, and move.pml shows
-that a region has at most one owner of a slot. Regions move slots without any agreement. A group may merge any earlier step or
+that a region has at most one owner of a slot. Regions move slots without agreement. A group may merge any earlier step or
 state of its peers, any number of times or never: that covers cuts, lagging copies and restarts. Clocks are arbitrary.
 
-The properties: a cell holds exactly the writes that its region counts as seen, less those that a seen write replaced; a region
+The properties: a cell holds exactly the writes that its region counts as seen, less those a seen write replaced; a region
 has seen its own writes, and forgets none; regions with the same slots converge, and keep no context.
 """
 import dataclasses

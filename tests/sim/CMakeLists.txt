@@ -43,6 +43,8 @@ add_test(NAME sim_transactions COMMAND sim --seeds 10 --seed 1 --transactions --
 add_test(NAME sim_shards_cost COMMAND sim --scenario shards-cost --seeds 1 --shards 8)
 add_test(NAME sim_merge_stores COMMAND sim --scenario merge-random --seeds 100 --seed 1)
 add_test(NAME sim_merge COMMAND sim --seeds 20 --seed 1 --merge --twice)
+# In seed 22, full queues hold both copies after a move.
+add_test(NAME sim_merge_moves COMMAND sim --scenario merge-move-random --seeds 8 --seed 20)
 add_test(NAME sim_merge_shards COMMAND sim --seeds 4 --seed 1 --merge --shards 2 --twice)
 add_test(NAME sim_wild_clocks COMMAND sim --seeds 60 --seed 1 --wild-clocks)
 add_test(NAME sim_scenarios COMMAND sim --scenario all --seeds 2)
@@ -50,6 +52,6 @@ add_test(NAME sim_deterministic COMMAND sim --seeds 4 --seed 100 --twice)
 add_test(NAME sim_scenario_deterministic COMMAND sim --scenario install-resume --seeds 2 --twice --jobs 1)
 add_test(NAME sim_planted COMMAND sim_planted --plant all --seeds 4)
 set_tests_properties(sim_seeds sim_regions sim_shards sim_shards_regions sim_shards_losses sim_shards_cost sim_wild_clocks
-    sim_transactions sim_merge sim_merge_shards sim_merge_stores sim_scenarios sim_deterministic
+    sim_transactions sim_merge sim_merge_moves sim_merge_shards sim_merge_stores sim_scenarios sim_deterministic
     sim_scenario_deterministic sim_planted PROPERTIES LABELS sim)
 set_tests_properties(sim_scenarios sim_planted PROPERTIES TIMEOUT ${LOCKSTEP_HEAVY_TEST_TIMEOUT_S})

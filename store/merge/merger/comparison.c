@@ -440,6 +440,10 @@ enum store_merger_next comparison_job(struct store_merger *merger)
     }
     if (c->stage == COMPARISON_ENDING) {
         merger->stats.comparisons++;
+        if (c->source->store->revision == c->source_revision) {
+            /* Its steps are merged now. A move may have lowered its vector below theirs, and they would hold it. */
+            step_queue_fini(&c->source->queue);
+        }
         c->source->compared_retired = c->source->origin == c->origin ? c->n_retired : 0;
         return finish(merger);
     }

@@ -251,13 +251,14 @@ static uint64_t find_unmerged(const struct job *job)
 
 static void start_next(struct job *job, uint64_t now_ms)
 {
+    const struct plan_facts *facts = &job->survey->facts;
     struct plan_move move;
     uint64_t busy = 0;
 
     for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
         busy |= find_busy(at, now_ms) | find_unmerged(at);
     }
-    while (plan_next_move(&job->survey->facts, &job->plan, busy, &move)) {
+    while (plan_next_move(facts, &job->plan, busy, &move)) {
         /* Keys that an earlier move has left at the target take memory, and may be in these slots. */
         uint64_t leftovers = 0;
         for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
