@@ -11,7 +11,7 @@ def counted(node):
     rows = {name[len("cmdstat_"):]: dict(pair.split("=") for pair in text.split(","))
             for name, text in node.info("commandstats").items()}
     return {name: (int(row["calls"]), int(row["failed_calls"])) for name, row in rows.items()
-            if name in ("set", "get", "lpush", "incr", "eval", "strlen", "blpop")}
+            if name in ("set", "get", "lpush", "incr", "eval", "strlen", "blpop", "xread")}
 
 
 def check_commandstats(cluster, node, client, near, far):
@@ -24,7 +24,10 @@ def check_commandstats(cluster, node, client, near, far):
     for keys in (far, far), (near, far):
         client.pipeline([("MULTI",), *(("INCR", key) for key in keys), ("EXEC",)])
     client.once("BLPOP", "{%s}none" % far, 0.01)
-    wanted = dict(set=(50, 0), get=(50, 0), lpush=(1, 1), eval=(1, 0), strlen=(1, 0), incr=(4, 0), blpop=(1, 0))
+    for key in near, far:
+        client.once("XREAD", "BLOCK", 1, "STREAMS", "{%s}none" % key, "$")
+    wanted = dict(set=(50, 0), get=(50, 0), lpush=(1, 1), eval=(1, 0), strlen=(1, 0), incr=(4, 0), blpop=(1, 0),
+                  xread=(2, 0))
     for each in cluster.nodes:
         expect_equal(counted(each), wanted if each is node else {}, "the calls at %r" % each)
 

@@ -63,11 +63,14 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
 
 static bool send_words(struct far_wait *w, const struct store_request *in)
 {
-    struct router_input input = submit_input(w->wait.session, FORWARD_COMMAND, in,
+    /* Only a record can say that the probe must not count as a command. */
+    const bool is_look = w->stage == FAR_UNPINNED && forward_spans(w->wait.session);
+    struct router_input input = submit_input(w->wait.session, is_look ? FORWARD_RECORD : FORWARD_COMMAND, in,
                                              store_request_slot(group_store(w->wait.session->owner->first_group), in));
 
     input.flags = ROUTER_NEEDS_SESSION | (w->stage == FAR_SENT ? ROUTER_BLOCKS : 0u);
     input.head.flags &= (uint8_t)~FORWARD_TRACKS;
+    input.head.flags |= is_look ? FORWARD_LOOK : 0;
     if (w->stage == FAR_SENT && w->is_tracked) {
         input.head.flags |= FORWARD_TRACKS;
     }
@@ -80,8 +83,10 @@ static void send_probe(struct far_wait *w)
     const struct store_request in = command_of(w);
     unsigned argc;
     struct iovec *argv = positions_probe(&in, &argc);
+    const struct store_request probe = {
+        .command = w->command, .argv = argv, .argc = argc, .database = w->wait.session->database};
 
-    if (argv == NULL || !send_words(w, &(struct store_request){.command = w->command, .argv = argv, .argc = argc})) {
+    if (argv == NULL || !send_words(w, &probe)) {
         wait_fail(&w->wait, ERROR_NO_MEMORY);
     }
     free(argv);
