@@ -90,6 +90,7 @@ void replica_send_core(struct replica *r, const struct raft_message *m)
         replica_replicate(r, peer, m->append_entries.prev_log_index, m->append_entries.n_entries);
         return;
     case RAFT_INSTALL_SNAPSHOT:
+        replica_replicate_forget(peer); /* or heartbeats would name an unsent range, and be rejected for ever */
         replica_ship_offer(r, peer);
         return;
     case RAFT_APPEND_ENTRIES_RESULT:

@@ -1,4 +1,4 @@
-#include "tests/sim/scenarios/steps.h"
+#include "tests/sim/scenarios/install_steps.h"
 
 #include <inttypes.h>
 
@@ -316,6 +316,36 @@ static void member_grants(struct sim_cluster *cluster)
     }
 }
 
+static bool learner_has_caught_up(struct sim_cluster *cluster, void *unused)
+{
+    (void)unused;
+    return step_info(cluster, 1).applied == step_info(cluster, 0).applied;
+}
+
+/* While the learner is silent, the restarted leader begins to send the entries after its snapshot. */
+static void member_install_unconfirmed(struct sim_cluster *cluster)
+{
+    expect_change(cluster, REPLICA_ADD_LEARNER, 1);
+    sim_workload_stop(&cluster->workload);
+    install_configure(cluster, 1000000);
+    for (unsigned round = 0; round < 4 && !cluster->world->violated; round++) {
+        sim_node_crash(&cluster->nodes[1]);
+        install_fill(cluster, 60);
+        step_take_snapshot(cluster, 0);
+        install_fill(cluster, 1);
+        sim_node_crash(&cluster->nodes[0]);
+        sim_node_start(&cluster->nodes[0]);
+        sim_cluster_run(cluster, 1 * SECOND);
+        sim_node_start(&cluster->nodes[1]);
+        install_expect_received(cluster, 1, 1);
+        sim_node_pause(&cluster->nodes[1], sim_random_range(&cluster->random, 400 * MS, 600 * MS));
+        install_expect_installed(cluster, 1);
+        sim_net_break(&cluster->net, 1, 0);
+        sim_cluster_expect(cluster, learner_has_caught_up, NULL, 5 * SECOND, "liveness", "the learner gets the log");
+    }
+    sim_workload_start(&cluster->workload);
+}
+
 /* The leader of two voters crashes before the demotion of the other voter is on its disk. Suppose the other voter had
  * already received the demotion. Then it would refuse its vote, and could not stand for election itself: there would
  * never be a leader again. */
@@ -404,6 +434,8 @@ const struct sim_scenario sim_scenarios_members[] = {
     {"member-two", "changes are proposed one right after the other, then the leader is isolated", 3, 5, member_two},
     {"member-removed", "followers that read under grants are removed: writers don't wait for them", 5, 0,
      member_removed},
+    {"member-install-unconfirmed", "a learner's confirmation of an installed snapshot is lost", 1, 1,
+     member_install_unconfirmed},
     {"member-grants", "the only voter restarts while a learner holds its grant", 1, 1, member_grants},
     {"member-sole", "the leader of two voters dies before the demotion of the other one is on its disk", 2, 0,
      member_sole},
