@@ -312,7 +312,12 @@ def guide_json():
 
 @test
 def guide_locks():
-    return run_with_demo("locks", "search")
+    return run_with_demo("locks")
+
+
+@test
+def guide_search():
+    return run_with_demo("search")
 
 
 @test

@@ -195,7 +195,7 @@ def import_replays_an_append_only_file_whole_or_not_at_all():
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         for data, words in ((tail[:-1], "command is cut off"), (tail + commands("MULTI", "DEL h"), "transaction is cut off"),
-                            (tail + b"\0" + tail, "damaged"), (tail + commands("JSON.SET k . 1"), "JSON.SET"),
+                            (tail + b"\0" + tail, "damaged"), (tail + commands("TS.ADD k 1 1"), "TS.ADD"),
                             (tail + commands("RPUSH session x"), "WRONGTYPE")):
             printed = run("import", write(cluster, "appendonly.aof", head + data), "--addr", addr(cluster), code=1)
             expect(words in printed, "no word of %s: %s", words, printed)
