@@ -81,7 +81,7 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
 static bool may_requeue(const struct exec_request *write, const struct store_request *in)
 {
     return write->reach != EXEC_REACH_SLOT && batch_needs_trial(write, in) && !write->session->is_internal &&
-           !write->only_here;
+           !write->only_here && !PLANT(PLANT_BATCH_OVERTAKES);
 }
 
 /* Time in the backlog must not count as waiting for a move, or as silence of the leader. */
