@@ -40,12 +40,17 @@ static void render_boolean(struct store_reply *r, bool value)
     resp_write_bool(render_of(r)->out, render_of(r)->proto, value);
 }
 
+__attribute__((noinline)) static void note_long_string(struct render *render, const void *data, size_t len)
+{
+    *render->long_string = (struct iovec){(void *)(uintptr_t)data, len};
+    render->moved += len + (size_t)snprintf(NULL, 0, "$%zu\r\n\r\n", len);
+}
+
 static void render_bulk(struct store_reply *r, const void *data, size_t len)
 {
     struct render *render = render_of(r);
     if (len >= LONG_STRING_BYTES && render->long_string != NULL) {
-        *render->long_string = (struct iovec){(void *)(uintptr_t)data, len};
-        render->moved += len + (size_t)snprintf(NULL, 0, "$%zu\r\n\r\n", len);
+        note_long_string(render, data, len);
         return;
     }
     resp_write_bulk(render->out, data, len);
