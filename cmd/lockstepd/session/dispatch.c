@@ -46,8 +46,7 @@ static bool read_at_once(struct session *s, const struct store_command *command,
     render_init(&s->render, out, s->proto);
     s->render.errors = &s->owner->errors;
     struct iovec value = {0};
-    const char *name = command->name; /* compared here: strcmp would add 1 % to each read */
-    s->render.long_string = name[0] == 'g' && name[1] == 'e' && name[2] == 't' && name[3] == '\0' ? &value : NULL;
+    s->render.long_string = (command->flags & COMMAND_LENDS) != 0 ? &value : NULL;
     const bool is_read = executor_read_local(s->at->executor, &s->at->exec, command, argv, argc, &s->render.reply);
     s->render.long_string = NULL;
     if (!is_read) {
