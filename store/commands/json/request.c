@@ -78,13 +78,13 @@ bool json_request_path(struct json_request *r, struct iovec text)
 {
     struct json_error error;
     json_path_fini(&r->path);
+    (void)keyspace_goes_on(r->call->store, KEYSPACE_WORK_ELEMENT * text.iov_len);
     return json_path_init(&r->path, text, &error) || fail_with(r, &error);
 }
 
 bool json_request_value(struct json_request *r, struct iovec text)
 {
-    enum { SLOWER_THAN_COPYING = 16 };
-    struct json_parse parse = {.error.status = JSON_TOO_LARGE};
+    struct json_parse parse = {.store = r->call->store, .error.status = JSON_TOO_LARGE};
     if (r->values.len > 0) {
         json_buffer_add_char(&r->values, ',');
     }
@@ -92,7 +92,6 @@ bool json_request_value(struct json_request *r, struct iovec text)
         return fail_with(r, &parse.error);
     }
     r->values_depth = parse.depth > r->values_depth ? parse.depth : r->values_depth;
-    (void)keyspace_goes_on(r->call->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * text.iov_len);
     return r->values.len <= JSON_BYTES_MAX || json_request_fail(r, json_status_text(JSON_TOO_LARGE));
 }
 

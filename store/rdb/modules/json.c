@@ -7,8 +7,7 @@
 #include "store/value/json/text.h"
 
 enum { VERSION_TEXT = 3, VERSION_CBOR = 4 };
-/* Parsing can't pause. So a document counts as one element for so many bytes, which limits what a short, compressed
- * payload may hold. */
+/* A document counts as one element for so many bytes, which limits what a short, compressed payload may hold. */
 #define ELEMENT_BYTES 16u
 
 /* Replicas must not differ in what they accept, so a lack of memory ends the process. */
@@ -36,10 +35,10 @@ static bool save(const struct rdb_saving *s)
     return goes_on;
 }
 
-static bool parse(struct rdb_reader *r, struct iovec any, struct rdb_text *text)
+static bool parse(struct rdb_reader *r, struct store *store, struct iovec any, struct rdb_text *text)
 {
     struct json_buffer canonical = {0};
-    struct json_parse parsing = {0};
+    struct json_parse parsing = {.store = store};
     if (!rdb_count_elements(r, any.iov_len / ELEMENT_BYTES) || !json_parse(any, &canonical, &parsing) ||
         canonical.len > JSON_BYTES_MAX) {
         (void)is_ok(parsing.error.status, any.iov_len);
@@ -52,7 +51,7 @@ static bool parse(struct rdb_reader *r, struct iovec any, struct rdb_text *text)
     return true;
 }
 
-bool rdb_take_json(struct rdb_reader *r, struct rdb_text *text)
+static bool take_document(struct rdb_reader *r, struct store *store, struct rdb_text *text)
 {
     struct json_buffer converted = {0};
     struct rdb_text stored = {0};
@@ -65,10 +64,15 @@ bool rdb_take_json(struct rdb_reader *r, struct rdb_text *text)
                                &converted);
         ok = is_ok(converted.status, converted.len) && ok;
     }
-    ok = ok && parse(r, version == VERSION_CBOR ? json_buffer_bytes(&converted) : stored.bytes, text);
+    ok = ok && parse(r, store, version == VERSION_CBOR ? json_buffer_bytes(&converted) : stored.bytes, text);
     json_buffer_fini(&converted);
     rdb_text_free(&stored);
     return ok;
+}
+
+bool rdb_take_json(struct rdb_reader *r, struct rdb_text *text)
+{
+    return take_document(r, NULL, text);
 }
 
 static bool load(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *change)
@@ -76,7 +80,7 @@ static bool load(struct rdb_reader *reader, const struct rdb_type *type, unsigne
     struct rdb_text text;
     (void)type;
     (void)level;
-    if (!rdb_take_json(reader, &text)) {
+    if (!take_document(reader, change->store, &text)) {
         return false;
     }
     json_build(change, text.bytes);

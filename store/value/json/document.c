@@ -5,6 +5,7 @@
 
 /* For stepping to a child, beside the bytes that are scanned. */
 #define WORK_CHILD 32u
+#define SLOWER_THAN_COPYING 4u
 
 void json_open_value(struct json_document *document, const struct value *value, struct store *store)
 {
@@ -27,7 +28,6 @@ bool json_check(struct json_document *document, enum json_status status)
 
 bool json_work(struct json_document *document, uint64_t work)
 {
-    enum { SLOWER_THAN_COPYING = 4 };
     if (!json_check(document, work > document->work_left ? JSON_TOO_COSTLY : JSON_OK)) {
         return false;
     }
@@ -171,6 +171,23 @@ static bool next_element(struct json_document *document, struct json_children *c
     return json_work(document, WORK_CHILD + node.name_len);
 }
 
+/* As json_skip. A container in a client's text may be of any length. */
+static const char *skip_value(const struct json_document *document, const char *at, const char *end)
+{
+    enum { STEP_BYTES = 256 * 1024 };
+    int depth = 0;
+    if (*at != '[' && *at != '{') {
+        return json_skip(at, end);
+    }
+    do {
+        at = json_skip_part(at, end, STEP_BYTES, &depth);
+        if (depth > 0 && document->store != NULL) {
+            (void)keyspace_goes_on(document->store, (uint64_t)SLOWER_THAN_COPYING * STEP_BYTES);
+        }
+    } while (depth > 0);
+    return at;
+}
+
 bool json_next(struct json_document *document, struct json_children *children)
 {
     const char *at = children->at;
@@ -179,7 +196,7 @@ bool json_next(struct json_document *document, struct json_children *children)
     }
     struct json_node *node = &children->node;
     const char *text = children->is_object ? json_skip(at, children->end) + 1 : at;
-    const char *end = json_skip(text, children->end);
+    const char *end = skip_value(document, text, children->end);
     node->offset += (uint32_t)(text - node->text);
     node->text = text;
     node->len = (uint32_t)(end - text);

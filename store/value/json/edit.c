@@ -125,7 +125,7 @@ void json_plan_add(struct json_plan *plan, const struct json_node *object, struc
 /* What a patch makes of a value that is absent, or no object. */
 static struct iovec without_nulls(struct json_plan *plan, const struct json_node *patch, struct json_buffer *scratch)
 {
-    struct json_parse parse = {.is_patch = true};
+    struct json_parse parse = {.store = plan->document->store, .is_patch = true};
     if (json_kind(patch) != JSON_OBJECT || !json_work(plan->document, patch->len)) {
         return json_span(patch->text, patch->len);
     }
@@ -244,9 +244,19 @@ static bool has_room(const struct json_plan *plan)
     return added <= removed || value_bytes(&plan->document->value) + added - removed <= JSON_BYTES_MAX;
 }
 
+/* As a rule, a path gives its matches in this order. */
+static bool is_ascending(const struct json_plan *plan)
+{
+    size_t i = 1;
+    while (i < count_edits(plan) && by_position(&edits_of(plan)[i - 1], &edits_of(plan)[i]) < 0) {
+        i++;
+    }
+    return i >= count_edits(plan);
+}
+
 bool json_plan_check(struct json_plan *plan)
 {
-    if (count_edits(plan) > 1 && plan->document->status == JSON_OK) {
+    if (plan->document->status == JSON_OK && !is_ascending(plan)) {
         sort_edits(plan, by_target);
         drop_repeated(plan);
         sort_edits(plan, by_sequence);

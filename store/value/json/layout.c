@@ -30,7 +30,7 @@ void json_layout_require(const struct json_buffer *buffer)
 
 void json_layout_init(struct json_layout *layout, struct value_change *change)
 {
-    *layout = (struct json_layout){.change = change, .texts.work_left = UINT64_MAX};
+    *layout = (struct json_layout){.change = change, .texts = {.work_left = UINT64_MAX, .store = change->store}};
 }
 
 void json_layout_fini(struct json_layout *layout)

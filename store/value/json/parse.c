@@ -1,105 +1,45 @@
-/* Makes any JSON text canonical: yyjson reads it, and this file writes it again. */
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+/* Makes any JSON text canonical: yyjson reads it piece by piece (cutter.h), and this file writes it again. yyjson gives
+ * all names and values in one array, in the order of the text. */
+#include <assert.h>
 #include <yyjson.h>
 
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "store/keyspace/keyspace.h"
+#include "store/value/json/cutter.h"
+#include "store/value/json/names.h"
 
-#include "store/value/json/text.h"
-
-/* yyjson keeps the value of a member directly after its name. */
-struct member {
-    yyjson_val *name, *value;
-};
+static_assert(JSON_PIECE_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece in place");
 
 /* An open container. */
 struct frame {
-    yyjson_val *next;
-    size_t left;
-    struct member *members; /* instead of `next` if names may repeat; the next one is the last */
+    uint32_t left;     /* children in this piece that have not begun */
+    uint32_t names_at; /* where its own begin in `names` */
     bool is_object, drops_nulls;
 };
 
-/* --- Repeated names ----------------------------------------------------------------------------------------------- */
+/* Writes a comma after every value, and takes it back where none belongs. */
+struct writer {
+    struct json_parse *parse;
+    struct json_buffer *text;
+    struct json_buffer names; /* of all open objects: struct json_name */
+    struct json_cutter cutter;
+    struct frame *inner;
+    struct frame open[1 + JSON_DEPTH_MAX]; /* the first one holds the root, and never closes */
+};
 
-static int compare_names(yyjson_val *a, yyjson_val *b)
+/* Functions that write return the new end of the text, or this NULL. */
+static char *fail(struct writer *w, enum json_status status)
 {
-    const size_t len = unsafe_yyjson_get_len(a), other = unsafe_yyjson_get_len(b);
-    return len != other ? (len < other ? -1 : 1) : memcmp(unsafe_yyjson_get_str(a), unsafe_yyjson_get_str(b), len);
+    w->parse->error.status = status;
+    return NULL;
 }
 
-/* `slots` is an empty hash table of offsets of names, plus one. Gives up if a client has chosen names that collide. */
-static bool names_differ(const struct frame *object, uint32_t *slots, size_t mask)
+static char *fail_at(struct writer *w, size_t offset, const char *reason)
 {
-    yyjson_val *name = object->next;
-    size_t probes_left = 16 + 4 * object->left;
-    for (size_t i = 0; i < object->left; i++, name = unsafe_yyjson_get_next(name + 1)) {
-        size_t slot = XXH3_64bits(unsafe_yyjson_get_str(name), unsafe_yyjson_get_len(name));
-        for (; slots[slot & mask] != 0; slot++) {
-            if (probes_left-- == 0 || compare_names(object->next + slots[slot & mask] - 1, name) == 0) {
-                return false;
-            }
-        }
-        slots[slot & mask] = (uint32_t)(name - object->next) + 1;
-    }
-    return true;
+    w->parse->error = (struct json_error){JSON_BAD_TEXT, reason, json_cutter_offset(&w->cutter, offset)};
+    return NULL;
 }
 
-/* False: all names differ, which spares the sorting. */
-static bool may_repeat(const struct frame *object)
-{
-    enum { FEW_SLOTS = 64 };
-    if (object->left <= FEW_SLOTS / 2) {
-        return object->left > 1 && !names_differ(object, (uint32_t[FEW_SLOTS]){0}, FEW_SLOTS - 1);
-    }
-    const size_t n_slots = (size_t)2 << (64 - __builtin_clzll(object->left));
-    uint32_t *slots = calloc(n_slots, sizeof *slots);
-    const bool differ = slots != NULL && names_differ(object, slots, n_slots - 1);
-    free(slots);
-    return !differ;
-}
-
-static int last_first(const void *a, const void *b)
-{
-    const struct member *x = a, *y = b;
-    return (x->name < y->name) - (x->name > y->name);
-}
-
-static int by_name(const void *a, const void *b)
-{
-    const int order = compare_names(((const struct member *)a)->name, ((const struct member *)b)->name);
-    return order != 0 ? order : last_first(b, a);
-}
-
-/* False: out of memory. */
-static bool list_members(struct frame *object)
-{
-    struct member *members = malloc(object->left * sizeof *members);
-    yyjson_val *name = object->next;
-    size_t n = 0;
-    if (members == NULL) {
-        return false;
-    }
-    for (size_t i = 0; i < object->left; i++, name = unsafe_yyjson_get_next(name + 1)) {
-        members[i] = (struct member){name, name + 1};
-    }
-    qsort(members, object->left, sizeof *members, by_name);
-    for (size_t i = 0; i < object->left; i++) {
-        if (n > 0 && compare_names(members[n - 1].name, members[i].name) == 0) {
-            members[n - 1].value = members[i].value;
-        } else {
-            members[n++] = members[i];
-        }
-    }
-    qsort(members, n, sizeof *members, last_first);
-    object->members = members;
-    object->left = n;
-    return true;
-}
-
-/* --- Writing ------------------------------------------------------------------------------------------------------ */
+/* --- Scalars ------------------------------------------------------------------------------------------------------ */
 
 static char *write_escaped(char *to, const uint8_t *bytes, size_t len)
 {
@@ -133,143 +73,220 @@ void json_quote(struct iovec bytes, struct json_buffer *to)
     }
 }
 
+/* Copies from the piece. A constant length needs no call, and both buffers have that much to spare. */
+static inline char *copy(char *to, const char *from, size_t len)
+{
+    if (len <= JSON_PIECE_PADDING) {
+        memcpy(to, from, JSON_PIECE_PADDING);
+    } else {
+        memcpy(to, from, len);
+    }
+    return to + len;
+}
+
 static inline char *write_string(char *to, yyjson_val *string)
 {
     const char *bytes = unsafe_yyjson_get_str(string);
     const size_t len = unsafe_yyjson_get_len(string);
+    const bool is_plain = unsafe_yyjson_get_subtype(string) == YYJSON_SUBTYPE_NOESC;
     *to++ = '"';
-    if (unsafe_yyjson_get_subtype(string) == YYJSON_SUBTYPE_NOESC) {
-        memcpy(to, bytes, len);
-        to += len;
-    } else {
-        to = write_escaped(to, (const uint8_t *)bytes, len);
-    }
+    to = is_plain ? copy(to, bytes, len) : write_escaped(to, (const uint8_t *)bytes, len);
     *to++ = '"';
     return to;
 }
 
-static char *write_scalar(char *to, yyjson_val *value)
+/* Most numbers need no conversion, because a double keeps any 15 digits. False: perhaps. */
+static inline bool is_canonical_number(const char *text, size_t len)
+{
+    static const char tiny[] = "0.00000";
+    const char *digits = text + (*text == '-'), *end = text + len;
+    bool has_point = false;
+    if (end - digits > 16) {
+        return false;
+    }
+    for (const char *at = digits + 1; at < end; at++) {
+        if (*at > '9') {
+            return false; /* an exponent */
+        }
+        has_point |= *at == '.';
+    }
+    return has_point ? (end[-1] != '0' || end[-2] == '.') && memcmp(digits, tiny, sizeof tiny - 1) != 0
+                     : *digits != '0' || digits == text;
+}
+
+static char *convert_number(struct writer *w, char *to, const char *text, size_t len)
+{
+    yyjson_read_err error;
+    yyjson_val number;
+    if (yyjson_read_number(text, &number, 0, NULL, &error) == NULL) {
+        return fail_at(w, (size_t)(text - w->cutter.piece.data), error.msg);
+    }
+    if (unsafe_yyjson_is_real(&number)) {
+        return to + json_number_write(to, (struct json_number){.real = unsafe_yyjson_get_real(&number)});
+    }
+    return memcmp(text, "-0", 2) == 0 ? stpcpy(to, "-0.0") : copy(to, text, len);
+}
+
+static inline char *write_scalar(struct writer *w, char *to, yyjson_val *value)
 {
     if (unsafe_yyjson_is_str(value)) {
         return write_string(to, value);
     }
-    if (!unsafe_yyjson_is_num(value)) {
-        return stpcpy(to, unsafe_yyjson_is_null(value) ? "null" : unsafe_yyjson_is_true(value) ? "true" : "false");
+    if (unsafe_yyjson_is_raw(value)) {
+        const char *text = unsafe_yyjson_get_raw(value);
+        const size_t len = unsafe_yyjson_get_len(value);
+        return is_canonical_number(text, len) ? copy(to, text, len) : convert_number(w, to, text, len);
     }
-    if (unsafe_yyjson_is_real(value)) {
-        return to + json_number_write(to, (struct json_number){.real = unsafe_yyjson_get_real(value)});
-    }
-    if (unsafe_yyjson_is_uint(value) && unsafe_yyjson_get_uint(value) > INT64_MAX) {
-        return to + snprintf(to, JSON_NUMBER_BYTES, "%" PRIu64, unsafe_yyjson_get_uint(value));
-    }
-    const int64_t integer = unsafe_yyjson_get_sint(value);
-    if (integer == 0 && unsafe_yyjson_is_sint(value)) {
-        return stpcpy(to, "-0.0");
-    }
-    return to + json_number_write(to, (struct json_number){.is_integer = true, .integer = integer});
+    return unsafe_yyjson_is_null(value)   ? stpcpy(to, "null")
+           : unsafe_yyjson_is_true(value) ? stpcpy(to, "true")
+                                          : stpcpy(to, "false");
 }
 
-struct writer {
-    char *to;
-    unsigned depth;
-    struct frame open[JSON_DEPTH_MAX];
-};
+/* --- Containers --------------------------------------------------------------------------------------------------- */
 
-static enum json_status open_container(struct writer *w, yyjson_val *value, struct json_parse *parse)
+static struct json_name *name_at(const struct writer *w, size_t offset)
 {
-    if (w->depth == JSON_DEPTH_MAX) {
-        return JSON_TOO_DEEP;
-    }
-    const bool is_object = unsafe_yyjson_is_obj(value);
-    const bool drops_nulls = is_object && (w->depth > 0 ? w->open[w->depth - 1].drops_nulls : parse->is_patch);
-    struct frame *frame = &w->open[w->depth++];
-    *frame = (struct frame){unsafe_yyjson_get_first(value), unsafe_yyjson_get_len(value), NULL, is_object, drops_nulls};
-    parse->depth = w->depth > parse->depth ? w->depth : parse->depth;
-    *w->to++ = is_object ? '{' : '[';
-    return is_object && may_repeat(frame) && !list_members(frame) ? JSON_NO_MEMORY : JSON_OK;
+    return (struct json_name *)(void *)(w->names.data + offset);
 }
 
-/* Writes all that precedes the next value, and returns that. NULL: the text is complete. */
-static yyjson_val *advance(struct writer *w)
+static inline char *write_name(struct writer *w, char *to, yyjson_val *name)
 {
-    while (w->depth > 0) {
-        struct frame *frame = &w->open[w->depth - 1];
-        if (frame->left == 0) {
-            *w->to++ = frame->is_object ? '}' : ']';
-            free(frame->members);
-            w->depth--;
-            continue;
-        }
-        frame->left--;
-        const struct member child = frame->members != NULL
-                                        ? frame->members[frame->left]
-                                        : (struct member){frame->next, frame->next + frame->is_object};
-        frame->next = unsafe_yyjson_get_next(child.value);
-        if (frame->drops_nulls && unsafe_yyjson_is_null(child.value)) {
-            continue;
-        }
-        if (w->to[-1] != '{' && w->to[-1] != '[') {
-            *w->to++ = ',';
-        }
-        if (frame->is_object) {
-            w->to = write_string(w->to, child.name);
-            *w->to++ = ':';
-        }
-        return child.value;
-    }
-    return NULL;
+    char *end = write_string(to, name);
+    *name_at(w, w->names.len) = (struct json_name){(uint32_t)(to - w->text->data), (uint32_t)(end - to)};
+    w->names.len += sizeof(struct json_name);
+    *end = ':';
+    return end + 1;
 }
 
-/* Only doubles can get longer, and -0. */
-static size_t canonical_bound(yyjson_doc *parsed)
+static char *open_container(struct writer *w, char *to, yyjson_val *value)
 {
-    enum { FEW = 256 };
+    const unsigned depth = (unsigned)(w->inner - w->open) + 1;
+    if (depth > JSON_DEPTH_MAX) {
+        return fail(w, JSON_TOO_DEEP);
+    }
+    const bool is_object = unsafe_yyjson_is_obj(value), drops_nulls = is_object && w->inner->drops_nulls;
+    *++w->inner =
+        (struct frame){(uint32_t)unsafe_yyjson_get_len(value), (uint32_t)w->names.len, is_object, drops_nulls};
+    w->parse->depth = depth > w->parse->depth ? depth : w->parse->depth;
+    *to = is_object ? '{' : '[';
+    return to + 1;
+}
+
+static char *close_container(struct writer *w, char *to)
+{
+    const struct frame *frame = w->inner--;
+    const size_t n_names = (w->names.len - frame->names_at) / sizeof(struct json_name);
+    w->names.len = frame->names_at;
+    if (n_names > 1) {
+        w->text->len = (size_t)(to - w->text->data);
+        const enum json_status status =
+            json_names_deduplicate(w->text, name_at(w, frame->names_at), n_names, w->parse->store);
+        if (status != JSON_OK) {
+            return fail(w, status);
+        }
+        to = w->text->data + w->text->len;
+    }
+    to -= to[-1] == ',';
+    *to++ = frame->is_object ? '}' : ']';
+    *to++ = ',';
+    return to;
+}
+
+/* `name` counts only in an object. */
+static inline char *write_child(struct writer *w, char *to, yyjson_val *name, yyjson_val *value)
+{
+    w->inner->left--;
+    if (w->inner->is_object) {
+        if (w->inner->drops_nulls && unsafe_yyjson_is_null(value)) {
+            return to;
+        }
+        to = write_name(w, to, name);
+    }
+    if (unsafe_yyjson_is_ctn(value)) {
+        return open_container(w, to, value);
+    }
+    to = write_scalar(w, to, value);
+    if (to != NULL) {
+        *to++ = ',';
+    }
+    return to;
+}
+
+/* --- Pieces ------------------------------------------------------------------------------------------------------- */
+
+/* Returns what follows the containers that the piece reopens, and their placeholder. */
+static yyjson_val *resume(struct writer *w, yyjson_val *at)
+{
+    for (struct frame *frame = w->open + 1; frame <= w->inner; frame++) {
+        frame->left = (uint32_t)unsafe_yyjson_get_len(at) - 1;
+        at += 1 + frame->is_object;
+    }
+    return at + (w->inner > w->open);
+}
+
+static void write_piece(struct writer *w, yyjson_doc *parsed)
+{
     const size_t n = yyjson_doc_get_val_count(parsed);
-    size_t growing = n <= FEW ? n : 0;
-    for (size_t i = 0; n > FEW && i < n; i++) {
-        growing += unsafe_yyjson_is_real(parsed->root + i) || unsafe_yyjson_is_sint(parsed->root + i);
+    const yyjson_val *end = parsed->root + n - w->cutter.placeholders;
+    char *to = json_buffer_room(w->text, w->cutter.piece.len + n * JSON_NUMBER_GROWTH_MAX + JSON_NUMBER_BYTES);
+    if (to == NULL || (n > 2 && json_buffer_room(&w->names, n / 2 * sizeof(struct json_name)) == NULL)) {
+        to = fail(w, to == NULL ? w->text->status : w->names.status);
     }
-    return yyjson_doc_get_read_size(parsed) + growing * JSON_NUMBER_GROWTH_MAX + JSON_NUMBER_BYTES;
-}
-
-static enum json_status write_canonical(yyjson_doc *parsed, struct json_buffer *to, struct json_parse *parse)
-{
-    enum json_status status = JSON_OK;
-    struct writer w;
-    w.depth = 0;
-    w.to = json_buffer_room(to, canonical_bound(parsed));
-    if (w.to == NULL) {
-        return to->status;
-    }
-    for (yyjson_val *value = parsed->root; value != NULL; value = advance(&w)) {
-        if (!unsafe_yyjson_is_ctn(value)) {
-            w.to = write_scalar(w.to, value);
-        } else if ((status = open_container(&w, value, parse)) != JSON_OK) {
-            break;
+    for (yyjson_val *at = resume(w, parsed->root); to != NULL && at < end;) {
+        yyjson_val *value = at + w->inner->is_object;
+        to = write_child(w, to, at, value);
+        at = value + 1;
+        while (w->inner->left == 0 && to != NULL) {
+            to = close_container(w, to);
         }
     }
-    while (w.depth > 0) {
-        free(w.open[--w.depth].members);
+    if (to != NULL) {
+        w->text->len = (size_t)(to - w->text->data);
     }
-    to->len = status == JSON_OK ? (size_t)(w.to - to->data) : to->len;
-    return status;
+}
+
+static void parse_piece(struct writer *w)
+{
+    enum { SLOWER_THAN_COPYING = 32 };
+    const struct json_buffer *piece = &w->cutter.piece;
+    yyjson_read_err error;
+    yyjson_doc *parsed =
+        yyjson_read_opts(piece->data, piece->len, YYJSON_READ_INSITU | YYJSON_READ_NUMBER_AS_RAW, NULL, &error);
+    if (parsed == NULL) {
+        (void)(error.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION ? fail(w, JSON_NO_MEMORY)
+                                                                 : fail_at(w, error.pos, error.msg));
+    } else if (w->parse->store != NULL &&
+               !keyspace_goes_on(w->parse->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * piece->len)) {
+        (void)fail(w, JSON_GIVEN_UP);
+    } else {
+        write_piece(w, parsed);
+    }
+    yyjson_doc_free(parsed);
 }
 
 bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *parse)
 {
-    yyjson_read_err error;
+    const size_t begin = to->len;
+    struct writer w;
     parse->depth = 0;
     if (text.iov_len == 0) {
         parse->error = (struct json_error){JSON_BAD_TEXT, "the text is empty", 0};
         return false;
     }
-    yyjson_doc *parsed = yyjson_read_opts(text.iov_base, text.iov_len, 0, NULL, &error);
-    if (parsed == NULL) {
-        const bool lacks_memory = error.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION;
-        parse->error = (struct json_error){lacks_memory ? JSON_NO_MEMORY : JSON_BAD_TEXT, error.msg, error.pos};
-        return false;
-    }
-    parse->error = (struct json_error){.status = write_canonical(parsed, to, parse)};
-    yyjson_doc_free(parsed);
+    w.parse = parse;
+    w.text = to;
+    w.names = (struct json_buffer){0};
+    w.cutter = (struct json_cutter){.text = text};
+    w.inner = w.open;
+    w.open[0] = (struct frame){.left = UINT32_MAX, .drops_nulls = parse->is_patch};
+    do {
+        parse->error = (struct json_error){.status = json_cutter_next(&w.cutter)};
+        if (parse->error.status == JSON_OK) {
+            parse_piece(&w);
+        }
+    } while (parse->error.status == JSON_OK && w.cutter.placeholders > 0);
+    to->len = parse->error.status == JSON_OK ? to->len - 1 : begin;
+    json_buffer_fini(&w.names);
+    json_buffer_fini(&w.cutter.piece);
     return parse->error.status == JSON_OK;
 }

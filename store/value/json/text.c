@@ -31,6 +31,19 @@ static bool closes(char c)
     return c == ']' || c == '}';
 }
 
+const char *json_skip_part(const char *at, const char *end, size_t bytes, int *depth)
+{
+    static const int8_t nesting[256] = {['['] = 1, ['{'] = 1, [']'] = -1, ['}'] = -1};
+    const char *stop = (size_t)(end - at) > bytes ? at + bytes : end;
+    int open = *depth;
+    do {
+        open += nesting[(uint8_t)*at];
+        at = *at == '"' ? skip_string(at, end) : at + 1;
+    } while (open > 0 && at < stop);
+    *depth = open;
+    return at;
+}
+
 const char *json_skip(const char *at, const char *end)
 {
     if (*at == '"') {
@@ -43,11 +56,7 @@ const char *json_skip(const char *at, const char *end)
         return at;
     }
     int depth = 0;
-    do {
-        depth += opens(*at) - closes(*at);
-        at = *at == '"' ? skip_string(at, end) : at + 1;
-    } while (depth > 0);
-    return at;
+    return json_skip_part(at, end, SIZE_MAX, &depth);
 }
 
 uint64_t json_values_bound(struct iovec text)

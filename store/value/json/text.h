@@ -1,6 +1,6 @@
 /* Inside store/: JSON as text. Documents hold *canonical* text, which is what JSON.GET replies: no whitespace, no name
  * twice in an object, only the escapes that JSON requires, and the shortest digits for each double. Only json_parse
- * accepts other text. Pure. */
+ * accepts other text. */
 #ifndef LOCKSTEP_STORE_VALUE_JSON_TEXT_H
 #define LOCKSTEP_STORE_VALUE_JSON_TEXT_H
 
@@ -10,13 +10,16 @@
 
 #define JSON_DEPTH_MAX 128u
 
+struct store;
+
 struct json_parse {
-    bool is_patch;           /* in: drop members that are null, except inside arrays (RFC 7396) */
+    struct store *store; /* in: long work pauses through it; NULL: it never pauses */
+    bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
     unsigned depth;          /* out: of the deepest container; 0 for a scalar */
     struct json_error error; /* out */
 };
 /* Appends the canonical form of any JSON text (RFC 8259). Of members with equal names, the first gives the position and
- * the last the value. Cannot pause. False: see `error`. */
+ * the last the value. False: see `error`. */
 bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *parse);
 
 /* Appends UTF-8 as a canonical string. */
@@ -29,6 +32,8 @@ static inline struct iovec json_span(const char *from, size_t len)
 
 /* The end of the value that begins at `at`, and ends at or before `end`. */
 const char *json_skip(const char *at, const char *end);
+/* The same for a container, in steps of about `bytes`. `*depth` is 0 at first, and again when it has ended. */
+const char *json_skip_part(const char *at, const char *end, size_t bytes, int *depth);
 /* At least the number of values in any JSON text, at all depths. */
 uint64_t json_values_bound(struct iovec text);
 /* Reads one byte of a string's content, which may be escaped. */
