@@ -107,6 +107,10 @@ uint64_t store_trial_growth(const struct store_scripts *scripts);
  * a trial never is. */
 enum store_trial_result store_trial_run(struct store_scripts *scripts, const struct store_request *request,
                                         struct store_batch *effects, struct reply_record *replies);
+/* The same for a request without scripts, for which no memory is reserved because its bound is rough (store/growth.h).
+ * It is refused as a whole if it passes `memory_left`. Not with STORE_REACH_CLUSTER. */
+enum store_trial_result store_trial_measure(struct store_scripts *scripts, const struct store_request *request,
+                                            struct store_batch *effects, struct reply_record *replies);
 void store_trial_end(struct store_scripts *scripts);
 
 #endif

@@ -50,11 +50,13 @@ struct change {
 
 struct store_growth {
     const struct store *store;
-    uint64_t entry;    /* of the request that is looked at */
-    unsigned database; /* of the command that is looked at */
-    uint64_t settled;  /* entries up to here no longer matter */
-    uint64_t relying;  /* the newest entry with a write that relies on the memory of a value */
-    uint64_t swapping; /* the newest entry that exchanges databases */
+    uint64_t entry;     /* of the request that is looked at */
+    unsigned database;  /* of the command that is looked at */
+    uint64_t settled;   /* entries up to here no longer matter */
+    uint64_t relying;   /* the newest entry with a write that relies on the memory of a value */
+    uint64_t swapping;  /* the newest entry that exchanges databases */
+    uint64_t replacing; /* ... that gives a key the value of another one, or of a payload */
+    uint64_t rough;     /* ... with a rough bound */
     struct noted values[VALUES];
     /* To forget a request that is refused. */
     struct change changes[VALUES];
@@ -62,6 +64,7 @@ struct store_growth {
     bool changed[VALUES];
     uint64_t relying_before;
     bool is_once; /* the transaction that is looked at is behind IDMP: the replies to its commands are kept */
+    bool is_rough, uses_indexes; /* the request that is looked at */
 };
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -188,6 +191,8 @@ static void note_more(struct store_growth *g, struct iovec name, uint64_t more)
 /* Two more things are kept in mind of streams, as if they were values of further databases: bytes of pending entries,
  * and what may have happened to groups. */
 enum { OF_PENDING = STORE_DATABASES, OF_GROUPS = 2 * STORE_DATABASES, OF_TYPE = 3 * STORE_DATABASES };
+/* And, in `counted`, the rough bounds of a key. As its size, they would pass to other keys when it is forgotten. */
+enum { OF_ROUGH = 4 * STORE_DATABASES };
 enum { GROUP_MOVED = 1, STREAM_REPLACED };
 
 /* The key gets the value of another one, or of a payload. That may be a stream whose groups have everything before
@@ -195,6 +200,7 @@ enum { GROUP_MOVED = 1, STREAM_REPLACED };
 static void note_other(struct store_growth *g, unsigned database, struct iovec name, struct size size)
 {
     note_size(g, database, name, size);
+    g->replacing = g->entry;
     if (size.most > STORE_GROWTH_PLAIN_BYTES) {
         remember(g, OF_GROUPS + database, name, (struct size){.most = STREAM_REPLACED});
     }
@@ -211,18 +217,46 @@ const struct key *growth_key(const struct store_growth *g, struct iovec name, bo
 {
     const struct key *key = keyspace_find_in(g->store, g->database, name);
     const bool is_changing = key != NULL && keyspace_is_changing(g->store, key);
-    *is_unknown = is_changing || g->swapping > g->settled || pending_of(g, OF_GROUPS, name).most == STREAM_REPLACED;
+    *is_unknown = is_changing || g->swapping > g->settled || g->replacing > g->settled;
     return is_changing ? NULL : key;
+}
+
+static uint64_t rough_bytes(const struct store_growth *g, struct iovec name)
+{
+    return g->rough > g->settled ? pending_of(g, OF_ROUGH, name).counted : 0;
+}
+
+static void note_rough(struct store_growth *g, unsigned database, struct iovec name, uint64_t more)
+{
+    remember(g, OF_ROUGH + database, name, (struct size){.counted = rough_bytes(g, name) + more});
+    g->rough = g->entry;
+}
+
+/* `to` gets the value of `from`. Returns its rough bytes. */
+static uint64_t pass_rough(struct store_growth *g, struct iovec from, unsigned database, struct iovec to)
+{
+    const uint64_t bytes = rough_bytes(g, from);
+    if (bytes > 0) {
+        note_rough(g, database, to, bytes);
+    }
+    return bytes;
 }
 
 uint64_t growth_most(const struct store_growth *g, struct iovec name)
 {
-    return size_of(g, name).most;
+    return sum(size_of(g, name).most, rough_bytes(g, name));
 }
 
 uint64_t growth_add(struct store_growth *g, struct iovec name, uint64_t more)
 {
     note_more(g, name, more);
+    return KEYSPACE_KEY_BYTES + name.iov_len + more;
+}
+
+uint64_t growth_add_rough(struct store_growth *g, struct iovec name, uint64_t more)
+{
+    note_rough(g, g->database, name, more);
+    g->is_rough = true;
     return KEYSPACE_KEY_BYTES + name.iov_len + more;
 }
 
@@ -303,14 +337,18 @@ static unsigned target_of(const struct store_growth *g, const struct iovec *argv
 uint64_t growth_copy(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     const struct size size = size_of(g, argv[1]);
-    note_other(g, target_of(g, argv, argc), argv[2], (struct size){size.most, size.most, size.scored});
-    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[2].iov_len + size.most;
+    const unsigned target = target_of(g, argv, argc);
+    const uint64_t rough = pass_rough(g, argv[1], target, argv[2]);
+    g->is_rough = g->is_rough || rough > 0;
+    note_other(g, target, argv[2], (struct size){size.most, size.most, size.scored});
+    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[2].iov_len + size.most + rough;
 }
 
 /* `sure`: unlike others, the write can't leave the value where it is. Else neither key can be sure of its memory. */
 static void note_moved(struct store_growth *g, struct iovec from, unsigned database, struct iovec to, bool sure)
 {
     const struct size size = size_of(g, from);
+    (void)pass_rough(g, from, database, to);
     note_change(g, g->database, from, size, (struct size){0, size.most, size.scored});
     note_other(g, database, to, (struct size){sure ? size.counted : 0, size.most, size.scored});
 }
@@ -340,6 +378,9 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
     if (type != NULL) {
         /* A malformed value takes memory up to the damage. */
         (void)rdb_value_skip(&reader, type, &bytes);
+    }
+    if (type != NULL && rdb_type_kind(type) == RDB_JSON) {
+        return KEYSPACE_DEADLINE_BYTES + growth_add_rough(g, argv[1], bytes);
     }
     note_other(g, g->database, argv[1], without_scores(bytes, bytes));
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + bytes;
@@ -850,7 +891,7 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
     changes_begin(g);
     g->entry = entry;
     g->database = request->database;
-    g->is_once = false;
+    g->is_once = g->is_rough = g->uses_indexes = false;
     if (request->command != NULL) {
         return growth_of(g, request->command, request->argv, request->argc);
     }
@@ -858,12 +899,18 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
         const struct store_queued *queued = &request->commands[i];
         const struct store_command *command = store_command_find(queued->argv[0].iov_base, queued->argv[0].iov_len);
         g->database = queued->database;
+        g->uses_indexes = g->uses_indexes || (command != NULL && (command->categories & CATEGORY_SEARCH) != 0);
         if (g->is_once) {
             replies = sum(replies, reply_bytes(g, command, queued->argv, queued->argc));
         }
         bytes = sum(bytes, command != NULL ? growth_of(g, command, queued->argv, queued->argc) : 0);
     }
     return sum(bytes, replies < RECEIPT_REPLY_MAX ? replies : RECEIPT_REPLY_MAX); /* longer ones are not kept */
+}
+
+bool store_growth_is_rough(const struct store_growth *g)
+{
+    return g->is_rough && !g->uses_indexes; /* a trial has no indexes */
 }
 
 void store_growth_settled(struct store_growth *g, uint64_t entry)

@@ -74,6 +74,8 @@ const struct key *growth_key(const struct store_growth *growth, struct iovec nam
 uint64_t growth_most(const struct store_growth *growth, struct iovec name);
 /* The value grows by at most `more` bytes. Returns the bound of the call, which may create the key. */
 uint64_t growth_add(struct store_growth *growth, struct iovec name, uint64_t more);
+/* The same for a rough bound (store/growth.h). */
+uint64_t growth_add_rough(struct store_growth *growth, struct iovec name, uint64_t more);
 /* Two numbers that a type keeps for a key while writes are pending; else zeros. Keeping never lowers them. */
 struct growth_note {
     uint64_t first, second;

@@ -12,6 +12,16 @@ struct beneath {
     bool (*hides)(void *ctx, const struct key *key);
     void *ctx;
     const struct store *store; /* for its prefixes and slots */
+    /* Set while a command runs that the trial may still refuse: see beneath_admits. */
+    bool (*admits)(void *trial, uint64_t bytes);
+    void *trial;
 };
+
+/* A write asks this before it takes far more memory than its arguments have. False: the trial has refused the request,
+ * and the write must end with any error. `beneath` is the store's, so NULL when an entry is applied. */
+static inline bool beneath_admits(const struct beneath *beneath, uint64_t bytes)
+{
+    return beneath == NULL || beneath->admits == NULL || beneath->admits(beneath->trial, bytes);
+}
 
 #endif

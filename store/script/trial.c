@@ -93,6 +93,18 @@ static bool pads_too_much(const struct store_scripts *s, const struct store_requ
     return end > room && growth_in(s->store, request) > room && growth_in(s->overlay.store, request) > room;
 }
 
+static bool admits_cb(void *ctx, uint64_t bytes)
+{
+    struct store_scripts *s = ctx;
+    const uint64_t all = store_trial_growth(s) + bytes;
+    if (s->overlay.reads || all <= STORE_GROWTH_WORKING_BYTES ||
+        all - STORE_GROWTH_WORKING_BYTES <= s->trial.memory_max) {
+        return true;
+    }
+    s->ended = s->trial.no_memory;
+    return false;
+}
+
 void trial_log(struct store_scripts *s, const struct store_request *command)
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
@@ -113,7 +125,10 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
         }
         return;
     }
+    s->overlay.view.admits = admits_cb;
+    s->overlay.view.trial = s;
     overlay_run(&s->overlay, command, words, s->trial.level, reply);
+    s->overlay.view.admits = NULL;
     if (s->overlay.changes != changes) {
         trial_log(s, &request);
     }
@@ -454,8 +469,8 @@ static enum store_trial_result end_across(struct store_scripts *s, struct store_
     return is_logged ? STORE_TRIAL_ANSWERED : STORE_TRIAL_FAILED;
 }
 
-enum store_trial_result store_trial_run(struct store_scripts *s, const struct store_request *request,
-                                        struct store_batch *to, struct reply_record *replies)
+static enum store_trial_result run_next(struct store_scripts *s, const struct store_request *request,
+                                        struct store_batch *to, struct reply_record *replies, bool measures)
 {
     const size_t begin = replies->len;
     if (s->trial.data != NULL && ahead_is_due(&s->ahead)) {
@@ -468,7 +483,8 @@ enum store_trial_result store_trial_run(struct store_scripts *s, const struct st
         s->spoiled = true;
         return store_batch_add_request(to, request) == STORE_OK ? STORE_TRIAL_LOGGED : STORE_TRIAL_LATER;
     }
-    if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !store_request_has_script(request)) {
+    if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !measures &&
+        !store_request_has_script(request)) {
         return run_plain(s, request, to);
     }
     if (s->spoiled || begin > REPLIES_BYTES_MAX) {
@@ -499,6 +515,31 @@ enum store_trial_result store_trial_run(struct store_scripts *s, const struct st
         return STORE_TRIAL_LATER;
     }
     return STORE_TRIAL_ANSWERED;
+}
+
+enum store_trial_result store_trial_run(struct store_scripts *s, const struct store_request *request,
+                                        struct store_batch *to, struct reply_record *replies)
+{
+    return run_next(s, request, to, replies, false);
+}
+
+enum store_trial_result store_trial_measure(struct store_scripts *s, const struct store_request *request,
+                                            struct store_batch *to, struct reply_record *replies)
+{
+    const uint64_t memory_max = s->trial.memory_max;
+    const size_t begin = replies->len, len = to->len;
+    const unsigned count = to->count;
+    assert(s->reach != STORE_REACH_CLUSTER);
+    s->trial.memory_max = s->trial.memory_left;
+    const enum store_trial_result result = run_next(s, request, to, replies, true);
+    s->trial.memory_max = memory_max;
+    if (result != STORE_TRIAL_ANSWERED || s->ended != s->trial.no_memory || s->request == 0) {
+        return result;
+    }
+    /* There may be room once the requests before it are applied, and keys are evicted for them. */
+    store_batch_cut(to, count, len);
+    replies->len = begin;
+    return STORE_TRIAL_LATER;
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */

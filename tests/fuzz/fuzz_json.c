@@ -1,12 +1,13 @@
 /* JSON commands, one on each line, with tabs between their words. A ~ stands for 1,500 bytes, so that containers get
  * split. After each command the document `k` is canonical text, and has grown within its bound. Each line is also tried
- * as an element from a snapshot. */
+ * as an element from a snapshot, and its last word as a text that is cut into pieces. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "store/commands/call.h"
 #include "store/growth.h"
 #include "store/reply_record.h"
+#include "store/value/json/cutter.h"
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 #include "store/value/types.h"
@@ -32,6 +33,24 @@ static void check_document(const struct key *key)
     }
     json_buffer_fini(&text);
     json_buffer_fini(&again);
+}
+
+/* Leading blanks move the first cut to the middle of the text. */
+static void check_cut(struct iovec text)
+{
+    static char padded[2 * JSON_PIECE_BYTES];
+    struct json_buffer whole = {0}, cut = {0};
+    if (text.iov_len > JSON_PIECE_BYTES || memchr(text.iov_base, ',', text.iov_len) == NULL) {
+        return;
+    }
+    const size_t blanks = JSON_PIECE_BYTES - text.iov_len / 2;
+    memset(padded, ' ', blanks);
+    memcpy(padded + blanks, text.iov_base, text.iov_len);
+    (void)json_parse(text, &whole, &(struct json_parse){0});
+    (void)json_parse(json_span(padded, blanks + text.iov_len), &cut, &(struct json_parse){0});
+    assert(whole.len == cut.len && (cut.len == 0 || memcmp(whole.data, cut.data, cut.len) == 0));
+    json_buffer_fini(&whole);
+    json_buffer_fini(&cut);
 }
 
 static void execute(struct store *store, const struct iovec *argv, unsigned argc)
@@ -79,6 +98,7 @@ static void run_line(struct store *store, const char *line, size_t len)
         const size_t n = words[i].len;
         argv[i] = (struct iovec){realloc(words[i].data, n > 0 ? n : 1), n};
     }
+    check_cut(argv[argc - 1]);
     execute(store, argv, argc);
     for (unsigned i = 0; i < argc; i++) {
         free(argv[i].iov_base);

@@ -741,6 +741,75 @@ START_TEST(nothing_relies_on_the_memory_of_what_was_taken)
 }
 END_TEST
 
+/* --- Rough bounds ------------------------------------------------------------------------------------------------- */
+
+/* The array j, of `n` zeros and a one. */
+static void make_document(unsigned n)
+{
+    char line[128];
+    (void)snprintf(line, sizeof line, "EVAL return(redis.call('JSON.SET','j','$','['..('0,'):rep(%u)..'1]')) 0", n);
+    run(line, "+OK");
+}
+
+START_TEST(a_worst_case_neither_refuses_nor_evicts)
+{
+    static const char *const both[] = {"JSON.NUMINCRBY j $[?@>0] 1", "COPY j copy"};
+    struct test_request *updates[10];
+    make_document(20000);
+    run("SETRANGE other 400000 x", ":400001");
+    executor_set_maxmemory(ex, MIB, MIB / 4, _i == 0 ? STORE_NOEVICTION : STORE_ALLKEYS_LRU);
+    for (unsigned i = 0; i < 10; i++) {
+        updates[i] = submit("JSON.NUMINCRBY j $[-1] 1");
+    }
+    struct test_request *once = submit("IDMP me 1 JSON.NUMINCRBY j $[?@>0] 1");
+    struct test_request *transaction = submit_transaction(both, 2);
+    settle_all();
+    assert_reply(updates[9], "$4\r\n[11]");
+    assert_reply(once, "$4\r\n[12]");
+    assert_reply(transaction, "*2\r\n$4\r\n[13]\r\n:1");
+    run("IDMP me 1 JSON.NUMINCRBY j $[?@>0] 1", "$4\r\n[12]");
+    run("EXISTS j copy other", ":3");
+}
+END_TEST
+
+START_TEST(a_measured_write_that_does_not_fit_changes_nothing)
+{
+    make_document(20000);
+    use_limit(MIB / 2);
+    const struct iovec queued[] = {{"JSON.SET", 8}, {"j", 1}, {"$[*]", 4}, {"1", 1}};
+    ck_assert(!executor_is_full_for(ex, store_command_find("json.set", 8), queued, 4));
+    struct test_request *before = submit("JSON.SET j $[*] 10");
+    struct test_request *large = submit("JSON.SET j $[*] \"thirty-bytes-for-every-item\"");
+    struct test_request *after = submit("JSON.NUMINCRBY j $[:1] 1");
+    settle_all();
+    assert_reply(before, "+OK");
+    assert_reply(large, "-OOM");
+    assert_reply(after, "$4\r\n[11]");
+}
+END_TEST
+
+START_TEST(a_removal_needs_room_only_for_a_long_plan)
+{
+    make_document(120000);
+    use_limit(MIB / 2);
+    run("JSON.DEL j $[*]", "-OOM");
+    run("JSON.DEL j $[:1000]", ":1000");
+    run("JSON.CLEAR j $", ":1");
+}
+END_TEST
+
+START_TEST(a_pending_write_may_bring_any_filter)
+{
+    run("BF.RESERVE f 1e-200 100000", "+OK");
+    use_limit(MIB / 2);
+    (void)submit(_i == 0 ? "RENAME f g" : "COPY f g");
+    struct test_request *many = submit("BF.MADD g a b c d e f"), *one = submit("BF.ADD g a");
+    settle_all();
+    assert_reply(many, "-OOM");
+    assert_reply(one, ":1");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("admission");
@@ -776,6 +845,10 @@ int main(void)
     tcase_add_test(tc, a_receipt_that_soon_goes_needs_no_room);
     tcase_add_test(tc, what_is_taken_behind_idmp_needs_no_room);
     tcase_add_test(tc, nothing_relies_on_the_memory_of_what_was_taken);
+    tcase_add_loop_test(tc, a_worst_case_neither_refuses_nor_evicts, 0, 2);
+    tcase_add_test(tc, a_measured_write_that_does_not_fit_changes_nothing);
+    tcase_add_test(tc, a_removal_needs_room_only_for_a_long_plan);
+    tcase_add_loop_test(tc, a_pending_write_may_bring_any_filter, 0, 2);
     suite_add_tcase(suite, tc);
     return suite_run(suite);
 }

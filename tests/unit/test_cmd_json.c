@@ -1,4 +1,5 @@
 /* The commands on JSON documents: their replies, their limits, and the texts that they accept. */
+#include "store/value/json/cutter.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/store_probe.h"
 
@@ -89,6 +90,8 @@ static const struct probe_row rows[] = {
     {"JSON.SET k $ {\"$a-1\":{\"é\":2}}; JSON.GET k $a-1.é", "$2"},
     {DOC "JSON.GET k $.a[", "-ERR invalid JSONPath at byte 4: expected a quoted name, an index, a slice, * or ?"},
     {DOC "JSON.GET k $[?@=~\"a\"]", "-ERR invalid JSONPath at byte 6: regular expressions are not supported"},
+    {DOC "JSON.GET k $[?@[0,1].*==3]", "-ERR invalid JSONPath at byte 13: expected a single value"},
+    {DOC "JSON.GET k $[?3==@[1:]]", "-ERR invalid JSONPath at byte 11: expected a single value"},
     {DOC "JSON.GET k $[?1]", "-ERR invalid JSONPath at byte 4: a value must be compared with something"},
 };
 
@@ -183,8 +186,73 @@ START_TEST(multiplication_by_a_path_is_limited)
     const uint64_t revision = store_revision(probe.store);
     EXPECT("exceed 64 MiB", 40000, "JSON.SET k $[0][*] \"", "x", "\"");
     EXPECT("too many values", 50, "JSON.DEL k $[0", ",0", "][*]");
+    EXPECT("too many values", 50, "JSON.STRAPPEND j $[0", ",0", "][0] \"y\"");
     EXPECT("too many values", 50, "JSON.ARRPOP j $[0", ",0", "]");
     ck_assert_uint_eq(store_revision(probe.store), revision);
+    probe_fini(&probe);
+}
+END_TEST
+
+/* --- Long texts --------------------------------------------------------------------------------------------------- */
+
+static const char *const cut_texts[] = {
+    "{\"a\":[1,{\"\":2,\"b\":[[],\"],\\\",\"],\"\":3} , 1e2],\"c\":{},\"a\":{\"x\":[4,5],\"x\":6},\"d\":0}",
+    "[[1,2],[,3]]",
+    "[1,,2]",
+    "[1,2,]",
+    "{\"a\":1,2}",
+    "{\"a\",1}",
+    "{\"a\":,1}",
+    "[1,2},3]",
+    "[1,2],3",
+    "[[1,2]",
+    "[1,\"2,3",
+    "[1,1e999,2]"};
+
+START_TEST(a_text_may_be_cut_at_any_comma)
+{
+    static char padded[JSON_PIECE_BYTES + 128];
+    const size_t len = strlen(cut_texts[_i]);
+    struct json_buffer want = {0}, got = {0};
+    struct json_parse whole = {0}, cut = {0};
+    ck_assert(json_parse(json_span(cut_texts[_i], len), &want, &whole) == (_i == 0));
+    for (size_t blanks = JSON_PIECE_BYTES - len; blanks <= JSON_PIECE_BYTES; blanks++) {
+        memset(padded, ' ', blanks);
+        memcpy(padded + blanks, cut_texts[_i], len);
+        got.len = 0;
+        if (json_parse(json_span(padded, blanks + len), &got, &cut)) {
+            ck_assert_uint_eq(got.len, want.len);
+            ck_assert_mem_eq(got.data, want.data, want.len);
+        } else {
+            ck_assert_uint_eq(cut.error.offset, blanks + whole.error.offset);
+        }
+        ck_assert_int_eq(cut.error.status, whole.error.status);
+    }
+    json_buffer_fini(&want);
+    json_buffer_fini(&got);
+}
+END_TEST
+
+static bool count_cb(void *n)
+{
+    ++*(unsigned *)n;
+    return true;
+}
+
+/* The text has no end, so the command does nothing but parse. */
+START_TEST(parsing_pauses)
+{
+    static char text[10 * JSON_PIECE_BYTES] = "[";
+    const struct iovec argv[] = {{"JSON.SET", 8}, {"k", 1}, {"$", 1}, {text, sizeof text}};
+    struct probe probe;
+    unsigned n_pauses = 0;
+    for (size_t i = 1; i < sizeof text; i++) {
+        text[i] = i % 2 == 1 ? '0' : ',';
+    }
+    probe_init(&probe);
+    store_set_pause(probe.store, &(struct store_pause){.ask = count_cb, .ctx = &n_pauses});
+    ck_assert_str_eq(probe_execute(&probe, argv, 4), "-ERR invalid JSON at byte 655360: unexpected end of data");
+    ck_assert_uint_ge(n_pauses, 9);
     probe_fini(&probe);
 }
 END_TEST
@@ -199,6 +267,8 @@ int main(void)
     tcase_add_test(tests, a_large_object_keeps_one_member_of_each_name);
     tcase_add_test(tests, nesting_is_limited);
     tcase_add_test(tests, multiplication_by_a_path_is_limited);
+    tcase_add_loop_test(tests, a_text_may_be_cut_at_any_comma, 0, sizeof cut_texts / sizeof cut_texts[0]);
+    tcase_add_test(tests, parsing_pauses);
     tcase_set_timeout(tests, 120);
     suite_add_tcase(suite, tests);
     return suite_run(suite);

@@ -181,22 +181,20 @@ START_TEST(the_bound_counts_matches_that_pending_writes_add)
         apply(store, lines[i], 1000);
     }
     ck_assert_uint_ge(bound, store_memory(store));
-    ck_assert_uint_le(bound, 3 * store_memory(store));
+    ck_assert(store_growth_is_rough(growth));
     store_growth_free(growth);
     store_free(store);
 }
 END_TEST
 
-START_TEST(the_bound_does_not_multiply_when_a_write_is_repeated)
+START_TEST(the_bound_of_a_small_document_is_close)
 {
     struct store *store = probe_store(PROBE_SEED);
     struct store_growth *growth = store_growth_new(store);
     apply(store, START, 1);
-    const struct store_request request = request_of("JSON.SET k $.a[?@.b].a [1,2]", 1);
-    const uint64_t first = store_growth_bound(growth, &request, 1);
-    for (unsigned i = 0; i < 100; i++) {
-        ck_assert_uint_le(store_growth_bound(growth, &request, 1), first);
-    }
+    const struct store_request request = request_of("JSON.NUMINCRBY k $.a[0] 1", 1);
+    ck_assert_uint_le(store_growth_bound(growth, &request, 1), 100);
+    ck_assert(!store_growth_is_rough(growth));
     store_growth_free(growth);
     store_free(store);
 }
@@ -255,7 +253,7 @@ int main(void)
     TCase *tests = tcase_create("json_layout");
     tcase_add_loop_test(tests, split_documents_change_like_inline_ones, 0, 4);
     tcase_add_test(tests, the_bound_counts_matches_that_pending_writes_add);
-    tcase_add_test(tests, the_bound_does_not_multiply_when_a_write_is_repeated);
+    tcase_add_test(tests, the_bound_of_a_small_document_is_close);
     tcase_add_loop_test(tests, items_keep_their_order_when_labels_run_out, 0, 5);
     tcase_add_test(tests, documents_have_the_bytes_of_the_golden_file);
     tcase_set_timeout(tests, 120);

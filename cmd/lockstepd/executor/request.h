@@ -173,6 +173,7 @@ struct exec_request {
     uint8_t mode;                        /* enum exec_read_mode, of the session when it submitted */
     uint8_t losses, lost_term;           /* leaders that have lost a write, and the low bits of the last one's term */
     bool is_answered;                    /* it is a script that has run: its record holds only the effects */
+    bool is_measured;                    /* a write that runs in a trial to find out what it adds (admission.h) */
     bool asks_leader;                    /* a read that has waited in vain for this node's copy */
     bool may_be_executed;                /* by an attempt whose reply this node's log can't give */
     bool is_counted;                     /* a remote request needs no count when its reply comes (remote/calls.h) */

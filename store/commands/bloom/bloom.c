@@ -6,6 +6,7 @@
 
 #include "store/commands/bloom/insertion.h"
 #include "store/commands/collections/collection.h"
+#include "store/keyspace/state.h"
 
 #define NOT_FOUND "ERR not found"
 #define BAD_DATA "ERR received bad data"
@@ -108,10 +109,23 @@ void cmd_bf_add(struct store_call *call)
     }
 }
 
+/* A few items can fill many pages. False: the error has been replied. */
+static bool is_admitted(struct store_call *call, struct writing *w)
+{
+    const uint32_t n_layers = w->header.n_layers, n = call->argc - w->insertion.first_item;
+    const uint64_t bytes = bloom_bytes_bound(&w->header, w->header.items + n, n, value_bytes(&w->change.value));
+    w->header.n_layers = n_layers;
+    if (!beneath_admits(call->store->beneath, bytes)) {
+        reply_error(call, "OOM the write would exceed maxmemory");
+        return false;
+    }
+    return true;
+}
+
 void cmd_bf_insert(struct store_call *call)
 {
     struct writing w;
-    if (begin_writing(call, &w)) {
+    if (begin_writing(call, &w) && is_admitted(call, &w)) {
         reply_array_open(call);
         reply_array_close(call, add_items(call, &w));
     }

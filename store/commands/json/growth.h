@@ -12,5 +12,7 @@ uint64_t growth_json_items(struct store_growth *growth, const struct iovec *argv
 /* A number or a boolean changes. */
 uint64_t growth_json_scalar(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_json_string(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+/* Nothing is added, but the plan for many matches takes memory. */
+uint64_t growth_json_removal(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 
 #endif

@@ -131,6 +131,7 @@ bool json_request_ready(struct json_request *r)
     if (r->matches.n > 1 && json_bytes_bound(json_buffer_bytes(&r->plan.texts)) > JSON_BYTES_MAX) {
         (void)json_check(&r->document, JSON_TOO_LARGE);
     }
+    (void)json_needs_room_for(&r->document, json_buffer_bytes(&r->plan.texts));
     (void)json_plan_check(&r->plan);
     return json_request_ok(r);
 }

@@ -60,6 +60,11 @@ static enum outcome plan_matches(struct json_request *r, enum mode mode)
     return json_request_ready(r) ? PLANNED : FAILED;
 }
 
+static enum outcome plan_whole(struct json_request *r)
+{
+    return json_needs_room_for(&r->document, json_buffer_bytes(&r->values)) || json_request_ok(r) ? WHOLE : FAILED;
+}
+
 /* `words` are key, path and value. The document is open. */
 static enum outcome plan(struct json_request *r, const struct iovec words[3], enum mode mode, bool exists)
 {
@@ -69,10 +74,10 @@ static enum outcome plan(struct json_request *r, const struct iovec words[3], en
     const bool is_root = r->path.n_segments == 0;
     if (!exists) {
         return mode == SET_IF_PRESENT ? SKIPPED
-               : is_root              ? WHOLE
+               : is_root              ? plan_whole(r)
                                       : fail(r, "ERR new objects must be created at the root");
     }
-    return is_root && (mode == SET_ALWAYS || mode == SET_IF_PRESENT) ? WHOLE : plan_matches(r, mode);
+    return is_root && (mode == SET_ALWAYS || mode == SET_IF_PRESENT) ? plan_whole(r) : plan_matches(r, mode);
 }
 
 static enum outcome set(struct store_call *call, const struct iovec words[3], enum mode mode, enum store_event event)
@@ -216,12 +221,14 @@ void cmd_json_mset(struct store_call *call)
     const struct store_call single = {
         .command = store_command_find(argv->iov_base, argv->iov_len), .argv = argv, .argc = 4};
     call->store->running = &single;
-    for (unsigned i = 1; i < call->argc; i += 3) {
+    bool ok = true;
+    for (unsigned i = 1; ok && i < call->argc; i += 3) {
         memcpy(argv + 1, call->argv + i, 3 * sizeof *argv);
-        const enum outcome outcome = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET);
-        assert(outcome != FAILED);
-        (void)outcome;
+        ok = set(call, call->argv + i, SET_ALWAYS, STORE_EVENT_JSON_MSET) != FAILED;
     }
+    assert(ok || call->store->beneath != NULL); /* only a trial can refuse a write now */
     call->store->running = running;
-    reply_ok(call);
+    if (ok) {
+        reply_ok(call);
+    }
 }

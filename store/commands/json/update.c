@@ -44,6 +44,12 @@ static void update(struct json_request *r, const struct update *how)
     }
 }
 
+/* `bytes` have been copied from the matches. */
+static void check_repeats(struct json_request *r, uint64_t bytes)
+{
+    (void)json_check(&r->document, bytes > json_repeats_max(key_value_bytes(r->key)) ? JSON_TOO_COSTLY : JSON_OK);
+}
+
 /* --- Numbers ------------------------------------------------------------------------------------------------------ */
 
 static const char *compute(struct json_request *r, const struct json_node *node, enum json_operator op)
@@ -172,7 +178,9 @@ static const char *extend(struct json_request *r, const struct json_node *string
     if (json_kind(&suffix) != JSON_STRING) {
         return JSON_EXPECTED "string";
     }
+    const uint64_t suffixes = r->matches.n * suffix.len;
     json_plan_extend(&r->plan, string, json_buffer_bytes(&r->values));
+    check_repeats(r, r->plan.texts.len > suffixes ? r->plan.texts.len - suffixes : 0);
     json_result_integer(r, (int64_t)(json_count_bytes(&r->document, string) + json_count_bytes(&r->document, &suffix)));
     return NULL;
 }
@@ -252,7 +260,7 @@ static const char *pop_item(struct json_request *r, const struct json_node *arra
     if (json_item(&r->document, array, index, &item)) {
         json_plan_remove(&r->plan, &item, &item);
         (void)json_write(&r->document, &item, &r->results);
-        (void)json_check(&r->document, r->results.len > json_repeats_max(&r->document) ? JSON_TOO_COSTLY : JSON_OK);
+        check_repeats(r, r->results.len);
     }
     return NULL;
 }

@@ -77,15 +77,20 @@ bool rdb_take_json(struct rdb_reader *r, struct rdb_text *text)
 
 static bool load(struct rdb_reader *reader, const struct rdb_type *type, unsigned level, struct value_change *change)
 {
+    struct json_document document;
     struct rdb_text text;
     (void)type;
     (void)level;
     if (!take_document(reader, change->store, &text)) {
         return false;
     }
-    json_build(change, text.bytes);
+    json_open_value(&document, &change->value, change->store);
+    const bool has_room = json_needs_room_for(&document, text.bytes);
+    if (has_room) {
+        json_build(change, text.bytes);
+    }
     rdb_text_free(&text);
-    return true;
+    return has_room;
 }
 
 const struct rdb_codec rdb_codec_json = {.save = save, .load = load};

@@ -18,8 +18,8 @@ static const struct module {
     unsigned first_version, last_version;
     unsigned times; /* the value, and the memory to read it, take at most so many times the bytes of its texts */
 } modules[] = {
-    {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 3, 3, 24},
-    {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 4, 4, 48},
+    {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 3, 3, 10},
+    {{.number = RDB_TYPE_MODULE, .kind = RDB_JSON}, 4, 4, 32},
     {{.number = RDB_TYPE_MODULE, .kind = RDB_BLOOM}, 2, 4, 3},
 };
 

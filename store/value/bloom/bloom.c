@@ -211,6 +211,20 @@ enum bloom_result bloom_add(struct value_change *change, struct bloom_header *he
     return BLOOM_ADDED;
 }
 
+uint64_t bloom_bytes_bound(struct bloom_header *header, uint64_t items, uint64_t n, uint64_t bytes)
+{
+    const struct bloom_layer *last = &header->layers[header->n_layers - 1];
+    uint64_t room = header->items - last->items + last->capacity, hashes = last->hashes;
+    while (room < items && bloom_header_extend(header)) {
+        room += (++last)->capacity;
+        hashes = hashes > last->hashes ? hashes : last->hashes;
+    }
+    const uint64_t own = BLOOM_PAGE_COST + bloom_header_bytes(header).iov_len;
+    const uint64_t full = own + bloom_bits_cost(bloom_header_offset(header, header->n_layers));
+    const uint64_t touched = own + n * hashes * BLOOM_PAGE_COST, missing = full > bytes ? full - bytes : 0;
+    return touched < missing ? touched : missing;
+}
+
 uint64_t bloom_work(const struct bloom_header *header, struct iovec item)
 {
     const uint64_t lookups = 2 * header->n_layers + header->layers[header->n_layers - 1].hashes;

@@ -24,6 +24,9 @@ bool bloom_contains(const struct value *value, const struct bloom_header *header
 enum bloom_result { BLOOM_PRESENT, BLOOM_ADDED, BLOOM_FULL };
 /* After BLOOM_ADDED, the caller puts the header before the change ends. */
 enum bloom_result bloom_add(struct value_change *change, struct bloom_header *header, struct iovec item);
+/* The most that `n` items add to store_memory, if they bring a filter of `bytes` to `items`. Adds the layers that they
+ * need to the header. */
+uint64_t bloom_bytes_bound(struct bloom_header *header, uint64_t items, uint64_t n, uint64_t bytes);
 /* What to tell keyspace_goes_on for one item. */
 uint64_t bloom_work(const struct bloom_header *header, struct iovec item);
 

@@ -11,8 +11,6 @@ static_assert(FIXED_BYTES == 20 && sizeof(struct bloom_layer) == 53, "the format
 /* With these 15 digits: Redis refuses a layer unless it computes the same number of hashes. */
 #define LN_2 0.693147180559945
 #define LN_2_SQUARED 0.480453013918201
-/* The smallest double needs fewer. */
-#define HASHES_MAX 1100u
 /* Of items in a layer. Sums over layers, and products with the expansion, stay below 2^63. */
 #define COUNT_MAX (UINT64_C(1) << 40)
 
@@ -77,8 +75,9 @@ static bool layer_is_valid(const struct bloom_layer *layer)
 {
     return layer->bytes > 0 && layer->bytes <= BLOOM_BYTES_MAX && layer->bits == layer->bytes * 8 &&
            layer->power < 64 && layer->bits >> layer->power > 0 && layer->error_rate > 0 && layer->error_rate < 1 &&
-           layer->hashes > 0 && layer->hashes <= HASHES_MAX && layer->hashes == ceil(LN_2 * layer->bits_per_item) &&
-           layer->capacity <= COUNT_MAX && layer->items <= COUNT_MAX;
+           layer->hashes > 0 && layer->hashes <= BLOOM_HASHES_MAX &&
+           layer->hashes == ceil(LN_2 * layer->bits_per_item) && layer->capacity <= COUNT_MAX &&
+           layer->items <= COUNT_MAX;
 }
 
 bool bloom_header_is_valid(const struct bloom_header *header)

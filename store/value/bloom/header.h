@@ -10,6 +10,7 @@
 
 #define BLOOM_BYTES_MAX (UINT64_C(512) << 20) /* the bits of all layers */
 #define BLOOM_LAYERS_MAX 256u
+#define BLOOM_HASHES_MAX 1100u /* the smallest error rate needs fewer */
 #define BLOOM_EXPANSION_MAX 32768
 
 enum bloom_flag { BLOOM_UNROUNDED = 1, BLOOM_HASH_64 = 4, BLOOM_NONSCALING = 8, BLOOM_FLAGS = 15 };

@@ -12,6 +12,7 @@
 #define JSON_STATUSES(X)                                                                                               \
     X(JSON_OK, "OK")                                                                                                   \
     X(JSON_NO_MEMORY, "OOM not enough memory for this JSON command")                                                   \
+    X(JSON_REFUSED, "OOM the write would exceed maxmemory")                                                            \
     X(JSON_GIVEN_UP, "ERR the read was cancelled")                                                                     \
     X(JSON_BAD_TEXT, "ERR invalid JSON")                                                                               \
     X(JSON_BAD_PATH, "ERR invalid JSONPath")                                                                           \

@@ -1,5 +1,6 @@
 #include "store/value/json/document.h"
 
+#include "store/keyspace/state.h"
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 
@@ -34,6 +35,12 @@ bool json_work(struct json_document *document, uint64_t work)
     document->work_left -= work;
     return document->store == NULL || keyspace_goes_on(document->store, SLOWER_THAN_COPYING * work) ||
            json_check(document, JSON_GIVEN_UP);
+}
+
+bool json_needs(struct json_document *document, uint64_t bytes)
+{
+    const bool is_admitted = document->store == NULL || beneath_admits(document->store->beneath, bytes);
+    return json_check(document, is_admitted ? JSON_OK : JSON_REFUSED);
 }
 
 struct json_node json_node_of(struct iovec text)

@@ -43,6 +43,8 @@ void json_open_key(struct json_document *document, const struct key *key, struct
 void json_open_value(struct json_document *document, const struct value *value, struct store *store);
 /* Counts work. False: the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);
+/* Announces that the command will take about so much memory, which a trial may refuse. Returns as json_work. */
+bool json_needs(struct json_document *document, uint64_t bytes);
 /* Keeps `status` if it is the first failure. True: there has been none. */
 bool json_check(struct json_document *document, enum json_status status);
 

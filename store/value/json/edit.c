@@ -4,6 +4,7 @@
 
 #include "store/commands/merge_sort.h"
 #include "store/value/json/layout.h"
+#include "store/value/json/path.h"
 #include "store/value/json/text.h"
 
 enum edit_kind {
@@ -47,7 +48,8 @@ static void plan_edit(struct json_plan *plan, struct edit edit, struct pieces te
         len += text.at[i].iov_len;
     }
     if (!json_check(document, plan->texts.len + len > JSON_BYTES_MAX ? JSON_TOO_LARGE : JSON_OK) ||
-        !json_work(document, KEYSPACE_WORK_KEY + len)) {
+        !json_work(document, KEYSPACE_WORK_KEY + len) ||
+        !json_needs(document, plan->texts.len + len + count_edits(plan) * JSON_MATCH_BYTES)) {
         return;
     }
     edit.sequence = (uint32_t)count_edits(plan);

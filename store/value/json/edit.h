@@ -7,6 +7,8 @@
 
 #include "store/value/json/document.h"
 
+/* A longer container is split, unless it is a vector. A document of this length is still a small value. */
+#define JSON_INLINE_BYTES_MAX 3968u
 /* The most values inside a container that is stored as one text. An edit may turn each into an element. */
 #define JSON_INLINE_VALUES_MAX 4096u
 /* What an element adds to its text, and the most that any value takes beside the text that a client sent. */
@@ -17,6 +19,9 @@
 void json_build(struct value_change *change, struct iovec text);
 /* At least what any JSON text adds to store_memory as a document, or as a part of one. */
 uint64_t json_bytes_bound(struct iovec text);
+
+/* As json_needs, before canonical texts are written. */
+bool json_needs_room_for(struct json_document *document, struct iovec texts);
 
 /* Begins as zeros, with the document set, which has a store. Failures go to the document's status. */
 struct json_plan {

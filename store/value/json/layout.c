@@ -6,8 +6,6 @@
 #include "store/value/json/edit.h"
 #include "store/value/json/text.h"
 
-/* A document of this length is still a small value. */
-#define INLINE_BYTES_MAX 3968u
 /* Between the labels of items that are added at either end of an array. */
 #define ITEM_STRIDE 128u
 
@@ -171,7 +169,7 @@ static void write_element(struct json_layout *layout, const struct json_node *no
                             json_span(node->text - node->name_len, node->name_len),
                             json_span(node->text, node->len)};
     struct place place;
-    if (node->len > INLINE_BYTES_MAX && json_kind(node) >= JSON_ARRAY && !is_vector(node)) {
+    if (node->len > JSON_INLINE_BYTES_MAX && json_kind(node) >= JSON_ARRAY && !is_vector(node)) {
         note_last_id(layout);
         layout->last_id += json_id_is_object(layout->last_id + 1) == (json_kind(node) == JSON_OBJECT) ? 1 : 2;
         json_buffer_add(&layout->waiting, &(struct waiting){layout->last_id, parts[2]}, sizeof(struct waiting));
@@ -253,4 +251,11 @@ void json_build(struct value_change *change, struct iovec text)
 uint64_t json_bytes_bound(struct iovec text)
 {
     return text.iov_len + json_values_bound(text) * JSON_VALUE_BYTES_MAX;
+}
+
+bool json_needs_room_for(struct json_document *document, struct iovec texts)
+{
+    enum { USUAL_ELEMENT_BYTES = 6 };
+    const uint64_t elements = texts.iov_len > JSON_INLINE_BYTES_MAX ? json_values_bound(texts) : 1;
+    return json_needs(document, texts.iov_len + elements * USUAL_ELEMENT_BYTES);
 }

@@ -9,18 +9,25 @@
 /* Values that a path may select, or pass through in one step. */
 #define JSON_MATCHES_MAX (1u << 21)
 
+/* The memory for one match while a write is planned. */
+#define JSON_MATCH_BYTES 160u
+
 /* A path can select one value many times. This bounds the matches, and the bytes that a write may copy of them, so that
  * a small document can't take much memory on all replicas. */
-static inline uint64_t json_repeats_max(const struct json_document *document)
+static inline uint64_t json_repeats_max(uint64_t document_bytes)
 {
-    return 16384 + 2 * value_bytes(&document->value);
+    return 16384 + 2 * document_bytes;
+}
+
+static inline uint64_t json_matches_max(uint64_t document_bytes)
+{
+    return json_repeats_max(document_bytes) < JSON_MATCHES_MAX ? json_repeats_max(document_bytes) : JSON_MATCHES_MAX;
 }
 
 struct json_path {
     /* public */
     bool is_legacy;
     bool is_singular; /* each segment is one name or index, so there is at most one match */
-    bool descends;    /* a segment begins with `..` */
     unsigned n_segments;
     /* private */
     struct json_buffer steps, texts; /* path_program.h */
@@ -29,8 +36,8 @@ struct json_path {
 /* Keeps nothing of `text`. False: see `error`. json_path_fini is allowed in both cases, and needed after true. */
 bool json_path_init(struct json_path *path, struct iovec text, struct json_error *error);
 void json_path_fini(struct json_path *path);
-/* Makes every index, slice and filter select all children. Only new values can then add to the matches. */
-void json_path_widen(struct json_path *path);
+/* Much faster than compiling. False: the path is singular, or malformed. */
+bool json_path_may_branch(struct iovec text);
 
 /* All zero: none. Can be used for one path after another, and must not be moved. */
 struct json_matches {

@@ -10,8 +10,8 @@ static const char NO_REGEX[] = "regular expressions are not supported";
 
 enum state { AT_SEGMENT, AT_SELECTOR, AFTER_SELECTOR, AT_OPERAND, AFTER_OPERAND, DONE };
 
-/* The types of RFC 9535, section 2.4.1. */
-enum type { TYPE_SINGULAR, TYPE_NODES, TYPE_VALUE, TYPE_LOGICAL };
+/* The types of RFC 9535, section 2.4.1. TYPE_PICKED: nodes that a slice or several selectors have picked. */
+enum type { TYPE_SINGULAR, TYPE_NODES, TYPE_PICKED, TYPE_VALUE, TYPE_LOGICAL };
 
 struct pending {
     enum path_op op;
@@ -90,6 +90,12 @@ static void emit(struct compiler *c, struct path_step step)
 static void emit_op(struct compiler *c, enum path_op op)
 {
     emit(c, (struct path_step){.op = op});
+}
+
+static void emit_wildcard(struct compiler *c, enum path_op op)
+{
+    c->type = c->type == TYPE_PICKED ? TYPE_PICKED : TYPE_NODES;
+    emit_op(c, op);
 }
 
 /* The step's text is all of `texts` from `at` on. */
@@ -210,8 +216,7 @@ static enum state read_segment(struct compiler *c)
         return AT_SELECTOR;
     }
     if (take(c, "*")) {
-        c->type = TYPE_NODES;
-        emit_op(c, PATH_ALL);
+        emit_wildcard(c, PATH_ALL);
     } else {
         read_bare_name(c);
     }
@@ -223,9 +228,7 @@ static enum state at_segment(struct compiler *c)
 {
     skip_blanks(c);
     if (take(c, "..")) {
-        c->type = TYPE_NODES;
-        c->path->descends = c->path->descends || c->n_pending == 0;
-        emit_op(c, PATH_DESCEND);
+        emit_wildcard(c, PATH_DESCEND);
         return read_segment(c);
     }
     if (take(c, ".") || sees(c, "[")) {
@@ -241,7 +244,7 @@ static void read_subscript(struct compiler *c)
 {
     struct path_step step = {.op = PATH_INDEX, .start = take_integer(c)};
     if (take(c, ":")) {
-        c->type = TYPE_NODES;
+        c->type = TYPE_PICKED;
         step.op = PATH_SLICE;
         step.end = take_integer(c);
         step.stride = take(c, ":") ? take_integer(c) : PATH_OMITTED;
@@ -260,8 +263,7 @@ static enum state at_selector(struct compiler *c)
         return AT_OPERAND;
     }
     if (take(c, "*")) {
-        c->type = TYPE_NODES;
-        emit_op(c, PATH_ALL);
+        emit_wildcard(c, PATH_ALL);
     } else if (sees(c, "\"'")) {
         read_quoted(c, PATH_NAME);
     } else {
@@ -274,7 +276,7 @@ static enum state after_selector(struct compiler *c)
 {
     skip_blanks(c);
     if (take(c, ",")) {
-        c->type = TYPE_NODES;
+        c->type = TYPE_PICKED;
         return AT_SELECTOR;
     }
     if (!take(c, "]")) {
@@ -312,15 +314,15 @@ static unsigned precedence(enum path_op op)
     return op == PATH_NOT ? 4 : compares(op) ? 3 : op == PATH_AND ? 2 : op == PATH_OR ? 1 : 0;
 }
 
-/* As in RedisJSON, and unlike in the RFC, a query with several matches may be compared. */
+/* As in RedisJSON, and unlike in the RFC, a query with a wildcard or filter may be compared: @.tags[*] == "new". */
 static void check_operand(struct compiler *c, enum path_op op)
 {
     if (op == PATH_COUNT || op == PATH_VALUE) {
-        if (c->type > TYPE_NODES) {
+        if (c->type > TYPE_PICKED) {
             (void)fail(c, "the function takes a path");
         }
     } else if (op == PATH_LENGTH || compares(op)) {
-        if (c->type == TYPE_LOGICAL || (op == PATH_LENGTH && c->type == TYPE_NODES)) {
+        if (c->type == TYPE_LOGICAL || c->type == TYPE_PICKED || (op == PATH_LENGTH && c->type == TYPE_NODES)) {
             (void)fail(c, "expected a single value");
         }
     } else if (c->type == TYPE_VALUE) {
@@ -456,23 +458,14 @@ void json_path_fini(struct json_path *path)
     json_buffer_fini(&path->texts);
 }
 
-void json_path_widen(struct json_path *path)
+bool json_path_may_branch(struct iovec text)
 {
-    struct path_step *steps = path_steps(path);
-    uint32_t n = 0, loop = 0;
-    for (uint32_t i = 0; i < path_length(path); i++, n++) {
-        struct path_step step = steps[i];
-        i = step.op == PATH_FILTER ? step.partner : i;
-        if (step.op == PATH_INDEX || step.op == PATH_SLICE || step.op == PATH_FILTER) {
-            step.op = PATH_ALL;
-            path->is_singular = false;
-        } else if (step.op == PATH_EACH) {
-            loop = n;
-        } else if (step.op == PATH_NEXT) {
-            step.partner = loop;
-            steps[loop].partner = n;
+    const char *at = text.iov_base;
+    for (size_t i = 0; i < text.iov_len; i++) {
+        if (at[i] == '*' || at[i] == '?' || at[i] == ',' || at[i] == ':' ||
+            (at[i] == '.' && i > 0 && at[i - 1] == '.')) {
+            return true;
         }
-        steps[n] = step;
     }
-    path->steps.len = n * sizeof *steps;
+    return false;
 }

@@ -38,7 +38,8 @@ static struct json_node *node_at(const struct machine *m, size_t i)
 
 static void add(struct machine *m, struct json_node node)
 {
-    if (json_check(m->document, height(m) < m->height_max ? JSON_OK : JSON_TOO_COSTLY)) {
+    if (json_check(m->document, height(m) < m->height_max ? JSON_OK : JSON_TOO_COSTLY) &&
+        (height(m) % 1024 != 1023 || json_needs(m->document, m->nodes->len))) {
         json_buffer_add(m->nodes, &node, sizeof node);
         (void)json_check(m->document, m->nodes->status);
     }
@@ -321,7 +322,7 @@ static void run(struct json_document *document, const struct json_path *path, st
     m.document = document;
     m.path = path;
     m.nodes = &matches->nodes;
-    m.height_max = json_repeats_max(document) < JSON_MATCHES_MAX ? json_repeats_max(document) : JSON_MATCHES_MAX;
+    m.height_max = json_matches_max(value_bytes(&document->value));
     m.n_lists = m.n_loops = 0;
     m.nodes->len = 0;
     for (uint32_t i = 0; i < path_length(path) && json_work(document, WORK_STEP); i++) {

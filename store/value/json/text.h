@@ -13,7 +13,7 @@
 struct store;
 
 struct json_parse {
-    struct store *store; /* in: long work pauses through it; NULL: it never pauses */
+    struct store *store;     /* in: long work pauses through it; NULL: it never pauses */
     bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
     unsigned depth;          /* out: of the deepest container; 0 for a scalar */
     struct json_error error; /* out */

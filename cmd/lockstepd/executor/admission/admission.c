@@ -240,6 +240,19 @@ static bool reserve_admits(struct executor *ex, const struct store_request *in, 
     return is_for_reserve(ex, in) && reserve_fits(ex, bound, leaves_receipt(in));
 }
 
+static uint64_t argument_bytes(const struct store_request *in)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < store_request_count(in); i++) {
+        const struct store_request one = store_request_at(in, i);
+        for (unsigned word = 0; word < one.argc; word++) {
+            bytes += one.argv[word].iov_len;
+        }
+    }
+    return bytes;
+}
+
 bool executor_is_full_for(struct executor *ex, const struct store_command *command, const struct iovec *argv,
                           unsigned argc)
 {
@@ -250,7 +263,8 @@ bool executor_is_full_for(struct executor *ex, const struct store_command *comma
         !needs_memory(&in)) {
         return false;
     }
-    const uint64_t bound = store_growth_bound(a->growth, &in, a->batches + 1);
+    const uint64_t most = store_growth_bound(a->growth, &in, a->batches + 1);
+    const uint64_t bound = store_growth_is_rough(a->growth) ? argument_bytes(&in) : most;
     store_growth_refused(a->growth);
     return expected(ex) + bound > a->limit_bytes && !reserve_admits(ex, &in, bound);
 }
@@ -279,16 +293,19 @@ static const char *make_room(struct executor *ex, const struct store_request *in
  * False: the script has to wait for that. */
 static bool make_room_for_script(struct executor *ex, const struct store_request *in)
 {
-    uint64_t bytes = 0;
+    const uint64_t bytes = argument_bytes(in);
 
-    for (unsigned i = 0; i < store_request_count(in); i++) {
-        const struct store_request one = store_request_at(in, i);
-        for (unsigned word = 0; word < one.argc; word++) {
-            bytes += one.argv[word].iov_len;
-        }
-    }
     return eviction_make_room(ex, bytes) == EVICTION_DONE || admission_excess(ex, bytes) <= headroom(ex) ||
            writes_are_idle(ex);
+}
+
+/* Rough bounds must leave most of the free memory to other writes. A full cache gives up a small part for them. */
+static bool affords_rough(const struct executor *ex, uint64_t bound)
+{
+    const struct admission *a = &ex->writes.admission;
+    const uint64_t evictable = eviction_finds_keys(ex) ? a->limit_bytes / EVICTED_LATER_PART : 0;
+
+    return a->limit_bytes == 0 || a->expected_bytes + bound <= room_below(ex, a->limit_bytes) / 2 + evictable;
 }
 
 /* The other regions get the keys of a move from their own source, and need not merge them. */
@@ -297,7 +314,7 @@ static bool is_batch_of_move(const struct store_request *in)
     return in->command != NULL && strcmp(in->command->name, STORE_ARRIVE_COMMAND) == 0;
 }
 
-const char *admission_check(struct executor *ex, const struct store_request *in, uint64_t *growth)
+const char *admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
     struct admission *a = &ex->writes.admission;
     const bool needs = needs_memory(in);
@@ -315,8 +332,13 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
         return ERROR_TRYAGAIN;
     }
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
+    const bool is_measured = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
+    if (is_measured) {
+        bound = needs ? argument_bytes(in) : 0;
+    }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
-    const uint64_t allowed = needs ? 0 : a->grace_bytes;
+    /* An eviction ends a trial, so those for measured writes come afterwards, unless they lag. */
+    const uint64_t allowed = needs && !(is_measured && eviction_finds_keys(ex)) ? 0 : a->grace_bytes;
     if (above > allowed) {
         store_growth_refused(a->growth); /* evictions are asked about in between */
         const char *error = make_room(ex, in, bound, above - allowed);
@@ -329,7 +351,8 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
         store_growth_refused(a->growth);
         return ERROR_TRYAGAIN;
     }
-    *growth = admission_is_special(in) || counts_all_writes(ex) ? bound : 0; /* else the batch's bytes are enough */
+    const bool exceeds_bytes = admission_is_special(in) || counts_all_writes(ex); /* of the batch */
+    *admitted = (struct admitted){exceeds_bytes && !is_measured ? bound : 0, is_measured};
     return NULL;
 }
 

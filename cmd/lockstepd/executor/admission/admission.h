@@ -2,6 +2,9 @@
  * whatever memory that takes. So the leader counts how much the writes that are not applied yet may add to the data
  * (store/growth.h), and refuses a write that could take the data past the limit.
  *
+ * Some bounds are rough, such as that of a JSON write with a wildcard. If memory is too short to reserve one, the write
+ * is *measured*: it runs in a trial, like a script. So no write is refused, and little is evicted, for a worst case.
+ *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *
  * Redis allows commands such as EXPIRE and RENAME above the limit. Each adds little, but many add up. Here they are
@@ -46,9 +49,13 @@ static inline bool admission_is_special(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
-/* NULL: the write may go into the log; `*growth` is for admission_taken. ERROR_TRYAGAIN: it may when entries are
+struct admitted {
+    uint64_t growth; /* for admission_taken */
+    bool is_measured;
+};
+/* NULL: the write may go into the log, and `*admitted` is set. ERROR_TRYAGAIN: it may when entries are
  * applied. Else the error for the client. */
-const char *admission_check(struct executor *ex, const struct store_request *input, uint64_t *growth);
+const char *admission_check(struct executor *ex, const struct store_request *input, struct admitted *admitted);
 /* The open batch has taken the write. Not needed for a plain command of at most STORE_GROWTH_PLAIN_BYTES. */
 void admission_taken(struct executor *ex, const struct store_request *input, uint64_t growth);
 /* Instead, if the write was checked, has a `growth`, and did not fit into an entry. */

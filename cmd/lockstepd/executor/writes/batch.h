@@ -56,7 +56,7 @@ static inline struct exec_request *batch_next_write(const struct exec_batch *bat
 
 static inline bool batch_needs_trial(const struct exec_request *request, const struct store_request *input)
 {
-    return request->reach == EXEC_REACH_CLUSTER || store_request_has_script(input);
+    return request->reach == EXEC_REACH_CLUSTER || request->is_measured || store_request_has_script(input);
 }
 
 /* NULL: out of memory. */

@@ -105,6 +105,9 @@ static bool is_load(const struct store_request *request)
 static enum store_trial_result run_one(struct scripts *s, const struct store_request *request, unsigned scripts_left,
                                        struct store_batch *effects)
 {
+    if (s->request->is_measured && !s->has_script) {
+        return store_trial_measure(s->engine, request, effects, &s->batch->replies);
+    }
     if (scripts_left > 0) {
         return store_trial_run(s->engine, request, effects, &s->batch->replies);
     }
@@ -244,7 +247,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
             break;
         }
         request->is_answered = result == STORE_TRIAL_ANSWERED;
-        scripts_left -= s->has_script || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
+        scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->stats.cross_round_trips != round_trips)) {
             ex->transactions->coordinator.requests++;

@@ -74,10 +74,9 @@ static const char *refusal_of(const struct store_request *in, const char *error)
 }
 
 /* Gives the error if there is no room for what the command adds. NULL: there is. Or the command may have been executed
- * before: then `*in` becomes a request in `recall` that only looks for the first reply. `*growth`: bytes that the
- * command may add, if they had to be counted. */
+ * before: then `*in` becomes a request in `recall` that only looks for the first reply. */
 static const char *admit(struct executor *ex, const struct store_request **in, struct store_recall *recall,
-                         uint64_t *growth)
+                         struct admitted *admitted)
 {
     const struct writes *w = &ex->writes;
 
@@ -88,7 +87,7 @@ static const char *admit(struct executor *ex, const struct store_request **in, s
     if ((*in)->command != NULL && strcmp((*in)->command->name, STORE_MERGE_COMMAND) == 0) {
         return NULL; /* another region has acknowledged the write. The merger checks that it fits */
     }
-    const char *error = admission_check(ex, *in, growth);
+    const char *error = admission_check(ex, *in, admitted);
     if (error != NULL && strcmp(error, ERROR_TRYAGAIN) != 0 && store_recall_init(recall, *in, error)) {
         *in = &recall->request;
         return NULL;
@@ -107,7 +106,7 @@ static const char *admit_across(const struct executor *ex)
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct store_recall recall;
-    uint64_t growth = 0;
+    struct admitted admitted = {0};
 
     if (request->tag != NULL && !settlement_admit(ex, request->tag)) {
         queue_report(request, EXEC_FENCED);
@@ -122,7 +121,7 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         return obstacle;
     }
     const char *error =
-        is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &growth);
+        is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
     if (error != NULL && strcmp(error, ERROR_TRYAGAIN) == 0 && request->session != &ex->own) {
         return EXEC_NOT_READY; /* not the node's own commands: evictions would wait behind them */
     }
@@ -130,8 +129,9 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
         queue_refuse(request, error);
         return EXEC_UNDECIDED;
     }
-    const enum store_status status = add(ex, request, in, growth);
-    if (status != STORE_OK && growth > 0) {
+    request->is_measured = admitted.is_measured;
+    const enum store_status status = add(ex, request, in, admitted.growth);
+    if (status != STORE_OK && admitted.growth > 0) {
         admission_not_taken(ex);
     }
     if (status != STORE_OK) {
