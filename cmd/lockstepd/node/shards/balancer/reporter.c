@@ -8,6 +8,7 @@
 #include "store/merge_slots.h"
 #include "store/migration.h"
 #include "store/recovery.h"
+#include "store/search.h"
 #include "store/settings.h"
 
 #define SAMPLE_US 1000000u
@@ -139,7 +140,7 @@ static void describe(const struct reporter *r, const struct store *store, struct
     /* The first group joins last. */
     numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))) &&
                                 store_slots_are_counted(store) && !store_is_recovering(store);
-    numbers[REPORT_MEMORY] = store_memory(store);
+    numbers[REPORT_MEMORY] = store_charged_memory(store);
     numbers[REPORT_MAXMEMORY] = config->maxmemory_of_group[node_number_of(r->node, shards_group(r->shards))];
     numbers[REPORT_EVICTS] = config->maxmemory_policy != STORE_NOEVICTION;
     numbers[REPORT_LEFTOVER_KEYS] = store_leftover_keys(store);
@@ -160,6 +161,14 @@ static void describe(const struct reporter *r, const struct store *store, struct
     }
 }
 
+/* Postings are not counted by slot, so each slot gets a share of them by its bytes. */
+static uint64_t with_postings(const struct store *store, uint64_t bytes)
+{
+    const uint64_t keys = store_memory(store), postings = store_charged_memory(store) - keys;
+
+    return bytes + (keys > 0 ? (uint64_t)((double)postings * (double)bytes / (double)keys) : 0);
+}
+
 static void write_report(const struct reporter *r, const struct store *store, struct report_writer *writer)
 {
     struct shard_report report = {0};
@@ -178,7 +187,8 @@ static void write_report(const struct reporter *r, const struct store *store, st
         store_slot(store, slot, &facts);
         if (is_owned(&facts)) {
             const uint64_t load = r->samples != NULL ? r->samples->of_shard[slot] : 0;
-            report_write_row(writer, &(struct report_row){.slot = slot, .bytes = facts.bytes, .load = load});
+            report_write_row(
+                writer, &(struct report_row){.slot = slot, .bytes = with_postings(store, facts.bytes), .load = load});
         }
     }
 }
