@@ -556,6 +556,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level, uint32_t
     o->changes = 0;
     o->copied = 0;
     o->shared = 0;
+    o->postings = 0;
     o->ahead = false;
     o->store->is_part = !keyspace_is_whole(o->beneath);
     /* A flush is refused also if no ledger with money was copied in. */

@@ -36,6 +36,8 @@ struct overlay {
     uint64_t copied;        /* bytes of store_memory that came from beneath */
     uint64_t shared;        /* ... of them in large collections and blank pages, which take no memory here */
     bool ahead;             /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
+    /* public */
+    uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
     /* private */
     struct store *beneath; /* only its knowledge of which keys are used changes */
     struct beneath view;

@@ -15,6 +15,7 @@
 #include "store/prefixes.h"
 #include "store/script/engine.h"
 #include "store/script/ranges.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 
 /* Commands that are allowed when memory is full, such as EXPIRE, may pass store_trial.memory_max by so much. */
@@ -131,6 +132,9 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
     s->overlay.view.admits = NULL;
     if (s->overlay.changes != changes) {
         trial_log(s, &request);
+        if (store_has_indexes(s->store) && store_trial_growth(s) > growth) {
+            s->overlay.postings += search_growth(s->store, &request, store_trial_growth(s) - growth);
+        }
     }
     s->n_demands += s->overlay.has_only_demanded;
     if ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && (row->flags & COMMAND_INTERNAL) == 0) {
@@ -579,7 +583,7 @@ bool trial_is_full(const struct store_scripts *s, uint64_t bytes)
 
 uint64_t store_trial_growth(const struct store_scripts *s)
 {
-    const uint64_t bytes = store_memory(s->overlay.store);
+    const uint64_t bytes = store_memory(s->overlay.store) + s->overlay.postings;
     return bytes > s->overlay.copied ? bytes - s->overlay.copied : 0;
 }
 

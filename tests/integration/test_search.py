@@ -40,6 +40,9 @@ def check_limits(client):
     expect_error(client, "ERR", "EVAL", "return redis.call('SWAPDB', 0, 1)", 0)
     client.call("CONFIG", "SET", "search-budget", 100)
     expect_error(client, "ERR", "FT.SEARCH", "i", "word")
+    client.call("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "noeviction")
+    words = " ".join("%x" % i for i in range(1000))  # the keys would fit, but not their postings
+    expect_error(client, "OOM", "EVAL", "for i = 1, 500 do redis.call('HSET', 'k' .. i, 't', ARGV[1]) end", 0, words)
     client.call("CONFIG", "SET", "search-budget", 20000, "maxmemory", "1mb", "maxmemory-policy", "noeviction")
     expect_error(client, "OOM", "HSET", "k", "n", 1)  # the keys alone take a quarter of that
     client.call("DEL", "x")
