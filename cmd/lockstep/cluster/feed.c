@@ -19,6 +19,7 @@ static const char usage_text[] =
     "Print every change of keys, in order and without gaps.\n"
     "\n"
     "The cluster must keep changes: lockstep cli CONFIG SET feed yes\n"
+    "Search indexes and functions are no keys: create them in a copy yourself.\n"
     "\n"
     "In a sharded cluster it follows all shards, also new ones, on their redirect-port.\n"
     "Then each change names its shard, and the order holds within a shard and for each\n"

@@ -208,6 +208,9 @@ static void explain(const struct recovery *r)
     fputs("Slots that were being moved go to the shard with their newest complete copy.\n"
           "Other shards keep their keys. Users, options and functions stay as they have them.\n",
           r->out);
+    if (r->lost.number == 0) {
+        fputs("All shards get the search indexes of the copy. Repeat any later FT.CREATE and FT.DROPINDEX.\n", r->out);
+    }
     for (size_t i = 0; i < json_array_size(r->lost.down); i++) {
         fprintf(r->out, "Shard %s is down, too. Shard %s serves only when that one runs, or is recovered.\n",
                 json_string_value(json_array_get(r->lost.down, i)), r->lost.row.name);
