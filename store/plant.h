@@ -45,6 +45,7 @@ enum store_plant {
     STORE_PLANT_MOVE_EXPIRES_ARRIVING, /* the target expires keys before `open` */
     STORE_PLANT_MOVE_EXPIRES_FROZEN,   /* the source expires keys of frozen slots */
     STORE_PLANT_MOVE_SHOWS_HIDDEN,     /* SCAN, DBSIZE and observers see keys of other shards */
+    STORE_PLANT_MOVE_UNINDEXED,        /* indexes miss the keys that arrive */
     STORE_PLANT_MOVE_DROPS_BLINDLY,    /* a late `drop` removes keys of slots that have come back */
     STORE_PLANT_MOVE_FLUSHES_FROZEN,   /* a flush does not wait for a move that is frozen or ready */
     STORE_PLANT_RESTORE_TAKES_HIDDEN,  /* a restore takes keys from a shard that does not own their slots */

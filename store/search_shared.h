@@ -1,6 +1,8 @@
 /* Indexes whose keys are in several groups or shards. The definitions of one group are the *catalog*, and the others
  * have copies. The commands here are for nodes, not for clients. A DEFINITION is the stored form of one index
- * (docs/internals/FORMATS.md, section Index definitions), and SLOTS are the bytes of a struct slot_set. Any thread. */
+ * (docs/internals/FORMATS.md, section Index definitions). SLOTS are the bytes of a struct slot_set, followed by the
+ * groups to which this one has given prefixes within the index: each name, or word for merge rules, ends with a NUL.
+ * Any thread. */
 #ifndef LOCKSTEP_STORE_SEARCH_SHARED_H
 #define LOCKSTEP_STORE_SEARCH_SHARED_H
 
@@ -19,11 +21,18 @@
 #define STORE_QUERY_INFO_COMMAND "lockstep.queryinfo"
 
 #define STORE_INDEX_UNKNOWN "Unknown index name"
+#define STORE_INDEX_LACKS_GROUP                                                                                        \
+    "CLUSTERDOWN the index covers keys of a group that this node does not have: retry, or see `lockstep prefix list`"
+/* The status that lockstep.flushable replies instead of OK if the flush would drop indexes. */
+#define STORE_FLUSH_HAS_INDEXES "INDEXES"
 
 /* These give a definition, from its stored form or from a call of FT.CREATE, until store_index_free. NULL: it is not
  * valid. They end the process if memory is exhausted. */
 struct store_index *store_index_decode(struct iovec definition);
 struct store_index *store_index_parse(const struct iovec *argv, unsigned argc);
 void store_index_free(struct store_index *index); /* NULL is fine */
+
+/* Could keys of the index have this prefix? */
+bool store_index_overlaps(const struct store_index *index, struct iovec prefix);
 
 #endif

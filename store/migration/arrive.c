@@ -11,6 +11,8 @@
 #include "store/merge/slots/handover.h"
 #include "store/migration/batch.h"
 #include "store/plant.h"
+#include "store/search/catalog.h"
+#include "store/search_shared.h"
 #include "store/slots/table.h"
 #include "store/snapshot/collection.h"
 #include "store/value/delta.h"
@@ -141,6 +143,25 @@ static const char *put_script(struct store *store, const struct batch_record *r)
     return NULL;
 }
 
+/* If there is no room for the definition, it is left out: the next query copies it again, or reports that. */
+static const char *put_index(struct store *store, const struct batch_record *r)
+{
+    uint64_t versions[SEARCH_INDEXES_MAX];
+
+    if (r->name.iov_len > sizeof versions || r->name.iov_len % sizeof *versions != 0) {
+        return "the versions of indexes are not valid";
+    }
+    memcpy(versions, r->name.iov_base, r->name.iov_len);
+    search_catalog_keep(store, versions, (unsigned)(r->name.iov_len / sizeof *versions));
+    struct store_index *index = store_index_decode(r->body);
+    if (index == NULL) {
+        return r->body.iov_len > 0 ? "the definition of an index is not valid" : NULL;
+    }
+    search_catalog_create(store, index->argv, index->argc, &(struct search_error){{0}});
+    store_index_free(index);
+    return NULL;
+}
+
 /* Keys arrive in the order of their hashes. A table that grew with them would have them all in a few segments. */
 static const char *reserve(struct store *store, const struct batch_record *r)
 {
@@ -210,6 +231,9 @@ static const char *apply_record(struct store *store, const struct batch_record *
         return "there is no such database";
     }
     database_select(store, r->database);
+    if (r->kind == BATCH_INDEX && store->level >= STORE_LEVEL_DOCUMENTS) {
+        return put_index(store, r);
+    }
     if (r->kind == BATCH_SCRIPT || r->kind == BATCH_RESERVE) {
         return r->kind == BATCH_SCRIPT ? put_script(store, r) : reserve(store, r);
     }
@@ -294,7 +318,7 @@ uint64_t growth_arrive(struct store_growth *growth, const struct iovec *argv, un
 
     (void)growth;
     for (struct iovec rest = records_of(argv[argc - 1]); batch_record_decode(&rest, &r);) {
-        if (r.kind != BATCH_REMOVE && r.kind != BATCH_SCRIPT && r.kind != BATCH_RESERVE) {
+        if (r.kind != BATCH_REMOVE && r.kind != BATCH_SCRIPT && r.kind != BATCH_RESERVE && r.kind != BATCH_INDEX) {
             bytes += r.name.iov_len + r.body.iov_len + KEYSPACE_KEY_BYTES;
             const bool has_elements = r.type != KEYSPACE_STRING || r.kind == BATCH_DELTA;
             bytes += r.deadline_ms != KEYSPACE_NO_DEADLINE || has_elements ? KEYSPACE_DEADLINE_BYTES : 0;

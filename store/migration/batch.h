@@ -25,7 +25,8 @@ enum batch_kind {
     BATCH_DELTA,    /* a piece of a large collection (store/value/delta.h) */
     BATCH_DEADLINE, /* the key's own deadline; no body */
     BATCH_SCRIPT,   /* no name. The body is a text of SCRIPT LOAD */
-    BATCH_RESERVE   /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
+    BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
+    BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */
 };
 
 struct batch_record {

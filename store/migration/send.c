@@ -1,6 +1,6 @@
 /* The source of a move. A step does the first of these that has work:
  *
- * 1. It encodes loaded scripts.
+ * 1. It encodes loaded scripts, and the definitions of indexes whenever they have changed.
  * 2. It walks the tables in the order of their cursors, and encodes small keys at once. Large ones go to the backlog.
  * 3. It encodes keys of the backlog as they are now: small ones whole, and of large ones a piece at a time.
  *
@@ -17,6 +17,7 @@
 #include "store/migration/backlog.h"
 #include "store/migration/batch.h"
 #include "store/plant.h"
+#include "store/search/catalog.h"
 #include "store/slots/table.h"
 
 /* The work of a step, in bytes that are copied; and what else counts as such. */
@@ -46,6 +47,9 @@ struct store_migration {
     bool has_scripts; /* all were encoded */
     unsigned next_script;
     char last_script[SCRIPT_SHA_BYTES];
+    /* Indexes */
+    uint64_t indexes_digest;
+    unsigned indexes_left; /* records */
     /* The walk */
     uint64_t position;   /* a database, above a cursor in it. Keys below have been walked */
     uint64_t n_unwalked; /* tracked keys with unwalked_bytes */
@@ -387,6 +391,35 @@ static void scripts_step(struct store_migration *m)
     }
 }
 
+/* --- Indexes ----------------------------------------------------------------------------------------------------- */
+
+/* So the target indexes the keys as they arrive, and their postings count against its memory while the move can still
+ * fail. The first shard takes no definitions: it has the catalog. */
+static void indexes_step(struct store_migration *m)
+{
+    uint64_t versions[SEARCH_INDEXES_MAX];
+    struct store_index index;
+    unsigned n = 0;
+
+    for (; store_index_at(m->store, n, &index); n++) {
+        versions[n] = index.version;
+    }
+    if (m->indexes_digest != search_catalog_digest(m->store)) {
+        m->indexes_digest = search_catalog_digest(m->store);
+        m->indexes_left = n > 0 ? n : 1;
+    }
+    while (goes_on(m) && m->indexes_left > 0 && store_move(m->store)->target != 0) {
+        struct batch_record record = record_of(BATCH_INDEX, 0, (struct iovec){versions, n * sizeof *versions});
+        struct buffer stored = {0};
+        if (store_index_at(m->store, --m->indexes_left, &index)) {
+            (void)search_definition_encode(&stored, index.argv, index.argc);
+            record.body = buffer_bytes(&stored);
+        }
+        add(m, &record);
+        buffer_fini(&stored);
+    }
+}
+
 /* --- Steps -------------------------------------------------------------------------------------------------------- */
 
 static bool is_broken(const struct store_migration *m)
@@ -409,6 +442,7 @@ void store_migration_step(struct store_migration *m, size_t bytes_max)
     if (!m->has_scripts) {
         scripts_step(m);
     }
+    indexes_step(m);
     while (goes_on(m) && (m->position < POSITION_END || m->backlog.bytes > 0)) {
         const bool waits = m->n_unwalked >= UNWALKED_MAX || (m->backlog_has_turn && m->backlog.bytes > 0);
         if (m->position < POSITION_END && !waits) {

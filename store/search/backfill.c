@@ -2,6 +2,7 @@
 
 #include "store/search_shared.h"
 #include "store/keyspace/pause.h"
+#include "store/search/hidden.h"
 #include "store/search/hooks.h"
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
@@ -53,10 +54,16 @@ void search_key_loaded(struct store *store, const struct key *key)
     }
 }
 
+static const struct search_record *first_outdated(const struct store *store, const struct search_index *index)
+{
+    const struct search_record *expired = search_index_first_due(index, store->time_ms);
+    return expired != NULL ? expired : search_index_postponed(index, search_arrival(store));
+}
+
 bool search_backfill_is_due(const struct store *store, const struct search_index *index)
 {
     if (index->state == SEARCH_READY) {
-        return search_index_first_due(index, store->time_ms) != NULL;
+        return first_outdated(store, index) != NULL;
     }
     return index->state != SEARCH_DISCARDED || has_room(store, index->needed_bytes);
 }
@@ -84,7 +91,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
 
     while (walk.work < work && search_backfill_is_due(store, index)) {
         if (index->state == SEARCH_READY) {
-            const struct iovec name = search_record_name(search_index_first_due(index, store->time_ms));
+            const struct iovec name = search_record_name(first_outdated(store, index));
             walk.work += search_index_update(index, name, keyspace_find_in(store, 0, name), store->time_ms);
         } else {
             index->cursor = table_walk(database_table(store, 0), index->cursor, index_key_cb, &walk);

@@ -4,7 +4,10 @@
 
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/plant.h"
+#include "store/search/hidden.h"
 #include "store/search/hooks.h"
+#include "store/slots/table.h"
 
 static unsigned count_indexes(const struct store *store)
 {
@@ -42,6 +45,15 @@ bool store_index_find(const struct store *store, struct iovec name, struct store
         *index = found->definition.about;
     }
     return found != NULL;
+}
+
+uint64_t search_catalog_digest(const struct store *store)
+{
+    uint64_t digest = 0;
+    for (unsigned i = 0; i < count_indexes(store); i++) {
+        digest += store->search->indexes[i]->definition.about.version;
+    }
+    return digest;
 }
 
 /* --- Definitions -------------------------------------------------------------------------------------------------- */
@@ -147,6 +159,20 @@ void search_catalog_drop(struct store *store, struct search_index *index)
     forget(store, index);
 }
 
+void search_catalog_keep(struct store *store, const uint64_t *versions, unsigned n)
+{
+    for (unsigned i = count_indexes(store); i-- > 0 && store->search != NULL;) {
+        struct search_index *index = store->search->indexes[i];
+        unsigned at = 0;
+        while (at < n && versions[at] != index->definition.about.version) {
+            at++;
+        }
+        if (at == n) {
+            search_catalog_drop(store, index);
+        }
+    }
+}
+
 void search_drop_all(struct store *store)
 {
     if (store_has_indexes(store)) {
@@ -175,10 +201,16 @@ void search_replace(struct store *store, struct store *loaded)
 
 void search_key_changed(struct store *store, struct iovec name, const struct key *key)
 {
+    const bool may_postpone = store->search != NULL && key != NULL && search_arrives_in_pieces(store, key);
+
+    if (STORE_PLANT(STORE_PLANT_MOVE_UNINDEXED) && slots_hide(store, name) && key != NULL) {
+        return;
+    }
     for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
         struct search_index *index = store->search->indexes[i];
         if ((index->state == SEARCH_BUILDING || index->state == SEARCH_READY) &&
-            search_definition_covers(&index->definition, name)) {
+            search_definition_covers(&index->definition, name) &&
+            !(may_postpone && search_index_postpone(index, name, search_arrival(store)))) {
             store->work += search_index_update(index, name, key, store->time_ms);
         }
         if (store->applying && key != NULL) {

@@ -20,5 +20,9 @@ struct search_index *search_catalog_find(const struct store *store, struct iovec
 void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error);
 /* One mutation. */
 void search_catalog_drop(struct store *store, struct search_index *index);
+/* Drops the indexes of all other versions. */
+void search_catalog_keep(struct store *store, const uint64_t *versions, unsigned n);
+/* Of all definitions; 0: there are none. */
+uint64_t search_catalog_digest(const struct store *store);
 
 #endif

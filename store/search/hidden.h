@@ -1,20 +1,33 @@
-/* Inside store/search/: keys that are indexed here, but that another group serves. Results leave them out. */
+/* Inside store/: the keys of an index that another shard or group serves. Those of other shards may be indexed here
+ * while their slots move: they are *hidden*, and results leave them out. */
 #ifndef LOCKSTEP_STORE_SEARCH_HIDDEN_H
 #define LOCKSTEP_STORE_SEARCH_HIDDEN_H
 
 #include "store/keyspace/state.h"
-#include "store/prefixes/conversion/marker.h"
-#include "store/slots/table.h"
+#include "store/search/index/index.h"
 
-/* False: no key is hidden, so counts can come from the postings. */
-static inline bool search_may_hide(const struct store *store)
+/* For search_hides. */
+bool search_slot_is_hidden(struct store *store, const struct search_content *content, uint32_t id);
+
+/* False for a free id. Counts its work towards the next pause. */
+static inline bool search_hides(struct store *store, const struct search_content *content, uint32_t id)
 {
-    return store->hidden_keys > 0 || store->settings.n_markers > 0;
+    return store->hidden_keys > 0 && search_slot_is_hidden(store, content, id);
 }
 
-static inline bool search_hides(const struct store *store, struct iovec name)
-{
-    return slots_hide(store, name) || (store->settings.n_markers > 0 && marker_is_away(store, name));
-}
+/* The number of hidden documents, or of hidden keys that can't be indexed. May pause. */
+uint64_t search_count_hidden(struct store *store, const struct search_content *content, bool have_failed);
+
+/* The id of the move by which keys are arriving, for search_index_postpone; 0: there is none. */
+uint64_t search_arrival(const struct store *store);
+/* A large key arrives in many pieces. To index it after each one would take quadratic time. */
+bool search_arrives_in_pieces(const struct store *store, const struct key *key);
+
+/* Is a prefix with keys of the index being copied between groups? Both have its keys then. */
+bool search_meets_copy(const struct store *store, const struct store_index *index);
+/* The next group to which this one has given a prefix with keys of the index; for a merge prefix, the word for its
+ * rules. `*cursor` is 0 at first. False: there are no more. */
+bool search_next_gift(const struct store *store, const struct store_index *index, unsigned *cursor,
+                      struct iovec *group);
 
 #endif

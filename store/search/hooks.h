@@ -13,6 +13,8 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
 void search_key_loaded(struct store *store, const struct key *key);
 /* All keys of database 0 go, without a call for each. */
 void search_keys_cleared(struct store *store);
+/* The store has another table of slots, in which a key may have another slot. */
+void search_slots_replaced(struct store *store);
 
 /* A definition has come into the store's texts from a snapshot or another store. False: it is not valid. */
 bool search_adopt(struct store *store, const struct script_text *text);

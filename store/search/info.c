@@ -8,31 +8,26 @@
 enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM_DISCARDED, SUM_PROGRESS, SUMS };
 #define PROGRESS_WHOLE 1000000
 
-static void leave_out_hidden(struct store *store, const struct search_content *c, uint64_t sums[SUMS])
+/* While the count pauses, a backfill may change the index. */
+static uint64_t count_visible(struct store *store, const struct search_content *c, bool have_failed)
 {
-    sums[SUM_DOCUMENTS] = sums[SUM_FAILED] = 0;
-    for (uint32_t id = 0; keyspace_goes_on(store, KEYSPACE_WORK_KEY) && id < c->n_ids; id++) {
-        if (c->records[id] != NULL && !search_hides(store, search_record_name(c->records[id]))) {
-            sums[c->records[id]->has_failed ? SUM_FAILED : SUM_DOCUMENTS]++;
-        }
-    }
+    const uint64_t hidden = search_count_hidden(store, c, have_failed);
+    const uint64_t all = have_failed ? c->n_failed : c->n_documents;
+    return all > hidden ? all - hidden : 0;
 }
 
 void part_of_info(struct store *store, const struct search_index *index, struct store_reply *to)
 {
     const struct search_content *c = &index->content;
     struct buffer stored = {0};
-    uint64_t sums[SUMS] = {[SUM_DOCUMENTS] = c->n_documents,
-                           [SUM_FAILED] = c->n_failed,
-                           [SUM_POSTINGS] = c->terms.count,
+    uint64_t sums[SUMS] = {[SUM_POSTINGS] = c->terms.count,
                            [SUM_BYTES] = c->charged_bytes,
                            [SUM_BUILDING] = index->state < SEARCH_READY,
                            [SUM_DISCARDED] = index->state == SEARCH_DISCARDED,
                            [SUM_PROGRESS] = (uint64_t)(search_backfill_progress(index) * PROGRESS_WHOLE)};
 
-    if (search_may_hide(store)) {
-        leave_out_hidden(store, c, sums);
-    }
+    sums[SUM_DOCUMENTS] = count_visible(store, c, false);
+    sums[SUM_FAILED] = count_visible(store, c, true);
     (void)search_definition_encode(&stored, index->definition.about.argv, index->definition.about.argc);
     to->ops->aggregate(to, STORE_ARRAY, SUMS + 3);
     part_put_text(to, buffer_bytes(&stored));

@@ -105,7 +105,8 @@ void store_search_verify(struct store *store)
         return;
     }
     struct search_index *index = catalog->indexes[catalog->next_verified++ % catalog->n];
-    if (index->state != SEARCH_READY || search_backfill_is_due(store, index)) {
+    if (index->state != SEARCH_READY || search_backfill_is_due(store, index) ||
+        search_index_postponed(index, 0) != NULL) {
         return;
     }
     if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index)) {

@@ -8,6 +8,7 @@
 
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
+#include "store/search/hooks.h"
 
 struct slots *slots_new(unsigned shard)
 {
@@ -38,6 +39,7 @@ void slots_attach(struct store *store, struct slots *slots)
     store->slots = slots;
     store->slot_digests = 0;
     store->hidden_keys = 0;
+    search_slots_replaced(store);
     if (slots != NULL) {
         slots_refresh(store);
     }

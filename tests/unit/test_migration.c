@@ -2,6 +2,7 @@
 #include "store/growth.h"
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
+#include "store/search.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/migration_probe.h"
 
@@ -120,6 +121,53 @@ START_TEST(receipts_and_loaded_scripts_are_copied)
     ck_assert_uint_eq(database_table(target.store, DATABASE_RECEIPTS)->n_keys, 3);
     store_stats(target.store, &stats);
     ck_assert_uint_eq(stats.scripts, 1);
+}
+END_TEST
+
+START_TEST(indexes_are_copied_to_all_shards_but_the_first)
+{
+    probe_script(&source, "hset a n 1; ft.create i schema n numeric; ft.create dropped schema n tag");
+    OK(&target, "ft.create i schema outdated tag");
+    moving_begin(&m, SLOT_A);
+    moving_flush(&m);
+    expect_reply(say(&target, "ft.search dropped *"), "*1 :0");
+    OK(&source, "ft.dropindex dropped");
+    moving_complete(&m);
+    expect_reply(say(&target, "ft.search i @n>0 nocontent"), "*2 :1 $a");
+    expect_reply(say(&target, "ft.search dropped *"), "-Unknown index name");
+
+    OK(&source, "ft.dropindex i");
+    drop_leftovers(&source);
+    m = (struct moving){.source = &target, .target = &source, .batch_bytes = BATCH_BYTES};
+    move(SLOT_A);
+    ck_assert(!store_has_indexes(source.store));
+}
+END_TEST
+
+/* With _i, the next move begins before the target has caught up. */
+START_TEST(a_large_document_is_not_indexed_after_each_piece)
+{
+    OK(&source, "json.set a $ []");
+    for (unsigned i = 0; i < 1000; i++) {
+        say(&source, "json.arrappend a $ {\"n\":%u,\"pad\":\"%0900d\"}", i, 0);
+    }
+    OK(&source, "ft.create i on json schema $[*].n as n numeric");
+    moving_begin(&m, SLOT_A);
+    while (moving_step(&m)) {
+        (void)store_search_step(target.store);
+        store_search_verify(target.store);
+    }
+    ck_assert_ptr_null(store_search_take_warning(target.store));
+    const uint64_t postings = store_charged_memory(target.store) - store_memory(target.store);
+    moving_complete(&m);
+    if (_i == 1) {
+        moving_begin(&m, "0");
+    }
+    expect_reply(say(&target, "ft.search i @n==999 nocontent"), "*2 :1 $a");
+    ck_assert_uint_gt(store_charged_memory(target.store) - store_memory(target.store), 3 * postings);
+    if (_i == 1) {
+        moving_abort(&m);
+    }
 }
 END_TEST
 
@@ -471,6 +519,8 @@ int main(void)
     tcase_add_loop_test(tests, a_target_of_a_lower_level_refuses_newer_types, 0, 2);
     tcase_add_test(tests, fills_end_with_the_move);
     tcase_add_test(tests, receipts_and_loaded_scripts_are_copied);
+    tcase_add_test(tests, indexes_are_copied_to_all_shards_but_the_first);
+    tcase_add_loop_test(tests, a_large_document_is_not_indexed_after_each_piece, 0, 2);
     tcase_add_test(tests, a_ledger_is_protected_only_where_it_is_owned);
     tcase_add_test(tests, many_keys_move_and_their_leftovers_go);
     tcase_add_loop_test(tests, a_busy_large_value_is_sent_once, 0, sizeof large / sizeof large[0]);

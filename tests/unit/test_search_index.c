@@ -2,9 +2,12 @@
 #include <math.h>
 
 #include "store/growth.h"
+#include "store/keyspace/state.h"
 #include "store/script.h"
 #include "store/search/catalog.h"
 #include "store/search/distance.h"
+#include "store/search_shared.h"
+#include "store/slots.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/search_probe.h"
 
@@ -208,6 +211,75 @@ START_TEST(keys_of_other_shards_are_hidden)
 }
 END_TEST
 
+START_TEST(hidden_keys_cost_no_budget)
+{
+    say(&probe, "lockstep.slots first; lockstep.settings always " STORE_SEARCH_BUDGET " number 20; " CREATE);
+    for (unsigned i = 0; i < 2000; i++) {
+        say(&probe, "HSET k{a}%u n %u c c%u; HSET k{b}%u n %u c c0", i, i, i % 2, i, 2000 + i);
+    }
+    say(&probe, "HSET k{a} n invalid; HSET k{b} n invalid");
+    const unsigned long long epoch = strtoull(say(&probe, "lockstep.slots begin 1 3300") + 1, NULL, 10);
+    say(&probe, "lockstep.slots freeze %llu %llu; lockstep.slots give %llu", epoch, PROBE_START_MS + 1000, epoch);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i * NOCONTENT LIMIT 0 1"), "*2 :2000 $k{a}0");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @c:{c0} NOCONTENT SORTBY n DESC LIMIT 0 1"), "*2 :1000 $k{a}1998");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=500 NOCONTENT SORTBY n LIMIT 0 1"), "*2 :1500 $k{a}500");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=1999 NOCONTENT"), "*2 :1 $k{a}1999");
+    expect_part(say(&probe, "FT.INFO i"), "+hash_indexing_failures :1 ");
+}
+END_TEST
+
+START_TEST(hopeless_query_fails_before_its_first_pause)
+{
+    unsigned left = 1;
+    fill(5000);
+    backfill();
+    say(&probe, "lockstep.settings always " STORE_SEARCH_BUDGET " number 200");
+    probe.store->work = 0;
+    store_set_pause(probe.store, &(struct store_pause){interrupt_cb, &left});
+    expect_part(say(&probe, "FT.SEARCH i word"), "work budget");
+    expect_part(say(&probe, "FT.SEARCH i -w7"), "work budget");
+}
+END_TEST
+
+/* The client's node may not know of the other group yet. */
+START_TEST(group_does_not_answer_alone_for_keys_that_it_gave_away)
+{
+    ck_assert_str_eq(say(&probe, "lockstep.prefix first k:us: us other: asia"), "+OK");
+    fill(2);
+    ck_assert_str_eq(say(&probe, COUNT), "-" STORE_INDEX_LACKS_GROUP);
+    ck_assert_str_eq(say(&probe, "FT.DROPINDEX i DD"), "-" STORE_INDEX_LACKS_GROUP);
+    ck_assert_str_eq(say(&probe, "FT.DROPINDEX i; FT.CREATE i PREFIX 1 k1 SCHEMA n TAG; " COUNT), "*1 :1");
+}
+END_TEST
+
+static void expect_coverage(unsigned n_slots, const char *group)
+{
+    const struct iovec argv[] = {arg_of(STORE_QUERY_COMMAND), arg_of("i"), arg_of("*")};
+    struct reply_record record;
+    struct reply_element element;
+    struct slot_set slots;
+
+    reply_record_init(&record);
+    store_read(probe.store, store_command_find(argv[0].iov_base, argv[0].iov_len), argv, 3, &record.reply);
+    struct reply_reader reader = {record.data, record.len};
+    reply_next(&reader, &element);
+    reply_next(&reader, &element);
+    ck_assert_uint_eq(element.text.iov_len, sizeof slots + strlen(group) + 1);
+    ck_assert_str_eq((const char *)element.text.iov_base + sizeof slots, group);
+    memcpy(&slots, element.text.iov_base, sizeof slots);
+    ck_assert_uint_eq(slot_set_count(&slots), n_slots);
+    reply_record_fini(&record);
+}
+
+START_TEST(partial_result_says_which_keys_it_lacks)
+{
+    say(&probe, "lockstep.prefix first k:us: us other: asia; " CREATE "; lockstep.convert mark cart: 7");
+    expect_coverage(KEY_SLOTS, "us");
+    say(&probe, "lockstep.convert mark k:cart: 7");
+    expect_coverage(0, "us");
+}
+END_TEST
+
 static void note_deleted_cb(void *ctx, const struct store_change *change)
 {
     if (change->removed) {
@@ -330,6 +402,10 @@ int main(void)
     tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 5);
     tcase_add_test(tcase, invalid_documents_are_counted_until_they_change);
     tcase_add_test(tcase, keys_of_other_shards_are_hidden);
+    tcase_add_test(tcase, hidden_keys_cost_no_budget);
+    tcase_add_test(tcase, hopeless_query_fails_before_its_first_pause);
+    tcase_add_test(tcase, group_does_not_answer_alone_for_keys_that_it_gave_away);
+    tcase_add_test(tcase, partial_result_says_which_keys_it_lacks);
     tcase_add_test(tcase, documents_are_deleted_in_name_order);
     tcase_add_test(tcase, transaction_with_a_query_passes_a_trial_by);
     tcase_add_loop_test(tcase, all_kernels_give_the_bits_of_a_scalar_sum, 0, 2);

@@ -4,7 +4,9 @@
 #include "store/commands/search/documents.h"
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
+#include "store/search/hidden.h"
 #include "store/search/part.h"
+#include "store/search_shared.h"
 #include "store/slots/table.h"
 
 /* An overlay has no postings. False: the error has been replied. */
@@ -16,16 +18,22 @@ static bool is_allowed(struct store_call *call)
     return !call->store->is_trial;
 }
 
-/* NULL: the error has been replied. */
-static struct search_index *find_index(struct store_call *call)
+/* `is_alone`: the client's node knows of no other group, though it may lag. NULL: the error has been replied. */
+static struct search_index *find_index(struct store_call *call, bool is_alone)
 {
+    struct iovec group;
+    unsigned cursor = 0;
+
     if (!is_allowed(call)) {
         return NULL;
     }
     struct search_index *index =
         keyspace_selected(call->store) == 0 ? search_catalog_find(call->store, call->argv[1]) : NULL;
     if (index == NULL) {
-        reply_error(call, "Unknown index name");
+        reply_error(call, STORE_INDEX_UNKNOWN);
+    } else if (is_alone && search_next_gift(call->store, &index->definition.about, &cursor, &group)) {
+        reply_error(call, STORE_INDEX_LACKS_GROUP);
+        return NULL;
     }
     return index;
 }
@@ -116,7 +124,7 @@ void cmd_ft_dropindex(struct store_call *call)
         reply_syntax_error(call);
         return;
     }
-    struct search_index *index = find_index(call);
+    struct search_index *index = find_index(call, deletes);
     if (index == NULL) {
         return;
     }
@@ -133,7 +141,7 @@ void cmd_ft_dropindex(struct store_call *call)
 
 static void search(struct store_call *call, bool is_alone)
 {
-    struct search_index *index = call->reply != NULL ? find_index(call) : NULL;
+    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
     struct reply_record part;
     struct query query;
 
@@ -171,9 +179,9 @@ void cmd_search_part(struct store_call *call)
 }
 
 /* False: the error has been replied. */
-static bool describe(struct store_call *call, struct store_reply *to)
+static bool describe(struct store_call *call, bool is_alone, struct store_reply *to)
 {
-    struct search_index *index = call->reply != NULL ? find_index(call) : NULL;
+    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
     if (index != NULL) {
         search_backfill_step(call->store, index, PAUSE_EVERY);
         part_of_info(call->store, index, to);
@@ -186,7 +194,7 @@ void cmd_ft_info(struct store_call *call)
     struct reply_record part;
 
     reply_record_init(&part);
-    if (describe(call, &part.reply) && !part.failed) {
+    if (describe(call, true, &part.reply) && !part.failed) {
         store_search_merge_info(&(struct reply_reader){part.data, part.len}, 1, call->reply);
     } else if (part.failed) {
         reply_error(call, QUERY_NO_MEMORY);
@@ -196,5 +204,5 @@ void cmd_ft_info(struct store_call *call)
 
 void cmd_search_info_part(struct store_call *call)
 {
-    (void)describe(call, call->reply);
+    (void)describe(call, false, call->reply);
 }

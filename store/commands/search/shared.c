@@ -9,6 +9,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/recovery.h"
 #include "store/search/catalog.h"
+#include "store/search/hidden.h"
 #include "store/slots.h"
 
 static_assert(offsetof(struct search_definition, about) == 0, "one pointer is both");
@@ -43,6 +44,15 @@ void store_index_free(struct store_index *index)
     }
 }
 
+bool store_index_overlaps(const struct store_index *index, struct iovec prefix)
+{
+    bool overlaps = false;
+    for (unsigned i = 0; i < index->n_prefixes && !overlaps; i++) {
+        overlaps = arg_begins_with(index->prefixes[i], prefix) || arg_begins_with(prefix, index->prefixes[i]);
+    }
+    return overlaps;
+}
+
 /* Executes another command, with the arguments from `skipped` on. */
 static void call_as(const struct store_call *call, const char *name, unsigned skipped)
 {
@@ -71,6 +81,22 @@ static bool find_slots(const struct store *store, struct slot_set *slots)
     return are_open;
 }
 
+/* `index` may be NULL. While keys are copied to another group, no slot is covered, so the command is repeated. */
+static void reply_slots(struct store_call *call, const struct slot_set *slots, const struct store_index *index)
+{
+    struct buffer bytes = {0};
+    struct iovec group;
+    static const struct slot_set none;
+    slots = index != NULL && search_meets_copy(call->store, index) ? &none : slots;
+    buffer_add(&bytes, term_span(slots, sizeof *slots));
+    for (unsigned cursor = 0; index != NULL && search_next_gift(call->store, index, &cursor, &group);) {
+        buffer_add(&bytes, group);
+        buffer_add(&bytes, term_span("", 1));
+    }
+    reply_bulk(call, buffer_bytes(&bytes));
+    buffer_fini(&bytes);
+}
+
 /* --- Reads -------------------------------------------------------------------------------------------------------- */
 
 static void reply_definition(struct store_call *call, const struct store_index *index)
@@ -96,15 +122,12 @@ static void reply_query(struct store_call *call, const char *part)
 {
     struct store_index index;
     struct slot_set slots;
-    uint64_t digest = 0;
+    const bool exists = store_index_find(call->store, call->argv[1], &index);
     (void)find_slots(call->store, &slots);
-    for (unsigned i = 0; store_index_at(call->store, i, &index); i++) {
-        digest += index.version;
-    }
     reply_array(call, 4);
-    reply_bulk(call, (struct iovec){&slots, sizeof slots});
-    reply_integer(call, (int64_t)(digest >> 1));
-    if (store_index_find(call->store, call->argv[1], &index)) {
+    reply_slots(call, &slots, exists ? &index : NULL);
+    reply_integer(call, (int64_t)(search_catalog_digest(call->store) >> 1));
+    if (exists) {
         reply_definition(call, &index);
     } else {
         reply_text(call, "");
@@ -124,26 +147,15 @@ void cmd_query_info(struct store_call *call)
 
 /* --- Writes ------------------------------------------------------------------------------------------------------- */
 
-static bool is_among(const struct store_index *index, struct store_index *const *list, unsigned n)
-{
-    bool found = false;
-    for (unsigned i = 0; i < n && !found; i++) {
-        found = list[i]->version == index->version;
-    }
-    return found;
-}
-
 static void copy(struct store_call *call, struct store_index *const *wanted, unsigned n)
 {
     struct search_error error = {{0}};
     struct store_index own;
-    for (unsigned i = 0; store_index_at(call->store, i, &own);) {
-        if (is_among(&own, wanted, n)) {
-            i++;
-        } else {
-            search_catalog_drop(call->store, search_catalog_find(call->store, own.argv[1]));
-        }
+    uint64_t versions[SEARCH_INDEXES_MAX] = {0};
+    for (unsigned i = 0; i < n; i++) {
+        versions[i] = wanted[i]->version;
     }
+    search_catalog_keep(call->store, versions, n);
     for (unsigned i = 0; i < n && search_ok(&error); i++) {
         if (!store_index_find(call->store, wanted[i]->argv[1], &own)) {
             search_catalog_create(call->store, wanted[i]->argv, wanted[i]->argc, &error);
@@ -170,12 +182,12 @@ static void drop(struct store_call *call, const struct store_index *expected)
 static void purge(struct store_call *call, const struct store_index *index)
 {
     struct slot_set slots;
-    if (find_slots(call->store, &slots)) {
+    if (find_slots(call->store, &slots) && !search_meets_copy(call->store, index)) {
         search_delete_documents(call->store, (const struct search_definition *)index);
     } else {
         slots = (struct slot_set){{0}};
     }
-    reply_bulk(call, (struct iovec){&slots, sizeof slots});
+    reply_slots(call, &slots, index);
 }
 
 void cmd_index(struct store_call *call)

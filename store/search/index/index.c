@@ -8,6 +8,8 @@
 #include "store/keyspace/state.h"
 
 #define WORK_POSTING 4096u
+/* Above all deadlines. A postponed record is due at this time plus the id of its move. */
+#define POSTPONED_MS (UINT64_C(1) << 63)
 
 static void *resize(void *block, size_t bytes)
 {
@@ -42,6 +44,7 @@ void search_index_clear(struct search_index *index, struct memory *heir)
         free(c->vectors[i]);
     }
     free(c->records);
+    free(c->slots);
     free(c->free_ids);
     *c = (struct search_content){0};
     index->state = SEARCH_UNBUILT;
@@ -65,6 +68,7 @@ static void grow_arrays(struct search_index *index)
     assert(c->capacity < UINT32_MAX / 2);
     c->capacity += c->capacity / 2 + 16;
     c->records = resize(c->records, c->capacity * sizeof *c->records);
+    c->slots = resize(c->slots, c->capacity * sizeof *c->slots);
     c->free_ids = resize(c->free_ids, c->capacity * sizeof *c->free_ids);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         if (index->definition.fields[i].type == SEARCH_VECTOR) {
@@ -121,6 +125,24 @@ const struct search_record *search_index_first_due(const struct search_index *in
     return is_due ? index->content.records[posting_id(&place)] : NULL;
 }
 
+const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move)
+{
+    const uint64_t from_ms[] = {POSTPONED_MS, POSTPONED_MS + move + 1};
+    uint8_t bytes[TERM_NUMBER_BYTES];
+    struct place place;
+
+    for (unsigned i = 0; i < 2; i++) {
+        term_store(bytes, from_ms[i]);
+        if (!postings_seek(&index->content.deadlines, term_span(bytes, sizeof bytes), 0, &place)) {
+            break;
+        }
+        if (term_load(place.element.iov_base) != POSTPONED_MS + move) {
+            return index->content.records[posting_id(&place)];
+        }
+    }
+    return NULL;
+}
+
 /* --- Sizes -------------------------------------------------------------------------------------------------------- */
 
 /* The postings of a record take about as much as the record. */
@@ -137,7 +159,7 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_content *c = &index->content;
-    uint64_t each = sizeof *c->records + sizeof *c->free_ids;
+    uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids;
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
     }
@@ -185,6 +207,20 @@ static void set_deadline(struct search_content *c, uint32_t id, uint64_t due_ms,
         term_store(bytes, due_ms);
         postings_set(&c->nodes, &c->deadlines, term_span(bytes, sizeof bytes), id, is_member);
     }
+}
+
+bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move)
+{
+    struct search_content *c = &index->content;
+    uint32_t id;
+
+    if (!search_index_find(index, name, &id)) {
+        return false;
+    }
+    set_deadline(c, id, c->records[id]->due_ms, false);
+    c->records[id]->due_ms = POSTPONED_MS + move;
+    set_deadline(c, id, c->records[id]->due_ms, true);
+    return true;
 }
 
 /* Returns a copy of `new` that takes the place of the block `old`. Either may be empty. */
@@ -241,6 +277,7 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
     }
     if (was_there != is_there) {
         id = was_there ? id : take_id(index);
+        c->slots[id] = 0;
         postings_set(&c->nodes, &c->names, name_term(index, name), id, is_there);
     }
     if (!is_there) {

@@ -28,6 +28,7 @@ struct search_content {
     /* By id. Records of free ids are NULL, and have no vectors. */
     struct search_record **records;
     struct iovec *vectors[SEARCH_FIELDS_MAX]; /* of VECTOR fields */
+    uint16_t *slots;                          /* a cache for hidden.h: the slot of the key plus 1, or 0 */
     uint32_t *free_ids;
     uint32_t n_ids, n_free, capacity;
     uint64_t n_documents, n_failed, n_words;
@@ -65,6 +66,10 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
 const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms);
+/* Leaves a key's record outdated during the move of slots with this id, which is below 2^62. False: it has none. */
+bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move);
+/* A record that was left outdated during another move than this one; 0 is none's id. NULL: there is none. */
+const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move);
 /* What a key counts against maxmemory: near its real cost, but a function of the key alone. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id);
 /* The memory of the arrays by id. */

@@ -94,7 +94,7 @@ static struct clause *term_clause(struct query *q, const struct search_field *fi
 struct clause *clause_tag(struct query *q, const struct search_field *field, const struct clause_string *tag)
 {
     if (tag->text.iov_len == 0 && (field->flags & SEARCH_INDEXEMPTY) == 0) {
-        search_fail(&q->error, "ERR the field `%.*s` needs INDEXEMPTY to be searched for empty strings",
+        search_fail(&q->error, "ERR Use `INDEXEMPTY` in field creation to search `%.*s` for empty strings",
                     SEARCH_QUOTED(field->name));
     }
     return string_clause(q, field, TERM_VALUE, tag);

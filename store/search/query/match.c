@@ -156,7 +156,7 @@ bool match_document(struct query *q, uint32_t id, uint32_t ahead_id, const struc
             clause = clause->parent;
         }
         if (clause->parent == NULL) {
-            return query_spend(q, 15 * steps) && clause->matches;
+            return query_spend(q, QUERY_CLAUSE_NS * steps) && clause->matches;
         }
     }
 }

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "store/search/hidden.h"
 #include "store/search/query/match.h"
 
 #define SCAN (UINT64_C(1) << 62)
@@ -68,6 +69,22 @@ void plan_estimate(struct query *q)
     }
 }
 
+uint64_t plan_count(struct query *q)
+{
+    const struct search_content *c = &q->index->content;
+    uint64_t n = q->root->estimate;
+    struct place place;
+
+    if (q->root->kind == CLAUSE_ALL) {
+        return c->n_documents - search_count_hidden(q->store, c, false);
+    }
+    bool more = q->store->hidden_keys > 0 && postings_seek(&c->terms, q->root->low, 0, &place);
+    for (uint64_t i = 0; more && i < q->root->estimate && query_spend(q, 0); i++, more = place_next(&place)) {
+        n -= search_hides(q->store, c, posting_id(&place));
+    }
+    return n;
+}
+
 /* --- Candidates --------------------------------------------------------------------------------------------------- */
 
 /* Few ids are listed and then sorted, so that their cost does not grow with the index. Many go into a bitmap. */
@@ -75,6 +92,7 @@ struct id_set {
     uint32_t *ids;
     uint32_t n;
     uint64_t *bits;
+    uint64_t check_ns; /* the least that each of them will cost later */
 };
 
 static void add_id(struct id_set *set, uint32_t id)
@@ -88,10 +106,21 @@ static void add_id(struct id_set *set, uint32_t id)
 
 static void read_range(struct query *q, const struct clause *clause, struct id_set *set)
 {
+    const struct search_content *c = &q->index->content;
+    const uint64_t hidden = q->store->hidden_keys, least = clause->estimate > hidden ? clause->estimate - hidden : 0;
     struct place place;
-    bool more = clause->estimate > 0 && postings_seek(&q->index->content.terms, clause->low, 0, &place);
-    for (uint64_t i = 0; more && i < clause->estimate && query_spend(q, POSTING_NS); i++, more = place_next(&place)) {
-        add_id(set, posting_id(&place));
+
+    /* Only the postings of one term are sure to be of distinct documents. */
+    (void)query_expect(q, clause->kind == CLAUSE_TERM ? least * (POSTING_NS + set->check_ns)
+                          : hidden == 0               ? least * POSTING_NS
+                                                      : 0);
+    bool more = clause->estimate > 0 && postings_seek(&c->terms, clause->low, 0, &place);
+    for (uint64_t i = 0; more && i < clause->estimate; i++) {
+        const bool is_visible = !search_hides(q->store, c, posting_id(&place));
+        if (is_visible) {
+            add_id(set, posting_id(&place));
+        }
+        more = query_spend(q, is_visible ? POSTING_NS : 0) && place_next(&place);
     }
 }
 
@@ -106,7 +135,7 @@ static void read_filtered(struct query *q, const struct clause *clause, struct i
         const bool accepts = match_term(q, clause, term);
         for (unsigned n = 0; more && arg_equal(posting_term(&place), term); n++) {
             const bool skips = !accepts && n == SKIP_AFTER;
-            if (accepts) {
+            if (accepts && !search_hides(q->store, &q->index->content, posting_id(&place))) {
                 add_id(set, posting_id(&place));
             }
             more = query_spend(q, skips ? SEEK_NS : 2 * POSTING_NS + term.iov_len / 16) &&
@@ -170,6 +199,7 @@ struct candidates plan_candidates(struct query *q)
     struct id_set set = {.ids = malloc(((most < n_ids ? most : n_ids) + 1) * sizeof *set.ids),
                          .bits = is_dense ? calloc(n_words, sizeof *set.bits) : NULL};
     struct candidates candidates = {.ids = set.ids, .proven = driver->is_exact && !driver->has_score ? driver : NULL};
+    set.check_ns = candidates.proven != q->root ? QUERY_RECORD_NS + QUERY_CLAUSE_NS : 0;
     if (set.ids == NULL || (is_dense && set.bits == NULL)) {
         search_fail(&q->error, QUERY_NO_MEMORY);
     } else {

@@ -26,6 +26,11 @@ bool query_spend(struct query *q, uint64_t ns)
     return search_ok(&q->error);
 }
 
+bool query_expect(struct query *q, uint64_t ns)
+{
+    return query_spend(q, (int64_t)ns > q->budget_ns ? ns : 0);
+}
+
 bool query_open(struct query *q, const struct search_record *record)
 {
     const struct key *key = keyspace_find_in(q->store, 0, search_record_name(record));

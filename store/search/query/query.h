@@ -12,6 +12,9 @@
 #define QUERY_YIELDS_MAX 8u
 /* Sorting and loading the selected rows may take so many budgets: libraries routinely ask for 10,000 documents. */
 #define QUERY_REPLY_BUDGETS 25
+/* The least that it costs to take a candidate, and to check it against the clauses. */
+#define QUERY_RECORD_NS 30u
+#define QUERY_CLAUSE_NS 15u
 #define QUERY_NO_MEMORY "OOM not enough memory for this query"
 
 enum clause_kind {
@@ -95,6 +98,8 @@ void query_fini(struct query *query);
 int64_t query_budget_ns(const struct store *store);
 /* Counts work by its estimated time, and may pause. False: the query has failed, now or before. */
 bool query_spend(struct query *query, uint64_t ns);
+/* At least so much work is still to come. False: the budget lacks it, so the query has failed without doing it. */
+bool query_expect(struct query *query, uint64_t ns);
 /* Opens `source` on the key of a record. False: the query has failed. */
 bool query_open(struct query *query, const struct search_record *record);
 /* Accounts for what was read since then, and fails the query if a path did. */

@@ -6,7 +6,6 @@
 #include "store/search/query/match.h"
 #include "store/search/query/plan.h"
 
-#define RECORD_NS 30u
 #define RANDOM_RECORD_NS 120u
 #define HEAP_STEP_NS 30u
 #define RECORDS_AHEAD 8u
@@ -87,7 +86,7 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
     struct order_key key = {0};
     float distance;
 
-    (void)query_spend(q, RECORD_NS);
+    (void)query_spend(q, QUERY_RECORD_NS);
     if (field == NULL) {
         key.is_missing = !match_distance(q, q->sort->distance, id, id, &distance);
         key.rank = term_rank((double)distance);
@@ -104,11 +103,19 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
 
 /* --- Looking at every candidate ----------------------------------------------------------------------------------- */
 
-static bool is_visible(struct query *q, const struct search_record *record)
+/* Hidden keys cost no budget, but the query may have to pause. */
+static bool is_hidden(struct query *q, uint32_t id)
 {
-    return record != NULL && !record->has_failed &&
-           (!search_may_hide(q->store) ||
-            (query_spend(q, record->name_len) && !search_hides(q->store, search_record_name(record))));
+    const bool is = search_hides(q->store, &q->index->content, id);
+    if (is) {
+        (void)query_spend(q, 0);
+    }
+    return is;
+}
+
+static bool is_document(const struct search_record *record)
+{
+    return record != NULL && !record->has_failed;
 }
 
 static uint32_t id_at(const struct candidates *candidates, uint32_t i)
@@ -129,8 +136,19 @@ static bool is_match(struct query *q, const struct candidates *candidates, uint3
             __builtin_prefetch((const void *)(record + 64 * line));
         }
     }
-    return is_visible(q, records[id]) && query_spend(q, RECORD_NS) &&
+    return !is_hidden(q, id) && is_document(records[id]) && query_spend(q, QUERY_RECORD_NS) &&
            (candidates->proven == q->root || match_document(q, id, id_at(candidates, i + 2), candidates->proven));
+}
+
+/* Fails the query at once if it can't even afford the cheapest check of each candidate. */
+static void expect_checks(struct query *q, const struct candidates *candidates)
+{
+    const uint64_t all = q->index->content.n_documents, hidden = q->store->hidden_keys;
+    const uint64_t n = candidates->ids != NULL ? candidates->n : all > hidden ? all - hidden : 0;
+
+    (void)query_expect(q, n * (candidates->proven != q->root ? QUERY_RECORD_NS + QUERY_CLAUSE_NS
+                               : q->knn == NULL              ? QUERY_RECORD_NS
+                                                             : 0));
 }
 
 /* These two return the number of matches. */
@@ -155,14 +173,14 @@ static uint64_t scan(struct best *best, const struct candidates *candidates)
 static uint64_t scan_nearest(struct best *best, const struct candidates *candidates)
 {
     struct query *q = best->query;
-    const bool needs_records = candidates->proven != q->root || search_may_hide(q->store);
+    const bool needs_records = candidates->proven != q->root;
     const uint32_t ahead = 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field));
     uint64_t total = 0;
     float distance;
 
     for (uint32_t i = 0; i < candidates->n && search_ok(&q->error); i++) {
         const uint32_t id = id_at(candidates, i);
-        if ((!needs_records || is_match(q, candidates, i)) &&
+        if ((needs_records ? is_match(q, candidates, i) : !is_hidden(q, id)) &&
             match_distance(q, q->knn, id, id_at(candidates, i + ahead), &distance)) {
             offer(best, &(struct selected){.id = id, .key.rank = term_rank((double)distance)});
             total++;
@@ -225,7 +243,7 @@ static bool walk(struct best *best, uint64_t total)
         return false;
     }
     bool more = walk_begin(q, &place);
-    for (uint64_t i = 0; more && i <= steps_max && query_spend(q, RANDOM_RECORD_NS); i++) {
+    for (uint64_t i = 0; more && i <= steps_max && search_ok(&q->error);) {
         const struct iovec term = posting_term(&place);
         const struct selected row = {.id = posting_id(&place),
                                      .key = field != NULL ? (struct order_key){.text = term_value(term)}
@@ -236,7 +254,10 @@ static bool walk(struct best *best, uint64_t total)
         if (best->n == best->wanted && (field == NULL || !arg_equal(row.key.text, best->rows[0].key.text))) {
             return true;
         }
-        if (is_visible(q, c->records[row.id]) && match_document(q, row.id, row.id, NULL)) {
+        const bool is_visible = !is_hidden(q, row.id);
+        i += is_visible;
+        if (is_visible && query_spend(q, RANDOM_RECORD_NS) && is_document(c->records[row.id]) &&
+            match_document(q, row.id, row.id, NULL)) {
             offer(best, &row);
         }
         more = q->is_descending ? place_previous(&place) : place_next(&place);
@@ -249,16 +270,17 @@ static uint64_t find(struct best *best)
 {
     struct query *q = best->query;
     const struct clause *root = q->root;
-    const bool may_walk = q->knn == NULL && !root->has_score && !search_may_hide(q->store);
+    const bool may_walk = q->knn == NULL && !root->has_score;
     const bool is_counted = root->kind == CLAUSE_ALL || root->kind == CLAUSE_TERM || is_range_of_sort_keys(q);
-    uint64_t total = root->kind == CLAUSE_ALL ? q->index->content.n_documents : root->estimate;
+    uint64_t total = may_walk && is_counted ? plan_count(q) : 0;
 
-    if (may_walk && is_counted && walk(best, total)) {
+    if (may_walk && is_counted && query_spend(q, 0) && walk(best, total)) {
         return total;
     }
     const struct candidates candidates = plan_candidates(q);
     total = candidates.n;
     if (!may_walk || is_counted || candidates.proven != root || !walk(best, total)) {
+        expect_checks(q, &candidates);
         total = (q->knn != NULL ? scan_nearest : scan)(best, &candidates);
     }
     free(candidates.ids);

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "consensus/plant.h"
+#include "store/search_shared.h"
 
 static void fail(struct search_round *round, struct iovec error, bool is_refused)
 {
@@ -135,7 +136,27 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
     }
 }
 
-bool search_round_covers_all(struct search_round *round)
+/* This node may lag, and so know neither of a new group nor of a merge prefix. */
+static const char *check_gifts(const struct search_round *round, const char *names, size_t len)
+{
+    struct node *node = round->wait->session->owner->node;
+
+    for (size_t at = 0; at < len;) {
+        const struct iovec name = {(void *)(uintptr_t)(names + at), strnlen(names + at, len - at)};
+        const struct group *group = node_group_named(node, name);
+        bool has_replied = false;
+        for (unsigned i = 0; i < round->n_replies && !has_replied; i++) {
+            has_replied = node_group(node, round->replies[i].group) == group;
+        }
+        if (!has_replied) {
+            return store_merge_rules_of(name) != 0 ? ERROR_NOMERGE_INDEX : STORE_INDEX_LACKS_GROUP;
+        }
+        at += name.iov_len + 1;
+    }
+    return NULL;
+}
+
+const char *search_round_find_gap(struct search_round *round)
 {
     struct slot_set covered = {{0}}, own;
     struct reply_element slots;
@@ -143,8 +164,13 @@ bool search_round_covers_all(struct search_round *round)
 
     for (struct search_reply *r = round->replies, *end = r + round->n_replies; r < end; r++) {
         reply_next(&r->value, &slots);
-        if (slots.kind != REPLY_BULK || slots.text.iov_len != sizeof own) {
-            return false;
+        if (slots.kind != REPLY_BULK || slots.text.iov_len < sizeof own) {
+            return ERROR_SLOT_MOVING;
+        }
+        const char *gap =
+            check_gifts(round, (const char *)slots.text.iov_base + sizeof own, slots.text.iov_len - sizeof own);
+        if (gap != NULL) {
+            return gap;
         }
         memcpy(&own, slots.text.iov_base, sizeof own);
         for (unsigned i = 0; i < KEY_SLOTS / 64; i++) {
@@ -155,11 +181,11 @@ bool search_round_covers_all(struct search_round *round)
             continue;
         }
         if ((twice != 0 || slot_set_count(&covered) < KEY_SLOTS) && !PLANT(PLANT_SLOTS_UNCOUNTED)) {
-            return false;
+            return ERROR_SLOT_MOVING;
         }
         covered = (struct slot_set){{0}};
     }
-    return true;
+    return NULL;
 }
 
 void search_round_fini(struct search_round *round)

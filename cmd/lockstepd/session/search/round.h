@@ -32,8 +32,9 @@ struct search_round {
 /* The wait's `run` is called when the round has ended. The words may be borrowed from the replies of the last round. */
 void search_round_begin(struct search_round *round, struct wait *wait, enum search_scope scope,
                         const struct iovec *argv, unsigned argc);
-/* Takes a set of slots from each reply. True if, for each group, they have every slot exactly once. */
-bool search_round_covers_all(struct search_round *round);
+/* Takes the SLOTS from each reply. NULL if each group that has keys of the index has covered every slot exactly once.
+ * Otherwise the text of an error. */
+const char *search_round_find_gap(struct search_round *round);
 void search_round_fini(struct search_round *round);
 
 #endif

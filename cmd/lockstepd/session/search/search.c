@@ -29,6 +29,7 @@ struct search {
     enum stage stage;
     struct search_round round;
     uint64_t until_ms; /* of retries; scale of uv_now */
+    uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
     struct iovec *dropped; /* the definition */
 };
@@ -48,15 +49,27 @@ static struct sessions *owner_of(const struct search *x)
     return x->wait.session->owner;
 }
 
+/* The groups work in parallel, so the time of the call is that until all of them have replied. */
+static void count_call(const struct search *x, bool has_failed)
+{
+    const struct meter_call call = {.session = &x->wait.session->first.exec,
+                                    .command = x->entry->row,
+                                    .argv = x->wait.argv,
+                                    .argc = x->wait.argc,
+                                    .ns = uv_hrtime() - x->began_ns};
+
+    meter_add(&owner_of(x)->observer.meter, &call, has_failed);
+}
+
 /* Once the catalog has changed, the command has succeeded: the next query repairs the copies. */
 static void end(struct search *x, const char *error)
 {
+    count_call(x, x->progress != CATALOG_CHANGED);
     if (x->progress == CATALOG_CHANGED) {
         resp_write_status(wait_call(&x->wait).out, "OK");
         wait_end(&x->wait);
         return;
     }
-    owner_of(x)->observer.meter.rows[x->entry->number].failed++;
     wait_fail(&x->wait, x->progress == DOCUMENTS_PURGED && !x->round.is_refused ? ERROR_DROP_PARTIAL : error);
 }
 
@@ -68,6 +81,17 @@ static void retry(struct search *x, const char *error)
     }
     x->stage = STARTING;
     wait_retry(&x->wait, false);
+}
+
+/* False: the command has ended, or will begin again. */
+static bool covers_all(struct search *x)
+{
+    const char *gap = search_round_find_gap(&x->round);
+
+    if (gap != NULL) {
+        (strcmp(gap, ERROR_SLOT_MOVING) == 0 ? retry : end)(x, gap);
+    }
+    return gap == NULL;
 }
 
 static void enter(struct search *x, enum stage stage, const struct iovec *argv, unsigned argc)
@@ -189,6 +213,7 @@ static void start(struct search *x)
     const char *error = rights_check_kept(x->wait.session, x->wait.argv, x->wait.argc);
 
     if (x->until_ms == 0) {
+        x->began_ns = uv_hrtime();
         x->until_ms = uv_now(owner->loop) + router_timeout_ms(owner->forwarding->router);
     }
     if (error != NULL) {
@@ -218,7 +243,7 @@ static void merge(struct search *x)
     render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
     render.reply.has_error = false;
     (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies, &render.reply);
-    owner_of(x)->observer.meter.rows[x->entry->number].failed += render.reply.has_error;
+    count_call(x, render.reply.has_error);
     free(parts);
     wait_end(&x->wait);
 }
@@ -255,10 +280,8 @@ static void queried(struct search *x)
             return;
         }
     }
-    if (search_round_covers_all(&x->round)) {
+    if (covers_all(x)) {
         compare_definitions(x);
-    } else {
-        retry(x, ERROR_SLOT_MOVING);
     }
 }
 
@@ -280,6 +303,7 @@ static void listed(struct search *x)
         store_index_free(index);
     }
     render_ops.close(&render.reply, STORE_SET, n_listed);
+    count_call(x, false);
     wait_end(&x->wait);
 }
 
@@ -320,10 +344,8 @@ static void found(struct search *x)
 
 static void purged(struct search *x)
 {
-    if (search_round_covers_all(&x->round)) {
+    if (covers_all(x)) {
         drop(x, CHANGING);
-    } else {
-        retry(x, ERROR_SLOT_MOVING);
     }
 }
 
@@ -413,7 +435,6 @@ static const char *begin(struct session *s, const struct client_request *r)
     x->wait.run = run_cb;
     x->wait.release = release_cb;
     x->wait.looks = true;
-    owner->observer.meter.rows[r->entry->number].calls++;
     session_wait(s, &x->wait);
     return NULL;
 }
