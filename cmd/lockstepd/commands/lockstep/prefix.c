@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/prefix_copy.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/search_shared.h"
 
 /* While the prefix is given away its keys can't be used: so it stays if two entries are not committed in this time. */
 #define FREEZE_TIMEOUTS 5u
@@ -424,12 +425,24 @@ static bool have_room(struct node *node, struct group *from, struct iovec prefix
     return have;
 }
 
+/* Merge groups have no indexes, and a merge prefix is for good: the index could never be queried again. */
+static bool find_index_over(struct node *node, struct iovec prefix, struct store_index *index)
+{
+    bool found = false;
+
+    for (unsigned i = 0; !found && store_index_at(group_store(node_first_group(node)), i, index); i++) {
+        found = store_index_overlaps(index, prefix);
+    }
+    return found;
+}
+
 /* The prefix is no merge prefix yet, nor part of one. */
 static void merge_new(struct call *call, struct give_wait *what)
 {
     struct node *node = call->session->owner->node;
     const struct iovec prefix = call->argv[3];
     struct store_prefix row;
+    struct store_index index;
 
     what->from = node_group_of_key(node, prefix);
     const bool has_row = store_prefix_of_key(group_store(what->from), prefix, &row);
@@ -443,6 +456,10 @@ static void merge_new(struct call *call, struct give_wait *what)
                (has_row && row.prefix.iov_len == prefix.iov_len && row.state == STORE_PREFIX_OPEN)) {
         call_error(call, "ERR this prefix belongs to the group %s for good: choose a longer one",
                    group_name(what->from));
+    } else if (find_index_over(node, prefix, &index)) {
+        call_error(
+            call, "ERR the index %.*s covers keys with this prefix, and merged keys can't be searched: drop it first",
+            (int)(index.argv[1].iov_len < 64 ? index.argv[1].iov_len : 64), (const char *)index.argv[1].iov_base);
     } else if (!have_room(node, what->from, prefix)) {
         call_error(call, "ERR the merge groups have too many prefixes: use one that they have");
     } else {
