@@ -4,7 +4,7 @@ import json
 import os
 import threading
 
-from cluster import Cluster
+from cluster import Cluster, wait_for
 from harness import cluster_test, expect, expect_equal, expect_error, test
 from merge import Merged
 from shards import sharded_test
@@ -67,16 +67,24 @@ def query_during(node, keys, action):
         thread.join()
 
 
+def reported(cluster, figure):
+    return sum(row.get(figure) or 0 for row in cluster.status()["shards"])
+
+
 @sharded_test()
 def an_index_spans_all_shards(cluster):
     first, second = (shard.nodes[0] for shard in cluster.shards)
     with second.client() as client:
         keys = fill(client, "doc:")
+        wait_for(lambda: reported(cluster, "keys") == COUNT, what="reports of all keys")
+        unindexed = wait_for(lambda: reported(cluster, "bytes"), what="reports of their size")
         client.call(*create("docs", "doc:"))
         expect_equal(expect_error(client, "Index", *create("docs", "x")), "Index already exists", "a second FT.CREATE")
         expect_found(client, "docs", keys)
         info = client.call("FT.INFO", "docs")
         expect_equal(int(info[info.index("num_docs") + 1]), COUNT, "the documents of FT.INFO")
+        expect(",usec=0," not in second.info()["cmdstat_ft.search"], "queries take no time")
+        wait_for(lambda: reported(cluster, "bytes") > unindexed, what="the balancer to count postings")
         expect_equal(client.pipeline([["MULTI"], ["FT.SEARCH", "docs", "*"], ["EXEC"]])[1].code, "CROSSSLOT", "in MULTI")
         expect_error(client, "CROSSSLOT", "IDMP", "me", "1", "FT.DROPINDEX", "docs")
         expect_permissions(first, keys)
@@ -106,8 +114,12 @@ def an_index_spans_all_shards(cluster):
         expect_equal(expect_error(client, "Unknown", "FT.INFO", "docs"), "Unknown index name", "a dropped index")
 
         client.call(*create("docs", "doc:"))
+        expect_equal(client.call("FT.SEARCH", "docs", "*")["total_results"], 0, "the new index")
         client.call("FLUSHALL")  # the first shard has no slots now
         expect_error(client, "Unknown", "FT.SEARCH", "docs", "*")
+        first.kill()
+        for flush in ("FLUSHALL", "FLUSHDB"):
+            expect_equal(client.call(flush), "OK", "a flush without indexes, and without the first shard")
 
 
 @test
@@ -120,9 +132,11 @@ def an_index_spans_regions_but_no_merge_prefix():
         for words in (create("other", ""), create("other", "m:x"), ["JSON.SET", "m:j", "$", 1], ["BF.ADD", "m:f", "a"],
                       *(["RESTORE", "m:r", 0, client.call("DUMP", key), "REPLACE"] for key in ("us:f", keys[0]))):
             expect_error(client, "NOMERGE", *words)
-        cluster.run("prefix", "merge", "later:")
-        expect_error(client, "NOMERGE", "FT.SEARCH", "docs", "*")
+        for prefix in ("late", "later:part:"):
+            expect("the index docs covers" in cluster.run("prefix", "merge", prefix, code=1), "the reason")
+        expect_found(client, "docs", keys)
         client.call("FT.DROPINDEX", "docs")
+        cluster.run("prefix", "merge", "later:")
 
 
 @cluster_test(1)

@@ -3,6 +3,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
 #include "store/search/hooks.h"
+#include "store/search_shared.h"
 #include "store/slots/table.h"
 
 void cmd_del(struct store_call *call)
@@ -253,6 +254,8 @@ void cmd_flushable(struct store_call *call)
     const bool all = arg_is(call->argv[1], "flushall");
     if (keyspace_protected(call->store, all ? STORE_DATABASES : keyspace_selected(call->store)) > 0) {
         reply_protected(call);
+    } else if (store_has_indexes(call->store) && (all || keyspace_selected(call->store) == 0)) {
+        reply_status(call, STORE_FLUSH_HAS_INDEXES);
     } else {
         reply_ok(call);
     }

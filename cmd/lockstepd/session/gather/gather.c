@@ -11,6 +11,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "consensus/plant.h"
+#include "store/search_shared.h"
 
 static const char flushable[] = "lockstep.flushable";
 
@@ -30,6 +31,8 @@ struct gather {
     const struct reducer *reducer;
     bool asks_first; /* a flush: ask all destinations whether they would refuse it, before any is emptied */
     bool is_counted; /* in INFO commandstats */
+    /* A flush drops indexes, too. If a group has some, it must reach their catalog, even in a shard without slots. */
+    enum { CATALOG_UNUSED, CATALOG_NEEDED, CATALOG_ASKED } catalog;
     uint64_t until_ms;
     /* Of one pass */
     struct reduction reduction;
@@ -225,7 +228,7 @@ static void end_round(struct gather *g)
         r->position = (r->position + 1) % r->n_groups;
         wait_go(wait);
     } else if (g->asks_first) {
-        g->asks_first = false;
+        g->asks_first = g->catalog == CATALOG_NEEDED;
         g->n_rounds = 0;
         wait_go(wait);
     } else {
@@ -241,6 +244,9 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     const bool is_error = resp.iov_len > 3 && *(const char *)resp.iov_base == '-';
     const char *error = is_error ? NULL : take_value(g, stage, resp);
 
+    if (g->asks_first && g->catalog == CATALOG_UNUSED && arg_equal(resp, arg_of("+" STORE_FLUSH_HAS_INDEXES "\r\n"))) {
+        g->catalog = CATALOG_NEEDED;
+    }
     if (is_error || error != NULL) {
         take_error(g, outcome, is_error ? (struct iovec){(char *)resp.iov_base + 1, resp.iov_len - 3} : arg_of(error));
     }
@@ -284,11 +290,13 @@ static const char *ask_group(struct gather *g, struct group *group)
 {
     struct session *s = g->wait.session;
     struct session_part *part = parts_get(s, group);
-    /* A flush also drops the indexes, whose catalog is in the first shard even if that has no slots. */
-    const bool needs_catalog = is_flush(g) && group == s->owner->first_group;
+    const bool needs_catalog = is_flush(g) && g->catalog != CATALOG_UNUSED && group == s->owner->first_group;
     const uint64_t shards = router_shards_of(s->owner->forwarding->router, group) | needs_catalog;
     bool has_memory = part != NULL;
 
+    if (group == s->owner->first_group && (!g->reduction.spans_shards || (shards & 1) != 0)) {
+        g->catalog = CATALOG_ASKED;
+    }
     if (!g->reduction.spans_shards && replica_is_loading(group_replica(group))) {
         return ERROR_LOADING;
     }
