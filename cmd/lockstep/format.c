@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstep/terminal.h"
+
 #define TEXT_COLUMNS 80u
 
 void address_format(char text[ADDRESS_TEXT_MAX], const struct address *address)
@@ -33,7 +35,7 @@ void hex_format(char *text, const uint8_t *bytes, size_t n)
 
 static void json_put(json_t *object, size_t flags)
 {
-    json_dumpf(object, stdout, flags);
+    (void)json_dump_callback(object, terminal_json_cb, stdout, flags);
     putchar('\n');
     json_decref(object);
 }

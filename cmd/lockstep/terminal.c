@@ -89,6 +89,21 @@ size_t terminal_filter(struct terminal_filter *filter, const char *text, size_t 
     return done;
 }
 
+int terminal_json_cb(const char *text, size_t len, void *file)
+{
+    const unsigned char *bytes = (const unsigned char *)text;
+    size_t written = 0;
+
+    for (size_t at = 0, n; at < len && (n = character_bytes(bytes[at])) > 0 && n <= len - at; at += n) {
+        if (!is_printable(bytes + at, n)) {
+            (void)fwrite(text + written, 1, at - written, file);
+            fprintf(file, "\\u%04X", (unsigned)decode(bytes + at, n));
+            written = at + n;
+        }
+    }
+    return fwrite(text + written, 1, len - written, file) == len - written ? 0 : -1;
+}
+
 /* --- The streams -------------------------------------------------------------------------------------------------- */
 
 struct guarded {

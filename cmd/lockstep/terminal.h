@@ -15,6 +15,9 @@ void terminal_guard(void);
 /* Standard output without the filter: for the line editor, which controls the terminal, and for values that go to a
  * file or another program as they are. */
 FILE *terminal_unguarded(void);
+/* For json_dump_callback: writes whole characters to a FILE. Those that the filter would show as \xNN, which is not
+ * JSON, become \uNNNN. */
+int terminal_json_cb(const char *text, size_t len, void *file);
 /* Clears the screen, if standard output is one. */
 void terminal_clear(void);
 /* While this is on, what is printed to `stdout` goes to standard error. For a change with --json, whose standard output

@@ -1,9 +1,13 @@
-"""JSON documents in a cluster with shards."""
+"""JSON documents in a cluster with shards, and in the output of the tools."""
 
 import json
+import os
 
+from cluster import Cluster
 from harness import expect_equal, expect_error, test
 from shards import ShardedCluster
+from test_backup import addr, run
+from test_feed import FEED, begin
 
 
 def check_protocols(node, key):
@@ -66,3 +70,19 @@ def documents_work_at_any_node_and_survive_a_move():
         cluster.first.wait_serving()
         expect_equal(list(json.loads(node.call("JSON.GET", far)).items()), list(document.items()), "the document")
         expect_equal(node.call("JSON.GET", far, "name777"), b"[777]", "a member")
+
+
+@test
+def the_tools_print_any_document_as_valid_json():
+    """The terminal's filter must not see these characters: its escapes are not those of JSON."""
+    key = "\x7f\x9b\u202e\xe9"
+    command = ["JSON.SET", key, "$", '"%s"' % key]
+    with Cluster(1, flags=FEED) as cluster:
+        position, backup = begin(cluster), os.path.join(cluster.dir, "backup")
+        cluster.nodes[0].call(*(word.encode() for word in command))
+        changes = run("feed", "--addr", addr(cluster), "--from", position, "--once", "--json")
+        expect_equal([change["cmd"][1:] for change in map(json.loads, changes.splitlines()) if "key" in change],
+                     [command[1:]], "the feed")
+        run("backup", backup, "--addr", addr(cluster))
+        rows = map(json.loads, run("dump", backup, "--keys", "--json").splitlines())
+        expect_equal([row["key"] for row in rows if "key" in row], [key], "the keys of the backup")

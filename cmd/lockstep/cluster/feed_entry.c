@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/terminal.h"
 
 static bool is_word(const struct reply_item *item, const char *word)
 {
@@ -140,7 +141,7 @@ static void print_json(FILE *out, const struct feed_entry *entry, const char *sh
     if (binary) {
         (void)json_object_set_new(o, "binary", json_true());
     }
-    (void)json_dumpf(o, out, JSON_COMPACT | JSON_ENSURE_ASCII);
+    (void)json_dump_callback(o, terminal_json_cb, out, JSON_COMPACT | JSON_ENSURE_ASCII);
     (void)fputc('\n', out);
     json_decref(o);
 }
