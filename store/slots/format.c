@@ -9,7 +9,7 @@
 #include <assert.h>
 
 #include "store/entry/format.h"
-#include "store/slots/table.h"
+#include "store/slots/runs.h"
 
 #define HEAD_BYTES (8u * (3 + 2 * STORE_SHARDS_MAX))
 #define RUN_BYTES 11u
@@ -32,11 +32,8 @@ static const uint8_t *take(const uint8_t *from, void *to, size_t len)
 
 static uint8_t *runs_encode(uint8_t *to, const struct slots *slots)
 {
-    for (unsigned first = 0, end = 1; first < KEY_SLOTS; first = end++) {
-        while (end < KEY_SLOTS && slots->owners[end] == slots->owners[first] &&
-               slots->epochs[end] == slots->epochs[first]) {
-            end++;
-        }
+    for (unsigned first = 0, end; first < KEY_SLOTS; first = end) {
+        end = runs_end(slots, first);
         const uint16_t n = (uint16_t)(end - first);
         to = entry_store64(put(put(to, &n, sizeof n), &slots->owners[first], 1), slots->epochs[first]);
     }

@@ -115,9 +115,7 @@ bool slot_set_parse(struct slot_set *set, struct iovec text)
         if (take_sign(text, &at, '-') && (!take_slot(text, &at, &last) || last < first)) {
             return false;
         }
-        for (unsigned slot = first; slot <= last; slot++) {
-            slot_set_add(set, slot);
-        }
+        (void)slot_set_put(set, first, last + 1, true);
     } while (take_sign(text, &at, ','));
     return at == text.iov_len;
 }

@@ -9,6 +9,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
+#include "store/slots/runs.h"
 
 struct slots *slots_new(unsigned shard)
 {
@@ -74,22 +75,35 @@ static uint64_t content_digest(const struct slots *slots)
     return digest;
 }
 
+/* The first slot after this one, and at most `end`, at which the slots of the move begin or end. */
+static unsigned move_run_end(const struct slots *slots, unsigned slot, unsigned end)
+{
+    const struct slot_set *moving = &slots->move.slots;
+    const bool moves = slot_set_has(moving, slot);
+
+    while (slot < end && slot_set_has(moving, slot) == moves) {
+        slot += moving->words[slot / 64] == (moves ? UINT64_MAX : 0) ? 64 - slot % 64 : 1;
+    }
+    return slot < end ? slot : end;
+}
+
 void slots_refresh(struct store *store)
 {
     struct slots *slots = store->slots;
     uint64_t own_epochs = slots->is_recovering; /* slots that left and came back have changed, too */
 
     slots->run_starts = slots->served = (struct slot_set){{0}};
-    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        slots->states[slot] = (uint8_t)state_of(slots, slot);
-        if (slot > 0 &&
-            (slots->states[slot] != slots->states[slot - 1] || slots->owners[slot] != slots->owners[slot - 1] ||
-             slots->epochs[slot] != slots->epochs[slot - 1])) {
+    for (unsigned slot = 0, run_end = 0, end; slot < KEY_SLOTS; slot = end) {
+        const enum store_slot_state state = state_of(slots, slot);
+        if (slot > 0 && (slot == run_end || state != slots->states[slot - 1])) {
             slot_set_add(&slots->run_starts, slot);
         }
-        if (!slots_state_hides(slots->states[slot])) {
-            slot_set_add(&slots->served, slot);
-            own_epochs += slots->epochs[slot];
+        run_end = slot == run_end ? runs_end(slots, slot) : run_end;
+        end = move_run_end(slots, slot, run_end);
+        memset(slots->states + slot, (int)state, end - slot);
+        if (!slots_state_hides(state)) {
+            (void)slot_set_put(&slots->served, slot, end, true);
+            own_epochs += slots->epochs[slot] * (end - slot);
         }
     }
     slots->served_digest = XXH3_64bits_withSeed(&slots->served, sizeof slots->served, own_epochs) >> 8 | 1;

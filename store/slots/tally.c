@@ -201,7 +201,7 @@ uint64_t slots_checksum(const struct slots *slots, const struct slot_set *set)
 
     for (unsigned i = 0; i < SLOTS_DATABASES; i++) {
         const struct tally *tallies = slots->tallies[i];
-        for (unsigned slot = 0; tallies != NULL && slot < KEY_SLOTS; slot++) {
+        for (unsigned slot = 0; tallies != NULL && slot < KEY_SLOTS; slot = slot_set_next(&slots->tallied, slot + 1)) {
             if (slot_set_has(set, slot)) {
                 words[i][0] += tallies[slot].checksum;
                 words[i][1] += tallies[slot].keys;

@@ -3,21 +3,23 @@
 #include <assert.h>
 
 #define ROW_VALUE_MAX (((uint64_t)1 << 40) - 1)
+#define NUMBER_BYTES_MAX ((size_t)10)
 
-/* Unsigned LEB128. */
-static inline void put(struct resp_buffer *out, uint64_t number)
+/* Unsigned LEB128. Returns the end. */
+static inline uint8_t *encode(uint8_t *to, uint64_t number)
 {
-    uint8_t *bytes = (uint8_t *)resp_buffer_reserve(out, 10);
-    size_t n = 0;
-
-    if (bytes == NULL) {
-        return;
-    }
     for (; number >= 0x80; number >>= 7) {
-        bytes[n++] = (uint8_t)(number | 0x80);
+        *to++ = (uint8_t)(number | 0x80);
     }
-    bytes[n++] = (uint8_t)number;
-    out->len += n;
+    *to = (uint8_t)number;
+    return to + 1;
+}
+
+static void put(struct resp_buffer *out, uint64_t number)
+{
+    uint8_t bytes[NUMBER_BYTES_MAX];
+
+    resp_buffer_append(out, bytes, (size_t)(encode(bytes, number) - bytes));
 }
 
 static uint8_t take_byte(struct report_reader *reader)
@@ -59,10 +61,13 @@ void report_write_head(struct report_writer *writer, const struct shard_report *
 
 void report_write_row(struct report_writer *writer, const struct report_row *row)
 {
+    uint8_t *to = (uint8_t *)resp_buffer_reserve(writer->out, 3 * NUMBER_BYTES_MAX);
+
     assert(row->slot >= writer->next_slot);
-    put(writer->out, row->slot - writer->next_slot);
-    put(writer->out, row->bytes);
-    put(writer->out, row->load);
+    if (to != NULL) {
+        writer->out->len +=
+            (size_t)(encode(encode(encode(to, row->slot - writer->next_slot), row->bytes), row->load) - to);
+    }
     writer->next_slot = row->slot + 1;
 }
 

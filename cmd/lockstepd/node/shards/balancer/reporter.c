@@ -42,9 +42,23 @@ static uint64_t now_us(const struct reporter *r)
     return group_now_us(shards_group(r->shards));
 }
 
+/* The first slot from this one on that may have load. */
+static unsigned skip_idle(const struct samples *samples, const uint32_t *counts, unsigned slot)
+{
+    enum { STRIDE = 64 };
+    static const uint8_t zeros[STRIDE * sizeof(float)];
+
+    while (slot % STRIDE == 0 && slot < KEY_SLOTS &&
+           memcmp(counts + slot, samples->counted + slot, STRIDE * sizeof *counts) == 0 &&
+           memcmp((const uint8_t *)(samples->load + slot), zeros, sizeof zeros) == 0) {
+        slot += STRIDE;
+    }
+    return slot;
+}
+
 static void sample(struct samples *samples, const uint32_t *counts, struct report_writer *writer)
 {
-    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot = skip_idle(samples, counts, slot + 1)) {
         const float faded = samples->load[slot] * (1 - 1.0f / REPORT_LOAD_SECONDS);
         const float load = faded + (float)(counts[slot] - samples->counted[slot]);
         samples->counted[slot] = counts[slot];
@@ -124,9 +138,9 @@ static void sum_load(const struct reporter *r, uint64_t load[KEY_SLOTS])
     }
 }
 
-static bool is_owned(const struct store_slot *facts)
+static bool is_owned(const struct store *store, unsigned slot)
 {
-    return facts->state == STORE_SLOT_OPEN || facts->state == STORE_SLOT_FROZEN;
+    return store_slot_state(store, slot) == STORE_SLOT_OPEN || store_slot_state(store, slot) == STORE_SLOT_FROZEN;
 }
 
 static void describe(const struct reporter *r, const struct store *store, struct shard_report *report)
@@ -135,7 +149,6 @@ static void describe(const struct reporter *r, const struct store *store, struct
     const struct store_move *move = store_move(store);
     const struct move_stats *stats = mover_stats(r->mover);
     uint64_t *numbers = report->numbers;
-    struct store_slot facts;
 
     /* The first group joins last. */
     numbers[REPORT_IS_JOINED] = store_is_sharded(group_store(node_first_group(r->node))) &&
@@ -155,10 +168,6 @@ static void describe(const struct reporter *r, const struct store *store, struct
     numbers[REPORT_IS_RESYNCING] = store_merge_has_slot_contexts(store);
     numbers[REPORT_ABORTED_EPOCH] = stats->aborted_epoch;
     memcpy(report->aborted_why, stats->aborted_why, sizeof report->aborted_why);
-    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        store_slot(store, slot, &facts);
-        numbers[REPORT_KEYS] += is_owned(&facts) ? facts.keys : 0;
-    }
 }
 
 /* Postings are not counted by slot, so each slot gets a share of them by its bytes. */
@@ -169,28 +178,45 @@ static uint64_t with_postings(const struct store *store, uint64_t bytes)
     return bytes + (keys > 0 ? (uint64_t)((double)postings * (double)bytes / (double)keys) : 0);
 }
 
-static void write_report(const struct reporter *r, const struct store *store, struct report_writer *writer)
+/* Returns the number of keys. */
+static uint64_t write_rows(const struct reporter *r, const struct store *store, struct report_writer *writer)
 {
-    struct shard_report report = {0};
     struct store_slot facts;
+    uint64_t keys = 0;
 
-    if (!store_is_sharded(store)) {
-        report_write_head(writer, &report);
-        return;
-    }
-    describe(r, store, &report);
-    report_write_head(writer, &report);
     if (r->samples != NULL) {
         sum_load(r, r->samples->of_shard);
     }
-    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
-        store_slot(store, slot, &facts);
-        if (is_owned(&facts)) {
-            const uint64_t load = r->samples != NULL ? r->samples->of_shard[slot] : 0;
-            report_write_row(
-                writer, &(struct report_row){.slot = slot, .bytes = with_postings(store, facts.bytes), .load = load});
+    for (unsigned first = 0, end; first < KEY_SLOTS; first = end) {
+        end = store_slot_run_end(store, first);
+        for (unsigned slot = is_owned(store, first) ? first : end; slot < end; slot++) {
+            store_slot(store, slot, &facts);
+            keys += facts.keys;
+            report_write_row(writer,
+                             &(struct report_row){.slot = slot,
+                                                  .bytes = facts.bytes > 0 ? with_postings(store, facts.bytes) : 0,
+                                                  .load = r->samples != NULL ? r->samples->of_shard[slot] : 0});
         }
     }
+    return keys;
+}
+
+static void write_report(const struct reporter *r, const struct store *store, struct report_writer *writer)
+{
+    struct shard_report report = {0};
+    struct resp_buffer rows;
+
+    resp_buffer_init(&rows);
+    if (store_is_sharded(store)) {
+        describe(r, store, &report);
+        report.numbers[REPORT_KEYS] = write_rows(r, store, &(struct report_writer){.out = &rows});
+    }
+    report_write_head(writer, &report);
+    if (rows.len > 0) {
+        resp_buffer_append(writer->out, rows.data, rows.len);
+    }
+    writer->out->failed = writer->out->failed || rows.failed;
+    resp_buffer_fini(&rows);
 }
 
 static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
