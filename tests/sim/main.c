@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "store/slots.h"
 #include "tests/sim/apps/apps.h"
@@ -252,15 +254,29 @@ static bool run_all_scenarios(struct sim_seeds seeds)
     return true;
 }
 
+/* Simulated processes start and end all the time, so the heap keeps their memory. It grows in one step, to get huge
+ * pages: page faults and TLB misses took a fifth of the time. */
+static void tune_heap(void)
+{
+    enum { HEAP_BYTES = 512 << 20, MAPPED_BYTES = 32 << 20 };
+    char *const start = sbrk(0);
+    const size_t unaligned = (uintptr_t)start % (size_t)getpagesize();
+
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * HEAP_BYTES);
+    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
+    (void)mallopt(M_TOP_PAD, HEAP_BYTES);
+    void *volatile growth = malloc(MAPPED_BYTES / 2);
+    (void)madvise(start - unaligned, (size_t)((char *)sbrk(0) - start), MADV_HUGEPAGE);
+    free(growth);
+}
+
 int main(int argc, char **argv)
 {
     struct arguments arguments = {.seeds = {.first = 1, .n = 100, .jobs = 2}};
     const struct sim_seeds *seeds = &arguments.seeds;
 
     parse(&arguments, argc, argv);
-    /* Simulated processes start and end all the time: keep their memory, and save the page faults. */
-    (void)mallopt(M_TRIM_THRESHOLD, 1 << 30);
-    (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    tune_heap();
     if (arguments.plant != NULL) {
         return sim_hunt(seeds, arguments.plant, arguments.random_seeds);
     }

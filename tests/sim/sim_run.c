@@ -50,6 +50,7 @@ const char *const sim_tally_names[SIM_TALLIES] = {
     [SIM_TALLY_RESYNCS] = "comparisons of merge groups",
     [SIM_TALLY_CONFLICTS] = "conflicts between regions",
     [SIM_TALLY_ORIGINS] = "new origins",
+    [SIM_TALLY_LIMITED] = "memory limits",
     [SIM_TALLY_SOLD] = "units of bounded counters spent",
 };
 

@@ -39,7 +39,8 @@ enum sim_tally {
     SIM_TALLY_RESYNCS,  /* comparisons that they have finished */
     SIM_TALLY_CONFLICTS,
     SIM_TALLY_ORIGINS, /* merge groups that went on under a new origin */
-    SIM_TALLY_SOLD,    /* units of bounded counters */
+    SIM_TALLY_LIMITED,
+    SIM_TALLY_SOLD, /* units of bounded counters */
     SIM_TALLIES
 };
 extern const char *const sim_tally_names[SIM_TALLIES];

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/wiring.h"
+#include "consensus/members/region.h"
 #include "store/settings.h"
 #include "tests/sim/groups/conn.h"
 #include "tests/sim/groups/files.h"
@@ -625,9 +626,15 @@ struct group *node_first_group(struct node *p)
 
 const char *node_region(const struct node *p)
 {
-    static struct member self; /* until the next call */
+    static struct replica_info info; /* until the next call */
 
-    return member_find((struct node *)(uintptr_t)p, p->config.id, &self) ? self.region : "";
+    replica_info(p->groups[0].node->replica, &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        if (info.servers[i].id == p->config.id) {
+            return region_of(info.servers[i].address);
+        }
+    }
+    return "";
 }
 
 struct config *node_config(struct node *p)

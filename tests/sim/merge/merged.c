@@ -355,6 +355,7 @@ static void sum_up(struct merged *m, struct sim_run_result *result)
     result->ops_checked = m->workload.checked;
     result->tally[SIM_TALLY_RESYNCS] = merged_comparisons(m);
     result->tally[SIM_TALLY_ORIGINS] = m->renewals;
+    result->tally[SIM_TALLY_LIMITED] = m->workload.config.ballast != MERGE_BALLAST_NONE;
     result->tally[SIM_TALLY_SOLD] = m->workload.sold;
     result->tally[SIM_TALLY_HANDED] = m->workload.moves_given;
     result->tally[SIM_TALLY_ABORTED] = m->workload.moves_aborted;
