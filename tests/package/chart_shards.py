@@ -67,6 +67,26 @@ def selects(selector, labels):
 
 
 @test
+def a_later_shard_begins_in_all_regions():
+    regions = [{"region": "eu", "namespace": "europe"}, {"region": "us", "namespace": "america"}]
+    claimed, listed = [], []
+    for own, join in zip(regions, ("", "europe")):
+        values = {"shards": 2, "region": own["region"], "joinNamespace": join, "shardRegions": {"shard-1": regions}}
+        text = subprocess.run([HELM, "template", "lockstep", CHART, "--namespace", own["namespace"], "--values", "-"],
+                              input=json.dumps(values).encode(), stdout=subprocess.PIPE, check=True).stdout
+        objects = {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all(text) if d}
+        container = objects["StatefulSet", "lockstep-shard-1"]["spec"]["template"]["spec"]["containers"][0]
+        env = {each["name"]: each.get("value") for each in container["env"]}
+        expect_equal(env["INITIAL_NODES"], "6", "the last id of a member line")
+        listed.append(env["MEMBERS"].splitlines())
+        for pod in ("lockstep-shard-1-%d" % i for i in range(3)):
+            formula = re.search(r"echo \S+IDS_ABOVE[^>]*", container["command"][-1])[0]
+            number = subprocess.check_output(["sh", "-c", formula], env={"IDS_ABOVE": "0", "POD_NAME": pod})
+            claimed.append("%d %s" % (int(number), env["SPARE"].replace("$(POD_NAME)", pod)))
+    expect_equal(listed, [sorted(claimed)] * 2, "the member lines of both regions")
+
+
+@test
 def a_further_region_joins_each_shard_as_spares():
     values = "shards=2,region=us,joinNamespace=europe,otherRegions={europe}"
     text = subprocess.run([HELM, "template", "lockstep", CHART, "--namespace", "america", "--set", values],

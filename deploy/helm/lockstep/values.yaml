@@ -31,6 +31,10 @@ region: ""
 joinNamespace: ""
 # The namespaces of the other regions, whose nodes the network policy admits.
 otherRegions: []
+# For each shard that is added to a cluster with several regions: all of them, the first region first. Use the same value and
+# the same initialNodes in all releases, and never change an entry. For example:
+# {shard-1: [{region: eu, namespace: lockstep}, {region: us, namespace: lockstep-us}]}
+shardRegions: {}
 
 # Further options of lockstepd, for example {maxmemory-policy: allkeys-lru}: docs/reference/options.md.
 # A new release has {standalone: yes, sentinel-port: 26379} unless you give other values; an upgrade adds neither.

@@ -5,6 +5,14 @@
 ---
 {{- end }}
 {{- $name := include "lockstep.shardName" . }}
+{{- /* The regions in which the shard begins. They take turns in ids, and $turn is this release's, or 0. */}}
+{{- $listed := get (.Values.shardRegions | default dict) (printf "shard-%d" .Shard) }}
+{{- $regions := $listed | default (list (dict "region" .Values.region "namespace" .Release.Namespace)) }}
+{{- $turn := 0 }}
+{{- range $i, $one := $regions }}
+{{- if and $listed (not (and $one.region $one.namespace)) }}{{ fail "each entry of shardRegions needs region and namespace" }}{{ end }}
+{{- if and (eq $one.namespace $.Release.Namespace) (or $listed (not $.Values.joinNamespace)) }}{{ $turn = add1 $i }}{{ end }}
+{{- end }}
 # Read when a pod begins with an empty volume. It is not in the pods' template, so that no node restarts when it changes.
 apiVersion: v1
 kind: ConfigMap
@@ -85,7 +93,7 @@ spec:
             - |
               # The id with which a volume begins. One that the cluster gives later is in /data/node/spare-id, and overrides it.
               if [ ! -e /data/id ]; then
-                  echo $((IDS_ABOVE + ${POD_NAME##*-} + 1)) >/data/id.new
+                  echo $((IDS_ABOVE + ${POD_NAME##*-}{{ if $listed }} * {{ len $regions }}{{ end }} + {{ max $turn 1 }})) >/data/id.new
                   mv /data/id.new /data/id
               fi
               LOCKSTEPD_ID=$(cat /data/id)
@@ -104,11 +112,13 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: IDS_ABOVE
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: idsAbove}}
-            - {name: INITIAL_NODES, value: {{ ternary .Values.initialNodes 0 (not .Values.joinNamespace) | quote }}}
+            - {name: INITIAL_NODES, value: {{ mul .Values.initialNodes (len $regions) (min $turn 1) | quote }}}
             - name: MEMBERS
               value: |
                 {{- range $i := until (int .Values.initialNodes) }}
-                {{ add1 $i }} {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $.Release.Namespace }}.svc:7379{{ with $.Values.region }} {{ . }}{{ end }}
+                {{- range $k, $one := $regions }}
+                {{ add (mul $i (len $regions)) $k 1 }} {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $one.namespace }}.svc:7379{{ with $one.region }} {{ . }}{{ end }}
+                {{- end }}
                 {{- end }}
             - {name: JOIN, value: "{{ $name }}-nodes.{{ .Values.joinNamespace | default .Release.Namespace }}.svc:7379"}
             - {name: SPARE, value: "$(POD_NAME).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:7379{{ with .Values.region }} {{ . }}{{ end }}"}
