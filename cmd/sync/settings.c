@@ -63,6 +63,7 @@ static const struct rule {
     {"as", "FORM", FROM, ANYWHERE, NULL, "invalidate (default: delete the key), hash or json"},
     {"ttl", "SECONDS", FROM, ANYWHERE, NULL, "time to live of written keys (default: none)"},
     {"prefix", "PREFIX", TO, ANYWHERE, NULL, "send the keys that begin with this"},
+    {"region", "NAME", TO, ANYWHERE, NULL, "of a merge prefix: the region whose changes are sent"},
     {"ledger", "KEY", TO, ANYWHERE, NULL, "send the journal of this ledger instead"},
     {"kafka-option", "NAME=VALUE", KAFKA, REPEATED, NULL, "a property of librdkafka (TLS, SASL); repeatable"},
     {"skip", "TOPIC:PART:OFFSET", 1u << FROM_KAFKA, ANYWHERE, NULL, "go past this record if it can't be used"},
@@ -455,6 +456,9 @@ static bool settings_check(const struct given *given, const struct sync_settings
                       "--postgres is malformed; write 'host=db1 dbname=shop' or postgresql://db1/shop, "
                       "and put a password with special characters in postgres-password (--help)");
     }
+    if (settings->region != NULL && settings->prefix == NULL) {
+        return refuse(given, 0, "--region is only for a merge prefix: give --prefix, too");
+    }
     if (settings->prefix != NULL && settings->ledger != NULL) {
         return refuse(given, 0, "give --prefix or --ledger; for both, run two connectors with different --name");
     }
@@ -492,6 +496,7 @@ int settings_read(struct sync_settings *settings, int argc, char **argv)
                                        .postgres = text_of(&given, "postgres"),
                                        .kafka = text_of(&given, "kafka"),
                                        .prefix = text_of(&given, "prefix"),
+                                       .region = text_of(&given, "region"),
                                        .ledger = text_of(&given, "ledger"),
                                        .skip = text_of(&given, "skip"),
                                        .lease_ms = 5000,

@@ -35,6 +35,7 @@ struct sync_settings {
     enum sync_form form;
     uint32_t ttl_s;         /* --ttl of written keys; 0: none */
     const char *prefix;     /* --prefix: the keys that are sent */
+    const char *region;     /* --region: of a merge prefix, or NULL */
     const char *ledger;     /* --ledger: the key whose journal is sent */
     const char *skip;       /* --skip TOPIC:PARTITION:OFFSET: a record that can't be used */
     uint32_t lease_ms;      /* --lease-ms */

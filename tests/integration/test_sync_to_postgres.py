@@ -304,7 +304,7 @@ def sync_to_postgres_survives_kills():
 
 @test
 def sync_feed_with_regions_and_shards():
-    """The prefix of one region is followed; what has no single order is refused."""
+    """The prefix of one region is followed, and a merge prefix as one region sees it; what has no single order is refused."""
     with PostgresServer() as pg:
         with Merged("cart:", flags=FEED) as cluster, cluster.nodes[0].client() as client:
             for i in range(2):
@@ -312,7 +312,16 @@ def sync_feed_with_regions_and_shards():
                 succeeds(cluster, *words(pg, "--prefix", "us:", "--table", "kv"))
                 expect_equal(rows(pg), keys(client, "us:*"), "the table")
             stops(cluster, "several regions", *words(pg, "--prefix", "u", "--table", "other", "--name", "other"))
-            stops(cluster, "merge prefix", *words(pg, "--prefix", "cart:", "--table", "other", "--name", "other"))
+            carts = words(pg, "--prefix", "cart:", "--table", "kv", "--name", "carts")
+            stops(cluster, "name one with --region", *carts)
+            with cluster.nodes[1].client() as us:
+                for i in range(2):
+                    client.call("HINCRBY", "cart:%d" % i, "n", 1)
+                    us.call("HINCRBY", "cart:%d" % i, "n", 2)
+                    wait_for(lambda i=i: us.call("HGET", "cart:%d" % i, "n") == b"3", what="the merge")
+                    succeeds(cluster, *carts, "--region", "us")
+                    expect_equal(rows(pg), {**keys(us, "us:*"), **keys(us, "cart:*")}, "the table")
+            stops(cluster, "--region", *carts, "--region", "eu")
 
 
 @test

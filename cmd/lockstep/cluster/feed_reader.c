@@ -73,10 +73,6 @@ static bool is_outside(const struct cluster_view *view)
 /* NULL, or why the prefix of this owner can't be followed with these options. */
 static const char *check_region(const struct feed_reader *f, const char *owner)
 {
-    if (f->is_connector && group_merges(owner)) {
-        return "--prefix is a merge prefix, whose changes have another order in each region: use `lockstep feed "
-               "--region NAME --exec`, which delivers at least once";
-    }
     if (group_merges(owner) == (f->region != NULL)) {
         return NULL;
     }
@@ -256,7 +252,7 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
         note_error(f, "%s", check_region(f, group));
         return FEED_FAILED;
     }
-    if (f->is_connector) {
+    if (f->is_connector && f->region == NULL) {
         memcpy(f->group, group, sizeof f->group);
         return cluster_view_choose(view, group, f->error) ? FEED_SOME : FEED_LOST;
     }
@@ -268,6 +264,7 @@ static enum feed_outcome narrow(struct feed_reader *f, struct cluster_view *view
         note_error(f, NO_SUCH_REGION);
         return FEED_FAILED;
     }
+    memcpy(f->group, group, sizeof f->group);
     return FEED_SOME;
 }
 

@@ -31,7 +31,7 @@ struct feed_reader {
     const char *region; /* of a merge prefix, or NULL */
     uint32_t timeout_ms;
     bool once;         /* it reads from the leaders, and does not wait for changes */
-    bool is_connector; /* it prints nothing, measures its lag, and refuses merge prefixes */
+    bool is_connector; /* it prints nothing, and measures its lag */
     struct feed_places places;
     bool has_begun; /* the places were stored, or are from a node */
     /* public, read only */

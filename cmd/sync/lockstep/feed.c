@@ -42,10 +42,11 @@ static enum sync_status check_cluster(struct feed *f)
     if (f->cluster[0] == '\0') {
         (void)snprintf(f->cluster, sizeof f->cluster, "%s", cluster);
     } else if (cluster[0] != '\0' && strcmp(cluster, f->cluster) != 0) {
-        return sync_fail(f->sync, SYNC_STOP,
-                         "the stored position is of another cluster (%s, not %s): check --addr and --name. If the "
-                         "cluster was restored or created again, start once with --reset",
-                         f->cluster, cluster);
+        return sync_fail(
+            f->sync, SYNC_STOP,
+            "the stored position is of another cluster (%s, not %s): check --addr, --name and --region. If the "
+            "cluster was restored or created again, start once with --reset",
+            f->cluster, cluster);
     }
     return SYNC_OK;
 }
@@ -175,6 +176,7 @@ static enum sync_status feed_open(struct sync *sync, const char *position, void 
     (void)stpcpy(stpcpy(f->stream, FEED_STREAM), prefix);
     f->reader.seeds = sync->settings->seeds;
     f->reader.stream = f->stream;
+    f->reader.region = sync->settings->region;
     f->reader.timeout_ms = sync->settings->timeout_ms;
     f->reader.once = sync->settings->is_once;
     f->reader.is_connector = true;
@@ -185,7 +187,9 @@ static enum sync_status feed_open(struct sync *sync, const char *position, void 
         status = begin(f);
     }
     if (status == SYNC_OK && f->mirrors) {
-        status = mirror_open(&f->mirror, sync, prefix);
+        /* Another region may not have merged the change after which a key is read. */
+        status = mirror_open(&f->mirror, sync, prefix,
+                             f->reader.region != NULL ? &f->reader.at[0].source.seeds : &sync->settings->seeds);
     }
     if (status != SYNC_OK) {
         feed_close(f);

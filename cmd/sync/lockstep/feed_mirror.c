@@ -11,10 +11,10 @@
 #define SCAN_COUNT "128"
 #define SHOWN_BYTES_MAX 200u
 
-enum sync_status mirror_open(struct mirror *m, struct sync *sync, const char *prefix)
+enum sync_status mirror_open(struct mirror *m, struct sync *sync, const char *prefix, const struct seeds *seeds)
 {
     *m = (struct mirror){.prefix = prefix, .cursor = "0"};
-    return link_open_linearizable(&m->link, sync);
+    return link_open_linearizable(&m->link, sync, seeds);
 }
 
 void mirror_close(struct mirror *m)

@@ -14,8 +14,8 @@ struct mirror {
     char cursor[LINK_CURSOR_BYTES]; /* of SCAN */
 };
 
-/* `prefix` is borrowed. mirror_close must follow, also after a failure. */
-enum sync_status mirror_open(struct mirror *mirror, struct sync *sync, const char *prefix);
+/* Reads keys at one of the seeds. `prefix` and `seeds` are borrowed. mirror_close must follow, also after a failure. */
+enum sync_status mirror_open(struct mirror *mirror, struct sync *sync, const char *prefix, const struct seeds *seeds);
 /* Allowed if it is all zero. */
 void mirror_close(struct mirror *mirror);
 

@@ -91,7 +91,7 @@ static enum sync_status connect_to(struct journal *j, bool *exists)
 {
     const char *argv[] = {"TYPE", j->sync->settings->ledger};
     struct reply_item reply;
-    enum sync_status status = link_open_linearizable(&j->link, j->sync);
+    enum sync_status status = link_open_linearizable(&j->link, j->sync, &j->sync->settings->seeds);
 
     consumer_init(&j->consumer, &j->link, j->sync->settings);
     if (status == SYNC_OK) {

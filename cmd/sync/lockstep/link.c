@@ -28,7 +28,7 @@ static atomic_uint first_seed;
 
 static void blame_node(const struct link *link)
 {
-    const struct seeds *seeds = &link->sync->settings->seeds;
+    const struct seeds *seeds = link->seeds;
 
     for (unsigned i = 0; i < seeds->n; i++) {
         if (seeds->at[i].port == link->address.port && strcmp(seeds->at[i].host, link->address.host) == 0) {
@@ -37,15 +37,15 @@ static void blame_node(const struct link *link)
     }
 }
 
-enum sync_status link_open(struct link *link, struct sync *sync)
+static enum sync_status open_at(struct link *link, struct sync *sync, const struct seeds *seeds)
 {
     const struct sync_settings *settings = sync->settings;
     const unsigned first = first_seed;
     char error[CONNECTION_ERROR_MAX] = "no address";
 
-    *link = (struct link){.sync = sync};
-    for (unsigned i = 0; i < settings->seeds.n; i++) {
-        link->address = settings->seeds.at[(first + i) % settings->seeds.n];
+    *link = (struct link){.sync = sync, .seeds = seeds};
+    for (unsigned i = 0; i < seeds->n; i++) {
+        link->address = seeds->at[(first + i) % seeds->n];
         link->connection = connection_open(&link->address, settings->timeout_ms, true, error);
         if (link->connection != NULL) {
             connection_limit(link->connection, settings->timeout_ms, ANSWER_BYTES_MAX);
@@ -60,9 +60,14 @@ enum sync_status link_open(struct link *link, struct sync *sync)
                      error);
 }
 
-enum sync_status link_open_linearizable(struct link *link, struct sync *sync)
+enum sync_status link_open(struct link *link, struct sync *sync)
 {
-    const enum sync_status status = link_open(link, sync);
+    return open_at(link, sync, &sync->settings->seeds);
+}
+
+enum sync_status link_open_linearizable(struct link *link, struct sync *sync, const struct seeds *seeds)
+{
+    const enum sync_status status = open_at(link, sync, seeds);
     struct reply_item reply;
 
     return status == SYNC_OK ? link_call(link, 2, (const char *[]){"READMODE", "linearizable"}, NULL, &reply) : status;

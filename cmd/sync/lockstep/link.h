@@ -9,7 +9,8 @@
 
 struct link {
     /* public, read only */
-    struct sync *sync; /* borrowed; gets the messages */
+    struct sync *sync;         /* borrowed; gets the messages */
+    const struct seeds *seeds; /* borrowed */
     struct connection *connection;
     struct address address;
     struct reply_cursor inside; /* the items inside the last reply */
@@ -19,7 +20,7 @@ struct link {
 enum sync_status link_open(struct link *link, struct sync *sync);
 /* For reading keys, whatever read mode the nodes give to new connections. link_close must follow, also after a failure.
  */
-enum sync_status link_open_linearizable(struct link *link, struct sync *sync);
+enum sync_status link_open_linearizable(struct link *link, struct sync *sync, const struct seeds *seeds);
 /* Allowed if it is all zero, or closed. */
 void link_close(struct link *link);
 

@@ -454,7 +454,7 @@ static enum sync_status sink_open(struct sync *sync, void **self, char **positio
     sink->sync = sync;
     (void)snprintf(sink->token, sizeof sink->token, "%" PRIu64, sync->token);
     (void)snprintf(sink->ttl, sizeof sink->ttl, "%" PRIu32, sync->settings->ttl_s);
-    enum sync_status status = link_open_linearizable(&sink->link, sync);
+    enum sync_status status = link_open_linearizable(&sink->link, sync, &sync->settings->seeds);
     status = status == SYNC_OK ? tune(sink) : status;
     status = status == SYNC_OK ? sink_find_layout(&sink->link, &sink->is_spread) : status;
     status = status == SYNC_OK ? read_position(sink, position) : status;
@@ -472,7 +472,7 @@ static enum sync_status sink_peek(struct sync *sync, char **position)
 {
     struct link link;
     struct reply_item stored = {0};
-    enum sync_status status = link_open_linearizable(&link, sync);
+    enum sync_status status = link_open_linearizable(&link, sync, &sync->settings->seeds);
 
     status =
         status == SYNC_OK ? link_call(&link, 2, (const char *[]){"GET", sync->position_key}, NULL, &stored) : status;
