@@ -55,13 +55,26 @@ bool ending_has_begun(const struct cluster_view *view, const char *name, char uu
     return false;
 }
 
-bool ending_is_merged(const struct ending *e, const struct region_group *into, const struct address *address)
+enum ending_progress ending_ask(const struct ending *e, const struct region_group *into, const struct address *address)
 {
     const char *const words[] = {"LOCKSTEP", "RECOVER", "MERGED", e->name, "GROUP", into->state->name};
     char reply[LEADER_REPLY_MAX];
 
     snprintf(e->text, LEADER_REPLY_MAX, "%s merges the last writes of %s", into->state->name, e->name);
-    return address != NULL && leader_ask(address, e->timeout_ms, 6, words, reply) && strcmp(reply, "+OK") == 0;
+    if (address == NULL || !leader_ask(address, e->timeout_ms, 6, words, reply)) {
+        return ENDING_UNMERGED;
+    }
+    if (strcmp(reply, "+OK other slots") == 0) {
+        snprintf(e->text, LEADER_REPLY_MAX, "slots of %s move to where %s has them: see `lockstep shard status`",
+                 e->name, into->state->name);
+        return ENDING_OTHER_SLOTS;
+    }
+    return strcmp(reply, "+OK") == 0 ? ENDING_MERGED : ENDING_UNMERGED;
+}
+
+bool ending_is_merged(const struct ending *e, const struct region_group *into, const struct address *address)
+{
+    return ending_ask(e, into, address) == ENDING_MERGED;
 }
 
 static enum result record(const struct ending *e, const struct region_group *heir)

@@ -27,6 +27,9 @@ bool ending_has_begun(const struct cluster_view *view, const char *name, char uu
 
 /* Has the merge group `into` merged all of the group that ends, as the node at `address` sees both? */
 bool ending_is_merged(const struct ending *ending, const struct region_group *into, const struct address *address);
+/* The same in more detail. Groups that serve other slots can't merge, until the balancer has aligned them. */
+enum ending_progress { ENDING_MERGED, ENDING_UNMERGED, ENDING_OTHER_SLOTS };
+enum ending_progress ending_ask(const struct ending *e, const struct region_group *into, const struct address *address);
 /* `heir` gets the shares of bounded counters; NULL: sales may be lost, so they freeze. DONE: all nodes that answer have
  * retired their copies. */
 enum result ending_close(const struct ending *ending, const struct region_group *heir);

@@ -1,7 +1,8 @@
 /* The nodes leave the first group one after the other. The leaders of the other groups follow by themselves.
  *
  * The region's merge group moves to another region first, and so outlives the nodes. When they are gone, it
- * takes no more writes, and so ends (ending.h) without the loss of any write. */
+ * takes no more writes, and so ends (ending.h) without the loss of any write. Regions merge only slots that they have
+ * in the same shard, and aligning them needs the group in every shard. So it ends nowhere before all are merged. */
 #include "cmd/lockstep/cluster/regions/region_remove.h"
 
 #include <inttypes.h>
@@ -19,7 +20,18 @@
 /* A group that survives the loss of a region needs so many of them. */
 #define REGIONS_MIN 3u
 
+/* Each pass visits all shards. */
+enum pass { PASS_CHECK, PASS_LEAVE, PASS_END };
+
+/* What holds for any of the shards that were visited. */
+struct findings {
+    bool has_region, has_merge_group, lacks_merge_group;
+    struct seeds remaining; /* nodes of the last one, since --addr may name only those that are removed */
+};
+
 struct removal {
+    enum pass pass;
+    struct findings *found;
     const struct seeds *seeds;
     const char *region;
     unsigned timeout_ms;
@@ -208,6 +220,14 @@ static bool is_current(struct removal *r, const struct region_group *group)
     return leader != NULL && node_status_confirm(leader, group->state->name, r->timeout_ms, &status, error);
 }
 
+/* Once the group has ended in a shard, its slots stay behind those that move. PASS_LEAVE has seen them merged. */
+static bool is_merged(struct removal *r, const struct region_group *own, const struct region_group *into)
+{
+    const enum ending_progress progress = ending_ask(&r->ending, into, regions_leader(&r->view, own));
+
+    return progress == ENDING_MERGED || (progress == ENDING_OTHER_SLOTS && r->found->lacks_merge_group);
+}
+
 static enum result end_merge_group(struct removal *r, const struct region_group *own)
 {
     if (r->ending.name == NULL) {
@@ -222,10 +242,12 @@ static enum result end_merge_group(struct removal *r, const struct region_group 
     }
     for (unsigned g = 0; g < r->regions.n_groups && !has_begun; g++) {
         const struct region_group *into = &r->regions.groups[g];
-        if (into != own && store_is_merge_group(into->state->name) &&
-            !ending_is_merged(&r->ending, into, regions_leader(&r->view, own))) {
+        if (into != own && store_is_merge_group(into->state->name) && !is_merged(r, own, into)) {
             return WAITS;
         }
+    }
+    if (r->pass == PASS_LEAVE) {
+        return DONE;
     }
     /* No sale of the region is lost, so another one may sell its shares. Once a group has the record, that counts. */
     const struct region_group *heir = has_begun ? NULL : find_merge_group(r, false);
@@ -265,21 +287,36 @@ static enum result step(void *ctx)
     return own != NULL ? end_merge_group(r, own) : DONE;
 }
 
+static void note_remaining(const struct removal *r)
+{
+    struct seeds *seeds = &r->found->remaining;
+
+    for (seeds->n = 0; seeds->n < r->view.n && seeds->n < SEEDS_MAX; seeds->n++) {
+        seeds->at[seeds->n] = r->view.nodes[seeds->n].member.address;
+    }
+}
+
 static int run(struct removal *r, unsigned wait_s)
 {
     if (steps_run(step, r, r->text, wait_s) != DONE) {
         fprintf(stderr, "lockstep region: not done yet: %s. Run the command again\n", r->text);
         return EXIT_FAILED;
     }
-    printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", r->region);
+    if (r->pass == PASS_LEAVE) {
+        note_remaining(r);
+    }
+    r->found->lacks_merge_group = r->found->lacks_merge_group || r->pass == PASS_END;
+    if (r->pass == PASS_END || r->ending.name == NULL) {
+        printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", r->region);
+    }
     return EXIT_OK;
 }
 
 struct request {
     const char *region;
     unsigned timeout_ms, wait_s;
-    bool removes;    /* false: it only checks */
-    bool *has_found; /* the region, in any shard */
+    enum pass pass;
+    struct findings *found;
 };
 
 /* A shard without the region is left alone: the command may have been interrupted. */
@@ -289,20 +326,24 @@ static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shar
     const struct request *request = ctx;
     int code = EXIT_OK;
 
-    r = (struct removal){.seeds = seeds,
+    r = (struct removal){.pass = request->pass,
+                         .found = request->found,
+                         .seeds = seeds,
                          .region = request->region,
                          .timeout_ms = request->timeout_ms,
                          .began = time(NULL),
-                         .has_answered = request->removes};
+                         .has_answered = request->pass != PASS_CHECK};
     const bool has_looked = steps_run(look_first, &r, r.text, request->wait_s) == DONE;
-    const bool is_there =
-        has_looked && (regions_find(&r.regions, r.region) < r.regions.n || find_merge_group(&r, true) != NULL);
-    *request->has_found = *request->has_found || is_there;
+    const struct region_group *own = has_looked ? find_merge_group(&r, true) : NULL;
+    const bool is_there = own != NULL || (has_looked && regions_find(&r.regions, r.region) < r.regions.n);
+    r.found->has_region = r.found->has_region || is_there;
+    r.found->has_merge_group = r.found->has_merge_group || own != NULL;
+    r.found->lacks_merge_group = r.found->lacks_merge_group || own == NULL || has_ended(&r, own);
     if (!has_looked || (is_there && !is_allowed(&r))) {
-        fprintf(stderr, "lockstep region: nothing was changed%s%s: %s\n", shard != NULL ? " in shard " : "",
-                shard != NULL ? shard : "", r.text);
+        fprintf(stderr, "lockstep region: %s%s%s: %s\n", r.pass == PASS_END ? "not done yet" : "nothing was changed",
+                shard != NULL ? " in shard " : "", shard != NULL ? shard : "", r.text);
         code = EXIT_FAILED;
-    } else if (is_there && request->removes) {
+    } else if (is_there && r.pass != PASS_CHECK) {
         code = run(&r, request->wait_s);
     }
     cluster_view_free(&r.view);
@@ -312,8 +353,8 @@ static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shar
 /* No shard is changed unless all of them allow it. */
 int region_remove(const struct seeds *seeds, unsigned timeout_ms, unsigned wait_s, const char *region)
 {
-    bool has_found = false;
-    struct request request = {.region = region, .timeout_ms = timeout_ms, .wait_s = wait_s, .has_found = &has_found};
+    struct findings found = {.has_region = false};
+    struct request request = {.region = region, .timeout_ms = timeout_ms, .wait_s = wait_s, .found = &found};
     struct shard_visit visit = {.command = "region",
                                 .seeds = seeds,
                                 .timeout_ms = timeout_ms,
@@ -325,14 +366,17 @@ int region_remove(const struct seeds *seeds, unsigned timeout_ms, unsigned wait_
     if (shard_list_visit(&visit) != EXIT_OK) {
         return EXIT_FAILED;
     }
-    if (!has_found) {
+    if (!found.has_region) {
         fprintf(
             stderr,
             "lockstep region: nothing was changed: there is no region \"%.16s\": lockstep region status shows them\n",
             region);
         return EXIT_FAILED;
     }
-    request.removes = true;
+    request.pass = PASS_LEAVE;
     visit.is_quiet = visit.goes_on = false;
-    return shard_list_visit(&visit);
+    const int code = shard_list_visit(&visit);
+    request.pass = PASS_END;
+    visit.seeds = &found.remaining;
+    return code == EXIT_OK && found.has_merge_group ? shard_list_visit(&visit) : code;
 }

@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/files/shard_uuid.h"
+#include "store/merge_slots.h"
 #include "store/slots.h"
 
 static bool is_merge_uuid(struct node *node, const uint8_t uuid[16])
@@ -232,7 +233,8 @@ static void run_merged(struct call *call)
     struct group *from = groups_find(call, call->argv[3]);
 
     if (from != NULL) {
-        call_status(call, ending_is_merged(from, call->group) ? "OK" : "OK not yet");
+        const bool is_aligned = store_merge_same_slots(group_store(from), group_store(call->group));
+        call_status(call, ending_is_merged(from, call->group) ? "OK" : is_aligned ? "OK not yet" : "OK other slots");
     }
 }
 
