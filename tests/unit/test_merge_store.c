@@ -3,6 +3,7 @@
 #include "store/effect.h"
 #include "store/eviction.h"
 #include "store/growth.h"
+#include "store/merge_alias.h"
 #include "store/reply_record.h"
 #include "store/script.h"
 #include "store/shares.h"
@@ -456,6 +457,50 @@ START_TEST(dissolving_keeps_only_what_clients_see)
 }
 END_TEST
 
+static void expect_all(const char *script, const char *reply)
+{
+    for (unsigned r = 0; r < REGIONS; r++) {
+        EXPECT(r, script, reply);
+    }
+}
+
+/* The copies are of different ages, as after the loss of a shard. The aliases reverse the order of the origins. */
+START_TEST(origins_go_on_while_their_aliases_retire)
+{
+    const struct store_merge_aliases aliases = {.at = {{1, 13}, {2, 12}, {3, 11}}, .n = REGIONS};
+    char line[80];
+
+    expect_all("lockstep.prefix first '' home; lockstep.prefix merge stock 1 0 +b; lockstep.prefix merge k 1 0 +",
+               "+OK");
+    EXPECT(0, "SET kgone 1; INCRBY kreset 5; INCRBY stock 90", ":90");
+    add_many(1, "SADD kset", NULL, 0, 300);
+    for (unsigned i = 0; i < 12; i++) {
+        (void)probe_script(&regions[i % REGIONS],
+                           "INCR kn; INCRBYFLOAT kf 0.1; ZINCRBY kz 0.1 m; HINCRBYFLOAT kh f 1e-3");
+        converge();
+    }
+    EXPECT(0, "INCRBY kreset 2; INCRBYFLOAT kf 0.7; DECRBY stock 10", ":80");
+    EXPECT(1, "DEL kgone kreset; SREM kset 7; ZINCRBY kz 0.7 m; INCR kn", ":13");
+    for (unsigned r = REGIONS; r-- > 0;) {
+        store_merge_alias(regions[r].store, &aliases);
+        (void)snprintf(line, sizeof line, "lockstep.merge become %u; lockstep.merge retire 11 12 13", r + 1);
+        EXPECT(r, line, "+OK");
+    }
+    for (unsigned r = REGIONS; r-- > 0;) {
+        merger_start(r, 65536);
+    }
+    EXPECT(2, "INCR kn", ":13");
+    converge();
+    expect_all("MGET kn kreset stock", "*3 $14 $2 $80");
+    expect_all("EXISTS kgone", ":0");
+    expect_all("SCARD kset", ":299");
+    ck_assert_int_eq(probe_script(&regions[0], "DECR stock")[0], '-');
+    expect_all("lockstep.merge heir 11 1; lockstep.merge heir 12 1; lockstep.merge heir 13 1", "+OK");
+    converge();
+    EXPECT(0, "DECR stock", ":79");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("merge_store");
@@ -475,6 +520,7 @@ int main(void)
     tcase_add_test(tcase, large_keys_are_compared_in_slices_and_joined_with_pauses);
     tcase_add_test(tcase, a_comparison_leaves_out_what_only_the_own_group_has_written);
     tcase_add_test(tcase, keys_from_before_the_origin_are_merged_too);
+    tcase_add_test(tcase, origins_go_on_while_their_aliases_retire);
     tcase_add_test(tcase, dissolving_keeps_only_what_clients_see);
     tcase_add_loop_test(tcase, the_bound_of_growth_counts_cells, 0, sizeof growing / sizeof *growing);
     suite_add_tcase(suite, tcase);

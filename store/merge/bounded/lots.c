@@ -6,7 +6,7 @@
 #define OWNED_MAX 16u
 
 /* Never 0. Stamps of one origin give different lots, and those of two origins collide with a chance of 2^-62. */
-static uint64_t lot_of(struct dot dot)
+uint64_t lots_name(struct dot dot)
 {
     return 1 + (dot.stamp + dot.origin * UINT64_C(0x9e3779b97f4a7c15)) % (UINT64_C(1) << 62);
 }
@@ -16,7 +16,8 @@ static const struct version *anchor_of(const struct cell *head, uint64_t lot)
 {
     for (unsigned i = 0; i < head->n; i++) {
         const struct version *v = &head->at[i];
-        if (lot == 0 ? v->kind == VERSION_LIFE && v->amount.integer == 0 : lots_is_anchor(v) && lot_of(v->dot) == lot) {
+        if (lot == 0 ? v->kind == VERSION_LIFE && v->amount.integer == 0
+                     : lots_is_anchor(v) && lots_name(v->dot) == lot) {
             return v;
         }
     }
@@ -37,7 +38,7 @@ static bool has_lot(const struct cell *head, uint64_t lot)
 static void drop_unused_anchors(struct cell *head)
 {
     for (unsigned i = head->n; i-- > 0;) {
-        if (lots_is_anchor(&head->at[i]) && !has_lot(head, lot_of(head->at[i].dot))) {
+        if (lots_is_anchor(&head->at[i]) && !has_lot(head, lots_name(head->at[i].dot))) {
             cell_remove(head, i);
         }
     }
@@ -60,7 +61,7 @@ void lots_begin(struct cell *head, struct dot dot, int128 units, unsigned level)
         }
     }
     drop_unused_anchors(head);
-    add(head, dot, 0, level >= LOTS_LEVEL ? lot_of(dot) : 0, units);
+    add(head, dot, 0, level >= LOTS_LEVEL ? lots_name(dot) : 0, units);
     if (level >= LOTS_LEVEL) {
         (void)cell_put(head, dot, VERSION_TRANSFER, dot.origin);
     }
@@ -89,7 +90,7 @@ static uint64_t newest_lot(const struct cell *head, uint32_t owner, uint64_t lot
             newest = anchor;
         }
     }
-    return newest != NULL ? lot_of(newest->dot) : lot;
+    return newest != NULL ? lots_name(newest->dot) : lot;
 }
 
 void lots_fold(struct cell *head, struct dot dot)

@@ -27,6 +27,8 @@ static inline uint32_t lots_owner(const struct version *v)
     return v->kind == VERSION_SHARE ? v->dot.origin : v->kind == VERSION_TRANSFER && !lots_is_anchor(v) ? v->about : 0;
 }
 
+/* The lot whose anchor has this dot. */
+uint64_t lots_name(struct dot dot);
 /* A client's write at this feature level: `units` replace all that the group owns. */
 void lots_begin(struct cell *head, struct dot dot, int128 units, unsigned level);
 /* The `amount` of a life that is written now, for any head. */

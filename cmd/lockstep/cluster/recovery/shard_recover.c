@@ -9,6 +9,7 @@
 #include "cmd/files/shard_succession.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/cluster/recovery/shard_copy.h"
+#include "cmd/lockstep/cluster/recovery/shard_origins.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/format.h"
@@ -25,6 +26,7 @@ struct recovery {
     struct new_cluster_group groups[NEW_CLUSTER_GROUPS_MAX];
     struct shard_copy copies[NEW_CLUSTER_GROUPS_MAX];
     unsigned n;
+    bool keeps_origins;
     FILE *out; /* with --json only the object goes to standard output */
 };
 
@@ -165,6 +167,7 @@ static bool write_shard(struct recovery *r)
             return lost_shard_fail(lost, "users and options leave no room for the list of shards");
         }
     }
+    r->keeps_origins = shard_origins_keep(lost, r->groups, r->n);
     if (!restore_merge_origins(&r->nodes, r->groups, r->n, lost->error)) {
         return false;
     }
@@ -253,9 +256,13 @@ static void advise(const struct recovery *r)
     fputs("When they all have the data, the shard serves, and `lockstep shard status` shows it up.\n", r->out);
     for (unsigned i = 0; i < r->n; i++) {
         if (store_is_merge_group(r->groups[i].name)) {
-            fputs("Then run `lockstep region recover`, so that slots of merge prefixes can move again, and\n"
-                  "`lockstep region thaw`, which lists the frozen shares of bounded counters.\n",
-                  r->out);
+            if (!r->keeps_origins) {
+                fputs(
+                    "Merged keys were being moved, or another shard is down. So their slots can move again only after\n"
+                    "`lockstep region recover`.\n",
+                    r->out);
+            }
+            fputs("Then run `lockstep region thaw`, which lists the frozen shares of bounded counters.\n", r->out);
             break;
         }
     }

@@ -15,6 +15,8 @@
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/lockstepd/node/shards/balancer/admin.h"
 #include "cmd/files/shard_uuid.h"
+#include "store/merge_slots.h"
+#include "store/recovery.h"
 
 static void write_decimal(struct call *call, uint64_t number)
 {
@@ -79,7 +81,28 @@ static void self(struct call *call)
     }
 }
 
-/* LIST: the text of this node's list of shards, and its feature level. */
+/* Do the merge groups of all regions serve the same slots in this shard, and take part in no move? */
+static const char *alignment_of(struct node *node)
+{
+    const struct store *first = NULL;
+    bool is_aligned = true;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        struct group *group = node_group(node, i);
+        const struct store *store = group_store(group);
+        if (!group_merges(group)) {
+            continue;
+        }
+        if (!group_is_current(group) || !store_is_sharded(store) || store_is_recovering(store)) {
+            return "unknown";
+        }
+        first = first != NULL ? first : store;
+        is_aligned = is_aligned && store_move(store)->stage == STORE_MOVE_NONE && store_merge_same_slots(first, store);
+    }
+    return is_aligned ? "aligned" : "moving";
+}
+
+/* LIST: the text of this node's list of shards, its feature level, and the word of alignment_of. */
 static void list(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -90,9 +113,10 @@ static void list(struct call *call)
         call_error(call, "%s", known != NULL ? ERROR_NO_MEMORY : "ERR this node knows of no other shards");
         return;
     }
-    resp_write_array(call->out, 2);
+    resp_write_array(call->out, 3);
     resp_write_bulk(call->out, text, shard_list_format(known, text));
     write_decimal(call, replica_feature_level(group_replica(owner->first_group)));
+    call_bulk_text(call, alignment_of(owner->node));
     free(text);
 }
 
