@@ -1,14 +1,16 @@
-/* The store's part in a *conversion*, which makes a prefix with keys a merge prefix (docs/internals/CONVERSION.md).
- * Knows nothing of nodes and shards. Called from the store's thread, between entries.
+/* The store's part in a *conversion*, which gives a prefix with its keys to another group, or to the merge groups
+ * (docs/internals/CONVERSION.md). Knows nothing of nodes and shards. Called from the store's thread, between entries.
  *
  * Each group that takes part has a *marker* with the prefix and the number of the attempt. While it has one, its keys
  * of prefixes that are away are hidden. The commands are for the nodes themselves, and reply the store's revision:
  *
- *   lockstep.convert claim PREFIX FLOOR          the reply is a new attempt, above FLOOR
- *   lockstep.convert mark PREFIX ATTEMPT         fences lower attempts
- *   lockstep.convert drop PREFIX ATTEMPT BATCH   deletes hidden keys
+ *   lockstep.convert claim PREFIX FLOOR [RECEIVER]    the reply is a new attempt, above FLOOR
+ *   lockstep.convert mark PREFIX ATTEMPT [RECEIVER]   fences lower attempts
+ *   lockstep.convert complete PREFIX ATTEMPT          the receiver has all keys, until the next batch
+ *   lockstep.convert drop PREFIX ATTEMPT BATCH        deletes hidden keys
  *   lockstep.convert end PREFIX ATTEMPT
- *   lockstep.stage RULES PREFIX ATTEMPT BATCH    writes hidden keys in a merge group */
+ *   lockstep.stage RULES PREFIX ATTEMPT BATCH         writes hidden keys in a merge group
+ *   lockstep.stage records PREFIX ATTEMPT BATCH       takes hidden keys and idempotency records, as a move does */
 #ifndef LOCKSTEP_STORE_CONVERSION_H
 #define LOCKSTEP_STORE_CONVERSION_H
 
@@ -16,14 +18,19 @@
 
 #define STORE_CONVERT_COMMAND "lockstep.convert"
 #define STORE_STAGE_COMMAND "lockstep.stage"
+#define STORE_STAGE_RECORDS "records"
 #define STORE_LEVEL_CONVERSION 9u
 
 #define STORE_CONVERSION_BUSY "TRYAGAIN another change of prefixes has to end first, which needs all regions"
+#define STORE_CONVERSION_HAS_RECORDS                                                                                   \
+    "ERR keys with this prefix were used with IDMP: wait until those records have expired"
 #define STORE_CONVERSION_ERROR_MAX 250u
 
 struct store_marker {
-    struct iovec prefix; /* borrowed until the next entry is applied */
+    struct iovec prefix;   /* borrowed until the next entry is applied */
+    struct iovec receiver; /* the name of a group, borrowed likewise; empty: the merge groups */
     uint64_t attempt;
+    bool is_complete;
 };
 /* `*cursor` is 0 at first. False: there are no more. */
 bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker);
@@ -44,7 +51,7 @@ struct store_pass_config {
     struct store *store;
     const struct store *giver; /* a pass leaves out the longer prefixes that have rows there */
     struct iovec prefix;
-    unsigned rules;
+    unsigned rules; /* 0: the receiver is no merge group */
     size_t entry_bytes_max;
     uint64_t seed; /* of hash tables; clients must not know it */
 };
@@ -53,6 +60,7 @@ struct store_pass_status {
     const char *error;  /* NULL: none. Otherwise the pass gives no more batches */
     bool has_caught_up; /* it has visited all keys, and further rounds would hardly shorten the backlog */
     bool is_drained;    /* it has visited all keys, and has no backlog */
+    bool has_records;   /* the last batch is for STORE_STAGE_RECORDS, in all receivers */
     uint64_t keys;      /* of the prefix, visited so far */
 };
 
@@ -62,8 +70,11 @@ struct store_pass *store_pass_new(const struct store_pass_config *config);
 void store_pass_free(struct store_pass *pass);
 /* Does a bounded amount of work. Gives the next batch, which may be empty; it is borrowed until the next call. */
 struct iovec store_pass_next(struct store_pass *pass);
-/* The part of that batch whose keys `wants` accepts. Borrowed until the next call of either function. */
+/* The part of that batch whose keys `wants` accepts. An empty key stands for one in any slot. Borrowed until the next
+ * call of either function. */
 struct iovec store_pass_select(struct store_pass *pass, bool (*wants)(void *ctx, struct iovec key), void *ctx);
+/* Clients can't change the keys any more. Keys that expire must not keep the copy from being drained. */
+void store_pass_seal(struct store_pass *pass);
 struct store_pass_status store_pass_status(const struct store_pass *pass);
 
 #endif

@@ -110,7 +110,11 @@ static struct iovec name_of(const struct receipt *receipt, uint8_t bytes[NAME_BY
 
 struct iovec receipt_subject(const struct key *key)
 {
-    const struct iovec value = key_value(key);
+    return receipt_subject_of(key_value(key));
+}
+
+struct iovec receipt_subject_of(struct iovec value)
+{
     const uint8_t *bytes = value.iov_base;
     return (struct iovec){.iov_base = (void *)(uintptr_t)(bytes + HEAD_BYTES), .iov_len = bytes[HEAD_BYTES - 1]};
 }

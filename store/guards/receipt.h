@@ -70,5 +70,7 @@ void receipt_writer_end(struct receipt_writer *writer, const struct receipt *rec
 bool receipt_is_valid(struct iovec name, struct iovec value);
 /* The beginning of the first key that the command named: the receipt belongs to the group of that key. */
 struct iovec receipt_subject(const struct key *key);
+/* The same of a valid value. */
+struct iovec receipt_subject_of(struct iovec value);
 
 #endif

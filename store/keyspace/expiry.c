@@ -2,7 +2,9 @@
 #include <assert.h>
 
 #include "store/keyspace/keys.h"
+#include "store/keyspace/parking.h"
 #include "store/merge/hooks.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -27,7 +29,7 @@ static unsigned next_to_expire(const struct store *store)
 
 static bool stands_still(const struct store *store, const struct key *key)
 {
-    return store->slots != NULL && slots_stop_time(store, key);
+    return marker_stops_time(store, key) || (store->slots != NULL && slots_stop_time(store, key));
 }
 
 /* Removes the keys that expire next, as far as they are dead and in the selected database, and at most `max`. Returns
@@ -71,7 +73,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
             break;
         }
         if (stands_still(store, first->key)) {
-            slots_park(store, first->key);
+            (marker_stops_time(store, first->key) ? parking_add : slots_park)(store, first->key);
             spent = 0; /* other replicas may have parked it before */
         } else if (store->merge != NULL && !database_is_internal(store->selected) &&
                    keyspace_is_dead(store, first->key)) {

@@ -6,6 +6,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/ledger_search.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
 
 #define RANGES (1u << 20)
@@ -46,7 +47,7 @@ static bool visit_key(void *ctx, struct key *key)
     }
     if (key_type_exact(key) == KEYSPACE_LEDGER) {
         v->has_ledger = true;
-        if (!slots_hide(v->store, key_name(key))) {
+        if (!slots_hide(v->store, key_name(key)) && !marker_hides(v->store, key)) {
             v->search->each(v->search->ctx, v->database, key_name(key));
         }
     }

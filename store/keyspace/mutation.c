@@ -93,13 +93,9 @@ __attribute__((noinline)) static void count_in_slot(struct store *store, const s
     }
 }
 
-/* Of a store with slots: a key has changed, or is gone. False: it is hidden. */
-__attribute__((noinline)) static bool changed_in_slot(struct store *store, const struct key *key,
-                                                      enum store_event event, bool is_removed)
+/* Of a store with slots: is a key visible that has changed, or is gone? */
+__attribute__((noinline)) static bool is_visible(struct store *store, const struct key *key, bool is_removed)
 {
-    if (store->migration != NULL) {
-        migration_changed(store->migration, key, event, is_removed);
-    }
     /* A hidden key that exists is among hidden_keys by now. */
     return (store->hidden_keys == 0 && !is_removed) || !slots_hide(store, key_name(key));
 }
@@ -201,9 +197,12 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
         search_key_changed(store, key_name(key), key);
     }
     keyspace_note_use(store, key);
+    if (store->migration != NULL) {
+        migration_changed(store->migration, key, event, false);
+    }
     if (store->slots != NULL) {
         count_in_slot(store, key, digest, 1);
-        if (!changed_in_slot(store, key, event, false)) {
+        if (!is_visible(store, key, false)) {
             return;
         }
     }
@@ -232,11 +231,14 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
         m->store->key_digests += digest_sum(key_name(m->old), m->sum);
     }
     deadline_follow(m, NULL, KEYSPACE_NO_DEADLINE);
+    if (m->store->migration != NULL && m->store->selected != DATABASE_RECEIPTS) {
+        migration_changed(m->store->migration, m->old, event, true);
+    }
     if (m->store->slots != NULL && m->store->selected != DATABASE_RECEIPTS) {
         if (m->by_sum) {
             slots_correct(m->store, m->old, digest_sum(key_name(m->old), m->sum));
         }
-        if (!changed_in_slot(m->store, m->old, event, true)) {
+        if (!is_visible(m->store, m->old, true)) {
             return;
         }
     }

@@ -1,5 +1,7 @@
 /* lockstep.arrive: the target applies a batch. Its bytes come from another node, and are never trusted. Records are
  * applied as they are read, so a malformed one ends the move: what has arrived becomes leftovers, on all replicas. */
+#include "store/migration/arrive.h"
+
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
 #include "store/guards/receipt.h"
@@ -9,7 +11,6 @@
 #include "store/keyspace/put.h"
 #include "store/merge/merged.h"
 #include "store/merge/slots/handover.h"
-#include "store/migration/batch.h"
 #include "store/plant.h"
 #include "store/search/catalog.h"
 #include "store/search_shared.h"
@@ -181,9 +182,6 @@ static const char *reserve(struct store *store, const struct batch_record *r)
 
 static const char *apply_to_key(struct store *store, const struct batch_record *r)
 {
-    if (!slots_key_is(store->slots, r->database, r->name, STORE_SLOT_ARRIVING)) {
-        return "a key is not of the slots that move";
-    }
     struct key *key = keyspace_find_any(store, r->name);
     switch (r->kind) {
     case BATCH_KEY:
@@ -242,14 +240,14 @@ static const char *apply_record(struct store *store, const struct batch_record *
                                             : apply_to_key(store, r);
 }
 
-static struct iovec records_of(struct iovec batch)
+struct iovec arrive_records(struct iovec batch)
 {
     return batch.iov_len < BATCH_HEADER_BYTES
                ? (struct iovec){0}
                : (struct iovec){(uint8_t *)batch.iov_base + BATCH_HEADER_BYTES, batch.iov_len - BATCH_HEADER_BYTES};
 }
 
-static const char *apply_batch(struct store *store, struct iovec batch)
+const char *arrive_apply(struct store *store, struct iovec batch, arrive_check_cb *check, const void *ctx)
 {
     const uint8_t *header = batch.iov_base;
     const unsigned selected = store->selected;
@@ -261,18 +259,28 @@ static const char *apply_batch(struct store *store, struct iovec batch)
         return "its header is not valid";
     }
     slots_raise(store, entry_load64(header), entry_load64(header + 8));
-    for (struct iovec rest = records_of(batch); rest.iov_len > 0 && error == NULL;) {
-        error = batch_record_decode(&rest, &record) ? apply_record(store, &record) : "a record is cut short";
+    for (struct iovec rest = arrive_records(batch); rest.iov_len > 0 && error == NULL;) {
+        error = batch_record_decode(&rest, &record) ? check(ctx, &record) : "a record is cut short";
+        error = error != NULL ? error : apply_record(store, &record);
         (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
     }
     database_select(store, selected);
     return error;
 }
 
+static const char *check_slot_cb(const void *slots, struct batch_record *r)
+{
+    const bool is_key = r->kind <= BATCH_DEADLINE && r->database != DATABASE_RECEIPTS && r->database <= DATABASE_CELLS;
+
+    return is_key && !slots_key_is(slots, r->database, r->name, STORE_SLOT_ARRIVING)
+               ? "a key is not of the slots that move"
+               : NULL;
+}
+
 static void apply_next(struct store_call *call)
 {
     struct store *store = call->store;
-    const char *error = apply_batch(store, call->argv[4]);
+    const char *error = arrive_apply(store, call->argv[4], check_slot_cb, store->slots);
 
     if (error != NULL) {
         slots_interrupt(store);
@@ -317,7 +325,7 @@ uint64_t growth_arrive(struct store_growth *growth, const struct iovec *argv, un
     uint64_t bytes = 0;
 
     (void)growth;
-    for (struct iovec rest = records_of(argv[argc - 1]); batch_record_decode(&rest, &r);) {
+    for (struct iovec rest = arrive_records(argv[argc - 1]); batch_record_decode(&rest, &r);) {
         if (r.kind != BATCH_REMOVE && r.kind != BATCH_SCRIPT && r.kind != BATCH_RESERVE && r.kind != BATCH_INDEX) {
             bytes += r.name.iov_len + r.body.iov_len + KEYSPACE_KEY_BYTES;
             const bool has_elements = r.type != KEYSPACE_STRING || r.kind == BATCH_DELTA;

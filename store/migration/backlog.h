@@ -42,6 +42,11 @@ struct tracked *backlog_track(struct backlog *backlog, unsigned database, struct
 void backlog_forget(struct backlog *backlog, struct tracked *tracked);
 /* About so many bytes are to be sent of the key. It goes to the end of the queue, unless it has a place there. */
 void backlog_push(struct backlog *backlog, struct tracked *tracked, uint64_t bytes);
+/* Is the key in the queue? */
+static inline bool backlog_has(const struct tracked *tracked)
+{
+    return tracked->bytes != 0;
+}
 /* Takes the first key out of the queue, which must not be empty. */
 struct tracked *backlog_pop(struct backlog *backlog);
 

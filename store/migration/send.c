@@ -41,8 +41,9 @@
 struct store_migration {
     struct store *store;
     struct slot_set slots;
-    uint64_t epoch; /* of the move */
-    bool is_broken;
+    uint64_t epoch;                 /* of the move */
+    struct migration_choice choice; /* in place of these two, if it has `wants` */
+    bool is_broken, is_sealed;
     /* Scripts */
     bool has_scripts; /* all were encoded */
     unsigned next_script;
@@ -170,10 +171,10 @@ static bool add_of_collection(struct store_migration *m, struct tracked *tracked
 {
     struct batch_record record = record_of(BATCH_DELTA, tracked->database, tracked->name);
 
-    record.body.iov_len = m->piece_bytes;
+    record.body.iov_len = m->choice.wants != NULL ? m->choice.collection_piece_bytes : m->piece_bytes;
     tracked->delta =
         tracked->delta != NULL ? tracked->delta : delta_sender_new(m->store, tracked->database, tracked->name);
-    struct delta_piece piece = {.bytes = body_room(m, &record), .capacity = m->piece_bytes};
+    struct delta_piece piece = {.bytes = body_room(m, &record), .capacity = record.body.iov_len};
     const enum delta_state state =
         tracked->delta != NULL && piece.bytes != NULL ? delta_step(tracked->delta, key, &piece) : DELTA_NO_MEMORY;
     if (piece.len > 0) {
@@ -272,6 +273,9 @@ static void backlog_step(struct store_migration *m)
 /* A receipt goes with the slot of its first key. If it doesn't tell that key, or only its beginning, it always goes. */
 static bool moves(const struct store_migration *m, unsigned database, const struct key *key)
 {
+    if (m->choice.wants != NULL) {
+        return m->choice.wants(m->choice.ctx, database, key);
+    }
     if (database != DATABASE_RECEIPTS) {
         const unsigned slot = slots_slot_in(m->store->slots, database, key_name(key));
         return slot != STORE_NO_SLOT && slot_set_has(&m->slots, slot);
@@ -294,7 +298,7 @@ void migration_changed(struct store_migration *m, const struct key *key, enum st
         return;
     }
     struct tracked *tracked = track(m, store->selected, key_name(key), hash);
-    if (tracked == NULL) {
+    if (tracked == NULL || (m->is_sealed && !backlog_has(tracked))) {
         return;
     }
     if (!is_removed && store->written_len > 0) {
@@ -349,7 +353,8 @@ static void walk_step(struct store_migration *m)
     const unsigned database = (unsigned)(m->position / TABLE_CURSOR_END);
     const struct table *table = database_table(m->store, database);
     const uint64_t cursor = m->position % TABLE_CURSOR_END;
-    const uint64_t n_keys = cursor == 0 && table->n_keys >= RESERVE_KEYS_MIN ? keys_to_send(m, database) : 0;
+    const uint64_t n_keys =
+        m->choice.wants == NULL && cursor == 0 && table->n_keys >= RESERVE_KEYS_MIN ? keys_to_send(m, database) : 0;
 
     if (n_keys >= RESERVE_KEYS_MIN) {
         add_number(m, record_of(BATCH_RESERVE, database, (struct iovec){0}), n_keys);
@@ -426,7 +431,9 @@ static bool is_broken(const struct store_migration *m)
 {
     const struct slots *slots = m->store->slots;
 
-    return m->is_broken || slots == NULL || slots->move.epoch != m->epoch || slots->move.stage == STORE_MOVE_ABORTED;
+    return m->is_broken || m->store->migration != m ||
+           (m->choice.wants == NULL &&
+            (slots == NULL || slots->move.epoch != m->epoch || slots->move.stage == STORE_MOVE_ABORTED));
 }
 
 void store_migration_step(struct store_migration *m, size_t bytes_max)
@@ -442,7 +449,9 @@ void store_migration_step(struct store_migration *m, size_t bytes_max)
     if (!m->has_scripts) {
         scripts_step(m);
     }
-    indexes_step(m);
+    if (m->choice.wants == NULL) {
+        indexes_step(m);
+    }
     while (goes_on(m) && (m->position < POSITION_END || m->backlog.bytes > 0)) {
         const bool waits = m->n_unwalked >= UNWALKED_MAX || (m->backlog_has_turn && m->backlog.bytes > 0);
         if (m->position < POSITION_END && !waits) {
@@ -481,7 +490,7 @@ struct store_migration *store_migration_begin(struct store *store)
 {
     const struct store_move *move = store_move(store);
 
-    assert(store->migration == NULL);
+    assert(store->migration == NULL || store->migration->choice.wants != NULL);
     store->migration = malloc(sizeof *store->migration);
     if (store->migration != NULL) {
         *store->migration =
@@ -494,6 +503,26 @@ struct store_migration *store_migration_begin(struct store *store)
     return store->migration;
 }
 
+struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice)
+{
+    struct store_migration *m = malloc(sizeof *m);
+
+    if (m != NULL) {
+        *m = (struct store_migration){.store = store,
+                                      .choice = *choice,
+                                      .has_scripts = true,
+                                      .position = choice->first_database * TABLE_CURSOR_END,
+                                      .len = BATCH_HEADER_BYTES};
+        store->migration = store->migration != NULL ? store->migration : m;
+    }
+    return m;
+}
+
+void migration_seal(struct store_migration *m)
+{
+    m->is_sealed = true;
+}
+
 void migration_break(struct store_migration *m)
 {
     m->is_broken = true;
@@ -501,8 +530,7 @@ void migration_break(struct store_migration *m)
 
 void store_migration_end(struct store_migration *m)
 {
-    assert(m->store->migration == m);
-    m->store->migration = NULL;
+    m->store->migration = m->store->migration != m ? m->store->migration : NULL;
     backlog_fini(&m->backlog);
     free(m->batch);
     free(m);

@@ -1,4 +1,4 @@
-/* Inside store/: what the keyspace tells a migration (store/migration.h). */
+/* Inside store/: what the keyspace tells a migration (store/migration.h), and migrations of chosen keys. */
 #ifndef LOCKSTEP_STORE_MIGRATION_SEND_H
 #define LOCKSTEP_STORE_MIGRATION_SEND_H
 
@@ -9,5 +9,18 @@ void migration_changed(struct store_migration *migration, const struct key *key,
                        bool is_removed);
 /* All keys are about to go, without a mutation for each. */
 void migration_break(struct store_migration *migration);
+
+/* Chooses keys and idempotency records, in place of the slots of a move. */
+struct migration_choice {
+    bool (*wants)(const void *ctx, unsigned database, const struct key *key);
+    const void *ctx;
+    unsigned first_database;
+    size_t collection_piece_bytes; /* longer elements are staged under another name (store/value/delta.h) */
+};
+/* As store_migration_begin, without scripts. It is broken if the store has another migration, or begins one. */
+struct store_migration *migration_begin_for(struct store *store, const struct migration_choice *choice);
+/* From now on only time changes the keys, which it will do to their copies, too. So no further key enters the backlog.
+ */
+void migration_seal(struct store_migration *migration);
 
 #endif

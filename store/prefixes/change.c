@@ -11,6 +11,7 @@
 #include "store/prefixes/conversion/marker.h"
 #include "store/prepared.h"
 #include "store/slots.h"
+#include "store/succession.h"
 
 #define PREFIX 2u /* argument: the prefix */
 #define PAIRS 3u  /* argument: the first pair of prefix and group, for `open`, or the revision before the pairs */
@@ -119,7 +120,7 @@ static bool has_keys(struct store *store, struct iovec prefix)
     return search.found;
 }
 
-/* With shards they can't go with it: the other group may have their slots in another shard. */
+/* With shards only a conversion takes them along: the other group may have their slots in another shard. */
 static bool has_receipts(struct store *store, struct iovec prefix)
 {
     struct search search = {.prefixes = &store->prefixes, .prefix = prefix};
@@ -289,8 +290,8 @@ static bool check_empty(struct store_call *call, const struct store_prefix *froz
         reply_error(call, STORE_PREFIX_HAS_KEYS);
         return false;
     }
-    if (store_is_sharded(call->store) && has_receipts(call->store, prefix)) {
-        reply_error(call, "ERR keys with this prefix were used with IDMP: wait until those records have expired");
+    if (frozen->group.iov_len == 0 && store_is_sharded(call->store) && has_receipts(call->store, prefix)) {
+        reply_error(call, STORE_CONVERSION_HAS_RECORDS);
         return false;
     }
     return true;
@@ -531,6 +532,9 @@ static void follow(struct store_call *call)
 /* A new cluster was made from the content of one group. */
 static void only(struct store_call *call)
 {
+    if (call->store->settings.n_markers > 0 && call->store->merge == NULL) {
+        (void)store_succession_drop(call->store); /* hidden keys may be incomplete */
+    }
     (void)mutation_table(call->store, STORE_EVENT_PREFIXES);
     prefixes_fini(&call->store->prefixes);
     reply_ok(call);
@@ -569,6 +573,7 @@ void cmd_prefix(struct store_call *call)
             reply_error(call, STORE_PREFIXES_SHARDED);
         } else {
             changes[i].run(call);
+            marker_review(call->store);
         }
         return;
     }

@@ -8,6 +8,7 @@
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/prefixes.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/slots.h"
 
 #define LIFT (UINT64_C(1) << 32)
@@ -66,12 +67,13 @@ struct search {
     const struct key *found;
 };
 
+/* A complete copy stays: the giver may have given the prefix away, and dropped its own keys. */
 static void search_key(void *ctx, struct key *key)
 {
     struct search *search = ctx;
     struct store_prefix row;
     if (search->found == NULL && prefixes_of_key(&search->store->prefixes, key_name(key), &row) &&
-        row.state == STORE_PREFIX_AWAY) {
+        row.state == STORE_PREFIX_AWAY && !marker_is_complete(search->store, key_name(key))) {
         search->found = key;
     }
 }

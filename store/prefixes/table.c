@@ -49,11 +49,6 @@ static bool is_group_name(struct iovec name)
     return true;
 }
 
-static bool is_merge_group(struct iovec name)
-{
-    return is_group_name(name) && ((const char *)name.iov_base)[name.iov_len - 1] == STORE_MERGE_MARK;
-}
-
 bool prefix_is_valid(const struct store_prefix *row)
 {
     if (row->prefix.iov_len > STORE_PREFIX_BYTES_MAX || row->until_ms > INT64_MAX) {
@@ -63,7 +58,7 @@ bool prefix_is_valid(const struct store_prefix *row)
     case STORE_PREFIX_OPEN:
         return (row->group.iov_len == 0 || store_merge_rules_of(row->group) != 0) && row->until_ms == 0;
     case STORE_PREFIX_FROZEN:
-        return (row->group.iov_len == 0 || is_merge_group(row->group)) && row->until_ms > 0;
+        return (row->group.iov_len == 0 || is_group_name(row->group)) && row->until_ms > 0;
     case STORE_PREFIX_AWAY:
         return (is_group_name(row->group) || store_merge_rules_of(row->group) != 0) && row->until_ms == 0;
     }

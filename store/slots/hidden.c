@@ -1,6 +1,6 @@
 /* Keys of slots that are not open: who must not see them, and that time does not change them. */
-#include "store/keyspace/mutation.h"
-#include "store/keyspace/pause.h"
+#include "store/keyspace/parking.h"
+#include "store/keyspace/state.h"
 #include "store/plant.h"
 #include "store/slots/table.h"
 
@@ -50,29 +50,18 @@ bool slots_stop_time(const struct store *store, const struct key *key)
 
 void slots_park(struct store *store, struct key *key)
 {
-    deadlines_change(&store->deadlines, key_place_get(key), key, SLOTS_PARKED_MS);
     if (slots_state_of(store->slots, key_name(key)) == STORE_SLOT_OPEN) {
         prepared_park(store, key);
     } else {
         store->slots->has_parked = true;
     }
-    (void)pause_after(store, KEYSPACE_WORK_KEY);
+    parking_add(store, key);
 }
 
 void slots_unpark(struct store *store)
 {
-    const unsigned selected = store->selected;
-
-    for (unsigned i = 0; store->slots->has_parked && i < STORE_DATABASES; i++) {
-        for (uint32_t place = 0; place < database_deadlines(store, i)->n; place++) {
-            database_select(store, i);
-            const struct deadline seat = deadlines_seat(&store->deadlines, place);
-            if (seat.at_ms == SLOTS_PARKED_MS) {
-                deadlines_change(&store->deadlines, place, seat.key, mutation_due_ms(seat.key));
-            }
-            (void)pause_after(store, seat.at_ms == SLOTS_PARKED_MS ? KEYSPACE_WORK_KEY : KEYSPACE_WORK_ELEMENT);
-        }
+    if (store->slots->has_parked) {
+        parking_clear(store);
     }
     store->slots->has_parked = false;
-    database_select(store, selected);
 }

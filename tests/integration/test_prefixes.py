@@ -170,7 +170,7 @@ def a_prefix_is_given_while_leaders_die():
 
 @test
 def only_an_empty_prefix_is_given():
-    """And only once, to a group that there is."""
+    """Unless the operator asks for its keys to move. And only once, to a group that there is."""
     with Cluster(3, regions=REGIONS) as cluster:
         wait_prefixes(cluster, FIRST)
         cluster.nodes[1].call("SET", "cart:1", "full")
@@ -180,6 +180,12 @@ def only_an_empty_prefix_is_given():
         give(cluster, "cart:", "us")
         expect("only once" in give(cluster, "cart:", "eu", 1), "it is given once")
         expect("no group of this name" in give(cluster, "cart:", "mars", 1), "there is no such group")
+        cluster.nodes[0].call("RPUSH", "us:jobs:1", "a", "b")
+        jobs = cluster.nodes[0].call("LRANGE", "us:jobs:1", 0, -1)
+        expect("--with-keys" in give(cluster, "us:jobs:", "eu", 1), "the refusal names the option")
+        run("prefix", "give", "us:jobs:", "eu", "--with-keys", "--addr", addr(cluster))
+        wait_prefixes(cluster, {**FIRST, "cart:": "us", "us:jobs:": "eu"})
+        expect_equal(cluster.nodes[2].call("LRANGE", "us:jobs:1", 0, -1), jobs, "the list in its new group")
 
 
 @test

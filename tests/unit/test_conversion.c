@@ -1,10 +1,12 @@
-/* The store's part in making a prefix with keys a merge prefix: passes, batches, markers and hidden keys. */
+/* The store's part in giving a prefix with keys away: passes, batches, markers and hidden keys. */
 #include "store/arg.h"
 #include "store/conversion.h"
 #include "store/merge.h"
+#include "store/succession.h"
 #include "tests/unit/store_probe.h"
 
 #define ENTRY_BYTES ((size_t)64 * 1024)
+#define RECORDS STORE_STAGE_RECORDS
 #define REFUSED "ERR delete or rename the keys that can't be merged: "
 
 static struct probe giver, target;
@@ -36,6 +38,14 @@ static void setup(void)
                      ':');
 }
 
+/* The receiver is an ordinary group. */
+static void setup_group(void)
+{
+    probe_init(&giver);
+    probe_init(&target);
+    ck_assert_int_eq(run(&target, "lockstep.prefix first p eu; lockstep.convert mark p: 5 us")[0], ':');
+}
+
 static void teardown(void)
 {
     store_pass_free(pass);
@@ -55,10 +65,10 @@ static void begin(enum store_pass_kind kind, const char *rules)
                                                       .entry_bytes_max = ENTRY_BYTES});
 }
 
-/* `word` is "drop", or the rules. */
+/* `word` is "drop", RECORDS, or the rules. */
 static const char *apply(const char *word, struct iovec batch)
 {
-    const struct iovec argv[] = {arg_of(word[0] == '+' ? STORE_STAGE_COMMAND : STORE_CONVERT_COMMAND), arg_of(word),
+    const struct iovec argv[] = {arg_of(word[0] != 'd' ? STORE_STAGE_COMMAND : STORE_CONVERT_COMMAND), arg_of(word),
                                  arg_of("p:"), arg_of("5"), batch};
 
     return batch.iov_len > 0 ? probe_execute(&target, argv, 5) : ":0";
@@ -75,7 +85,9 @@ static void drain(const char *word)
 
 static void open_prefix(const char *rules)
 {
-    ck_assert_str_eq(run(&target, "lockstep.prefix merge p: 1 1 %s", rules), "+OK");
+    ck_assert_str_eq(rules[0] == '+' ? run(&target, "lockstep.prefix merge p: 1 1 %s", rules)
+                                     : run(&target, "lockstep.prefix receive p: 1 1"),
+                     "+OK");
 }
 
 static void expect_alike(const char *command, unsigned n)
@@ -118,7 +130,7 @@ static void write_at_random(void)
 
 START_TEST(a_copy_under_writes_is_exact)
 {
-    const char *rules = _i % 2 == 0 ? "+" : "+d";
+    const char *rules = store_merge_origin(target.store) == 0 ? RECORDS : _i % 2 == 0 ? "+" : "+d";
 
     state = (uint64_t)_i;
     fill(300);
@@ -274,6 +286,123 @@ START_TEST(a_damaged_batch_writes_only_hidden_keys)
 }
 END_TEST
 
+static void set_long_field(const char *key, unsigned field, size_t len)
+{
+    static char value[ENTRY_BYTES];
+    char name[16];
+
+    (void)snprintf(name, sizeof name, "%u", field);
+    const struct iovec argv[] = {arg_of("hset"), arg_of(key), arg_of(name), {value, len}};
+    ck_assert_str_eq(probe_execute(&giver, argv, 4), ":1");
+}
+
+START_TEST(a_collection_is_sent_in_parts_while_it_changes)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        set_long_field("p:h", i, 3000);
+    }
+    begin(STORE_PASS_COPY, "+");
+    for (unsigned i = 0; i < 10; i++) {
+        ck_assert_int_eq(apply("+", store_pass_next(pass))[0], ':');
+        (void)run(&giver, "hincrby p:h 200 10; hdel p:h %u", 20 * i);
+    }
+    ck_assert(!store_pass_status(pass).has_caught_up);
+    drain("+");
+    open_prefix("+");
+    ck_assert_str_eq(run(&target, "hget p:h 200"), "$100");
+    for (unsigned i = 0; i < 200; i++) {
+        expect_alike("hstrlen p:h ", i);
+    }
+}
+END_TEST
+
+START_TEST(only_an_element_can_be_too_large)
+{
+    set_long_field("p:h", 0, ENTRY_BYTES);
+    begin(STORE_PASS_CHECK, "+");
+    while (store_pass_status(pass).error == NULL && !store_pass_status(pass).is_drained) {
+        ck_assert_uint_eq(store_pass_next(pass).iov_len, 0);
+    }
+    ck_assert_pstr_eq(store_pass_status(pass).error, REFUSED "\"p:h\" (too large)");
+}
+END_TEST
+
+START_TEST(keys_that_expire_do_not_delay_a_sealed_copy)
+{
+    const char *rules = store_merge_origin(target.store) == 0 ? RECORDS : "+";
+
+    (void)run(&giver, "set p:k v px 10");
+    begin(STORE_PASS_COPY, rules);
+    drain(rules);
+    store_pass_seal(pass);
+    probe_advance(&giver, 20);
+    ck_assert_uint_eq(store_keys(giver.store), 0);
+    ck_assert(store_pass_status(pass).is_drained);
+}
+END_TEST
+
+static void copy_all_types(void)
+{
+    ck_assert_int_ne(
+        run(&giver,
+            "rpush p:l a b; xadd p:x 1-1 a b; setrange p:s 200000 x; set other 1; set p:t 1 px 10; "
+            "ledger.open p:b bank unit EUR nofloor; ledger.open p:b 1 unit EUR; ledger.transfer p:b t bank 1 5")[0],
+        '-');
+    set_long_field("p:h", 0, ENTRY_BYTES / 2);
+    (void)run(&giver, "hset p:h 1 x; hpexpire p:h 10 fields 1 1");
+    begin(STORE_PASS_COPY, RECORDS);
+    drain(RECORDS);
+    probe_advance(&target, 20);
+    ck_assert_uint_eq(store_keys(target.store), 6);
+    ck_assert_str_eq(run(&target, "keys *"), "*0");
+}
+
+START_TEST(time_changes_a_copy_only_once_it_is_open)
+{
+    copy_all_types();
+    (void)run(&giver, "hpersist p:h fields 1 1; setrange p:s 1 y");
+    drain(RECORDS);
+    open_prefix(RECORDS);
+    probe_advance(&target, 1);
+    ck_assert_uint_eq(store_keys(target.store), 5);
+    expect_alike("hget p:h ", 1);
+    expect_alike("lrange p:l 0 ", 1);
+    expect_alike("xrange p:x - ", 1);
+    expect_alike("bitcount p:s 0 ", 200000);
+    expect_alike("ledger.balance p:b ", 1);
+}
+END_TEST
+
+START_TEST(a_sweep_drops_ledgers_and_dead_keys_but_a_flush_nothing)
+{
+    copy_all_types();
+    ck_assert_str_eq(run(&target, "flushall"), "-" STORE_PREFIX_BUSY);
+    begin(STORE_PASS_SWEEP, RECORDS);
+    drain("drop");
+    ck_assert_uint_eq(store_keys(target.store), 0);
+}
+END_TEST
+
+START_TEST(a_recovery_keeps_only_a_complete_copy)
+{
+    copy_all_types();
+    (void)run(&target, "lockstep.convert complete p: 5; lockstep.convert mark p: 5 us");
+    ck_assert_uint_eq(store_succession_drop(target.store), 0);
+    (void)run(&giver, "rpush p:l c");
+    drain(RECORDS);
+    ck_assert_uint_eq(store_succession_drop(target.store), 6);
+}
+END_TEST
+
+START_TEST(an_element_that_fits_no_entry_is_refused)
+{
+    set_long_field("p:h", 0, ENTRY_BYTES);
+    begin(STORE_PASS_COPY, RECORDS);
+    (void)store_pass_next(pass);
+    ck_assert_ptr_nonnull(strstr(apply(RECORDS, store_pass_next(pass)), "raise max-entry-size"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("conversion");
@@ -289,6 +418,18 @@ int main(void)
     tcase_add_test(tests, staged_keys_are_hidden_until_they_are_dropped);
     tcase_add_loop_test(tests, a_late_batch_changes_nothing, 0, sizeof fences / sizeof *fences);
     tcase_add_test(tests, a_damaged_batch_writes_only_hidden_keys);
+    tcase_add_test(tests, a_collection_is_sent_in_parts_while_it_changes);
+    tcase_add_test(tests, only_an_element_can_be_too_large);
+    tcase_add_test(tests, keys_that_expire_do_not_delay_a_sealed_copy);
+    suite_add_tcase(suite, tests);
+    tests = tcase_create("to a group");
+    tcase_add_checked_fixture(tests, setup_group, teardown);
+    tcase_add_loop_test(tests, a_copy_under_writes_is_exact, 0, 2);
+    tcase_add_test(tests, keys_that_expire_do_not_delay_a_sealed_copy);
+    tcase_add_test(tests, time_changes_a_copy_only_once_it_is_open);
+    tcase_add_test(tests, a_sweep_drops_ledgers_and_dead_keys_but_a_flush_nothing);
+    tcase_add_test(tests, a_recovery_keeps_only_a_complete_copy);
+    tcase_add_test(tests, an_element_that_fits_no_entry_is_refused);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

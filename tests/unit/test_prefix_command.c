@@ -153,7 +153,7 @@ static const struct {
     {"LOCKSTEP PREFIX GIVE p: mars", "-ERR there is no group of this name: LOCKSTEP STATUS shows them\r\n"},
     {"LOCKSTEP PREFIX GIVE p: eu", "+OK\r\n"}, /* it has the prefix already */
     {"LOCKSTEP PREFIX TAKE p: eu",
-     "-ERR LOCKSTEP PREFIX GIVE prefix group | MERGE prefix [DELETE-WINS | BOUNDED] [REGIONAL] | LIST\r\n"},
+     "-ERR LOCKSTEP PREFIX GIVE prefix group [WITHKEYS] | MERGE prefix [DELETE-WINS | BOUNDED] [REGIONAL] | LIST\r\n"},
     {"LOCKSTEP PREFIX LIST", "*1\r\n*3\r\n$0\r\n\r\n$2\r\neu\r\n$4\r\nopen\r\n"},
 };
 

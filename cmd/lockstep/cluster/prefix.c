@@ -17,42 +17,42 @@
 #define TIMEOUT_MS 15000
 #define STATUS_TIMEOUT_MS 1000
 
-static const char usage_text[] =
-    "Usage: lockstep prefix [OPTION]... ACTION\n"
-    "Show which group of a cluster owns which keys, and change it.\n"
-    "\n"
-    "Actions:\n"
-    "  list                show each prefix and the group that owns it\n"
-    "  give PREFIX GROUP   let GROUP own all keys that begin with PREFIX\n"
-    "  merge PREFIX [delete-wins | bounded] [regional]\n"
-    "                      let every region write these keys, also when it is cut off.\n"
-    "                      Keys that exist keep their values and TTLs.\n"
-    "                      The first time, this adds a merge group for each region, and\n"
-    "                      all nodes restart, one after the other. Run it again after\n"
-    "                      an interruption, or when a region was added\n"
-    "\n"
-    "Rules of a merge prefix:\n"
-    "  delete-wins  a delete beats a concurrent update; by default the update wins\n"
-    "  bounded      the keys are counters that never go below zero\n"
-    "  regional     allow SET NX, WATCH and the like; each region has its own winner\n"
-    "\n"
-    "The longest prefix of a key decides. A prefix can be given to a group once, and only\n"
-    "while no key begins with it. Later, move its group to another region instead:\n"
-    "lockstep region move.\n"
-    "With several shards, the first one has all slots of the first merge prefix, until\n"
-    "lockstep shard rebalance spreads them.\n"
-    "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30)\n"
-    "  --json                  print the list as one JSON object, also after a change\n"
-    "  --yes                   merge: don't ask at a terminal\n"
-    "  --help                  show this help\n"
-    "\n"
-    "Exit codes:\n"
-    "  0  done\n" EXIT_CHANGE_TEXT;
+static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
+                                 "Show which group of a cluster owns which keys, and change it.\n"
+                                 "\n"
+                                 "Actions:\n"
+                                 "  list                show each prefix and the group that owns it\n"
+                                 "  give PREFIX GROUP   let GROUP own all keys that begin with PREFIX\n"
+                                 "  merge PREFIX [delete-wins | bounded] [regional]\n"
+                                 "                      let every region write these keys, also when it is cut off.\n"
+                                 "                      Keys that exist keep their values and TTLs.\n"
+                                 "                      The first time, this adds a merge group for each region, and\n"
+                                 "                      all nodes restart, one after the other. Run it again after\n"
+                                 "                      an interruption, or when a region was added\n"
+                                 "\n"
+                                 "Rules of a merge prefix:\n"
+                                 "  delete-wins  a delete beats a concurrent update; by default the update wins\n"
+                                 "  bounded      the keys are counters that never go below zero\n"
+                                 "  regional     allow SET NX, WATCH and the like; each region has its own winner\n"
+                                 "\n"
+                                 "The longest prefix of a key decides. A prefix can be given to a group only once.\n"
+                                 "Later, move its group to another region instead: lockstep region move.\n"
+                                 "With several shards, the first one has all slots of the first merge prefix, until\n"
+                                 "lockstep shard rebalance spreads them.\n"
+                                 "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30)\n"
+                                 "  --json                  print the list as one JSON object, also after a change\n"
+                                 "  --with-keys             give: move the keys that exist, while clients use them.\n"
+                                 "                          Without it, the prefix must be empty\n"
+                                 "  --yes                   merge: don't ask at a terminal\n"
+                                 "  --help                  show this help\n"
+                                 "\n"
+                                 "Exit codes:\n"
+                                 "  0  done\n" EXIT_CHANGE_TEXT;
 
 struct prefix_options {
     struct seeds seeds;
     uint32_t wait_s;
-    bool json, yes;
+    bool json, yes, with_keys;
 };
 
 /* --- List --------------------------------------------------------------------------------------------------------- */
@@ -228,14 +228,27 @@ static void warn_of_pattern(const char *prefix)
     fputc('\n', stderr);
 }
 
+static void advise_on_memory(const char *reply)
+{
+    if (strncmp(reply, "-OOM", 4) == 0) {
+        fputs("The prefix stays as it is, since a copy of all its keys does not fit. Merged keys are larger than\n"
+              "others, too. Raise maxmemory or delete keys, and run the command again\n",
+              stderr);
+    }
+}
+
 static int give(const struct prefix_options *o, const char *prefix, const char *group)
 {
-    const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group};
+    const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group, "WITHKEYS"};
     char reply[LEADER_REPLY_MAX];
 
     warn_of_pattern(prefix);
-    if (!ask(o, 5, words, reply)) {
+    if (!ask(o, o->with_keys ? 6 : 5, words, reply)) {
         fprintf(stderr, "lockstep: %s was not given to %s: %s\n", prefix, group, leader_reason(reply));
+        if (!o->with_keys && strstr(reply, "keys with this prefix") != NULL) {
+            fputs("To move the keys and their IDMP records, too, add --with-keys\n", stderr);
+        }
+        advise_on_memory(reply);
         return EXIT_FAILED;
     }
     printf("%s belongs to %s now%s\n", prefix, group, strcmp(reply, "+OK") == 0 ? "" : reply + 3);
@@ -304,6 +317,7 @@ static int merge(const struct prefix_options *o, int n, char **operands)
     }
     if (!(is_given || lacks) || !ask_with_groups(o, 3 + n, words, reply)) {
         fprintf(stderr, "lockstep prefix: %s: %s\n", operands[0], leader_reason(reply));
+        advise_on_memory(reply);
         return EXIT_FAILED;
     }
     if (strcmp(reply, "+OK") != 0) {
@@ -326,11 +340,10 @@ static int changed(struct prefix_options *o, int code)
 int command_prefix(int argc, char **argv)
 {
     struct prefix_options o = {.wait_s = 30};
-    const struct option_rule rules[] = {{.name = "addr", .seeds = &o.seeds},
-                                        {.name = "wait", .u32 = &o.wait_s, .min = 0, .max = 86400},
-                                        {.name = "json", .flag = &o.json},
-                                        {.name = "yes", .flag = &o.yes},
-                                        {.name = NULL}};
+    const struct option_rule rules[] = {
+        {.name = "addr", .seeds = &o.seeds},         {.name = "wait", .u32 = &o.wait_s, .min = 0, .max = 86400},
+        {.name = "json", .flag = &o.json},           {.name = "yes", .flag = &o.yes},
+        {.name = "with-keys", .flag = &o.with_keys}, {.name = NULL}};
     const struct command_line line = {
         .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = 4};
     const int code = options_read(&line, argc, argv);

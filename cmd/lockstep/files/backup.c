@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
@@ -82,6 +83,8 @@ struct backup {
     bool is_cut;             /* `fetch` names the snapshot already */
     json_t *results;         /* of the groups of a set; NULL: this backup stands alone */
     json_t *saved, *missing; /* of a set, for backup_set_end_partial */
+    uint64_t owners;         /* see owners_have_changed */
+    bool is_overtaken;       /* they have, during this attempt */
 };
 
 /* Reads index and term of the snapshot in FILE.part. False: the file has no complete header. */
@@ -318,6 +321,42 @@ static void salvage_run(const struct backup *all, struct backup_set *set)
     census_free(&census);
 }
 
+/* A hash of the prefixes that groups own; 0: no node says. */
+static uint64_t hash_owners(const struct backup *b)
+{
+    char error[CONNECTION_ERROR_MAX];
+    struct reply_item row, prefix, owner, state;
+    struct reply_cursor cursor;
+    uint64_t hash = 0;
+    const char *data;
+    size_t len;
+
+    for (unsigned i = 0; i < b->seeds.n && hash == 0; i++) {
+        struct connection *c = connection_open(&b->seeds.at[i], b->fetch.timeout_ms, true, error);
+        if (c != NULL && connection_send(c, 3, (const char *[]){"LOCKSTEP", "PREFIX", "LIST"}, NULL) &&
+            connection_read(c, &data, &len)) {
+            reply_begin(&cursor, data, len);
+            hash = reply_read(&cursor, &row) && row.type == '*';
+            while (reply_read(&cursor, &row) && reply_read(&cursor, &prefix) && reply_read(&cursor, &owner) &&
+                   reply_read(&cursor, &state)) {
+                hash += XXH3_64bits_withSeed(prefix.text, prefix.len, XXH3_64bits(owner.text, owner.len));
+            }
+        }
+        connection_close(c);
+    }
+    return hash;
+}
+
+/* Since the last call. Groups are saved one after the other, so keys that pass between two may be in neither file. */
+static bool owners_have_changed(struct backup *b)
+{
+    const uint64_t before = b->owners;
+
+    b->owners = hash_owners(b);
+    b->is_overtaken = b->owners != before;
+    return b->is_overtaken;
+}
+
 /* A set of files. */
 static bool files_run(struct backup *all, struct backup_set *set)
 {
@@ -347,7 +386,8 @@ static bool files_run(struct backup *all, struct backup_set *set)
         }
         is_whole = member_run(&b, set, i) && is_whole;
     }
-    return is_whole && (backup_set_end(set, error) || set_fail(set, error));
+    return is_whole && (set->is_sharded || !owners_have_changed(all)) &&
+           (backup_set_end(set, error) || set_fail(set, error));
 }
 
 /* A set of all shards for each group. */
@@ -365,7 +405,26 @@ static bool sets_run(struct backup *b, const struct backup_set *groups)
         b->fetch.group = groups->groups[i];
         is_whole = files_run(b, &(struct backup_set){.name = path, .is_sharded = true}) && is_whole;
     }
-    return is_whole && (backup_set_end(groups, error) || set_fail(groups, error));
+    return is_whole && !owners_have_changed(b) && (backup_set_end(groups, error) || set_fail(groups, error));
+}
+
+static bool attempts_run(struct backup *b, struct backup_set *set)
+{
+    enum { ATTEMPTS_MAX = 5 };
+
+    b->owners = set->is_sharded ? 0 : hash_owners(b);
+    for (unsigned i = 0; i < ATTEMPTS_MAX; i++) {
+        (void)json_array_clear(b->results);
+        (void)json_array_clear(b->saved);
+        b->is_overtaken = false;
+        const bool is_whole = set->has_sets ? sets_run(b, set) : files_run(b, set);
+        if (!b->is_overtaken) {
+            return is_whole;
+        }
+        fputs("lockstep backup: a prefix has changed its group meanwhile\n", stderr);
+    }
+    (void)json_array_append_new(b->missing, json_string("perhaps the keys of a prefix that was given away"));
+    return false;
 }
 
 static int set_run(struct backup *b, struct backup_set *set)
@@ -376,7 +435,7 @@ static int set_run(struct backup *b, struct backup_set *set)
     b->saved = json_array();
     b->missing = json_array();
     b->fetch.takes_stale = true;
-    const bool is_whole = set->has_sets ? sets_run(b, set) : files_run(b, set);
+    const bool is_whole = attempts_run(b, set);
     const bool is_partial = json_array_size(b->missing) > 0 && json_array_size(b->saved) > 0;
     if (is_partial && !backup_set_end_partial(set, b->saved, b->missing, error)) {
         (void)set_fail(set, error);

@@ -2,6 +2,7 @@
 #include "store/commands/call.h"
 #include "store/keyspace/keyspace.h"
 #include "store/plant.h"
+#include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/search_shared.h"
 #include "store/slots/table.h"
@@ -208,11 +209,11 @@ void cmd_dbsize(struct store_call *call)
     reply_integer(call, (int64_t)keyspace_size(call->store));
 }
 
-/* ASYNC and SYNC are the same: memory always goes step by step. */
-static bool parse_flush(struct store_call *call, unsigned database)
+/* False: answered. */
+static bool may_flush(struct store_call *call, unsigned database)
 {
-    if (call->argc > 2 || (call->argc == 2 && !arg_is(call->argv[1], "SYNC") && !arg_is(call->argv[1], "ASYNC"))) {
-        reply_syntax_error(call);
+    if (marker_forbids_flush(call->store)) {
+        reply_error(call, STORE_PREFIX_BUSY);
         return false;
     }
     if (keyspace_protected(call->store, database) > 0) {
@@ -220,6 +221,16 @@ static bool parse_flush(struct store_call *call, unsigned database)
         return false;
     }
     return true;
+}
+
+/* ASYNC and SYNC are the same: memory always goes step by step. */
+static bool parse_flush(struct store_call *call, unsigned database)
+{
+    if (call->argc > 2 || (call->argc == 2 && !arg_is(call->argv[1], "SYNC") && !arg_is(call->argv[1], "ASYNC"))) {
+        reply_syntax_error(call);
+        return false;
+    }
+    return may_flush(call, database);
 }
 
 void cmd_flushdb(struct store_call *call)
@@ -252,9 +263,10 @@ void cmd_flushall(struct store_call *call)
 void cmd_flushable(struct store_call *call)
 {
     const bool all = arg_is(call->argv[1], "flushall");
-    if (keyspace_protected(call->store, all ? STORE_DATABASES : keyspace_selected(call->store)) > 0) {
-        reply_protected(call);
-    } else if (store_has_indexes(call->store) && (all || keyspace_selected(call->store) == 0)) {
+    if (!may_flush(call, all ? STORE_DATABASES : keyspace_selected(call->store))) {
+        return;
+    }
+    if (store_has_indexes(call->store) && (all || keyspace_selected(call->store) == 0)) {
         reply_status(call, STORE_FLUSH_HAS_INDEXES);
     } else {
         reply_ok(call);

@@ -5,24 +5,28 @@
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
 #include "store/commands/number.h"
-#include "store/keyspace/key.h"
+#include "store/keyspace/keys.h"
 #include "store/merge/state.h"
+#include "store/migration/arrive.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/prefixes/conversion/staged.h"
 #include "store/slots.h"
+#include "store/value/delta_format.h"
 
 #define SYNTAX "ERR syntax error"
 #define FENCED "TRYAGAIN another attempt to convert the prefix has begun"
 #define FULL "ERR the settings of the cluster are full: delete some users"
+/* The clocks of two groups may differ, and no idempotency record may end early. */
+#define RECORD_MARGIN_MS 60000u
 
-enum argument { ACTION = 1, RULES = 1, PREFIX, ATTEMPT, BATCH, ARGC_WITH_BATCH };
+enum argument { ACTION = 1, RULES = 1, PREFIX, ATTEMPT, BATCH, RECEIVER = BATCH, ARGC_WITH_BATCH };
 
 void cmd_convert(struct store_call *call);
 void cmd_stage(struct store_call *call);
 
 static bool read_marker(const struct store_call *call, struct store_marker *marker)
 {
-    marker->prefix = call->argv[PREFIX];
+    *marker = (struct store_marker){.prefix = call->argv[PREFIX], .receiver = arg_of("")};
     return marker->prefix.iov_len > 0 && marker->prefix.iov_len <= STORE_PREFIX_BYTES_MAX &&
            arg_digits(call->argv[ATTEMPT], &marker->attempt) && marker->attempt < KEY_REVISION_MAX - 1;
 }
@@ -62,6 +66,33 @@ static const struct store_command *command_of(const struct staged *s, bool only_
 }
 
 /* Returns NULL, or the error; so do the functions below. */
+static const char *check_key(const struct store_call *call, struct iovec name)
+{
+    const struct store *store = call->store;
+
+    if (!prefix_begins(call->argv[PREFIX], name) || !marker_is_away(store, name)) {
+        return "TRYAGAIN the prefixes of a group have changed";
+    }
+    return store_is_sharded(store) && store_slot_state(store, store_key_slot(store, name)) != STORE_SLOT_OPEN
+               ? STORE_PREFIX_SLOTS_MOVE
+               : NULL;
+}
+
+/* Fences other attempts. */
+static const char *set_complete(struct store *store, const struct store_marker *attempt, bool is_complete)
+{
+    struct store_marker known;
+
+    if (!marker_find(store, attempt->prefix, &known) || known.attempt != attempt->attempt) {
+        return FENCED;
+    }
+    if (known.is_complete || is_complete) {
+        known.is_complete = is_complete;
+        (void)marker_put(store, &known); /* it needs no room */
+    }
+    return NULL;
+}
+
 static const char *execute(const struct store_call *outer, const struct store_command *command, struct staged *s)
 {
     char scores[STAGED_WORDS_MAX / 2][NUMBER_DOUBLE_BYTES_MAX];
@@ -69,14 +100,19 @@ static const char *execute(const struct store_call *outer, const struct store_co
     const struct iovec name = s->argv[1];
     struct store_call call = {
         .store = store, .command = command, .argv = s->argv, .argc = s->argc, .level = outer->level};
+    const char *error = check_key(outer, name);
 
-    if (!prefix_begins(outer->argv[PREFIX], name) || !marker_is_away(store, name)) {
-        return "TRYAGAIN the prefixes of a group have changed";
-    }
-    if (store_is_sharded(store) && store_slot_state(store, store_key_slot(store, name)) != STORE_SLOT_OPEN) {
-        return STORE_PREFIX_SLOTS_MOVE;
+    if (error != NULL) {
+        return error;
     }
     database_select(store, s->database);
+    if (store->merge == NULL) { /* a drop, also of a dead key, or of a ledger that DEL would protect */
+        struct key *key = keyspace_find_any(store, name);
+        if (key != NULL) {
+            keyspace_delete(store, key, STORE_EVENT_DEL);
+        }
+        return NULL;
+    }
     if (s->flags == STAGED_DELTA && keyspace_find(store, name) == NULL) {
         return "TRYAGAIN the copy of a key has expired before its last changes arrived";
     }
@@ -105,6 +141,41 @@ static const char *run_batch(struct store_call *call, bool only_deletes)
     }
     database_select(store, selected);
     return r.ok ? error : SYNTAX;
+}
+
+static const char *check_record_cb(const void *ctx, struct batch_record *r)
+{
+    const struct store_call *call = ctx;
+
+    if (r->database == DATABASE_RECEIPTS && r->kind == BATCH_KEY) {
+        r->deadline_ms += r->deadline_ms < INT64_MAX - RECORD_MARGIN_MS ? RECORD_MARGIN_MS : 0;
+        return NULL;
+    }
+    if (call->store->merge != NULL || r->database >= STORE_DATABASES || r->kind > BATCH_DEADLINE) {
+        return SYNTAX;
+    }
+    if (r->kind == BATCH_DELTA && r->body.iov_len > 0 &&
+        (*(const uint8_t *)r->body.iov_base & (DELTA_STAGES | DELTA_UNSTAGES)) != 0) {
+        return "ERR an element of a collection is too large to be copied: raise max-entry-size";
+    }
+    return check_key(call, r->name);
+}
+
+/* The clean-up after the gift of a shorter prefix would drop these keys. */
+static const char *run_records(struct store_call *call)
+{
+    struct store_marker marker, other;
+
+    if (!read_marker(call, &marker)) {
+        return SYNTAX;
+    }
+    for (unsigned cursor = 0; store_marker_next(call->store, &cursor, &other);) {
+        if (other.prefix.iov_len < marker.prefix.iov_len && prefix_begins(other.prefix, marker.prefix)) {
+            return STORE_CONVERSION_BUSY;
+        }
+    }
+    const char *error = set_complete(call->store, &marker, false);
+    return error != NULL ? error : arrive_apply(call->store, call->argv[BATCH], check_record_cb, call);
 }
 
 /* The prefix has no row here yet, so the batch runs under one of its own. That is `regional`, since the giver has
@@ -143,7 +214,9 @@ uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, uns
     struct staged s;
     uint64_t bytes = 2 * argv[argc - 1].iov_len;
 
-    (void)growth;
+    if (arg_is(argv[RULES], STORE_STAGE_RECORDS)) {
+        return growth_arrive(growth, argv, argc);
+    }
     for (struct reader r = reader_of(argv[argc - 1]); staged_read(&r, &s);) {
         bytes += s.argc > 2 ? s.argv[1].iov_len + (uint64_t)3 * KEYSPACE_KEY_BYTES + HEAD_BYTES : 0;
         bytes += (uint64_t)(s.argc - 2) * CELL_BYTES;
@@ -153,29 +226,44 @@ uint64_t growth_stage(struct store_growth *growth, const struct iovec *argv, uns
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
 
+/* A clean-up after the commit point marks again, and the copy stays complete. */
+static const char *run_mark(struct store_call *call, struct store_marker *marker)
+{
+    struct store_marker known;
+
+    marker->receiver = call->argc > RECEIVER ? call->argv[RECEIVER] : marker->receiver;
+    marker->is_complete = marker_find(call->store, marker->prefix, &known) && known.is_complete;
+    return marker->receiver.iov_len > STORE_PREFIX_GROUP_BYTES_MAX ? SYNTAX
+           : marker_put(call->store, marker)                       ? NULL
+                                                                   : FULL;
+}
+
 static const char *run_convert(struct store_call *call)
 {
     struct store *store = call->store;
     const struct iovec action = call->argv[ACTION];
     struct store_marker marker;
 
-    if (call->argc != (arg_is(action, "drop") ? ARGC_WITH_BATCH : BATCH) || !read_marker(call, &marker)) {
+    if (call->argc > ARGC_WITH_BATCH || !read_marker(call, &marker)) {
         return SYNTAX;
     }
-    const uint64_t known = store_marker_attempt(store, marker.prefix);
     if (arg_is(action, "claim")) {
         mutation_raise(store, marker.attempt);
         marker.attempt = store->revision + 1;
-        return marker_put(store, &marker) ? NULL : FULL;
+        return run_mark(call, &marker);
     }
-    if (marker.attempt == 0 || marker.attempt < known) {
+    if (marker.attempt == 0 || marker.attempt < store_marker_attempt(store, marker.prefix)) {
         return FENCED;
     }
     if (arg_is(action, "mark")) {
-        return marker_put(store, &marker) ? NULL : FULL;
+        return run_mark(call, &marker);
     }
-    if (arg_is(action, "drop")) {
-        return marker.attempt == known ? run_batch(call, true) : FENCED;
+    if (arg_is(action, "complete")) {
+        return set_complete(store, &marker, true);
+    }
+    if (arg_is(action, "drop") && call->argc == ARGC_WITH_BATCH) {
+        const char *error = set_complete(store, &marker, false);
+        return error != NULL ? error : run_batch(call, true);
     }
     if (!arg_is(action, "end")) {
         return SYNTAX;
@@ -184,10 +272,11 @@ static const char *run_convert(struct store_call *call)
     return NULL;
 }
 
+/* The errors of arrive_apply have no code. */
 static void reply_outcome(struct store_call *call, const char *error)
 {
     if (error != NULL) {
-        reply_error(call, "%s", error);
+        reply_error(call, "%s%s", error[0] >= 'a' ? "ERR the batch is malformed: " : "", error);
     } else {
         reply_integer(call, (int64_t)call->store->revision);
     }
@@ -200,5 +289,5 @@ void cmd_convert(struct store_call *call)
 
 void cmd_stage(struct store_call *call)
 {
-    reply_outcome(call, run_stage(call));
+    reply_outcome(call, arg_is(call->argv[RULES], STORE_STAGE_RECORDS) ? run_records(call) : run_stage(call));
 }

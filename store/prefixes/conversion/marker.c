@@ -7,10 +7,13 @@
 
 #include "store/arg.h"
 #include "store/keyspace/mutation.h"
+#include "store/keyspace/parking.h"
 
-/* The name ends in the hash of the prefix. The value is the attempt in so many digits, and then the prefix. */
+/* The name ends in the hash of the prefix. The value is the attempt in so many digits, 1 if it is complete or else 0,
+ * the receiver padded with spaces, and the prefix. */
 #define NAME_BYTES (sizeof SETTINGS_MARKER + 16)
 #define ATTEMPT_DIGITS 20u
+#define HEAD_BYTES (ATTEMPT_DIGITS + 1 + STORE_PREFIX_GROUP_BYTES_MAX)
 
 static struct iovec name_of(struct iovec prefix, char name[NAME_BYTES])
 {
@@ -22,11 +25,16 @@ static bool marker_read(const struct store_setting *setting, struct store_marker
 {
     const struct iovec value = setting->value;
 
-    if (!arg_begins_with(setting->name, arg_of(SETTINGS_MARKER)) || value.iov_len <= ATTEMPT_DIGITS ||
-        value.iov_len > ATTEMPT_DIGITS + STORE_PREFIX_BYTES_MAX) {
+    if (!arg_begins_with(setting->name, arg_of(SETTINGS_MARKER)) || value.iov_len <= HEAD_BYTES ||
+        value.iov_len > HEAD_BYTES + STORE_PREFIX_BYTES_MAX) {
         return false;
     }
-    marker->prefix = (struct iovec){(char *)value.iov_base + ATTEMPT_DIGITS, value.iov_len - ATTEMPT_DIGITS};
+    char *const text = value.iov_base, *const receiver = text + ATTEMPT_DIGITS + 1;
+    const char *const space = memchr(receiver, ' ', STORE_PREFIX_GROUP_BYTES_MAX);
+    marker->is_complete = text[ATTEMPT_DIGITS] == '1';
+    marker->receiver =
+        (struct iovec){receiver, space != NULL ? (size_t)(space - receiver) : STORE_PREFIX_GROUP_BYTES_MAX};
+    marker->prefix = (struct iovec){text + HEAD_BYTES, value.iov_len - HEAD_BYTES};
     return arg_digits((struct iovec){value.iov_base, ATTEMPT_DIGITS}, &marker->attempt);
 }
 
@@ -42,15 +50,52 @@ bool store_marker_next(const struct store *store, unsigned *cursor, struct store
     return false;
 }
 
-uint64_t store_marker_attempt(const struct store *store, struct iovec prefix)
+bool marker_find(const struct store *store, struct iovec prefix, struct store_marker *marker)
 {
     struct store_setting setting;
-    struct store_marker marker;
     char name[NAME_BYTES];
 
-    return settings_find(&store->settings, name_of(prefix, name), &setting) && marker_read(&setting, &marker)
-               ? marker.attempt
-               : 0;
+    return settings_find(&store->settings, name_of(prefix, name), &setting) && marker_read(&setting, marker);
+}
+
+uint64_t store_marker_attempt(const struct store *store, struct iovec prefix)
+{
+    struct store_marker marker;
+
+    return marker_find(store, prefix, &marker) ? marker.attempt : 0;
+}
+
+bool marker_is_complete(const struct store *store, struct iovec name)
+{
+    struct store_marker marker;
+
+    for (unsigned cursor = 0; store_marker_next(store, &cursor, &marker);) {
+        if (marker.is_complete && prefix_begins(marker.prefix, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool marker_forbids_flush(const struct store *store)
+{
+    struct store_marker marker;
+    struct store_prefix row;
+
+    for (unsigned cursor = 0; store_marker_next(store, &cursor, &marker);) {
+        if (marker.receiver.iov_len > 0 && prefixes_of_key(&store->prefixes, marker.prefix, &row) &&
+            row.state != STORE_PREFIX_OPEN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void marker_review(struct store *store)
+{
+    if (store->settings.n_markers > 0 && store->merge == NULL) {
+        parking_clear(store);
+    }
 }
 
 bool marker_overlaps(const struct store *store, struct iovec prefix)
@@ -74,9 +119,9 @@ bool marker_is_away(const struct store *store, struct iovec name)
 
 bool marker_put(struct store *store, const struct store_marker *marker)
 {
-    char name[NAME_BYTES], value[ATTEMPT_DIGITS + STORE_PREFIX_BYTES_MAX];
+    char name[NAME_BYTES], value[HEAD_BYTES + STORE_PREFIX_BYTES_MAX];
     struct store_setting setting = {.name = name_of(marker->prefix, name),
-                                    .value = {value, ATTEMPT_DIGITS + marker->prefix.iov_len},
+                                    .value = {value, HEAD_BYTES + marker->prefix.iov_len},
                                     .type = STORE_SETTING_TEXT};
 
     assert(marker->prefix.iov_len <= STORE_PREFIX_BYTES_MAX);
@@ -84,8 +129,10 @@ bool marker_put(struct store *store, const struct store_marker *marker)
         store->settings.bytes + setting_bytes(&setting) > (size_t)STORE_SETTINGS_BYTES_MAX) {
         return false;
     }
-    (void)snprintf(value, sizeof value, "%0*" PRIu64, (int)ATTEMPT_DIGITS, marker->attempt);
-    memcpy(value + ATTEMPT_DIGITS, marker->prefix.iov_base, marker->prefix.iov_len);
+    (void)snprintf(value, sizeof value, "%0*" PRIu64 "%d%-*.*s", (int)ATTEMPT_DIGITS, marker->attempt,
+                   marker->is_complete, (int)STORE_PREFIX_GROUP_BYTES_MAX, (int)marker->receiver.iov_len,
+                   (const char *)marker->receiver.iov_base);
+    memcpy(value + HEAD_BYTES, marker->prefix.iov_base, marker->prefix.iov_len);
     setting.revision = mutation_table(store, STORE_EVENT_SETTINGS);
     settings_put(&store->settings, &setting);
     return true;
@@ -95,6 +142,7 @@ void marker_remove(struct store *store, struct iovec prefix)
 {
     char name[NAME_BYTES];
 
+    marker_review(store);
     (void)mutation_table(store, STORE_EVENT_SETTINGS);
     settings_remove(&store->settings, name_of(prefix, name));
 }

@@ -1,6 +1,6 @@
 /* Passes over the keys of a prefix (store/conversion.h). A copy notes the names of keys that change, and sends these
  * keys again, in rounds. A large collection that is written steadily would never be done that way. So once it is in the
- * queue, the commands that change it follow it there. */
+ * queue, the commands that change it follow it there. That is for merge groups; other receivers get records.h. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,11 +10,12 @@
 #include "store/keyspace/key.h"
 #include "store/merge/name_set.h"
 #include "store/prefixes/conversion/marker.h"
+#include "store/prefixes/conversion/records.h"
 #include "store/prefixes/conversion/staged.h"
 #include "store/slots.h"
 
 #define BATCH_BYTES ((size_t)64 * 1024)
-#define BACKLOG_BYTES_MAX (4 * STAGED_KEY_BYTES_MAX)
+#define BACKLOG_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define VISITS_MAX 4096u /* keys and buckets in one call */
 #define ROUNDS_MAX 16u   /* after the walk */
 /* How many keys an error names, and how much of each name. */
@@ -33,9 +34,13 @@ struct store_pass {
     struct name_set streamed; /* large collections; marked: the queue has all their changes */
     uint32_t round_at;
     unsigned rounds;
-    bool has_caught_up;
+    bool has_caught_up, is_sealed;
     struct buffer queue; /* staged commands, sent up to `queue_at` */
     size_t queue_at;
+    struct staged_bulk bulk; /* goes into the queue before all else */
+    struct buffer behind;    /* the changes that wait for its end */
+    struct records records;
+    bool has_records; /* `batch` is theirs */
     struct buffer batch, selected;
     uint64_t obstacles;
     unsigned n_named;
@@ -55,14 +60,6 @@ static size_t batch_bytes(const struct store_pass *p)
 static void fail(struct store_pass *p, const char *error)
 {
     (void)snprintf(p->error, sizeof p->error, "%s", error);
-}
-
-static bool belongs(const struct store_pass *p, struct iovec name)
-{
-    struct store_prefix row;
-
-    return prefix_begins(p->config.prefix, name) &&
-           (!store_prefix_of_key(p->config.giver, name, &row) || row.prefix.iov_len <= p->config.prefix.iov_len);
 }
 
 /* --- Keys that can't be merged ------------------------------------------------------------------------------------ */
@@ -126,7 +123,7 @@ static bool queue_delta(struct store_pass *p, const struct store_change *change)
         for (unsigned i = 0; i < delta.argc; i++) {
             delta.argv[i] = i < effect.n_head ? effect.head[i] : effect.tail[i - effect.n_head];
         }
-        staged_write(&p->queue, &delta);
+        staged_write(p->bulk.large != NULL ? &p->behind : &p->queue, &delta);
     }
     store_effect_fini(&effect);
     return is_short;
@@ -152,10 +149,11 @@ static void changed_cb(void *ctx, const struct store_change *change)
 
     if (event == STORE_EVENT_FLUSH || event == STORE_EVENT_SWAP || event == STORE_EVENT_REPLACED) {
         fail(p, "TRYAGAIN a database was flushed, swapped or reloaded meanwhile");
-    } else if (p->config.kind == STORE_PASS_COPY && p->error[0] == '\0' && (change->key != NULL || change->removed) &&
-               belongs(p, change->name)) {
+    } else if (p->config.kind == STORE_PASS_COPY && p->config.rules != 0 && !p->is_sealed && p->error[0] == '\0' &&
+               (change->key != NULL || change->removed) && pass_has_name(&p->config, change->name)) {
         note_change(p, change);
-        if (queued_bytes(p) + name_set_bytes(&p->changed) + name_set_bytes(&p->streamed) > BACKLOG_BYTES_MAX) {
+        if (queued_bytes(p) + p->behind.len + name_set_bytes(&p->changed) + name_set_bytes(&p->streamed) >
+            BACKLOG_BYTES_MAX) {
             fail(p, "ERR the keys change faster than they can be copied: try again under less load");
         }
     }
@@ -163,24 +161,46 @@ static void changed_cb(void *ctx, const struct store_change *change)
 
 /* --- Filling the queue -------------------------------------------------------------------------------------------- */
 
+static void take_large(struct store_pass *p, unsigned database, const struct key *key)
+{
+    const uint32_t i = name_set_add(&p->streamed, database, key_name(key));
+
+    if (!p->streamed.at[i].is_marked && p->bulk.large != NULL) {
+        (void)name_set_add(&p->changed, database, key_name(key));
+    } else if (!p->streamed.at[i].is_marked) {
+        p->streamed.at[i].is_marked = true;
+        staged_bulk_begin(&p->bulk, p->config.store, database, key);
+    }
+}
+
 static void take_key(struct store_pass *p, unsigned database, const struct key *key)
 {
     const char *obstacle = staged_obstacle(key, p->config.rules, p->config.entry_bytes_max);
 
     if (obstacle != NULL) {
         note_obstacle(p, database, key_name(key), obstacle);
+    } else if (is_large(key)) {
+        take_large(p, database, key);
+    } else if (p->config.kind == STORE_PASS_COPY) {
+        staged_write_key(&p->queue, database, key, p->config.rules);
     }
-    if (obstacle != NULL || p->config.kind != STORE_PASS_COPY) {
-        return;
-    }
-    if (is_large(key)) {
-        const uint32_t i = name_set_add(&p->streamed, database, key_name(key));
-        if (p->streamed.at[i].is_marked) {
-            return;
+}
+
+/* Goes on with a large collection. True: none is left, and the queue has room for further keys. */
+static bool make_room(struct store_pass *p)
+{
+    while (p->bulk.large != NULL && queued_bytes(p) < batch_bytes(p)) {
+        const enum staged_part part = staged_bulk_next(&p->bulk, &p->queue, p->config.entry_bytes_max);
+        if (part == STAGED_TOO_LONG) {
+            note_obstacle(p, p->bulk.database, buffer_bytes(&p->bulk.name), "too large");
         }
-        p->streamed.at[i].is_marked = true;
+        if (part != STAGED_MORE) {
+            staged_bulk_end(&p->bulk, p->config.store);
+            buffer_add(&p->queue, buffer_bytes(&p->behind));
+            buffer_clear(&p->behind);
+        }
     }
-    staged_write_key(&p->queue, database, key, p->config.rules);
+    return queued_bytes(p) < batch_bytes(p);
 }
 
 static void visit_cb(void *ctx, struct key *key)
@@ -190,8 +210,8 @@ static void visit_cb(void *ctx, struct key *key)
     const struct iovec name = key_name(key);
 
     p->visits++;
-    if (!belongs(p, name) || keyspace_find_in(store, p->database, name) == NULL ||
-        (store_is_sharded(store) && store_slot_state(store, store_key_slot(store, name)) == STORE_SLOT_AWAY)) {
+    const bool takes_dead = p->config.kind == STORE_PASS_SWEEP && store->merge == NULL; /* they are parked */
+    if (!pass_has_key(&p->config, name) || (!takes_dead && keyspace_find_in(store, p->database, name) == NULL)) {
         return;
     }
     p->keys++;
@@ -204,8 +224,7 @@ static void visit_cb(void *ctx, struct key *key)
 
 static void walk(struct store_pass *p)
 {
-    for (p->visits = 0; p->database < STORE_DATABASES && p->visits < VISITS_MAX && queued_bytes(p) < batch_bytes(p);
-         p->visits++) {
+    for (p->visits = 0; make_room(p) && p->database < STORE_DATABASES && p->visits < VISITS_MAX; p->visits++) {
         const struct table *table = database_table(p->config.store, p->database);
         p->cursor = table->n_keys > 0 ? table_scan(table, p->cursor, visit_cb, p) : 0;
         p->database += p->cursor == 0;
@@ -222,7 +241,7 @@ static void repeat_changed(struct store_pass *p)
         p->round_at = 0;
         p->rounds += queued_bytes(p) < batch_bytes(p);
     }
-    for (; p->round_at < p->round.n && queued_bytes(p) < batch_bytes(p); p->round_at++) {
+    for (; make_room(p) && p->round_at < p->round.n; p->round_at++) {
         const unsigned database = p->round.at[p->round_at].group;
         const struct iovec name = name_set_at(&p->round, p->round_at);
         const struct key *key = keyspace_find_in(p->config.store, database, name);
@@ -261,25 +280,40 @@ static void cut_batch(struct store_pass *p)
 
 static bool is_drained(const struct store_pass *p)
 {
-    return p->database == STORE_DATABASES && queued_bytes(p) == 0 && p->round_at == p->round.n && p->changed.n == 0;
+    return p->database == STORE_DATABASES && queued_bytes(p) == 0 && p->bulk.large == NULL &&
+           p->round_at == p->round.n && p->changed.n == 0;
 }
 
+static void next_commands(struct store_pass *p)
+{
+    walk(p);
+    if (p->database == STORE_DATABASES) {
+        repeat_changed(p);
+    }
+    if (p->config.kind == STORE_PASS_CHECK) {
+        buffer_clear(&p->queue);
+    }
+    if (p->obstacles > 0 && (p->config.kind == STORE_PASS_COPY || is_drained(p))) {
+        report_obstacles(p);
+    } else if (queued_bytes(p) > 0) {
+        cut_batch(p);
+    }
+    p->has_caught_up = p->has_caught_up || is_drained(p) || p->rounds > ROUNDS_MAX;
+}
+
+/* Records go to all regions, which is slow. So they begin when the commands have caught up, and then take turns. */
 struct iovec store_pass_next(struct store_pass *p)
 {
     buffer_clear(&p->batch);
     if (p->error[0] != '\0') {
         return (struct iovec){0};
     }
-    walk(p);
-    if (p->database == STORE_DATABASES) {
-        repeat_changed(p);
+    p->has_records = p->has_caught_up && !records_status(&p->records).is_drained && (!p->has_records || is_drained(p));
+    if (p->has_records) {
+        records_next(&p->records, &p->batch);
+    } else {
+        next_commands(p);
     }
-    if (p->obstacles > 0 && (p->config.kind == STORE_PASS_COPY || p->database == STORE_DATABASES)) {
-        report_obstacles(p);
-    } else if (queued_bytes(p) > 0) {
-        cut_batch(p);
-    }
-    p->has_caught_up = p->has_caught_up || is_drained(p) || p->rounds > ROUNDS_MAX;
     return buffer_bytes(&p->batch);
 }
 
@@ -288,7 +322,10 @@ struct iovec store_pass_select(struct store_pass *p, bool (*wants)(void *ctx, st
     struct staged command;
 
     buffer_clear(&p->selected);
-    for (struct reader r = reader_of(buffer_bytes(&p->batch)); staged_read(&r, &command);) {
+    if (p->has_records) {
+        records_select(buffer_bytes(&p->batch), wants, ctx, &p->selected);
+    }
+    for (struct reader r = reader_of(buffer_bytes(&p->batch)); !p->has_records && staged_read(&r, &command);) {
         if (wants(ctx, command.argv[1])) {
             staged_write(&p->selected, &command);
         }
@@ -296,12 +333,21 @@ struct iovec store_pass_select(struct store_pass *p, bool (*wants)(void *ctx, st
     return buffer_bytes(&p->selected);
 }
 
+void store_pass_seal(struct store_pass *p)
+{
+    p->is_sealed = true;
+    records_seal(&p->records);
+}
+
 struct store_pass_status store_pass_status(const struct store_pass *p)
 {
-    return (struct store_pass_status){.error = p->error[0] != '\0' ? p->error : NULL,
-                                      .has_caught_up = p->has_caught_up,
-                                      .is_drained = is_drained(p),
-                                      .keys = p->keys};
+    const struct store_pass_status records = records_status(&p->records);
+
+    return (struct store_pass_status){.error = p->error[0] != '\0' ? p->error : records.error,
+                                      .has_caught_up = p->has_caught_up && records.has_caught_up,
+                                      .is_drained = is_drained(p) && records.is_drained,
+                                      .has_records = p->has_records,
+                                      .keys = p->keys + records.keys};
 }
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
@@ -310,12 +356,18 @@ struct store_pass *store_pass_new(const struct store_pass_config *config)
 {
     struct store_pass *p = calloc(1, sizeof *p);
 
-    if (p != NULL) {
-        p->config = *config;
-        p->changed.seed = p->round.seed = p->streamed.seed = config->seed;
-        p->observer = (struct store_observer){.changed = changed_cb, .ctx = p};
-        store_observe(config->store, &p->observer);
+    if (p == NULL) {
+        return NULL;
     }
+    p->config = *config;
+    if (config->kind == STORE_PASS_COPY && !records_init(&p->records, &p->config)) {
+        free(p);
+        return NULL;
+    }
+    p->database = config->rules == 0 && config->kind != STORE_PASS_SWEEP ? STORE_DATABASES : 0;
+    p->changed.seed = p->round.seed = p->streamed.seed = config->seed;
+    p->observer = (struct store_observer){.changed = changed_cb, .ctx = p};
+    store_observe(config->store, &p->observer);
     return p;
 }
 
@@ -328,6 +380,9 @@ void store_pass_free(struct store_pass *p)
     name_set_fini(&p->changed);
     name_set_fini(&p->round);
     name_set_fini(&p->streamed);
+    records_fini(&p->records);
+    staged_bulk_end(&p->bulk, p->config.store);
+    buffer_fini(&p->behind);
     buffer_fini(&p->queue);
     buffer_fini(&p->batch);
     buffer_fini(&p->selected);

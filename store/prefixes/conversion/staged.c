@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "store/arg.h"
+#include "store/keyspace/state.h"
 #include "store/merge/merged.h"
 #include "store/prefixes.h"
 #include "store/shares.h"
@@ -51,22 +52,10 @@ bool staged_read(struct reader *r, struct staged *command)
 
 static bool fits(const struct key *key, size_t entry_bytes_max)
 {
-    const size_t fixed = OVERHEAD_BYTES + key_name(key).iov_len;
-    struct value all;
-    struct place place;
+    const size_t name_bytes = key_name(key).iov_len;
 
-    if (key_name(key).iov_len > MERGED_NAME_BYTES_MAX || key_value_bytes(key) > STAGED_KEY_BYTES_MAX) {
-        return false;
-    }
-    bool does = fixed + key_value_bytes(key) <= entry_bytes_max;
-    if (!does && key_type(key) != KEYSPACE_STRING) {
-        value_open(&all, key, key_type(key));
-        (void)value_at(&all, 0, &place);
-        do {
-            does = fixed + place.element.iov_len <= entry_bytes_max;
-        } while (does && place_next(&place));
-    }
-    return does;
+    return name_bytes <= MERGED_NAME_BYTES_MAX &&
+           OVERHEAD_BYTES + name_bytes + (key_large(key) != NULL ? 0 : key_value_bytes(key)) <= entry_bytes_max;
 }
 
 const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max)
@@ -137,23 +126,34 @@ static void add_element(struct staged *command, enum keyspace_type type, struct 
     }
 }
 
-static void write_elements(struct buffer *out, unsigned database, const struct key *key)
+/* One command, with the elements from `*rank` on. */
+static void write_elements(struct buffer *out, unsigned database, struct iovec name, const struct value *value,
+                           uint64_t *rank)
 {
-    const enum keyspace_type type = key_type(key);
-    const char *word = type == KEYSPACE_HASH ? "hset" : type == KEYSPACE_ZSET ? "zadd" : "sadd";
+    const enum keyspace_type type = value->type->type;
     double scores[STAGED_WORDS_MAX / 2];
     struct staged command;
-    struct value all;
     struct place place;
+    bool more = value_at(value, *rank, &place);
 
-    value_open(&all, key, type);
-    for (bool more = value_at(&all, 0, &place); more;) {
-        begin(&command, word, database, key_name(key));
-        for (size_t bytes = 0; more && bytes < CHUNK_BYTES && command.argc < STAGED_WORDS_MAX;) {
-            add_element(&command, type, place.element, &scores[command.argc / 2]);
-            bytes += place.element.iov_len;
-            more = place_next(&place);
-        }
+    begin(&command, type == KEYSPACE_HASH ? "hset" : type == KEYSPACE_ZSET ? "zadd" : "sadd", database, name);
+    for (size_t bytes = 0; more && bytes < CHUNK_BYTES && command.argc < STAGED_WORDS_MAX; ++*rank) {
+        add_element(&command, type, place.element, &scores[command.argc / 2]);
+        bytes += place.element.iov_len;
+        more = place_next(&place);
+    }
+    staged_write(out, &command);
+}
+
+static void write_deadline(struct buffer *out, unsigned database, struct iovec name, uint64_t deadline_ms)
+{
+    char deadline[STORE_PREFIX_NUMBER_BYTES];
+    struct staged command;
+
+    if (deadline_ms != KEYSPACE_NO_DEADLINE) {
+        (void)snprintf(deadline, sizeof deadline, "%" PRIu64, deadline_ms);
+        begin(&command, "pexpireat", database, name);
+        add(&command, arg_of(deadline));
         staged_write(out, &command);
     }
 }
@@ -162,7 +162,7 @@ void staged_write_key(struct buffer *out, unsigned database, const struct key *k
 {
     const bool is_string = key_type(key) == KEYSPACE_STRING, is_bounded = (rules & STORE_MERGE_BOUNDED) != 0;
     struct staged command;
-    char deadline[STORE_PREFIX_NUMBER_BYTES];
+    struct value value;
 
     if (!is_string || is_bounded) {
         staged_write_delete(out, database, key_name(key));
@@ -172,12 +172,52 @@ void staged_write_key(struct buffer *out, unsigned database, const struct key *k
         add(&command, key_value(key));
         staged_write(out, &command);
     } else {
-        write_elements(out, database, key);
+        value_open(&value, key, key_type(key));
+        for (uint64_t rank = 0; rank < value.count;) {
+            write_elements(out, database, key_name(key), &value, &rank);
+        }
     }
-    if (key_deadline_ms(key) != KEYSPACE_NO_DEADLINE) {
-        (void)snprintf(deadline, sizeof deadline, "%" PRIu64, key_deadline_ms(key));
-        begin(&command, "pexpireat", database, key_name(key));
-        add(&command, arg_of(deadline));
-        staged_write(out, &command);
+    write_deadline(out, database, key_name(key), key_deadline_ms(key));
+}
+
+/* --- Large collections -------------------------------------------------------------------------------------------- */
+
+void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsigned database, const struct key *key)
+{
+    assert(bulk->large == NULL);
+    *bulk = (struct staged_bulk){.large = key_large(key),
+                                 .database = database,
+                                 .deadline_ms = key_deadline_ms(key),
+                                 .discards = store->discards};
+    bulk->large->owners++;
+    buffer_add(&bulk->name, key_name(key));
+    value_open(&bulk->value, key, key_type(key));
+}
+
+enum staged_part staged_bulk_next(struct staged_bulk *bulk, struct buffer *out, size_t entry_bytes_max)
+{
+    const struct iovec name = buffer_bytes(&bulk->name);
+
+    if (bulk->rank == 0) {
+        staged_write_delete(out, bulk->database, name);
     }
+    const size_t before = out->len;
+    write_elements(out, bulk->database, name, &bulk->value, &bulk->rank);
+    if (out->len - before + OVERHEAD_BYTES - CHUNK_BYTES > entry_bytes_max) {
+        return STAGED_TOO_LONG;
+    }
+    if (bulk->rank < bulk->value.count) {
+        return STAGED_MORE;
+    }
+    write_deadline(out, bulk->database, name, bulk->deadline_ms);
+    return STAGED_LAST;
+}
+
+void staged_bulk_end(struct staged_bulk *bulk, struct store *store)
+{
+    if (bulk->large != NULL && bulk->discards == store->discards) {
+        large_drop(&store->nodes, bulk->large);
+    }
+    buffer_fini(&bulk->name);
+    *bulk = (struct staged_bulk){.large = NULL};
 }

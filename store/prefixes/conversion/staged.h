@@ -5,10 +5,9 @@
 
 #include "store/keyspace/keyspace.h"
 #include "store/merge/buffer.h"
+#include "store/value/value.h"
 
 #define STAGED_WORDS_MAX 258u
-/* The commands for a key are made at once, on the event loop. */
-#define STAGED_KEY_BYTES_MAX ((size_t)64 * 1024 * 1024)
 
 enum staged_flag {
     STAGED_DELTA = 1u << 0, /* it repeats a client's command, which is only right if the key exists */
@@ -25,10 +24,29 @@ void staged_write(struct buffer *out, const struct staged *command);
 /* False: the batch has ended or, if the reader is not `ok`, is malformed. */
 bool staged_read(struct reader *r, struct staged *command);
 
-/* Why a merge prefix with these rules can't have the key, in a word or two. NULL: it can. */
+/* Why a merge prefix with these rules can't have the key, in a word or two. NULL: it can, unless an element is too
+ * long. */
 const char *staged_obstacle(const struct key *key, unsigned rules, size_t entry_bytes_max);
-/* The commands that make an equal key, whatever was there before. The key has no obstacle. */
+/* The commands that make an equal key, whatever was there before. The key has no obstacle, and is not large. */
 void staged_write_key(struct buffer *out, unsigned database, const struct key *key, unsigned rules);
 void staged_write_delete(struct buffer *out, unsigned database, struct iovec name);
+
+/* The same for a large collection, a part at a time. It shares the value as it was at the beginning. Starts as zeros.
+ */
+struct staged_bulk {
+    /* public, read only */
+    struct large *large; /* NULL: none is under way */
+    unsigned database;
+    struct buffer name;
+    /* private */
+    struct value value;
+    uint64_t rank, deadline_ms, discards;
+};
+void staged_bulk_begin(struct staged_bulk *bulk, const struct store *store, unsigned database, const struct key *key);
+enum staged_part { STAGED_MORE, STAGED_LAST, STAGED_TOO_LONG };
+/* Not after a flush of the store. */
+enum staged_part staged_bulk_next(struct staged_bulk *bulk, struct buffer *out, size_t entry_bytes_max);
+/* Allowed at any time before the store is freed. */
+void staged_bulk_end(struct staged_bulk *bulk, struct store *store);
 
 #endif

@@ -10,7 +10,8 @@ static void ask(struct giver *g, unsigned process)
 {
     char line[64];
 
-    (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s %c", g->prefix, g->group);
+    (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s %c%s", g->prefix, g->group,
+                   g->with_keys ? " WITHKEYS" : "");
     sim_world_after(g->world, &g->timeout, TIMEOUT_US);
     caller_ask(&g->caller, &g->processes[process], line);
 }
@@ -53,11 +54,11 @@ void giver_give(struct giver *g, const char *prefix, char group)
     ask(g, (unsigned)sim_random_below(&g->random, g->n_processes));
 }
 
-/* A prefix of the next time window, or of this one, if it is not too late for that. */
+/* A prefix of the next time window, or of this one, which may have keys by now. */
 static void next_cb(struct sim_task *task)
 {
     struct giver *g = task->data;
-    const uint64_t window = g->world->now_us / PREFIX_WINDOW_US + sim_random_below(&g->random, 2);
+    const uint64_t window = g->world->now_us / PREFIX_WINDOW_US + (g->with_keys ? 0 : sim_random_below(&g->random, 2));
     const unsigned i = (unsigned)sim_random_range(&g->random, PREFIXES_FIXED, PREFIXES_PER_WINDOW - 1);
     char prefix[SIM_KEY_BYTES];
 
@@ -79,6 +80,7 @@ void giver_init(struct giver *g, struct node *processes, unsigned n_processes, s
 void giver_start(struct giver *g, uint64_t gap_us)
 {
     g->gap_us = gap_us;
+    g->with_keys = g->world->seed % 4 == 3;
     sim_world_after(g->world, &g->next, sim_random_below(&g->random, gap_us));
 }
 

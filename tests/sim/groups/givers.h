@@ -21,6 +21,7 @@ struct giver {
     char prefix[SIM_KEY_BYTES], group;
     struct sim_task next, timeout;
     uint64_t gap_us; /* mean time between two; 0: it only does what it is told */
+    bool with_keys;
 };
 
 void giver_init(struct giver *giver, struct node *processes, unsigned n_processes, struct sim_random random);

@@ -14,6 +14,7 @@
 #define FIELDS 130u /* so many make a hash large */
 #define DEADLINE_MS INT64_C(7258118400000)
 #define STOCK 100000
+#define SALE "IDMP till 1 INCRBY s:once 7"
 
 /* Each counter has one writer, so every reply shows whether its region has all earlier increments. */
 static const struct kind {
@@ -146,6 +147,7 @@ static void begin(struct run *r, struct sim_cluster *first)
     ask(m, "OK", "MSET s:stock:a %d s:stock:b %d s:stock:c %d", STOCK, STOCK, STOCK);
     ask(m, "OK", "SET c:expires 7 PXAT %" PRId64, DEADLINE_MS);
     ask(m, "OK", "MSET c:deleted 1 other 1");
+    ask(m, "", SALE);
 }
 
 /* Does as the command line does. True: the prefix is converted. */
@@ -196,6 +198,10 @@ static void finish(struct run *r)
     }
     caller_give_up(&r->admin);
     merged_until(m, is_clean, "no marker is left");
+    for (unsigned region = 0; region < MERGE_REGIONS; region++) {
+        step_require(m->clusters, merged_ask(m, 1 + region, SALE)[0] == '\0' && m->caller.number == 7,
+                     "each region has the idempotency record");
+    }
     uint64_t kept = 0;
     for (unsigned k = 0; k < m->n_clusters; k += MERGED_GROUPS) {
         kept += store_keys(m->clusters[k].witness.store);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/conversion.h"
 #include "store/prefixes.h"
 #include "store/stamps.h"
 #include "tests/sim/shards/steps.h"
@@ -121,11 +122,11 @@ static void await_row(struct sharded *s, unsigned shard, const char *prefix, enu
 }
 
 /* As the command line does, it repeats the command after errors that pass. Returns the last reply. */
-static const char *give(struct sharded *s, const char *prefix)
+static const char *give(struct sharded *s, const char *prefix, const char *option)
 {
     char line[64];
 
-    (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s b", prefix);
+    (void)snprintf(line, sizeof line, "LOCKSTEP PREFIX GIVE %s b%s", prefix, option);
     for (unsigned i = 0; i < 100 && !s->world.violated; i++) {
         const bool is_given = has_row(s, &(struct row_goal){SOURCE, prefix, STORE_PREFIX_AWAY});
         const char *reply = shard_step_ask(s, is_given ? SOURCE_B : SOURCE, line);
@@ -139,7 +140,7 @@ static const char *give(struct sharded *s, const char *prefix)
 
 static void require_given(struct sharded *s, const char *prefix)
 {
-    shard_step_require(s, strncmp(give(s, prefix), "OK", 2) == 0, "an empty prefix is given away");
+    shard_step_require(s, strncmp(give(s, prefix, ""), "OK", 2) == 0, "an empty prefix is given away");
     await_row(s, TARGET, prefix, STORE_PREFIX_AWAY);
     await_row(s, TARGET_B, prefix, STORE_PREFIX_OPEN);
 }
@@ -160,10 +161,10 @@ static void shards_regions_prefix(struct sim_cluster *first)
     struct pipeline giver, clients[4], transaction;
 
     expect_everywhere(s, "SET used:{m}key c", "OK");
-    shard_step_require(s, strncmp(give(s, "used:"), "ERR there are keys", 18) == 0, "another shard's key counts");
+    shard_step_require(s, strncmp(give(s, "used:", ""), "ERR there are keys", 18) == 0, "another shard's key counts");
     expect_everywhere(s, "GET used:{m}key", "c");
     expect_everywhere(s, "IDMP me 1 DEL once:{m}key", "0");
-    shard_step_require(s, strncmp(give(s, "once:"), "ERR keys with", 13) == 0, "another shard's receipt counts");
+    shard_step_require(s, strncmp(give(s, "once:", ""), "ERR keys with", 13) == 0, "another shard's receipt counts");
     for (unsigned i = 0; i < 20; i++) { /* the second shard's revision is far ahead */
         expect_everywhere(s, "SET new:{m}key c", "OK");
     }
@@ -229,6 +230,77 @@ static void shards_regions_prefix_crash(struct sim_cluster *first)
         (void)snprintf(line, sizeof line, "SET %s{m}key %u", prefix, i);
         expect_everywhere(s, line, "OK");
     }
+}
+
+static bool has_no_marker(struct sharded *s, void *unused)
+{
+    bool has_none = true;
+
+    (void)unused;
+    for (unsigned shard = SOURCE; shard <= TARGET_B; shard++) {
+        has_none = has_none && !store_marker_next(sharded_store(s, shard), &(unsigned){0}, &(struct store_marker){0});
+    }
+    return has_none;
+}
+
+/* Pushes exactly once, whatever fails, until the giver's row has this state, and then crashes a leader. Returns the
+ * list's new length. */
+static unsigned push_until(struct sharded *s, unsigned length, enum store_prefix_state state,
+                           const struct pipeline *giver)
+{
+    struct pipeline p;
+    char line[64], reply[16];
+
+    for (bool is_last = false; !is_last && !s->world.violated; length++) {
+        (void)snprintf(line, sizeof line, "IDMP pusher %u RPUSH p:{m}list x", length);
+        (void)snprintf(reply, sizeof reply, "%u", length + 1);
+        pipeline_connect(&p, &s->processes[length % (s->n_shards * s->n_nodes)], false);
+        pipeline_send(&p, line);
+        while (p.n_replies == 0 && !is_last && !s->world.violated) {
+            struct store_prefix row;
+            shard_step_run(s, MS);
+            is_last = giver->n_replies > 0 || (store_prefix_of_key(sharded_store(s, SOURCE), arg_of("p:"), &row) &&
+                                               row.state == state && row.group.iov_len > 0);
+        }
+        if (is_last) {
+            shard_step_crash(s, shard_step_leader(s, (unsigned)(s->world.seed % 4)));
+        }
+        pipeline_finish(&p);
+        for (unsigned i = 0; is_last && i < 100 && (p.n_replies == 0 || p.replies[0][0] > '9'); i++) {
+            shard_step_run(s, 100 * MS);
+            pipeline_ask(&p, shard_step_leader(s, SOURCE), false, line);
+        }
+        pipeline_require(&p, 0, reply);
+    }
+    return length;
+}
+
+/* Within eight seeds, each of the four leaders is lost before and after the commit point. */
+static void shards_regions_prefix_keys(struct sim_cluster *first)
+{
+    struct sharded *s = begin_crossed(first);
+    struct pipeline giver;
+    char length[16];
+
+    shard_step_expect(s, TARGET, "SET p:{m}deleted 1", "OK");
+    shard_step_expect(s, TARGET, "SET p:{m}timed 1 PXAT 7258118400000", "OK");
+    pipeline_connect(&giver, shard_step_leader(s, SOURCE), false);
+    pipeline_send(&giver, "LOCKSTEP PREFIX GIVE p: b WITHKEYS");
+    (void)snprintf(length, sizeof length, "%u",
+                   push_until(s, 0,
+                              (s->world.seed + s->world.seed / 4) % 2 == 0 ? STORE_PREFIX_FROZEN : STORE_PREFIX_AWAY,
+                              &giver));
+    pipeline_finish(&giver);
+    shard_step_run(s, 500 * MS);
+    settle(s);
+    expect_everywhere(s, "IDMP me 1 DEL p:{m}deleted", "1");
+    shard_step_require(s, strncmp(give(s, "p:", " WITHKEYS"), "OK", 2) == 0, "a prefix is given with its keys");
+    (void)sharded_until(s, has_no_marker, NULL, "no marker is left");
+    shard_step_require(s, store_key_revision(sharded_store(s, SOURCE_B), arg_of("p:{m}list")) != 0, "b has the list");
+    expect_everywhere(s, "IDMP pusher 0 RPUSH p:{m}list x", "1");
+    expect_everywhere(s, "LLEN p:{m}list", length);
+    expect_everywhere(s, "PEXPIRETIME p:{m}timed", "7258118400000");
+    expect_everywhere(s, "DBSIZE", "4");
 }
 
 /* The keys of a prefix could pass from a shard that is yet to be checked to one that has been. */
@@ -391,6 +463,8 @@ const struct sim_scenario sim_scenarios_shard_regions[] = {
      shards_regions_prefix},
     {"shards-regions-prefix-crash", "leaders crash at each step of a gift, under load", 6, 6,
      shards_regions_prefix_crash},
+    {"shards-regions-prefix-keys", "a prefix is given with its keys and IDMP records, and a leader crashes", 6, 6,
+     shards_regions_prefix_keys},
     {"shards-regions-prefix-move", "a gift and a move of slots exclude each other", 6, 6, shards_regions_prefix_move},
     {"shards-regions-prefix-late", "a shard gets an outdated table of prefixes, and misses a gift", 6, 6,
      shards_regions_prefix_late},

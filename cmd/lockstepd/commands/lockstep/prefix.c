@@ -79,6 +79,7 @@ struct give_wait {
     char
         lost[STORE_PREFIX_GROUP_BYTES_MAX]; /* the group that has the prefix and is missing; without it lost_len is 0 */
     size_t lost_len;
+    bool may_convert;  /* if it turns out to have keys */
     bool converts;     /* the prefix may have keys: a conversion takes the place of `giving` */
     uint64_t asked_us; /* when the command began */
     char prefix[STORE_PREFIX_BYTES_MAX];
@@ -110,7 +111,8 @@ static struct conversion *conversion_in(const struct sessions *owner, struct gro
 
 static struct conversion_request request_of(const struct give_wait *w, struct iovec prefix)
 {
-    return (struct conversion_request){.prefix = prefix, .rules = w->rules, .only_checks = w->lacks[0] != '\0'};
+    return (struct conversion_request){
+        .prefix = prefix, .to = w->to != NULL ? group_name(w->to) : w->rules, .only_checks = w->lacks[0] != '\0'};
 }
 
 /* Starts the conversion, unless it is under way. True: answered. Once it has succeeded, `from` is NULL. */
@@ -192,8 +194,9 @@ static bool answer_cb(struct wait *wait, bool late)
     struct call call = wait_call(wait);
     const char *error = "";
 
-    if (w->to == NULL && w->giving != NULL && giving_is_done(w->giving, &error) &&
-        arg_begins_with(arg_of(error), arg_of(STORE_PREFIX_HAS_KEYS))) {
+    if (w->may_convert && w->giving != NULL && giving_is_done(w->giving, &error) &&
+        (arg_begins_with(arg_of(error), arg_of(STORE_PREFIX_HAS_KEYS)) ||
+         arg_begins_with(arg_of(error), arg_of(STORE_CONVERSION_HAS_RECORDS)))) {
         w->converts = true;
         error = "";
     }
@@ -283,14 +286,28 @@ static bool is_being_added(const struct sessions *owner, struct group *group)
     return is_missing && !addition_is_first(owner->node, group_name(group));
 }
 
+/* Merge groups have no indexes, and a merge prefix is for good: the index could never be queried again. And a query
+ * reads one group after the other, so it would miss keys that pass between two. */
+static bool find_index_over(struct node *node, struct iovec prefix, struct store_index *index)
+{
+    bool found = false;
+
+    for (unsigned i = 0; !found && store_index_at(group_store(node_first_group(node)), i, index); i++) {
+        found = store_index_overlaps(index, prefix);
+    }
+    return found;
+}
+
 /* This node leads the group that has the prefix, or that has given it to a group which the cluster does not have. */
 static void give_or_refuse(struct call *call, struct group *from, struct group *to)
 {
     const struct iovec prefix = call->argv[3], none = {.iov_len = 0};
-    const struct give_wait what = {.from = from, .to = to};
+    struct give_wait what = {.from = from, .to = to, .may_convert = call->argc == 6};
+    const struct conversion_request request = request_of(&what, prefix);
     const struct sessions *owner = call->session->owner;
     char obstacle[PREFIX_COPY_ERROR_MAX];
     struct store_prefix row;
+    struct store_index index;
 
     if (routing_find_missing(call->session->owner->node, from, prefix, &row)) {
         if (lacks_group(call)) {
@@ -303,6 +320,13 @@ static void give_or_refuse(struct call *call, struct group *from, struct group *
         }
     } else if (from == to) {
         call_ok(call);
+    } else if (what.may_convert && find_index_over(owner->node, prefix, &index)) {
+        call_error(
+            call, "ERR queries of the index %.*s would miss keys that move: drop it, and create it again afterwards",
+            (int)(index.argv[1].iov_len < 64 ? index.argv[1].iov_len : 64), (const char *)index.argv[1].iov_base);
+    } else if (what.may_convert && conversion_knows(conversion_in(owner, from), &request)) {
+        what.converts = true;
+        give(call, &what, none);
     } else if (conversion_blocks(owner->node, prefix)) {
         call_error(call, STORE_CONVERSION_BUSY);
     } else if (owner->is_sharded && prefix_copy_lacks_shard(shards_of(owner->shards, from), obstacle)) {
@@ -425,17 +449,6 @@ static bool have_room(struct node *node, struct group *from, struct iovec prefix
     return have;
 }
 
-/* Merge groups have no indexes, and a merge prefix is for good: the index could never be queried again. */
-static bool find_index_over(struct node *node, struct iovec prefix, struct store_index *index)
-{
-    bool found = false;
-
-    for (unsigned i = 0; !found && store_index_at(group_store(node_first_group(node)), i, index); i++) {
-        found = store_index_overlaps(index, prefix);
-    }
-    return found;
-}
-
 /* The prefix is no merge prefix yet, nor part of one. */
 static void merge_new(struct call *call, struct give_wait *what)
 {
@@ -486,7 +499,7 @@ static bool have_level(const struct sessions *owner)
 static void run_merge(struct call *call)
 {
     struct sessions *owner = call->session->owner;
-    struct give_wait what = {.from = NULL};
+    struct give_wait what = {.may_convert = true};
     size_t len;
     const unsigned rules = routing_merge_rules(owner->node, call->argv[3], &len);
 
@@ -514,13 +527,14 @@ static void run_merge(struct call *call)
 
 void run_lockstep_prefix(struct call *call)
 {
-    const bool gives = call->argc == 5 && arg_is(call->argv[2], "give");
+    const bool gives =
+        (call->argc == 5 || (call->argc == 6 && arg_is(call->argv[5], "withkeys"))) && arg_is(call->argv[2], "give");
 
     if (call->argc == 3 && arg_is(call->argv[2], "list")) {
         list(call);
     } else if (!gives && (call->argc < 4 || !arg_is(call->argv[2], "merge"))) {
-        call_error(call,
-                   "ERR LOCKSTEP PREFIX GIVE prefix group | MERGE prefix [DELETE-WINS | BOUNDED] [REGIONAL] | LIST");
+        call_error(call, "ERR LOCKSTEP PREFIX GIVE prefix group [WITHKEYS] | MERGE prefix [DELETE-WINS | BOUNDED] "
+                         "[REGIONAL] | LIST");
     } else if (call->argv[3].iov_len > STORE_PREFIX_BYTES_MAX) {
         call_error(call, "ERR a prefix has at most %u bytes", STORE_PREFIX_BYTES_MAX);
     } else if (gives) {

@@ -165,8 +165,8 @@ static enum result give_step(void *ctx)
     if (strncmp(reply, "-ERR", 4) != 0 || strstr(reply, "lockstep group add") != NULL) { /* news of it is on its way */
         return WAITS;
     }
-    fprintf(stderr, "note: %s stays where it is: %s. Choose another prefix: lockstep prefix give PREFIX %s\n", prefix,
-            a->text, a->options.region);
+    fprintf(stderr, "note: %s stays where it is: %s. To move its keys: lockstep prefix give %s %s --with-keys\n",
+            prefix, a->text, prefix, a->options.region);
     return DONE;
 }
 

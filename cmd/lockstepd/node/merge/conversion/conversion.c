@@ -62,6 +62,14 @@ static struct group *giver_of(const struct conversion *c)
     return shards_group(c->shards);
 }
 
+/* NULL: the node has no such group. */
+static struct group *target_of(const struct conversion *c, const char *to)
+{
+    struct node *node = shards_node(c->shards);
+
+    return to[0] == '\0' || to[0] == STORE_MERGE_MARK ? merge_group_own(node) : node_group_named(node, arg_of(to));
+}
+
 static bool has_state(const struct conversion *c, enum store_prefix_state state)
 {
     struct store_prefix row;
@@ -109,6 +117,8 @@ static void advance(struct conversion *c)
     if (c->phase == PHASE_RELEASE || (c->phase == PHASE_CHECK && c->order.only_checks)) {
         end_order(c, arg_of(""));
         enter(c, PHASE_IDLE);
+    } else if (c->phase == PHASE_MARK && strcmp(c->job.to, group_name(giver_of(c))) == 0) {
+        enter(c, PHASE_UNMARK); /* the receiver has the prefix, and the real giver has lost its marker */
     } else if (c->phase == PHASE_MARK && has_state(c, STORE_PREFIX_AWAY)) {
         end_order(c, arg_of(STORE_CONVERSION_BUSY)); /* the next request finds out who has it */
         enter(c, PHASE_DROP);
@@ -141,18 +151,21 @@ static void replied_cb(void *ctx, struct reply_reader *reply)
     }
     if (!is_valid) {
         fail(c, element.kind == REPLY_ERROR ? element.text : arg_of(ERROR_CONVERSION_LEADER));
+    } else if (c->phase == PHASE_DRAIN && r->facts[WORKER_TIME_MS] > c->job.frozen_ms) {
+        c->job.frozen_ms = r->facts[WORKER_TIME_MS];
     }
 }
 
 static void call_worker(struct conversion *c, unsigned shard)
 {
     struct report *r = &c->reports[shard];
-    char attempt[STORE_PREFIX_NUMBER_BYTES], phase[STORE_PREFIX_NUMBER_BYTES];
+    char attempt[STORE_PREFIX_NUMBER_BYTES], phase[STORE_PREFIX_NUMBER_BYTES], frozen[STORE_PREFIX_NUMBER_BYTES];
 
+    (void)snprintf(frozen, sizeof frozen, "%" PRIu64, c->job.frozen_ms);
     (void)snprintf(attempt, sizeof attempt, "%" PRIu64, c->job.attempt);
     (void)snprintf(phase, sizeof phase, "%u", (unsigned)c->phase);
-    const struct iovec argv[] = {arg_of(WORKER_SERVICE), arg_of(attempt),      arg_of(phase),
-                                 job_prefix(&c->job),    arg_of(c->job.rules), arg_of(c->job.target)};
+    const struct iovec argv[] = {arg_of(WORKER_SERVICE), arg_of(attempt),       arg_of(phase), job_prefix(&c->job),
+                                 arg_of(c->job.to),      arg_of(c->job.target), arg_of(frozen)};
     if (r->step != c->step) {
         *r = (struct report){.conversion = c, .step = c->step};
     }
@@ -187,7 +200,7 @@ static void run_workers(struct conversion *c)
     }
     if (is_done && c->phase > PHASE_MARK && c->phase < PHASE_UNMARK &&
         (sum_of(c, WORKER_GIVER_SLOTS) != KEY_SLOTS ||
-         (merge_group_own(shards_node(c->shards)) != NULL && sum_of(c, WORKER_MERGE_SLOTS) != KEY_SLOTS))) {
+         (target_of(c, c->job.to) != NULL && sum_of(c, WORKER_RECEIVER_SLOTS) != KEY_SLOTS))) {
         fail(c, arg_of(STORE_PREFIX_SLOTS_MOVE));
     } else if (is_done) {
         advance(c);
@@ -218,23 +231,35 @@ static void run_command(struct conversion *c, const char *action, uint64_t numbe
         return;
     }
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    const struct iovec argv[] = {arg_of(STORE_CONVERT_COMMAND), arg_of(action), job_prefix(&c->job), arg_of(text)};
+    const struct iovec argv[] = {arg_of(STORE_CONVERT_COMMAND), arg_of(action), job_prefix(&c->job), arg_of(text),
+                                 job_receiver(&c->job)};
     c->command_step = c->step;
-    if (!executor_call(group_executor(giver_of(c)), argv, 4, commanded_cb, c)) {
+    if (!executor_call(group_executor(giver_of(c)), argv, 5, commanded_cb, c)) {
         c->command_step = 0;
         fail(c, arg_of(ERROR_STOPPING));
     }
 }
 
-/* Of the markers of this prefix in the node's merge groups, or in its other groups. 0: there is none. */
-static uint64_t highest_attempt(struct node *node, struct iovec prefix, bool merges)
+static bool is_receiver(struct group *group, const struct store_marker *marker)
 {
+    return group_merges(group) ||
+           (marker->receiver.iov_len > 0 && arg_equal(marker->receiver, arg_of(group_name(group))));
+}
+
+/* Of the markers of this prefix in receivers, or in givers. 0: there is none. */
+static uint64_t highest_attempt(struct node *node, struct iovec prefix, bool of_receivers)
+{
+    struct store_marker marker;
     uint64_t highest = 0;
 
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
-        const uint64_t attempt = group_merges(group) == merges ? store_marker_attempt(group_store(group), prefix) : 0;
-        highest = attempt > highest ? attempt : highest;
+        for (unsigned cursor = 0; store_marker_next(group_store(group), &cursor, &marker);) {
+            if (arg_equal(marker.prefix, prefix) && is_receiver(group, &marker) == of_receivers &&
+                marker.attempt > highest) {
+                highest = marker.attempt;
+            }
+        }
     }
     return highest;
 }
@@ -245,7 +270,7 @@ static void run_giving(struct conversion *c)
 
     if (c->giving == NULL) {
         const struct store_prefix row = {.prefix = job_prefix(&c->job), .group = arg_of(c->job.target)};
-        c->giving = giving_start_held(giver_of(c), c->shards, &row, c->job.rules,
+        c->giving = giving_start_held(giver_of(c), c->shards, &row, c->job.to,
                                       FREEZE_TIMEOUTS * replica_election_timeout_ms(group_replica(giver_of(c))));
     }
     if (c->giving == NULL || (giving_is_done(c->giving, &error) && error[0] != '\0')) {
@@ -280,18 +305,19 @@ void conversion_turn_end(struct conversion *c)
 
 /* --- Beginning ---------------------------------------------------------------------------------------------------- */
 
-static void begin(struct conversion *c, struct iovec prefix, enum conversion_phase phase)
+static void begin(struct conversion *c, struct iovec prefix, struct iovec to, enum conversion_phase phase)
 {
     struct env *env = group_env(giver_of(c));
 
     enter(c, PHASE_IDLE);
     c->job = (struct conversion_job){.attempt = env->ops->random(env), .prefix_len = prefix.iov_len};
     memcpy(c->job.prefix, prefix.iov_base, prefix.iov_len);
+    (void)snprintf(c->job.to, sizeof c->job.to, "%.*s", (int)to.iov_len, (const char *)to.iov_base);
     c->term = group_term(giver_of(c));
     enter(c, phase);
 }
 
-/* A giver that was restored or recovered may lack a marker that merge groups have. */
+/* A giver that was restored or recovered may lack a marker that receivers have. */
 static bool is_own_orphan(const struct conversion *c, struct iovec prefix)
 {
     struct node *node = shards_node(c->shards);
@@ -308,8 +334,8 @@ static bool find_leftover(const struct conversion *c, struct store_marker *marke
     for (unsigned i = 0; i < node_groups(node); i++) {
         struct group *group = node_group(node, i);
         for (unsigned cursor = 0; store_marker_next(group_store(group), &cursor, marker);) {
-            if (group == giver_of(c) ||
-                (group_merges(group) && group_is_current(group) && is_own_orphan(c, marker->prefix))) {
+            if (is_receiver(group, marker) ? group_is_current(group) && is_own_orphan(c, marker->prefix)
+                                           : group == giver_of(c)) {
                 return true;
             }
         }
@@ -326,7 +352,7 @@ static void tick_cb(void *ctx)
     if (c->phase == PHASE_IDLE && !group_merges(giver) && !shards_is_further(c->shards) &&
         replica_is_leader(group_replica(giver)) && group_now_us(giver) >= c->rests_until_us &&
         find_leftover(c, &marker)) {
-        begin(c, marker.prefix, PHASE_CLAIM);
+        begin(c, marker.prefix, marker.receiver, PHASE_CLAIM);
     }
 }
 
@@ -334,7 +360,7 @@ static void tick_cb(void *ctx)
 
 static bool is_order(const struct order *order, const struct conversion_request *request)
 {
-    return arg_equal(job_prefix(&order->job), request->prefix) && strcmp(order->job.rules, request->rules) == 0 &&
+    return arg_equal(job_prefix(&order->job), request->prefix) && strcmp(order->job.to, request->to) == 0 &&
            order->only_checks == request->only_checks;
 }
 
@@ -345,26 +371,28 @@ bool conversion_knows(const struct conversion *c, const struct conversion_reques
            is_order(&c->order, request);
 }
 
-/* A check replaces any clean-up, which begins again afterwards. An attempt replaces that of its own prefix. */
+/* A check replaces any clean-up, which begins again afterwards. An attempt replaces that of its own prefix and
+ * receiver. */
 const char *conversion_start(struct conversion *c, const struct conversion_request *request)
 {
-    struct group *target = merge_group_own(shards_node(c->shards));
+    struct group *target = target_of(c, request->to);
     struct store_marker marker;
 
     if (conversion_knows(c, request)) {
         return NULL;
     }
     if (replica_feature_level(group_replica(giver_of(c))) < STORE_LEVEL_CONVERSION) {
-        return "ERR there are keys with this prefix, and merging them needs feature level 9: upgrade all nodes, then "
+        return "ERR there are keys with this prefix, and copying them needs feature level 9: upgrade all nodes, then "
                "run `lockstep upgrade`";
     }
     if (c->order.state == ORDER_RUNS ||
         (!request->only_checks &&
-         (target == NULL || (find_leftover(c, &marker) && !arg_equal(marker.prefix, request->prefix))))) {
+         (target == NULL || (find_leftover(c, &marker) &&
+                             (!arg_equal(marker.prefix, request->prefix) ||
+                              !arg_equal(marker.receiver, arg_of(group_merges(target) ? "" : request->to))))))) {
         return STORE_CONVERSION_BUSY;
     }
-    begin(c, request->prefix, PHASE_CHECK);
-    (void)snprintf(c->job.rules, sizeof c->job.rules, "%s", request->rules);
+    begin(c, request->prefix, arg_of(request->to), PHASE_CHECK);
     (void)snprintf(c->job.target, sizeof c->job.target, "%s", request->only_checks ? "" : group_name(target));
     c->order = (struct order){.state = ORDER_RUNS, .job = c->job, .only_checks = request->only_checks};
     return NULL;
@@ -391,7 +419,7 @@ bool conversion_take_outcome(struct conversion *c, const struct conversion_reque
         (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, "%" PRIu64 " keys %s", sum_of(c, WORKER_KEYS),
                        verbs[c->phase]);
     } else {
-        (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, "waiting for all regions");
+        (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, "waiting for the other groups");
     }
     return false;
 }

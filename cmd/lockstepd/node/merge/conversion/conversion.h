@@ -1,6 +1,7 @@
-/* Makes a prefix that has keys a merge prefix, while clients write it (docs/internals/CONVERSION.md). The leader of the
- * group that owns the prefix, the *giver*, coordinates that in the first shard. An attempt lives in its process. What a
- * failed one leaves behind is cleaned up by whoever leads then. Loop thread only. */
+/* Gives a prefix that has keys to another group or to the merge groups, while clients write it
+ * (docs/internals/CONVERSION.md). The leader of the group that owns the prefix, the *giver*, coordinates that in the
+ * first shard. An attempt lives in its process. What a failed one leaves behind is cleaned up by whoever leads then.
+ * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_CONVERSION_H
 #define LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_CONVERSION_H
 
@@ -16,8 +17,8 @@ void conversion_turn_end(struct conversion *conversion);
 /* Borrowed until return. */
 struct conversion_request {
     struct iovec prefix;
-    const char *rules; /* their word, as in store/merge.h */
-    bool only_checks;  /* whether the keys can be merged */
+    const char *to;   /* the name of a group, or the word for the rules of a merge prefix (store/merge.h) */
+    bool only_checks; /* whether the keys can be merged */
 };
 
 /* This node leads the group. Does nothing if the same request is under way. Returns NULL, or a static error. */

@@ -12,15 +12,18 @@
 #include "consensus/plant.h"
 #include "store/prepared.h"
 
-/* BATCH_SERVICE ATTEMPT BATCH: from the worker that has the keys to the one whose shard gets them. */
+/* BATCH_SERVICE ATTEMPT GROUP RULES BATCH: from the worker that has the keys to the one whose shard gets them. */
 #define BATCH_SERVICE "shard.stage"
 /* Nothing wakes a worker when a copy has applied an entry. */
 #define POLL_US 2000u
 /* An attempt fails after so many election timeouts without progress, but not before PATIENCE_US_MIN. */
 #define PATIENCE_TIMEOUTS 20u
 #define PATIENCE_US_MIN 10000000u
+/* Locks and TTLs would end earlier by so much, as after a move of slots. */
+#define SKEW_MS_MAX 100u
+#define CLOCKS_DIFFER "TRYAGAIN the clocks of the two groups differ by more than 100 ms: synchronise them"
 
-/* The giver or a merge group. */
+/* The giver or a receiver. */
 struct party {
     struct exec_session session;
     bool has_session;
@@ -39,7 +42,8 @@ struct worker {
     bool has_begun, is_done; /* the phase */
     unsigned visited;        /* so many of the node's groups has the phase visited */
     struct store_pass *pass;
-    unsigned pending; /* commands and batches of this attempt */
+    unsigned pending;               /* commands and batches of this attempt */
+    uint64_t asked_ms, answered_ms; /* see compare_clocks */
     uint64_t keys, merged_stamps, progress_us;
     struct shard_answer *answer; /* the coordinator's call */
     char error[STORE_CONVERSION_ERROR_MAX];
@@ -65,12 +69,14 @@ static struct group *giver_of(const struct worker *w)
     return shards_group(w->shards);
 }
 
-/* NULL: group `i` is no living merge group. */
-static struct group *merge_group_at(const struct worker *w, unsigned i)
+/* NULL: group `i` is no receiver, or a merge group that has ended. */
+static struct group *receiver_at(const struct worker *w, unsigned i)
 {
     struct group *group = node_group(node_of(w), i);
+    const bool is = job_merges(&w->job) ? group_merges(group) && !group_is_retired(group)
+                                        : strcmp(group_name(group), w->job.to) == 0;
 
-    return group_merges(group) && !group_is_retired(group) ? group : NULL;
+    return is ? group : NULL;
 }
 
 static void fail(struct worker *w, struct iovec error)
@@ -153,8 +159,8 @@ static void request_end_cb(struct exec_request *request)
     errand_ended_cb(e, has_reply ? &reader : NULL);
 }
 
-/* `action` NULL: stage the batch. Takes `e`, which may be NULL. */
-static void submit(struct errand *e, struct group *group, const char *action, struct iovec batch)
+/* Sends COMMAND WORD PREFIX ATTEMPT LAST. Takes `e`, which may be NULL. */
+static void submit(struct errand *e, struct group *group, const char *command, struct iovec word, struct iovec last)
 {
     static const struct exec_request_ops ops = {.begin = request_begin_cb, .end = request_end_cb};
     char attempt[STORE_PREFIX_NUMBER_BYTES];
@@ -164,9 +170,7 @@ static void submit(struct errand *e, struct group *group, const char *action, st
     }
     struct worker *w = e->worker;
     (void)snprintf(attempt, sizeof attempt, "%" PRIu64, w->job.attempt);
-    const struct iovec argv[] = {arg_of(action != NULL ? STORE_CONVERT_COMMAND : STORE_STAGE_COMMAND),
-                                 arg_of(action != NULL ? action : w->job.rules), job_prefix(&w->job), arg_of(attempt),
-                                 batch};
+    const struct iovec argv[] = {arg_of(command), word, job_prefix(&w->job), arg_of(attempt), last};
     e->party = node_number_of(node_of(w), group);
     struct party *party = &w->parties[e->party];
     if (!party->has_session) {
@@ -177,55 +181,71 @@ static void submit(struct errand *e, struct group *group, const char *action, st
     e->request.reads_reply = e->request.is_look = true;
     e->request.only_here = group == giver_of(w);
     executor_submit(group_executor(group), &party->session, &e->request,
-                    store_command_find(argv[0].iov_base, argv[0].iov_len), argv, batch.iov_len > 0 ? 5 : 4);
+                    store_command_find(argv[0].iov_base, argv[0].iov_len), argv, 5);
 }
 
 /* The coordinator looks after the giver of the first shard. */
-static void tell_all(struct worker *w, const char *action)
+static void tell_all(struct worker *w, const char *action, bool tells_giver)
 {
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
         struct group *group = node_group(node_of(w), i);
-        if (merge_group_at(w, i) != NULL || (group == giver_of(w) && shards_own(w->shards) != 0)) {
-            submit(errand_new(w, NULL), group, action, (struct iovec){0});
+        if (group == giver_of(w) ? tells_giver && shards_own(w->shards) != 0 : receiver_at(w, i) != NULL) {
+            submit(errand_new(w, NULL), group, STORE_CONVERT_COMMAND, arg_of(action), job_receiver(&w->job));
         }
     }
 }
 
 struct destination {
-    const struct shards *target;
+    const struct shards *receiver;
     unsigned shard;
+    bool lacks_owner;
 };
 
 static bool is_for_cb(void *ctx, struct iovec key)
 {
-    const struct destination *d = ctx;
+    struct destination *d = ctx;
+    const struct store *store = group_store(shards_group(d->receiver));
+    const unsigned owner = key.iov_len > 0 ? shards_owner(d->receiver, store_key_slot(store, key), NULL) : d->shard;
 
-    return shards_owner(d->target, store_key_slot(group_store(shards_group(d->target)), key), NULL) == d->shard;
+    d->lacks_owner = d->lacks_owner || owner >= STORE_SHARDS_MAX || shards_get(d->receiver, owner) == NULL;
+    return owner == d->shard;
 }
 
 /* Each group divides the slots in its own way. */
-static void send_batch(struct worker *w, struct iovec batch)
+static void send_to(struct worker *w, struct group *receiver, struct iovec word, struct iovec batch)
 {
-    struct group *target = node_group_named(node_of(w), arg_of(w->job.target));
-    struct destination d = {.target = shards_of(w->shards, target)};
+    struct destination d = {.receiver = shards_of(w->shards, receiver)};
     char attempt[STORE_PREFIX_NUMBER_BYTES];
-    size_t sent = 0;
 
-    if (!shards_are_on(d.target)) {
-        submit(errand_new(w, NULL), target, NULL, batch);
+    if (!shards_are_on(d.receiver)) {
+        submit(errand_new(w, NULL), receiver, STORE_STAGE_COMMAND, word, batch);
         return;
     }
     (void)snprintf(attempt, sizeof attempt, "%" PRIu64, w->job.attempt);
-    for (; d.shard < STORE_SHARDS_MAX && sent < batch.iov_len; d.shard++) {
-        const struct iovec argv[] = {arg_of(BATCH_SERVICE), arg_of(attempt), store_pass_select(w->pass, is_for_cb, &d)};
-        struct errand *e = argv[2].iov_len > 0 ? errand_new(w, NULL) : NULL;
-        if (e != NULL && !shard_call(w->shards, d.shard, argv, 3, errand_ended_cb, e)) {
+    for (; d.shard < STORE_SHARDS_MAX; d.shard++) {
+        if (d.shard > 0 && shards_get(d.receiver, d.shard) == NULL) {
+            continue;
+        }
+        const struct iovec part = store_pass_select(w->pass, is_for_cb, &d);
+        const struct iovec argv[] = {arg_of(BATCH_SERVICE), arg_of(attempt), arg_of(group_name(receiver)), word, part};
+        struct errand *e = part.iov_len > 0 ? errand_new(w, NULL) : NULL;
+        if (e != NULL && !shard_call(w->shards, d.shard, argv, 5, errand_ended_cb, e)) {
             errand_ended_cb(e, NULL);
         }
-        sent += argv[2].iov_len;
     }
-    if (sent != batch.iov_len) {
+    if (d.lacks_owner) {
         fail(w, arg_of(STORE_PREFIX_SLOTS_MOVE));
+    }
+}
+
+/* Regions merge keys, but not idempotency records. */
+static void send_batch(struct worker *w, struct iovec batch, bool has_records)
+{
+    for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
+        struct group *group = node_group(node_of(w), i);
+        if (strcmp(group_name(group), w->job.target) == 0 || (has_records && receiver_at(w, i) != NULL)) {
+            send_to(w, group, arg_of(has_records ? STORE_STAGE_RECORDS : w->job.to), batch);
+        }
     }
 }
 
@@ -250,7 +270,7 @@ static bool owns(const struct store *store, unsigned slot)
     return !store_is_sharded(store) || store_slot_state(store, slot) == STORE_SLOT_OPEN;
 }
 
-/* The slots of the giver, and those that all merge groups own. */
+/* The slots of the giver, and those that all receivers own. */
 static void count_slots(const struct worker *w, uint64_t facts[WORKER_FACTS])
 {
     for (unsigned slot = 0, end; slot < KEY_SLOTS; slot = end) {
@@ -260,10 +280,10 @@ static void count_slots(const struct worker *w, uint64_t facts[WORKER_FACTS])
             const struct store *store = group_store(node_group(node_of(w), i));
             const unsigned run_end = store_is_sharded(store) ? store_slot_run_end(store, slot) : KEY_SLOTS;
             end = run_end < end ? run_end : end;
-            is_merged = is_merged && (merge_group_at(w, i) == NULL || owns(store, slot));
+            is_merged = is_merged && (receiver_at(w, i) == NULL || owns(store, slot));
         }
         facts[WORKER_GIVER_SLOTS] += owns(group_store(giver_of(w)), slot) ? end - slot : 0;
-        facts[WORKER_MERGE_SLOTS] += is_merged ? end - slot : 0;
+        facts[WORKER_RECEIVER_SLOTS] += is_merged ? end - slot : 0;
     }
 }
 
@@ -275,7 +295,7 @@ static uint64_t layout_of(const struct worker *w)
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
         struct group *group = node_group(node_of(w), i);
         const struct store *store = group_store(group);
-        if (group != giver_of(w) && merge_group_at(w, i) == NULL) {
+        if (group != giver_of(w) && receiver_at(w, i) == NULL) {
             continue;
         }
         if (store_is_sharded(store) && store_move(store)->stage != STORE_MOVE_NONE) {
@@ -308,7 +328,7 @@ static bool run_pass(struct worker *w, enum store_pass_kind kind, struct group *
                                                        .store = group_store(group),
                                                        .giver = group_store(giver_of(w)),
                                                        .prefix = job_prefix(&w->job),
-                                                       .rules = store_merge_rules_of(arg_of(w->job.rules)),
+                                                       .rules = store_merge_rules_of(arg_of(w->job.to)),
                                                        .entry_bytes_max = node_config(node_of(w))->entry_bytes_max,
                                                        .seed = env->ops->random(env)});
     }
@@ -322,9 +342,9 @@ static bool run_pass(struct worker *w, enum store_pass_kind kind, struct group *
     if (status.error != NULL) {
         fail(w, arg_of(status.error));
     } else if (batch.iov_len > 0 && kind == STORE_PASS_COPY) {
-        send_batch(w, batch);
+        send_batch(w, batch, status.has_records);
     } else if (batch.iov_len > 0) {
-        submit(errand_new(w, NULL), group, "drop", batch);
+        submit(errand_new(w, NULL), group, STORE_CONVERT_COMMAND, arg_of("drop"), batch);
     } else if (!status.is_drained) {
         note_progress(w);
     }
@@ -337,7 +357,7 @@ static bool tell_once(struct worker *w, const char *action)
 
     if (!w->has_begun) {
         w->has_begun = true;
-        tell_all(w, action);
+        tell_all(w, action, w->phase == PHASE_MARK || w->phase == PHASE_UNMARK);
     }
     for (unsigned i = 0; i < node_groups(node_of(w)); i++) {
         is_seen = is_seen && store_revision(group_store(node_group(node_of(w), i))) >= w->parties[i].revision;
@@ -348,7 +368,7 @@ static bool tell_once(struct worker *w, const char *action)
 static bool clear(struct worker *w)
 {
     for (; w->visited < node_groups(node_of(w)); w->visited++) {
-        struct group *group = merge_group_at(w, w->visited);
+        struct group *group = receiver_at(w, w->visited);
         if (group != NULL && !run_pass(w, STORE_PASS_SWEEP, group)) {
             return false;
         }
@@ -375,7 +395,7 @@ static bool note_last_writes(struct worker *w)
     struct store_merge_info info;
 
     for (; w->visited < node_groups(node_of(w)); w->visited++) {
-        struct group *group = merge_group_at(w, w->visited);
+        struct group *group = receiver_at(w, w->visited);
         if (group == NULL) {
             continue;
         }
@@ -398,7 +418,7 @@ static bool await_merges(struct worker *w)
         return false;
     }
     for (unsigned i = 0; i < n * n; i++) {
-        struct group *from = merge_group_at(w, i / n), *to = merge_group_at(w, i % n);
+        struct group *from = receiver_at(w, i / n), *to = receiver_at(w, i % n);
         const uint64_t stamp =
             from != NULL && to != NULL ? stamp_in(to, store_merge_origin_of(group_uuid(from))) : UINT64_MAX;
         if (stamp < w->parties[i / n].last_write) {
@@ -413,16 +433,60 @@ static bool await_merges(struct worker *w)
     return is_merged || PLANT(PLANT_CONVERTED_UNMERGED);
 }
 
-/* Until a merge group has opened the prefix, its marker fences the sweeps of deposed leaders. */
+/* The target's time is that of a command which it gets now. Once the prefix is frozen, that time must be after all that
+ * clients have seen, or expired keys would return. And the gift must come after it, for restores to a point in time. */
+static bool compare_clocks(struct worker *w)
+{
+    const uint64_t now_ms = replica_cluster_time(group_replica(giver_of(w)));
+
+    if (!w->has_begun) {
+        w->asked_ms = now_ms;
+        w->answered_ms = 0;
+    }
+    if (!tell_once(w, w->phase == PHASE_DRAINED ? "complete" : "mark")) {
+        return false;
+    }
+    if (w->answered_ms == 0) {
+        w->answered_ms = store_time_ms(group_store(node_group_named(node_of(w), arg_of(w->job.target))));
+    }
+    if (w->answered_ms > now_ms + SKEW_MS_MAX || w->answered_ms + SKEW_MS_MAX < w->asked_ms) {
+        fail(w, arg_of(CLOCKS_DIFFER));
+    }
+    w->has_begun = w->answered_ms >= w->job.frozen_ms;
+    return w->has_begun && now_ms >= w->answered_ms;
+}
+
+static bool await_receivers(struct worker *w)
+{
+    if (job_merges(&w->job)) {
+        return await_merges(w);
+    }
+    w->visited = node_groups(node_of(w));
+    return w->phase == PHASE_COPIED || w->job.target[0] == '\0' || compare_clocks(w);
+}
+
+/* A transaction that was prepared before the freeze may still commit. */
+static bool drain(struct worker *w)
+{
+    struct group *giver = giver_of(w);
+
+    if (w->pass != NULL && is_readable(w, giver) && has_state(w, giver, STORE_PREFIX_FROZEN) &&
+        store_prepared(group_store(giver)) == NULL) {
+        w->has_begun = true;
+        store_pass_seal(w->pass);
+    }
+    return run_pass(w, STORE_PASS_COPY, giver) && w->has_begun;
+}
+
+/* Until a receiver has opened the prefix, its marker hides the keys, and fences the sweeps of deposed leaders. */
 static bool unmark(struct worker *w)
 {
-    const bool is_given = has_state(w, giver_of(w), STORE_PREFIX_AWAY);
-    struct store_prefix row;
+    struct group *owner = node_group_of_key(node_of(w), job_prefix(&w->job));
 
-    for (unsigned i = 0; is_given && !w->has_begun && i < node_groups(node_of(w)); i++) {
-        if (merge_group_at(w, i) != NULL && !has_state(w, merge_group_at(w, i), STORE_PREFIX_OPEN) &&
-            store_prefix_of_key(group_store(giver_of(w)), job_prefix(&w->job), &row) &&
-            store_merge_rules_of(row.group) != 0) {
+    for (unsigned i = 0; !w->has_begun && i < node_groups(node_of(w)); i++) {
+        struct group *group = receiver_at(w, i);
+        if (group != NULL && (group == owner || (group_merges(group) && group_merges(owner))) &&
+            !has_state(w, group, STORE_PREFIX_OPEN)) {
             return false;
         }
     }
@@ -442,16 +506,14 @@ static bool run_phase(struct worker *w)
         return clear(w);
     case PHASE_COPY:
         return w->pass != NULL && store_pass_status(w->pass).has_caught_up;
-    case PHASE_DRAIN: /* a transaction that was prepared before the freeze may still commit */
-        return PLANT(PLANT_CONVERTED_UNDRAINED) ||
-               (run_pass(w, STORE_PASS_COPY, giver) && has_state(w, giver, STORE_PREFIX_FROZEN) &&
-                store_prepared(group_store(giver)) == NULL);
+    case PHASE_DRAIN:
+        return PLANT(PLANT_CONVERTED_UNDRAINED) || drain(w);
     case PHASE_DROP:
         return has_state(w, giver, STORE_PREFIX_AWAY) && run_pass(w, STORE_PASS_SWEEP, giver);
     case PHASE_UNMARK:
         return unmark(w);
     default:
-        return await_merges(w);
+        return await_receivers(w);
     }
 }
 
@@ -469,6 +531,7 @@ static void answer_coordinator(struct worker *w)
         reply->ops->error(reply, w->error, strlen(w->error));
     } else {
         count_slots(w, facts);
+        facts[WORKER_TIME_MS] = replica_cluster_time(group_replica(giver_of(w)));
         reply->ops->aggregate(reply, STORE_ARRAY, WORKER_FACTS);
         for (unsigned i = 0; i < WORKER_FACTS; i++) {
             reply->ops->integer(reply, (int64_t)facts[i]);
@@ -529,13 +592,14 @@ static bool copy_word(struct iovec word, char *text, size_t size)
 
 static bool read_call(const struct iovec *argv, unsigned argc, struct conversion_job *job, uint64_t *phase)
 {
-    if (argc != 6 || !arg_digits(argv[1], &job->attempt) || !arg_digits(argv[2], phase) || *phase == PHASE_IDLE ||
-        *phase >= PHASES || argv[3].iov_len == 0 || argv[3].iov_len > sizeof job->prefix) {
+    if (argc != 7 || !arg_digits(argv[6], &job->frozen_ms) || !arg_digits(argv[1], &job->attempt) ||
+        !arg_digits(argv[2], phase) || *phase == PHASE_IDLE || *phase >= PHASES || argv[3].iov_len == 0 ||
+        argv[3].iov_len > sizeof job->prefix) {
         return false;
     }
     job->prefix_len = argv[3].iov_len;
     memcpy(job->prefix, argv[3].iov_base, job->prefix_len);
-    return copy_word(argv[4], job->rules, sizeof job->rules) && copy_word(argv[5], job->target, sizeof job->target);
+    return copy_word(argv[4], job->to, sizeof job->to) && copy_word(argv[5], job->target, sizeof job->target);
 }
 
 static void begin_attempt(struct worker *w, const struct conversion_job *job)
@@ -574,6 +638,7 @@ static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec 
         w->phase = (enum conversion_phase)phase;
         w->has_begun = w->is_done = false;
         w->visited = 0;
+        w->job.frozen_ms = job.frozen_ms;
         note_progress(w);
     }
     w->answer = answer;
@@ -583,13 +648,13 @@ static void serve_batch_cb(void *ctx, struct shard_answer *answer, const struct 
 {
     struct worker *w = ctx;
     uint64_t attempt;
-    const bool is_expected = argc == 3 && arg_digits(argv[1], &attempt) && attempt == w->job.attempt &&
-                             argv[2].iov_len > 0 && w->phase >= PHASE_CLEARED && w->phase <= PHASE_DRAIN &&
-                             w->job.target[0] != '\0' && w->error[0] == '\0';
+    struct group *receiver = argc == 5 ? node_group_named(node_of(w), argv[2]) : NULL;
+    const bool is_expected = receiver != NULL && arg_digits(argv[1], &attempt) && attempt == w->job.attempt &&
+                             w->phase >= PHASE_CLEARED && w->phase <= PHASE_DRAIN && w->error[0] == '\0';
     struct errand *e = is_expected ? errand_new(w, answer) : NULL;
 
     if (e != NULL) {
-        submit(e, node_group_named(node_of(w), arg_of(w->job.target)), NULL, argv[2]);
+        submit(e, receiver, STORE_STAGE_COMMAND, argv[3], argv[4]);
     } else {
         shard_answer_end(answer);
     }

@@ -1,14 +1,17 @@
 /* The work of a conversion (conversion.h) in one shard, at the leader of the giver. It reads its node's copies of the
- * giver and of all merge groups, and writes to their leaders. The coordinator calls it with
+ * giver and of the *receivers*, which are one group or all merge groups, and writes to their leaders. The coordinator
+ * calls it with
  *
- *   WORKER_SERVICE ATTEMPT PHASE PREFIX RULES TARGET
+ *   WORKER_SERVICE ATTEMPT PHASE PREFIX TO TARGET FROZEN-MS
  *
- * where TARGET is the merge group that gets the keys. The reply is an error or the numbers of enum worker_fact, and
+ * with the fields of struct conversion_job. The reply is an error or the numbers of enum worker_fact, and
  * comes when the phase is done, or with the next tick. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
 
 #include "cmd/lockstepd/node/merge/conversion/conversion.h"
+#include "store/arg.h"
+#include "store/merge.h"
 
 #define WORKER_SERVICE "shard.convert"
 
@@ -18,13 +21,13 @@ enum conversion_phase {
     PHASE_CHECK,   /* can all keys be merged? */
     PHASE_CLAIM,   /* (*) the attempt gets its number */
     PHASE_MARK,    /* all groups get the marker */
-    PHASE_CLEAR,   /* the merge groups drop what earlier attempts have staged */
-    PHASE_CLEARED, /* all regions merge that */
+    PHASE_CLEAR,   /* the receivers drop what earlier attempts have staged */
+    PHASE_CLEARED, /* all regions merge that, or the clocks are compared */
     PHASE_COPY,    /* the keys are staged in the target, and from now on their changes */
     PHASE_COPIED,  /* all regions merge that */
     PHASE_FREEZE,  /* (*) */
     PHASE_DRAIN,   /* the last changes are staged */
-    PHASE_DRAINED, /* all regions merge that */
+    PHASE_DRAINED, /* all regions merge that, or the target notes that it has all */
     PHASE_GIVE,    /* (*) the commit point */
     PHASE_DROP,    /* the giver drops its keys */
     PHASE_UNMARK,  /* all markers but the coordinator's are removed */
@@ -32,15 +35,35 @@ enum conversion_phase {
     PHASES
 };
 
-enum worker_fact { WORKER_IS_DONE, WORKER_KEYS, WORKER_GIVER_SLOTS, WORKER_MERGE_SLOTS, WORKER_FACTS };
+enum worker_fact {
+    WORKER_IS_DONE,
+    WORKER_KEYS,
+    WORKER_GIVER_SLOTS,
+    WORKER_RECEIVER_SLOTS,
+    WORKER_TIME_MS,
+    WORKER_FACTS
+};
 
 /* What is converted. */
 struct conversion_job {
     uint64_t attempt;
     char prefix[STORE_PREFIX_BYTES_MAX];
     size_t prefix_len;
-    char rules[sizeof "+dr"], target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* "" in a clean-up */
+    char to[STORE_PREFIX_GROUP_BYTES_MAX + 1];     /* as in conversion_request; a clean-up knows no rules */
+    char target[STORE_PREFIX_GROUP_BYTES_MAX + 1]; /* the receiver that gets the keys; "" in a clean-up */
+    uint64_t frozen_ms; /* no client has seen a later time of the giver; 0 before PHASE_DRAINED */
 };
+
+static inline bool job_merges(const struct conversion_job *job)
+{
+    return job->to[0] == '\0' || job->to[0] == STORE_MERGE_MARK;
+}
+
+/* As in a marker. */
+static inline struct iovec job_receiver(const struct conversion_job *job)
+{
+    return arg_of(job_merges(job) ? "" : job->to);
+}
 
 static inline struct iovec job_prefix(const struct conversion_job *job)
 {

@@ -1,0 +1,32 @@
+/* Inside store/: the part of a copy (store/conversion.h) that travels as the records of a move (store/migration.h):
+ * keys of any type, unless merge groups receive them, and with shards the idempotency records. Without shards, the
+ * receiver takes those from its node's copy of the giver. */
+#ifndef LOCKSTEP_STORE_PREFIXES_CONVERSION_RECORDS_H
+#define LOCKSTEP_STORE_PREFIXES_CONVERSION_RECORDS_H
+
+#include "store/conversion.h"
+#include "store/merge/buffer.h"
+
+/* Does the name belong to the prefix, and not to a longer one? */
+bool pass_has_name(const struct store_pass_config *config, struct iovec name);
+/* The same, and the key is no leftover of a move. */
+bool pass_has_key(const struct store_pass_config *config, struct iovec name);
+
+/* All zero: there is nothing to send. */
+struct records {
+    struct store_migration *migration;
+    size_t batch_bytes;
+    unsigned late_batches; /* after the walk */
+};
+
+/* Borrows `config` until records_fini. False: out of memory. */
+bool records_init(struct records *records, const struct store_pass_config *config);
+void records_fini(struct records *records);
+
+/* These do as their namesakes for passes, and append to `to`. records_next needs something to send. */
+void records_next(struct records *records, struct buffer *to);
+void records_select(struct iovec batch, bool (*wants)(void *ctx, struct iovec key), void *ctx, struct buffer *to);
+void records_seal(struct records *records);
+struct store_pass_status records_status(const struct records *records);
+
+#endif
