@@ -3,6 +3,7 @@
 
 #include "store/merge_slots.h"
 #include "store/prepared.h"
+#include "tests/sim/groups/pipeline.h"
 #include "tests/sim/merge/finish.h"
 #include "tests/sim/merge/sharding.h"
 #include "tests/sim/scenarios/steps.h"
@@ -196,6 +197,41 @@ static void sales(struct sim_cluster *first)
     step_require(first, merge_read_number(merged_store_in(m, 0, C), "GET u:{a}sold") == STOCK, "no unit is sold twice");
 }
 
+static bool b_knows_shards(struct sim_cluster *first, void *unused)
+{
+    const struct node *process = &merged_of(first)->processes[B];
+
+    (void)unused;
+    return process->is_up && shards_are_on(process->shards);
+}
+
+/* The node knows of the shards from a snapshot, while it still loads that of its merge group. */
+static void restart(struct sim_cluster *first)
+{
+    struct merged *m = merged_of(first);
+    struct pipeline p;
+    struct replica_snapshot_config snapshots = m->clusters[1 + B].nodes[B].config.replica.snapshots;
+
+    snapshots.keep_bytes = 0; /* so that the log has no configuration */
+    merge_clients_stop(&m->clients);
+    ask(m, MOVE_HALF);
+    merged_until(m, sharding_is_settled, "the slots move");
+    step_configure_snapshots_of(&m->clusters[1 + B], B, &snapshots);
+    step_take_snapshot(first, B);
+    step_take_snapshot(&m->clusters[1 + B], B);
+    m->clusters[1 + B].nodes[B].disk.latency_us = 10 * MS;
+    merged_restart(m, B, MS);
+    sim_cluster_expect(first, b_knows_shards, NULL, SECOND, "scenario", "the first group is loaded");
+    step_require(first, replica_is_loading(m->clusters[1 + B].nodes[B].replica), "the merge group still loads");
+    pipeline_connect(&p, &m->processes[B], false);
+    pipeline_send(&p, "MULTI");
+    pipeline_send(&p, "SET u:{a} 1");
+    pipeline_send(&p, "SET u:{b} 1");
+    pipeline_send(&p, "EXEC");
+    pipeline_finish(&p);
+    step_require(first, strstr(p.replies[3], "CROSSSLOT") == NULL, "the client is not told to upgrade");
+}
+
 const struct sim_scenario sim_scenarios_merge_shards[] = {
     {"merge-shards-cut-early", "a cut aborts a move of merged keys, and no client gets an error", 3, 3, cut_early},
     {"merge-shards-cut-late", "two regions give their slots, and the third is cut off before it knows", 3, 3, cut_late},
@@ -203,5 +239,6 @@ const struct sim_scenario sim_scenarios_merge_shards[] = {
     {"merge-shards-removal", "a region crashes while a shard with merged keys is removed", 3, 3, removal},
     {"merge-shards-window", "a move fills a quarter of its target's memory at once", 3, 3, window},
     {"merge-shards-sales", "scripts across shards sell a bounded counter in two regions", 3, 3, sales},
+    {"merge-shards-restart", "a node that has just started takes commands across shards", 3, 3, restart},
     {NULL, NULL, 0, 0, NULL},
 };

@@ -24,6 +24,7 @@
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/slow_calls.h"
 #include "store/arg.h"
+#include "store/prepared.h"
 #include "store/settings.h"
 
 #define PAIRS_MAX 32u
@@ -179,7 +180,8 @@ static bool check_order(struct call *call, const struct config *trial)
     const struct sessions *owner = call->session->owner;
 
     return trial->pipeline_order != PIPELINE_ORDER_BATCH || owner->config->pipeline_order == PIPELINE_ORDER_BATCH ||
-           shards_have_transactions(owner->shards) ||
+           (replica_feature_level(group_replica(owner->first_group)) >= STORE_LEVEL_PREPARED &&
+            shards_have_transactions(owner->shards)) ||
            set_failed(call, "pipeline-order",
                       "batch needs feature level 9: upgrade all nodes, then run lockstep upgrade");
 }

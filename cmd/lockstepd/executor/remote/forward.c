@@ -101,7 +101,7 @@ static void append(struct executor *ex, const struct exec_request *request)
 {
     struct forward *f = &ex->forward;
     const bool names_user = request->user.is_restricted || (f->route.node_session != 0 && request->user.mark != 0);
-    const bool names_reach = replica_feature_level(ex->replica) >= STORE_LEVEL_PREPARED;
+    const bool names_reach = replica_feature_level_newest(ex->replica) >= STORE_LEVEL_PREPARED;
     struct wire_request wire = {.number = request->number,
                                 .session = request->session->id,
                                 .proto = request->proto,

@@ -56,11 +56,12 @@ void directory_take_level(struct shards *shards, unsigned number, unsigned level
     }
 }
 
-/* A shard that has not been heard does not count: it must not stop transactions between the others. */
+/* A shard that has not been heard does not count: it must not stop transactions between the others. A node that has
+ * just started may not know its own level, and leaves the refusal to the coordinator. */
 bool shards_have_transactions(const struct shards *shards)
 {
     return (shards->directory == NULL || shards->directory->old_shards == 0) &&
-           replica_feature_level(group_replica(shards_group(shards))) >= STORE_LEVEL_PREPARED;
+           replica_feature_level_may_be(group_replica(shards_group(shards)), STORE_LEVEL_PREPARED);
 }
 
 /* --- Owners ------------------------------------------------------------------------------------------------------- */
