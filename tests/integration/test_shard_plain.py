@@ -199,6 +199,17 @@ def check_options_change(near, far, writer):
 
 
 @sharded_test((1, 1))
+def turning_broadcasts_on_invalidates_nothing(cluster):
+    """Often enough that some commands meet the timer that reopens lost tunnels."""
+    with cluster.first.nodes[0].client() as client:
+        client.hello(3)
+        client.call("GET", THERE)
+        for _ in range(40):
+            replies = client.pipeline([("CLIENT", "TRACKING", "ON", "BCAST"), ("CLIENT", "TRACKING", "OFF")] * 100)
+            expect_equal([reply for reply in replies if reply != "OK"], [], "other messages than OK")
+
+
+@sharded_test((1, 1))
 def plain_clients_track_keys_of_other_shards(cluster):
     """Invalidations are passed on, and a move or a lost link invalidates everything."""
     near, far = cluster.first.leader(), cluster.shards[1].leader()

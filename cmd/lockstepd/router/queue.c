@@ -302,7 +302,7 @@ static const char *send_to_shard(struct routed *r)
     if (is_own && !lane_is_empty(&q->local)) {
         return NULL;
     }
-    u = u != NULL || !has_node ? u : upstream_open(q, to->group, peer, r->input.head.kind == FORWARD_PING);
+    u = u != NULL || !has_node ? u : upstream_open(q, to->group, peer, false);
     if (u != NULL) {
         return upstream_send(u, r);
     }

@@ -133,8 +133,9 @@ size_t router_queue_backlog(const struct router_queue *queue);
 /* Memory for requests, replies and tunnels, in bytes. */
 size_t router_queue_bytes(const struct router_queue *queue);
 
-/* Open a tunnel to each shard that has slots. False: one can't be reached. */
-bool router_open_tunnels(struct router_queue *queue);
+/* Open a tunnel to each shard that has slots. For a client with BCAST, a new tunnel invalidates all keys, unless the
+ * client has just turned it on (`is_first`). False: a shard can't be reached. */
+bool router_open_tunnels(struct router_queue *queue, bool is_first);
 /* No request is in a tunnel. True: some have tracked keys. */
 bool router_close_tunnels(struct router_queue *queue);
 

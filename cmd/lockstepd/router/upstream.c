@@ -327,7 +327,7 @@ struct upstream *upstream_open(struct router_queue *q, struct group *group, stru
     return u;
 }
 
-bool router_open_tunnels(struct router_queue *q)
+bool router_open_tunnels(struct router_queue *q, bool is_first)
 {
     const uint64_t used = router_shards_of(q->router, NULL);
     struct shard_peer peer;
@@ -335,8 +335,8 @@ bool router_open_tunnels(struct router_queue *q)
 
     for (struct destination to = {.group = q->router->modules[0].group}; to.shard < STORE_SHARDS_MAX; to.shard++) {
         if ((used >> to.shard & 1) != 0 && upstream_find(q, to.shard) == NULL) {
-            are_open = choice_make(q->router, &to, q->id, &peer) && upstream_open(q, to.group, peer, false) != NULL &&
-                       are_open;
+            are_open = choice_make(q->router, &to, q->id, &peer) &&
+                       upstream_open(q, to.group, peer, is_first) != NULL && are_open;
         }
     }
     return are_open;

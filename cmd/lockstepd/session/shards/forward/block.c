@@ -205,6 +205,7 @@ void forward_block_for_tracking(struct call *call)
         conn_close(call->session->conn, "out of memory");
         return;
     }
+    (void)router_open_tunnels(&call->session->routing->queue, true); /* now: the next tick would take them for lost */
     w->operation.take = pinged_cb;
     w->wait.run = ping_cb;
     w->wait.looks = true;

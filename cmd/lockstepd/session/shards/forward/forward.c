@@ -127,7 +127,8 @@ void forward_tracking_on(struct session *s, bool was_on)
 {
     struct router_queue *queue = was_on && s->routing != NULL && session_forwards(s) ? &s->routing->queue : NULL;
 
-    if (queue == NULL || !upstreams_update_tracking(queue) || (tracking_is_bcast(s) && !router_open_tunnels(queue))) {
+    if (queue == NULL || !upstreams_update_tracking(queue) ||
+        (tracking_is_bcast(s) && !router_open_tunnels(queue, false))) {
         forward_tracking_changed(s);
     }
 }
@@ -147,7 +148,8 @@ static void client_tick(const struct forwarding *all, struct session *s)
     bool misses_changes = false;
 
     if (session_forwards(s)) {
-        misses_changes = tracking_is_bcast(s) && !router_open_tunnels(queue) && all->ticks % TICKS_PER_SECOND == 0;
+        misses_changes =
+            tracking_is_bcast(s) && !router_open_tunnels(queue, false) && all->ticks % TICKS_PER_SECOND == 0;
     } else if (submit_count_routed(s) == 0 && s->paused == 0 && !queue->is_broken) {
         list_remove(&s->routing->link);
         router_queue_close(queue);
