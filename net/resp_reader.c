@@ -33,6 +33,8 @@
 #define STRANGER_ARGS_MAX 10
 #define STRANGER_BULK_BYTES_MAX (16 * 1024)
 
+#define PLAIN_DIGITS_MAX 9
+
 struct resp_reader {
     struct resp_limits limits;
     char *data;
@@ -298,13 +300,38 @@ static bool number_parse(const char *p, size_t len, int64_t *value)
     return true;
 }
 
+/* The usual header line: `mark` and a number of up to PLAIN_DIGITS_MAX digits. Requests spend most of their parsing
+ * time here, so it is read without a search for its end. Returns that end. NULL: it is another line, or incomplete. */
+static inline const char *plain_line(const char *line, const char *end, char mark, size_t *value)
+{
+    if (end - line < 4 || line[0] != mark || !is_digit(line[1]))
+        return NULL;
+    const char *p = line + 2;
+    size_t n = (size_t)(line[1] - '0');
+    for (; *p != '\r'; p++) {
+        if (!is_digit(*p) || n == 0 || p - line > PLAIN_DIGITS_MAX || end - p < 3)
+            return NULL;
+        n = n * 10 + (size_t)(*p - '0');
+    }
+    *value = n;
+    return p + 2;
+}
+
 /* Read the line "<type byte><number>\r\n" at *p, and move *p behind it. *valid: it holds a number, *value. Like Redis,
  * this does not look at the byte behind CR. */
-static enum resp_status number_line(struct resp_reader *r, const char **p, bool *valid, int64_t *value,
-                                    const char *too_big)
+static inline enum resp_status number_line(struct resp_reader *r, const char **p, bool *valid, int64_t *value,
+                                           const char *too_big)
 {
     const char *const end = r->data + r->end;
     const char *const line = *p;
+    size_t plain;
+    const char *const next = plain_line(line, end, *line, &plain);
+    if (next != NULL) {
+        *valid = true;
+        *value = (int64_t)plain;
+        *p = next;
+        return RESP_OK;
+    }
     const char *const cr = memchr(line, '\r', (size_t)(end - line));
     if ((size_t)((cr != NULL ? cr : end) - line) > r->limits.inline_bytes_max)
         return reader_fail(r, too_big);
@@ -357,8 +384,7 @@ static bool argv_grow(struct resp_reader *r)
     return true;
 }
 
-/* The arguments of a request, from the cursor on. Requests spend most of their parsing time here, so a header with one
- * or two digits is read without a search for its end. */
+/* The arguments of a request, from the cursor on. */
 static enum resp_status reader_args(struct resp_reader *r)
 {
     const char *p = r->data + r->cursor;
@@ -367,24 +393,9 @@ static enum resp_status reader_args(struct resp_reader *r)
     int64_t bulk = r->bulk;
     while (r->args_left > 0) {
         if (bulk == NO_BULK) {
-            const size_t left = (size_t)(end - p);
-            const char *const header = p;
-            if (left >= 4 && p[0] == '$' && is_digit(p[1]) && p[2] == '\r') {
-                bulk = p[1] - '0';
-                p += 4;
-            } else if (left >= 5 && p[0] == '$' && p[1] != '0' && is_digit(p[1]) && is_digit(p[2]) && p[3] == '\r') {
-                bulk = (p[1] - '0') * 10 + (p[2] - '0');
-                p += 5;
-            }
-            const bool checked = bulk != NO_BULK && r->limits.bulk_bytes_max >= 99 &&
-                                 (size_t)(p - r->data) - r->start + 128 <= r->limits.query_bytes_max;
-            if (!checked) {
-                bulk = NO_BULK;
-                p = header;
-                status = bulk_header(r, &p, &bulk);
-                if (status != RESP_OK)
-                    break;
-            }
+            status = bulk_header(r, &p, &bulk);
+            if (status != RESP_OK)
+                break;
         }
         if (end - p < bulk + 2) {
             status = RESP_AGAIN;
@@ -410,12 +421,6 @@ static enum resp_status reader_args(struct resp_reader *r)
 static enum resp_status reader_count(struct resp_reader *r)
 {
     const char *p = r->data + r->cursor;
-    const size_t left = r->end - r->cursor;
-    if (left >= 4 && p[1] > '0' && p[1] <= '9' && p[2] == '\r' && r->limits.args_max >= 9) {
-        r->args_left = (uint32_t)(p[1] - '0');
-        r->cursor += 4;
-        return RESP_OK;
-    }
     bool valid = false;
     int64_t value = 0;
     const enum resp_status status = number_line(r, &p, &valid, &value, "too big mbulk count string");
@@ -562,31 +567,41 @@ static enum resp_status reader_inline(struct resp_reader *r)
 
 /* --- Batches ---------------------------------------------------------------------------------------------------- */
 
+/* Fills a cell for each argument, and returns the end of the last. NULL: one is incomplete, too long or unusual. */
+static inline const char *batch_args(const char *p, const char *end, size_t bulk_bytes_max, struct iovec *cell,
+                                     size_t n)
+{
+    for (const struct iovec *const last = cell + n; cell != last; cell++) {
+        size_t len;
+        p = plain_line(p, end, '$', &len);
+        if (p == NULL || len > bulk_bytes_max || (size_t)(end - p) < len + 2)
+            return NULL;
+        *cell = (struct iovec){(void *)(uintptr_t)p, len};
+        p += len + 2;
+    }
+    return p;
+}
+
 void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits, const char *bytes, size_t len)
 {
-    struct resp_reader r; /* without what only a reader that lives on needs */
-    r.limits = *limits;
-    limits_default(&r.limits);
-    r.data = (char *)(uintptr_t)bytes;
-    r.start = r.cursor = 0;
-    r.end = len;
-    r.bulk = NO_BULK;
-    r.strict = false;
-    batch->n_requests = batch->n_cells = 0;
-    while (batch->n_requests < RESP_BATCH_REQUESTS && r.start < len && bytes[r.start] == '*') {
-        if (reader_count(&r) != RESP_OK || r.args_left == 0 || r.args_left >= RESP_BATCH_CELLS - batch->n_cells)
-            return;
-        struct iovec *head = &batch->cells[batch->n_cells];
-        r.argv = head + 1;
-        r.argc = 0;
-        r.argv_capacity = r.args_left;
-        if (reader_args(&r) != RESP_OK)
-            return;
-        *head = (struct iovec){r.data + r.cursor, r.argc};
-        batch->n_cells += 1 + r.argc;
-        batch->n_requests++;
-        r.start = r.cursor;
+    struct resp_limits max = *limits;
+    uint32_t n_requests = 0, n_cells = 0;
+
+    limits_default(&max);
+    for (const char *start = bytes; len > 0 && n_requests < RESP_BATCH_REQUESTS; n_requests++) {
+        size_t argc;
+        const char *p = plain_line(start, bytes + len, '*', &argc);
+        if (p == NULL || argc == 0 || argc > max.args_max || argc >= RESP_BATCH_CELLS - n_cells)
+            break;
+        p = batch_args(p, bytes + len, max.bulk_bytes_max, &batch->cells[n_cells + 1], argc);
+        if (p == NULL || (size_t)(p - start) > max.query_bytes_max)
+            break;
+        batch->cells[n_cells] = (struct iovec){(void *)(uintptr_t)p, argc};
+        n_cells += 1 + (uint32_t)argc;
+        start = p;
     }
+    batch->n_requests = n_requests;
+    batch->n_cells = n_cells;
 }
 
 bool resp_reader_parse_ahead(struct resp_reader *r, struct resp_batch *batch)
