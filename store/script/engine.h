@@ -211,8 +211,14 @@ bool libraries_load(struct store_scripts *s, struct reply_record *reply);
 
 /* Opens the libraries, and shuts them off. Raises errors. */
 void sandbox_open(lua_State *lua);
-/* Set a global variable that scripts can read; takes the value from the stack. */
-void sandbox_set(lua_State *lua, const char *name);
+/* Positions in Lua's registry of what every call needs, so that it neither hashes nor allocates for them. */
+enum {
+    REGISTRY_GLOBALS = 1, /* the real ones, which scripts see through a shield */
+    REGISTRY_COMPILED,    /* functions by the SHA-1 of their scripts */
+    REGISTRY_HANDLER,     /* interpreter_explain_error */
+    REGISTRY_KEYS,        /* the string "KEYS" */
+    REGISTRY_ARGV
+};
 /* Put another function into the place of one in the table on top of the stack. The old one becomes its upvalue ... */
 void sandbox_wrap(lua_State *lua, const char *name, lua_CFunction with);
 /* ... which this calls, with the same arguments. */

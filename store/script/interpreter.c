@@ -13,9 +13,6 @@
 
 static const char memory_error[] = "ERR the script uses too much memory: not executed";
 
-/* Key of the registry. */
-static char compiled_key;
-
 struct store_scripts *interpreter_engine(lua_State *lua)
 {
     void *engine;
@@ -126,9 +123,13 @@ static int open_main(lua_State *lua)
     string_hash_check(lua);
     sandbox_open(lua);
     lua_newtable(lua);
-    lua_pushlightuserdata(lua, &compiled_key);
-    lua_insert(lua, -2);
-    lua_rawset(lua, LUA_REGISTRYINDEX);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
+    lua_pushcfunction(lua, interpreter_explain_error);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_HANDLER);
+    lua_pushliteral(lua, "KEYS");
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_KEYS);
+    lua_pushliteral(lua, "ARGV");
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ARGV);
     return 0;
 }
 
@@ -154,8 +155,7 @@ static bool open_state(struct store_scripts *s)
 
 static void push_compiled(lua_State *lua)
 {
-    lua_pushlightuserdata(lua, &compiled_key);
-    lua_rawget(lua, LUA_REGISTRYINDEX);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_COMPILED);
 }
 
 /* Push the function of the script. Otherwise false: the error is the reply. */
@@ -269,14 +269,18 @@ static int run_main(lua_State *lua)
 {
     const struct script_run *run = lua_touserdata(lua, 1);
     lua_settop(lua, 0);
-    lua_pushcfunction(lua, interpreter_explain_error);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_HANDLER);
     if (!push_function(lua, run)) {
         return 0;
     }
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_KEYS);
     interpreter_push_strings(lua, run->keys, run->n_keys);
-    sandbox_set(lua, "KEYS");
+    lua_rawset(lua, -3);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, REGISTRY_ARGV);
     interpreter_push_strings(lua, run->args, run->n_args);
-    sandbox_set(lua, "ARGV");
+    lua_rawset(lua, -3);
+    lua_pop(lua, 1);
     if (lua_pcall(lua, 0, 1, 1) != 0) {
         const struct iovec name = {.iov_base = (void *)(uintptr_t)run->sha, .iov_len = SCRIPT_SHA_BYTES};
         interpreter_give_error(lua, name, &run->reply->reply);

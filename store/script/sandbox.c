@@ -8,7 +8,7 @@
 #include "store/script/libraries.h"
 
 /* Keys of the registry. */
-static char nothing_key, globals_key, functions_key, view_keys[SANDBOX_VIEWS];
+static char nothing_key, functions_key, view_keys[SANDBOX_VIEWS];
 
 static const char *const readonly_error = "Attempt to modify a readonly table";
 
@@ -569,26 +569,16 @@ void sandbox_open(lua_State *lua)
     reduce_os(lua);
     shield_all(lua);
 
-    /* The real globals, which scripts see through a shield. */
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
-    set_registry(lua, &globals_key);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
     open_functions(lua);
     open_loading(lua, SANDBOX_LOADING);
     open_loading(lua, SANDBOX_LOADING_LEVEL7);
     refuse_unknown_in(lua, LUA_GLOBALSINDEX);
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     shield(lua);
-    lua_pushvalue(lua, -1);
-    sandbox_set(lua, "_G");
+    lua_pushliteral(lua, "_G");
+    lua_pushvalue(lua, -2);
+    lua_rawset(lua, LUA_GLOBALSINDEX);
     lua_replace(lua, LUA_GLOBALSINDEX);
-}
-
-void sandbox_set(lua_State *lua, const char *name)
-{
-    lua_pushlightuserdata(lua, &globals_key);
-    lua_rawget(lua, LUA_REGISTRYINDEX);
-    lua_pushstring(lua, name);
-    lua_pushvalue(lua, -3);
-    lua_rawset(lua, -3);
-    lua_pop(lua, 2);
 }
