@@ -89,8 +89,8 @@ static inline void count(const struct exec_request *request, uint64_t sign)
     s->away += request->state >= EXEC_WRITE ? sign : 0;
 }
 
-/* The one function that changes the state. */
-static inline void set_state(struct exec_request *request, enum exec_state state)
+/* The one function that changes the state. With a constant `state`, most of it folds away. */
+__attribute__((always_inline)) static inline void set_state(struct exec_request *request, enum exec_state state)
 {
     struct exec_session *s = request->session;
     const bool was_away = request->state >= EXEC_WRITE;
