@@ -21,7 +21,7 @@ ALLOWED = 1.02
 PIPELINE = 100
 ROUNDS = 20
 # Work that grows with time, not with commands: timers, and the samples of hot keys.
-TIMED_CALL = re.compile(r"^cfn=(?:\w+_tick|hotkeys_add)\b.*\ncalls=.*\n\S+ (\d+)", re.MULTILINE)
+TIMED_CALL = re.compile(r"^cfn=(?:cron_cb|hotkeys_add)\b.*\ncalls=.*\n\S+ (\d+)", re.MULTILINE)
 TAG = "{b}"  # of a slot in the first half
 WORDS = {"SMALL": "x" * 64, "LARGE": "x" * 16000,
          "LIMITER": "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 600) end return n"}
@@ -44,8 +44,7 @@ def take_count(folder: Path, pid: int) -> int:
     subprocess.run(["vgdb", f"--pid={pid}", "dump"], check=True, capture_output=True)
     newest = max(folder.glob(f"callgrind.{pid}.*"), key=lambda path: int(path.suffix[1:]))
     profile = newest.read_text(encoding="utf-8")
-    timed = sum(int(cost) for function in profile.split("\nfn=") if "tick" not in function.partition("\n")[0]
-                for cost in TIMED_CALL.findall(function))
+    timed = sum(map(int, TIMED_CALL.findall(profile)))
     return int(re.findall(r"^totals: (\d+)", profile, re.MULTILINE)[0]) - timed
 
 
