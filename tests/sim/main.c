@@ -222,8 +222,10 @@ static void parse(struct arguments *arguments, int argc, char **argv)
         fprintf(stderr, "sim: no application \"%s\"; see --list\n", arguments->seeds.app);
         exit(2);
     }
-    if (arguments->seeds.n_shards != 0 && (arguments->seeds.wild_clocks || arguments->seeds.app != NULL)) {
-        fprintf(stderr, "sim: --shards can't be combined with --wild-clocks or --app\n");
+    if (arguments->seeds.n_shards != 0 &&
+        (arguments->seeds.wild_clocks ||
+         (arguments->seeds.app != NULL && strcmp(arguments->seeds.app, "searchers") != 0))) {
+        fprintf(stderr, "sim: --shards can't be combined with --wild-clocks, or with any --app but searchers\n");
         exit(2);
     }
     complete(&arguments->seeds);

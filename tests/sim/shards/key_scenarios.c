@@ -201,6 +201,22 @@ static void shards_search(struct sim_cluster *first)
     shard_step_require(s, !store_has_indexes(sharded_store(s, TARGET)), "the copy of the index is dropped");
 }
 
+static void shards_searchers(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    const void *searchers = mix_start_searchers(s);
+
+    for (unsigned i = 0; i < 100 && !s->world.violated && (i < 6 || !searchers_have_met_all(searchers)); i++) {
+        shard_step_run(s, 200 * MS);
+        shard_step_move(s, i % 2);
+        if (i == 2) {
+            shard_step_crash(s, shard_step_leader(s, TARGET));
+            shard_step_settle(s, TARGET);
+        }
+    }
+    shard_step_require(s, searchers_have_met_all(searchers), "queries meet expiry, eviction, backfill and moves");
+}
+
 static void require_whole(struct sharded *s, const char *reply, const char *whole)
 {
     if (strcmp(reply, whole) != 0 && strncmp(reply, "TRYAGAIN ", 9) != 0 && strncmp(reply, "CLUSTERDOWN ", 12) != 0) {
@@ -275,6 +291,7 @@ const struct sim_scenario sim_scenarios_shard_keys[] = {
     {"shards-flush", "a flush aborts a move, or waits for it", 3, 3, shards_flush},
     {"shards-all-keys", "commands over all keys find a moving key once", 3, 3, shards_all_keys},
     {"shards-search", "queries and FT.DROPINDEX DD find a moving document once", 3, 3, shards_search},
+    {"shards-searchers", "queries equal scans while keys expire, are evicted and move", 3, 3, shards_searchers},
     {"shards-replay", "commands over all keys at a node that has not applied its log yet", 3, 3, shards_replay},
     {"shards-together", "the keys of a prefix move as one slot, and all nodes find them", 3, 3, shards_together},
     {0},

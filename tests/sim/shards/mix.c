@@ -12,17 +12,26 @@ static const struct app *const table[N_APPS] = {&app_writers, &app_readers, &app
 
 void mix_start(struct sharded *s)
 {
+    const struct sim_options *options = &s->clusters[0].options;
     struct apps *apps = &s->apps;
 
     *apps = (struct apps){.clusters = s->clusters, .n_groups = s->n_groups, .world = &s->world};
     apps->random = sim_random_fork(&s->world.random, 520);
     for (unsigned i = 0; i < N_APPS; i++) {
-        if (s->clusters[0].options.transactions ? i == TRANSACTIONS
-                                                : sim_random_chance(&apps->random, table[i]->share_ppm)) {
+        if (options->transactions  ? i == TRANSACTIONS
+            : options->app != NULL ? i == SEARCHERS
+                                   : sim_random_chance(&apps->random, table[i]->share_ppm)) {
             sim_world_log(&s->world, "application %s runs: %s", table[i]->name, table[i]->doc);
             apps->states[i] = table[i]->start(apps);
         }
     }
+}
+
+const void *mix_start_searchers(struct sharded *s)
+{
+    s->clusters[0].options.app = app_sharded_searchers.name;
+    mix_start(s);
+    return s->apps.states[SEARCHERS];
 }
 
 static bool are_answered(struct sharded *s, void *unused)

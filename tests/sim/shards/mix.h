@@ -25,6 +25,10 @@ struct mix_counts {
 };
 
 void mix_start(struct sharded *s);
+/* For a scenario: only the searchers. Returns their state. */
+const void *mix_start_searchers(struct sharded *s);
+/* Have they compared keys that had expired, had been evicted, had moved, and were older than their index? */
+bool searchers_have_met_all(const void *state);
 /* The cluster is healed: wait for the last replies, and check. */
 void mix_finish(struct sharded *s);
 void mix_fini(struct sharded *s);

@@ -16,9 +16,11 @@
 #define COLOURS 3u
 #define NAME_BYTES 64u
 
-enum { BEFORE = APP_OWN, QUERY, AFTER };
+enum { BEFORE = APP_OWN, QUERY, AFTER, CREATE };
 /* Beside the numbers of writes. */
 enum { UNKNOWN = -1, ABSENT = 0 };
+/* What has happened to a key before a comparison. */
+enum hazard { NO_HAZARD, EXPIRY, FIELD_EXPIRY, EVICTION, BACKFILL, MOVE, HAZARDS };
 
 static const char *const colours[COLOURS] = {"red", "green", "blue"};
 
@@ -30,6 +32,10 @@ struct searcher {
     char prefix[NAME_BYTES / 2], keys[KEYS][NAME_BYTES];
     bool has_index, has_scanned;
     int64_t writes, before[KEYS];
+    enum hazard removals[KEYS];       /* of a key that the last scan had found */
+    const struct store *owners[KEYS]; /* at the last write */
+    int64_t writes_before_index;
+    bool has_met[HAZARDS];
     /* The query, and its result. */
     int64_t least;
     unsigned colour;
@@ -40,8 +46,9 @@ struct searcher {
 
 static void create_index(struct searcher *s)
 {
-    app_send(&s->client, APP_IGNORED, 0, "FT.CREATE index%u ON %s PREFIX 1 %s SCHEMA %sn AS n NUMERIC %sc AS c %s",
-             s->id, s->is_json ? "JSON" : "HASH", s->prefix, s->is_json ? "$." : "", s->is_json ? "$." : "",
+    app_send(&s->client, CREATE, (uint64_t)s->writes,
+             "FT.CREATE index%u ON %s PREFIX 1 %s SCHEMA %sn AS n NUMERIC %sc AS c %s", s->id,
+             s->is_json ? "JSON" : "HASH", s->prefix, s->is_json ? "$." : "", s->is_json ? "$." : "",
              s->is_text ? "TEXT" : "TAG");
     s->has_index = true;
 }
@@ -81,8 +88,15 @@ static void evict(const struct searcher *s, const char *name)
     }
 }
 
-static void write_key(struct searcher *s, const char *key)
+static const struct store *owner_of(const struct searcher *s, uint64_t i)
 {
+    return s->sharded != NULL ? sharded_store_of(s->sharded, s->keys[i]) : NULL;
+}
+
+static void write_key(struct searcher *s, unsigned i)
+{
+    const char *key = s->keys[i];
+    enum hazard removal = NO_HAZARD;
     struct app_client *client = &s->client;
     const unsigned choice = app_draw(client, 12);
     const int64_t n = ++s->writes;
@@ -91,17 +105,24 @@ static void write_key(struct searcher *s, const char *key)
         app_send(client, APP_IGNORED, 0, "UNLINK %s", key);
     } else if (choice == 1) {
         app_send(client, APP_IGNORED, 0, "PEXPIRE %s %u", key, 1 + app_draw(client, 300));
+        removal = EXPIRY;
     } else if (choice == 2) {
         evict(s, key);
+        removal = EVICTION;
     } else if (choice == 3) { /* a large value moves in pieces */
         app_send(client, APP_IGNORED, 0, "EVAL redis.call(ARGV[1],KEYS[1],'pad','\"'..('x'):rep(5000)..'\"') 1 %s %s",
                  key, s->is_json ? "JSON.SET" : "HSET");
     } else if (s->is_json) {
         app_send(client, APP_IGNORED, 0, "JSON.%s %s $ {\"n\":%" PRId64 ",\"c\":\"%s\"}", choice == 4 ? "SET" : "MERGE",
                  key, n, colours[n % COLOURS]);
+    } else if (choice == 4) {
+        app_send(client, APP_IGNORED, 0, "HPEXPIRE %s %u FIELDS 1 n", key, 1 + app_draw(client, 300));
+        removal = FIELD_EXPIRY;
     } else {
         app_send(client, APP_IGNORED, 0, "HSET %s n %" PRId64 " c %s", key, n, colours[n % COLOURS]);
     }
+    s->removals[i] = s->before[i] > ABSENT ? removal : NO_HAZARD;
+    s->owners[i] = owner_of(s, i);
 }
 
 /* --- Queries ------------------------------------------------------------------------------------------------------ */
@@ -129,7 +150,7 @@ static void round_cb(struct app_client *client)
         s->has_index = false;
     }
     for (unsigned i = 0; !s->has_scanned && i < 4; i++) {
-        write_key(s, s->keys[app_draw(client, KEYS)]);
+        write_key(s, app_draw(client, KEYS));
     }
     for (unsigned i = 0; i < KEYS; i++) {
         app_send(client, s->has_scanned ? AFTER : BEFORE, i, "%s %s n", s->is_json ? "JSON.GET" : "HGET", s->keys[i]);
@@ -152,11 +173,27 @@ static bool take_result(struct searcher *s, const struct sim_reply *reply)
     return reply->n == n + 2 && reply->values[1].integer == n;
 }
 
-static void compare(const struct searcher *s, uint64_t key, int64_t n)
+static enum hazard hazard_of(const struct searcher *s, uint64_t key, int64_t n)
+{
+    const struct store *owner = owner_of(s, key);
+
+    if (!s->found[key]) {
+        return n == ABSENT ? s->removals[key] : NO_HAZARD;
+    }
+    if (n <= s->writes_before_index) {
+        return BACKFILL;
+    }
+    return owner != NULL && s->owners[key] != NULL && owner != s->owners[key] ? MOVE : NO_HAZARD;
+}
+
+static void compare(struct searcher *s, uint64_t key, int64_t n)
 {
     const bool matches = n != ABSENT && n >= s->least && (n % COLOURS == s->colour) != s->negates;
+    const enum hazard hazard = hazard_of(s, key, n);
 
-    sim_world_log(s->client.apps->world, "query and scan are compared for %s: %d", s->keys[key], matches);
+    s->has_met[hazard] = true;
+    sim_world_log(s->client.apps->world, "query and scan are compared for %s: %d, hazard %d", s->keys[key], matches,
+                  hazard);
     if (matches != s->found[key]) {
         sim_world_violation(s->client.apps->world, "queries equal scans",
                             "a query at node %u %s %s, whose number is %" PRId64, s->client.node + 1,
@@ -172,6 +209,8 @@ static void reply_cb(struct app_client *client, const struct app_request *reques
 
     if (request->kind == BEFORE) {
         s->before[request->number] = n;
+    } else if (request->kind == CREATE) {
+        s->writes_before_index = ok ? (int64_t)request->number : s->writes_before_index;
     } else if (request->kind == QUERY) {
         s->has_result = ok;
         s->has_index = s->has_index && ok;
@@ -217,6 +256,20 @@ static void *start(struct apps *apps)
 static void *start_sharded(struct apps *apps)
 {
     return start_in(apps, sharded_of(apps->clusters));
+}
+
+bool searchers_have_met_all(const void *state)
+{
+    const struct searcher *all = state;
+    bool have = true;
+
+    for (enum hazard hazard = NO_HAZARD; hazard < HAZARDS && have; hazard++) {
+        have = false;
+        for (unsigned id = 0; id < SEARCHERS; id++) {
+            have = have || all[id].has_met[hazard];
+        }
+    }
+    return have;
 }
 
 #define SEARCHERS_APP .name = "searchers", .doc = "every query returns what a scan finds", .share_ppm = 250000

@@ -298,7 +298,8 @@ static bool has_losses(struct sharded *s)
 {
     struct sim_random random = sim_random_fork(&s->world.random, 506);
 
-    return s->n_shards > 1 && (s->clusters[0].options.losses || sim_random_chance(&random, 200000));
+    return s->n_shards > 1 && (s->clusters[0].options.losses ||
+                               (s->clusters[0].options.app == NULL && sim_random_chance(&random, 200000)));
 }
 
 static void run_losses(struct sharded *s, struct sim_run_result *result)
