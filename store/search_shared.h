@@ -22,7 +22,8 @@
 
 #define STORE_INDEX_UNKNOWN "Unknown index name"
 #define STORE_INDEX_LACKS_GROUP                                                                                        \
-    "CLUSTERDOWN the index covers keys of a group that this node does not have: retry, or see `lockstep prefix list`"
+    "CLUSTERDOWN the index covers keys of a group that this node lacks: ask another node, and repeat `lockstep group " \
+    "add`"
 /* The status that lockstep.flushable replies instead of OK if the flush would drop indexes. */
 #define STORE_FLUSH_HAS_INDEXES "INDEXES"
 
