@@ -477,6 +477,16 @@ START_TEST(member_line_may_have_the_tls_port)
 }
 END_TEST
 
+/* A node that was restored, or joins, has no member lines. */
+START_TEST(tls_port_may_be_the_default_port)
+{
+    ck_assert_msg(read_text("tls-port 7379\ntls-cert-file a\ntls-key-file b\ntls-ca-cert-file c\n"), "%s", error);
+    ck_assert_msg(config_finish(&config, error), "%s", error);
+    ck_assert_uint_eq(config.port, 0);
+    ck_assert_uint_eq(config.peer_port, 17379);
+}
+END_TEST
+
 START_TEST(read_mode_is_parsed)
 {
     ck_assert_msg(read_text("read-mode \"stale 40\"\n"), "%s", error);
@@ -581,6 +591,7 @@ int main(void)
     tcase_add_test(tcase, members_of_flags_replace_those_of_the_file);
     tcase_add_test(tcase, options_must_fit_together);
     tcase_add_test(tcase, member_line_may_have_the_tls_port);
+    tcase_add_test(tcase, tls_port_may_be_the_default_port);
     tcase_add_test(tcase, read_mode_is_parsed);
     tcase_add_test(tcase, nodes_behind_a_tunnel_have_another_address);
     tcase_add_test(tcase, too_many_members_are_refused);

@@ -118,8 +118,9 @@ static bool finish_redirect_port(const struct config *config, char *error)
 
 static bool finish_ports(struct config *config, const struct config_member *own, char *error)
 {
-    if (own != NULL && !given(config, "port")) {
-        config->port = own->port != config->tls_port ? own->port : 0;
+    if (!given(config, "port")) {
+        const unsigned port = own != NULL ? own->port : config->port;
+        config->port = port != config->tls_port ? port : 0;
     }
     if (config_client_port(config) == 0) {
         return refuse(error, "port is 0 and there is no tls-port: clients need one of them");
