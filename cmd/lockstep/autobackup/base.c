@@ -10,7 +10,7 @@
 /* Into the scratch directory. `head` gets the header and the trailer. */
 static bool fetch_and_load(struct repository *r, const struct stream_task *task, struct content *head)
 {
-    struct fetch fetch = {.group = task->stream->name.group, .timeout_ms = task->timeout_ms};
+    struct fetch fetch = {.group = task->name.group, .timeout_ms = task->timeout_ms};
     char error[FILE_ENV_ERROR_MAX], name[SNAPSHOT_NAME_BYTES];
     struct env *env = file_env_new(&(struct file_env_config){.dir = r->scratch, .mode = FILE_ENV_WRITE}, error);
     struct content content = {0};
@@ -26,7 +26,7 @@ static bool fetch_and_load(struct repository *r, const struct stream_task *task,
     *head = (struct content){.meta = content.meta, .end = content.end};
     content_fini(&content);
     file_env_free(env);
-    log_name_uuid(&task->stream->name, uuid);
+    log_name_uuid(&task->name, uuid);
     return ok &&
            (memcmp(uuid, head->meta.cluster, sizeof uuid) == 0 || repository_fail(r, "the node has another log now"));
 }

@@ -42,6 +42,7 @@ static inline bool stream_has_base(const struct stream *stream)
 /* The context of both tasks. */
 struct stream_task {
     struct stream *stream;
+    struct log_name name; /* this and the leader may change in the stream meanwhile */
     struct address leader;
     unsigned timeout_ms;
     uint64_t upload_ms;

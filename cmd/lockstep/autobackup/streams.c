@@ -56,11 +56,13 @@ static bool follow(struct service *s, const struct surveyed_log *log)
     if (stream == NULL) {
         return false;
     }
-    if (stream->leader.port != log->leader.port || strcmp(stream->leader.host, log->leader.host) != 0) {
+    if (stream->leader.port != log->leader.port || strcmp(stream->leader.host, log->leader.host) != 0 ||
+        strcmp(stream->name.group, log->name.group) != 0) {
         stream->stops = true;
         stream->tail.failures = 0;
     }
     stream->state = STREAM_LED;
+    stream->name = log->name; /* `lockstep region name` renames the first group */
     stream->leader = log->leader;
     return true;
 }
@@ -86,7 +88,7 @@ void streams_survey(struct service *s)
 
 struct stream_task streams_task(const struct service *s, struct stream *stream)
 {
-    return (struct stream_task){stream, stream->leader, s->options.timeout_ms, s->options.upload_ms};
+    return (struct stream_task){stream, stream->name, stream->leader, s->options.timeout_ms, s->options.upload_ms};
 }
 
 unsigned streams_tend(struct service *s, bool restarts)

@@ -38,7 +38,7 @@ static bool check_node(struct tail *t, struct node_status *status)
     if (!connection_send(t->connection, 2, (const char *[]){"LOCKSTEP", "STATUS"}, NULL)) {
         return node_fail(t, connection_error(t->connection));
     }
-    return survey_read_status(t->connection, &t->stream->name, status, error) || node_fail(t, error);
+    return survey_read_status(t->connection, &t->task->name, status, error) || node_fail(t, error);
 }
 
 static bool store(struct tail *t)
@@ -75,9 +75,9 @@ static bool begin_run(struct tail *t, const char *why)
     }
     if (why != NULL) {
         fprintf(stderr, "lockstep autobackup: warning: %s: entries %" PRIu64 " to %" PRIu64 " can't be archived: %s\n",
-                log_name_title(&t->stream->name, title), t->next.first_index, status.commit, why);
+                log_name_title(&t->task->name, title), t->next.first_index, status.commit, why);
     }
-    if (!log_files_begin_run(&t->files, &t->stream->name, status.commit + 1)) {
+    if (!log_files_begin_run(&t->files, &t->task->name, status.commit + 1)) {
         return false;
     }
     t->next.first_index = status.commit + 1;
@@ -93,7 +93,7 @@ static bool read_log(struct tail *t, uint64_t from, const char *bytes, struct re
     const char *words[7] = {"LOCKSTEP", "LOG", "READ", index, bytes};
 
     (void)snprintf(index, sizeof index, "%" PRIu64, from);
-    return connection_call(t->connection, group_words(words, 5, t->stream->name.group), words, reply) ||
+    return connection_call(t->connection, group_words(words, 5, t->task->name.group), words, reply) ||
            node_fail(t, connection_error(t->connection));
 }
 
@@ -242,13 +242,13 @@ bool stream_tail(struct repository *repository, void *task)
     struct tail t = {.task = task, .stream = ((struct stream_task *)task)->stream, .repository = repository};
     char error[ARCHIVE_ERROR_MAX];
 
-    log_name_uuid(&t.stream->name, t.next.cluster);
+    log_name_uuid(&t.task->name, t.next.cluster);
     t.connection = connection_open(&t.task->leader, t.task->timeout_ms, true, error);
     if (t.connection == NULL) {
         return node_fail(&t, error);
     }
     connection_limit(t.connection, t.task->timeout_ms, ANSWER_BYTES_MAX);
-    const bool ok = log_files_init(&t.files, repository, t.stream->name.uuid) && resume(&t) && follow(&t);
+    const bool ok = log_files_init(&t.files, repository, t.task->name.uuid) && resume(&t) && follow(&t);
     if (t.writer != NULL) {
         (void)archive_writer_close(t.writer, false, error);
     }

@@ -142,7 +142,7 @@ bool restore_point_load(struct restore_point *p, const char *group, struct new_s
     bool ok = true;
 
     for (size_t log = 0; g.n_old < STORE_SHARDS_MAX && points_log(p->batch, log, &name); log++) {
-        if (strcmp(name.group, group) == 0) {
+        if (log_name_is_of(&name, group, strcmp(group, p->groups[0]) == 0)) {
             g.old[g.n_old++].log = log;
         }
     }

@@ -4,7 +4,7 @@
 
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/repository/log_files.h"
+#include "cmd/lockstep/repository/points.h"
 
 /* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
 static bool find_newest_log(struct repository *r, const struct shard_wanted *wanted, struct log_files *newest)
@@ -20,7 +20,7 @@ static bool find_newest_log(struct repository *r, const struct shard_wanted *wan
         ok = log_files_init(&files, r, json_string_value(json_array_get(uuids, i))) &&
              (files.bases.n == 0 || log_files_read_name(&files, &name, &since_ms));
         if (ok && since_ms > newest_ms && name.number == wanted->number && strcmp(name.shard, wanted->name) == 0 &&
-            strcmp(name.group, wanted->group) == 0) {
+            log_name_is_of(&name, wanted->group, wanted->is_first_group)) {
             log_files_fini(newest);
             *newest = files;
             newest_ms = since_ms;
@@ -35,7 +35,7 @@ static bool find_newest_log(struct repository *r, const struct shard_wanted *wan
 static bool from_repository(const char *source, const struct shard_wanted *wanted, struct content *content,
                             char error[POINT_ERROR_MAX])
 {
-    const struct shard_wanted first = {SHARD_FIRST_NAME, 0, wanted->group};
+    const struct shard_wanted first = {SHARD_FIRST_NAME, 0, wanted->group, wanted->is_first_group};
     struct repository r;
     struct log_files files = {0};
     const bool ok =
@@ -95,12 +95,14 @@ static bool from_set(const char *source, const struct shard_wanted *wanted, stru
     static struct backup_set set; /* too large for the stack */
     const char *slash = source[strlen(source) - 1] == '/' ? "" : "/";
     char path[PATH_MAX], why[S3_ERROR_MAX];
+    const bool is_listed = backup_set_read(&set, source, why);
+    const char *folder = is_listed && set.is_sharded ? "" : wanted->group;
 
-    if (backup_set_read(&set, source, why) && !set.is_sharded && !set.has_sets) {
+    if (is_listed && !set.is_sharded && !set.has_sets) {
         (void)snprintf(path, sizeof path, "%s%s%s.snap", source, slash, wanted->group);
     } else {
-        (void)snprintf(path, sizeof path, "%s%s%s%sshard-%u.snap", source, slash, wanted->group,
-                       wanted->group[0] != '\0' ? "/" : "", wanted->number);
+        (void)snprintf(path, sizeof path, "%s%s%s%sshard-%u.snap", source, slash, folder, folder[0] != '\0' ? "/" : "",
+                       wanted->number);
     }
     const bool ok = from_file(path, content, error);
     if (ok && store_prepared(content->store) != NULL) {
@@ -116,4 +118,47 @@ bool shard_backup_load(const char *source, const struct shard_wanted *wanted, st
     return repository_is_named(source)   ? from_repository(source, wanted, content, error)
            : backup_set_is_named(source) ? from_set(source, wanted, content, error)
                                          : from_file(source, content, error);
+}
+
+/* A restore point proves that the repository has had all groups. Logs may have been added after the last one. */
+static bool repository_predates(const char *source, const char *group)
+{
+    struct repository r;
+    struct log_files files = {0};
+    struct log_name name;
+    size_t point;
+    json_t *batch = repository_open(&r, source) ? points_find(&r, UINT64_MAX, &point) : NULL;
+    bool does = batch != NULL &&
+                find_newest_log(&r, &(struct shard_wanted){.name = SHARD_FIRST_NAME, .group = group}, &files) &&
+                files.bases.n == 0;
+
+    for (size_t i = 0; does && points_log(batch, i, &name); i++) {
+        does = strcmp(name.group, group) != 0;
+    }
+    json_decref(batch);
+    log_files_fini(&files);
+    repository_fini(&r);
+    return does;
+}
+
+enum shard_backup_cover shard_backup_cover(const char *source, const char *group)
+{
+    static struct backup_set set; /* too large for the stack */
+    char why[S3_ERROR_MAX];
+
+    if (repository_is_named(source)) {
+        return repository_predates(source, group) ? BACKUP_PREDATES_GROUP : BACKUP_MAY_HAVE_GROUP;
+    }
+    if (!backup_set_is_named(source)) {
+        return BACKUP_OF_ONE_GROUP;
+    }
+    if (!backup_set_read(&set, source, why)) {
+        return BACKUP_MAY_HAVE_GROUP;
+    }
+    for (unsigned i = 0; !set.is_sharded && i < set.n; i++) {
+        if (strcmp(set.groups[i], group) == 0) {
+            return BACKUP_MAY_HAVE_GROUP;
+        }
+    }
+    return set.is_sharded ? BACKUP_OF_ONE_GROUP : BACKUP_PREDATES_GROUP;
 }

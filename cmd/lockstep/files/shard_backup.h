@@ -8,6 +8,7 @@ struct shard_wanted {
     const char *name;
     unsigned number;
     const char *group; /* "": the cluster has no regions */
+    bool is_first_group;
 };
 
 /* `source` is a backup or an archive of that shard, a backup of all shards or groups, also a partial one, or a
@@ -16,5 +17,13 @@ struct shard_wanted {
  */
 bool shard_backup_load(const char *source, const struct shard_wanted *wanted, struct content *content,
                        char error[POINT_ERROR_MAX]);
+
+enum shard_backup_cover {
+    BACKUP_MAY_HAVE_GROUP, /* also if it is partial, or can't be read: shard_backup_load finds out */
+    BACKUP_PREDATES_GROUP, /* it has all groups of its time */
+    BACKUP_OF_ONE_GROUP    /* which it does not name */
+};
+/* For another group than the first. */
+enum shard_backup_cover shard_backup_cover(const char *source, const char *group);
 
 #endif

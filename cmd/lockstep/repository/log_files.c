@@ -33,6 +33,11 @@ bool log_name_unpack(const json_t *object, struct log_name *name)
     return is_uuid(name->uuid) && shard_name_is_valid(name->shard);
 }
 
+bool log_name_is_of(const struct log_name *name, const char *group, bool is_first)
+{
+    return strcmp(name->group, group) == 0 || (is_first && name->group[0] == '\0');
+}
+
 void log_name_uuid(const struct log_name *name, uint8_t uuid[16])
 {
     for (size_t i = 0; i < 16; i++) {

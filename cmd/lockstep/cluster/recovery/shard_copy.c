@@ -37,11 +37,9 @@ static bool find_row(const struct store *store, unsigned number, struct listed_s
  * uuid of the cluster. */
 static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost, const struct content *content)
 {
-    const bool is_first_group =
-        lost->status.n_groups == 0 || strcmp(copy->group->name, lost->status.groups[0].name) == 0;
     struct listed_shard first = lost->first;
 
-    if (!find_row(content->store, 0, &first) && is_first_group && !shard_uuid_is_further(content->meta.cluster)) {
+    if (!find_row(content->store, 0, &first) && copy->first == NULL && !shard_uuid_is_further(content->meta.cluster)) {
         hex_format(first.uuid, content->meta.cluster, sizeof content->meta.cluster);
     }
     if (!shard_uuid_same_cluster(content->meta.cluster, copy->group->uuid) ||
@@ -86,9 +84,28 @@ static uint32_t folder_number(const char *dir, const char *group)
     return found;
 }
 
+static void note_prefixes(struct shard_copy *copy, const struct store *store)
+{
+    struct store_prefix row;
+
+    for (unsigned i = 0; store_prefix_at(store, i, &row); i++) {
+        copy->has_given_prefixes = copy->has_given_prefixes || row.state == STORE_PREFIX_AWAY;
+    }
+}
+
+/* Was the group added after the backup? A backup of the first group alone must not pass for an older one. */
+static bool is_younger(const struct shard_copy *copy)
+{
+    if (copy->from == NULL || copy->first == NULL || folder_number(copy->from, copy->group->name) != 0) {
+        return false;
+    }
+    const enum shard_backup_cover cover = shard_backup_cover(copy->from, copy->group->name);
+    return cover == BACKUP_PREDATES_GROUP || (cover == BACKUP_OF_ONE_GROUP && !copy->first->has_given_prefixes);
+}
+
 static bool load_own(const struct shard_copy *copy, struct lost_shard *lost)
 {
-    const struct shard_wanted wanted = {lost->row.name, lost->number, copy->group->name};
+    const struct shard_wanted wanted = {lost->row.name, lost->number, copy->group->name, copy->first == NULL};
     struct content *content = &copy->group->content;
     char folder[DATADIR_PATH_MAX], why[DATADIR_ERROR_MAX];
 
@@ -178,6 +195,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
         return lost_shard_fail(lost, "the shard's merged keys are in too many files of %s: give a newer backup",
                                copy->from);
     }
+    note_prefixes(copy, donor);
     store_recovery_widen(store, own->store, slots);
     store_free(own->store);
     own->store = store;
@@ -188,7 +206,7 @@ static bool widen(struct shard_copy *copy, struct lost_shard *lost, struct store
 /* Their keys are in the files of the shards that had them then. */
 static bool add_later_slots(struct shard_copy *copy, struct lost_shard *lost, const struct backup_set *set, unsigned i)
 {
-    const struct shard_wanted wanted = {set->groups[i], number_of(set, i), copy->group->name};
+    const struct shard_wanted wanted = {set->groups[i], number_of(set, i), copy->group->name, copy->first == NULL};
     struct slot_set slots = set->shards[i].slots;
     struct content donor;
 
@@ -249,7 +267,7 @@ static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, str
     bool ok = true;
 
     for (size_t i = 0; ok && slot_set_count(&copy->missing) > 0 && points_log(d->points, i, &name); i++) {
-        if (strcmp(name.group, copy->group->name) != 0) {
+        if (!log_name_is_of(&name, copy->group->name, copy->first == NULL)) {
             continue;
         }
         struct content donor = {0};
@@ -329,6 +347,7 @@ static bool load(struct shard_copy *copy, struct lost_shard *lost, struct donors
         content->meta.term = 1;
     }
     copy->time_ms = content->meta.cluster_time_ms;
+    note_prefixes(copy, content->store);
     store_recovery_table(content->store, lost->number, &lost->together);
     store_recovery_begin(content->store, lost->number);
     sort_slots(copy, lost);
@@ -340,6 +359,7 @@ bool shard_copy_load(struct shard_copy *copy, struct lost_shard *lost)
     static struct donors d; /* too large for the stack */
 
     memset(&d, 0, sizeof d);
+    copy->from = is_younger(copy) ? NULL : copy->from;
     d.is_set = read_set(copy, &d.set);
     if (copy->from != NULL && repository_is_named(copy->from) && repository_open(&d.repository, copy->from)) {
         d.points = points_find(&d.repository, UINT64_MAX, &d.point);

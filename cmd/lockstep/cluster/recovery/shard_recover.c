@@ -122,7 +122,8 @@ static bool load(struct recovery *r)
         if (model->n_groups > 0) {
             memcpy(r->groups[i].name, model->groups[i].name, sizeof r->groups[i].name);
         }
-        r->copies[i] = (struct shard_copy){.from = r->options->from, .group = &r->groups[i]};
+        r->copies[i] =
+            (struct shard_copy){.from = r->options->from, .group = &r->groups[i], .first = i > 0 ? r->copies : NULL};
         if (!choose_uuid(r, i) || !shard_copy_load(&r->copies[i], &r->lost)) {
             return false;
         }
