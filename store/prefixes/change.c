@@ -18,6 +18,8 @@
 
 /* From this feature level on, a shard takes merge prefixes. */
 #define SHARDED_MERGE_LEVEL 9u
+/* From this one on, `follow` keeps the revisions of received prefixes. */
+#define KEPT_REVISIONS_LEVEL 9u
 
 /* --- What a change depends on ------------------------------------------------------------------------------------- */
 
@@ -465,8 +467,8 @@ static void all(struct store_call *call)
     reply_ok(call);
 }
 
-/* Has this group taken a later table? Its rows have the revision of that table. The end of a freeze by time has no
- * revision of its own. */
+/* Has this group taken a later table? Its rows have the revision of that table, unless they were received earlier. The
+ * end of a freeze by time has no revision of its own. */
 static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool freezes)
 {
     const uint64_t known = prefixes->oldest;
@@ -477,6 +479,25 @@ static bool is_outdated(const struct prefixes *prefixes, uint64_t revision, bool
 static bool are_alike(const struct prefixes *a, const struct prefixes *b)
 {
     return a->n == b->n && a->gifts == b->gifts && !prefixes_have_frozen(a) && !prefixes_have_frozen(b);
+}
+
+/* The row for the pair at argv[at], in a table of this revision. */
+static struct store_prefix followed_row(const struct store_call *call, unsigned at, uint64_t revision)
+{
+    const struct store *store = call->store;
+    struct store_prefix row = row_of_pair(call->argv + at), known;
+
+    row.state = store->merge != NULL && store_merge_rules_of(row.group) != 0 ? STORE_PREFIX_OPEN : row.state;
+    row.revision = revision;
+    if (call->level < KEPT_REVISIONS_LEVEL || !prefix_was_received(&row)) {
+        return row;
+    }
+    if (store->prefixes.n == 0) {
+        row.revision = 1; /* the prefix is older than all changes here */
+    } else if (prefixes_find(&store->prefixes, row.prefix, &known) && prefix_was_received(&known)) {
+        row.revision = known.revision;
+    }
+    return row;
 }
 
 /* Each new leader of the first shard sends the table again. Observers hear only of one that differs. */
@@ -510,9 +531,7 @@ static void follow(struct store_call *call)
     }
     prefixes_init(&table);
     for (unsigned i = ROWS; i < call->argc; i += 2) {
-        struct store_prefix row = row_of_pair(call->argv + i);
-        row.revision = frozen.revision;
-        row.state = store->merge != NULL && store_merge_rules_of(row.group) != 0 ? STORE_PREFIX_OPEN : row.state;
+        const struct store_prefix row = followed_row(call, i, frozen.revision);
         prefixes_put(&table, &row);
     }
     if (freezes) {

@@ -157,7 +157,9 @@ static void update(struct prefixes *p)
         if (seen.state == STORE_PREFIX_FROZEN && seen.until_ms < p->thaw_ms) {
             p->thaw_ms = seen.until_ms;
         }
-        p->oldest = i == 0 || seen.revision < p->oldest ? seen.revision : p->oldest;
+        if (i == 0 || (!prefix_was_received(&seen) && seen.revision < p->oldest)) {
+            p->oldest = seen.revision;
+        }
         seen.revision = 0;
         p->gifts += seen.state == STORE_PREFIX_AWAY ? digest_prefix(&seen) : 0;
     }

@@ -13,11 +13,17 @@ struct prefixes {
     uint64_t digests; /* sum of the digests of all rows; 0 without any */
     uint64_t thaw_ms; /* the earliest `until_ms` of a frozen row, UINT64_MAX without any */
     uint64_t gifts;   /* sum of the digests of the rows that say `away`, without revisions: equal in all shards */
-    uint64_t oldest;  /* the lowest revision of a row, 0 without any */
+    uint64_t oldest;  /* the lowest revision of a row that was not received, 0 without any */
     /* private */
     struct prefix_row *rows; /* sorted by prefix */
     unsigned capacity;
 };
+
+/* Has another group given the prefix? Then the row's revision says when, and the change feed begins there. */
+static inline bool prefix_was_received(const struct store_prefix *row)
+{
+    return row->state == STORE_PREFIX_OPEN && row->prefix.iov_len > 0;
+}
 
 void prefixes_init(struct prefixes *prefixes);
 void prefixes_fini(struct prefixes *prefixes);

@@ -207,6 +207,26 @@ START_TEST(a_command_is_executed_or_changes_nothing)
 }
 END_TEST
 
+/* The change feed of a prefix begins at the revision of its row. */
+START_TEST(later_tables_keep_the_revision_at_which_a_prefix_came)
+{
+    struct probe p;
+    struct store_prefix row;
+
+    probe_init(&p);
+    probe_script(&p, JOINED "lockstep.prefix follow 10 0 '' '' eu a: ''; "
+                            "lockstep.prefix follow 20 0 '' '' eu a: '' b: ''; "
+                            "lockstep.prefix follow 30 0 '' '' eu a: '' b: ''");
+    ck_assert(store_prefix_at(p.store, 1, &row));
+    ck_assert_uint_eq(row.revision, 1);
+    ck_assert(store_prefix_at(p.store, 2, &row));
+    ck_assert_uint_eq(row.revision, 20);
+    ck_assert_str_eq(probe_ask(&p, "lockstep.prefix follow 29 0 '' '' eu a: ''"), OUTDATED);
+    check_snapshot(p.store);
+    probe_fini(&p);
+}
+END_TEST
+
 START_TEST(time_stands_still_for_frozen_keys_until_the_deadline)
 {
     struct probe p;
@@ -445,6 +465,7 @@ int main(void)
     Suite *suite = suite_create("slot_table");
     TCase *tests = tcase_create("slot_table");
     tcase_add_loop_test(tests, a_command_is_executed_or_changes_nothing, 0, sizeof rows / sizeof rows[0]);
+    tcase_add_test(tests, later_tables_keep_the_revision_at_which_a_prefix_came);
     tcase_add_test(tests, time_stands_still_for_frozen_keys_until_the_deadline);
     tcase_add_test(tests, observers_hear_of_states_and_not_of_hidden_keys);
     tcase_add_loop_test(tests, keys_of_slots_that_are_not_open_are_no_victims, 0, 2);

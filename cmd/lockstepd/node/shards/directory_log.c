@@ -13,6 +13,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
 #include "consensus/plant.h"
@@ -163,18 +164,26 @@ static bool owns_all_slots(const struct store *store)
     return owns;
 }
 
+static bool has_copied_state(struct group *group)
+{
+    return store_setting_find(group_store(group), STORE_SHARED_VERSION_SETTING, &(struct store_setting){0});
+}
+
 /* Has a group of a new shard all that it needs to serve, such as the users? The first group joins last: from then on
- * the shard takes clients, and a group without a table would accept keys of any slot. */
+ * the shard takes clients, and a group without a table would accept keys of any slot. The options come through the
+ * first group, and consumers need the change feed from the join on. */
 static bool may_join(const struct shards *shards)
 {
+    struct group *group = shards_group(shards), *first = shards_group(shards->first);
+
     for (const struct shards *at = shards->next; at != NULL && shards_has_list(shards); at = at->next) {
         if (!store_is_sharded(group_store(shards_group(at)))) {
             return false;
         }
     }
-    return store_setting_find(group_store(shards_group(shards)), STORE_SHARED_VERSION_SETTING,
-                              &(struct store_setting){0}) &&
-           (shards->first->next == NULL || store_prefixes_digest(group_store(shards_group(shards))) != 0);
+    return has_copied_state(group) &&
+           (group == first || (has_copied_state(first) && cluster_options_are_in(first, group))) &&
+           (shards->first->next == NULL || store_prefixes_digest(group_store(group)) != 0);
 }
 
 /* Returns whether the store has a table if, and only if, it is to have one. A group of the first shard may still have

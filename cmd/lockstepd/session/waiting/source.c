@@ -37,17 +37,15 @@ bool source_is_divided(struct node *node, const struct group *group, struct iove
     return search.found;
 }
 
-/* The row of a part that is frozen does not say when the prefix came, but the row of a shorter prefix does. */
+/* The row of a part that is frozen does not say when the prefix came, but the row of a shorter prefix does. The empty
+ * prefix has always been here: its row only dates from the second group. */
 uint64_t source_came_at(struct group *group, struct iovec prefix)
 {
     struct store_prefix row;
 
-    while (store_prefix_of_key(group_store(group), prefix, &row)) {
+    while (store_prefix_of_key(group_store(group), prefix, &row) && row.prefix.iov_len > 0) {
         if (row.state == STORE_PREFIX_OPEN) {
             return row.revision;
-        }
-        if (row.prefix.iov_len == 0) {
-            break;
         }
         prefix.iov_len = row.prefix.iov_len - 1;
     }
