@@ -1,12 +1,19 @@
 """A cluster without regions grows into several, and prefixes with keys become merge prefixes. tests/releases/walk.py
 does the same in another order, beginning with a release."""
 
+import json
+import os
 import shutil
 
 from cluster import HOST, Client, wait_for
 from growing import Growing, Shop, counting, expect_counted, expect_filled, fill
 from harness import expect, expect_equal, expect_error, test
-from shards import REDIRECT_DISTANCE, key_in_slots, key_slot
+from shards import REDIRECT_DISTANCE, key_in_slots, key_slot, sharded_test
+from test_autobackup import Service, keys_at
+from test_shard_recover import LIBRARY, expect_whole, recover
+from test_shard_regions import tool
+
+RESTART = " stopped\n"  # in the log, once for each
 
 
 def expect_refused(cluster, text, *words, code=1):
@@ -75,14 +82,23 @@ def a_single_node_gains_regions_before_and_after_a_merge_prefix():
     with Growing(("eu", "us", "asia"), 1) as cluster:
         eu, us, asia = cluster.nodes
         eu.call("SET", "us:old", 1)
+        eu.call("FUNCTION", "LOAD", LIBRARY)
+        eu.call("CONFIG", "SET", "feed", "yes")
+        feed = ["feed", "--prefix", "log:", "--once", "--position", os.path.join(cluster.dir, "position")]
+        cluster.run(*feed)
+        eu.call("SET", "log:early", 1)
         cluster.run("region", "name", "eu")
         us.start()
         expect("us: stays where it is" in cluster.run("region", "add", "us", 1), "no note on the prefix")
         expect_equal(us.call("INCR", "us:old"), 2, "the old key")
         cluster.run("prefix", "merge", "us:", "--yes")
         asia.start()
+        restarts = eu.log_text().count(RESTART)
         cluster.run("region", "add", "asia", 1)
+        expect_equal(eu.log_text().count(RESTART) - restarts, 1, "restarts for the two groups of asia")
         expect_equal(asia.call("INCR", "us:old"), 3, "the merged key, as soon as the region is added")
+        expect_equal(asia.call("FCALL", "answer", 1, "asia:key"), 42, "a function that is older than the group")
+        expect("log:early" in cluster.run(*feed), "the feed has lost a change from before the regions")
 
 
 @test
@@ -110,3 +126,37 @@ def nodes_keep_their_configuration_when_the_region_is_named():
             expect_equal(each.group("eu")["home"], "eu", f"the home at {each}")
         lose_disk(5)
         expect_filled(node)
+
+
+@sharded_test()
+def backups_outlast_the_growth_into_regions(cluster):
+    node, further = cluster.first.nodes[0], cluster.shards[1]
+    before, one_group = (os.path.join(cluster.dir, name) for name in ("before", "one-group"))
+    old, new, merged = (cluster.key_in(further, prefix) for prefix in ("old", "new", "m:"))
+
+    def plan_recovery(source, code=0):
+        said = tool(cluster, "shard", "recover", further.name, "--from", source, "--to", before + "-new", "--id", 1,
+                    "--dry-run", "--json", code=code)
+        return said if code else [group["keys"] for group in json.JSONDecoder().raw_decode(said)[0]["groups"]]
+
+    node.call("SET", old, 1)
+    tool(cluster, "backup", before)
+    service = Service(cluster.first)
+    service.wait_point()
+    tool(cluster, "region", "name", "eu")
+    tool(cluster, "prefix", "merge", "m:")
+    cluster.move("8192-16383", further)
+    for key in (new, merged):
+        node.call("SET", key, 1)
+    point_ms = service.wait_point()
+    service.stop()
+    expect_equal({old, new, merged} - set(keys_at(service.repository, point_ms, "/eu")), set(), "keys that are not restored")
+
+    tool(cluster, "backup", one_group, "--group", "eu")
+    further.kill_all()
+    wait_for(lambda: cluster.status()["shards"][1]["state"] == "down", what="the shard to be missed")
+    expect_equal(plan_recovery(service.repository), [2, 1], "keys of eu and eu+ in the repository")
+    expect("another cluster or group" in plan_recovery(one_group, code=1), "eu+ would lose its keys")
+    recover(cluster, further, "--from", before)
+    expect_whole(cluster, {old: b"1"})
+    expect_equal(node.call("INCR", merged), 1, "a key of the group that is younger than the backup")

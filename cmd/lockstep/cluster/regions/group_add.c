@@ -31,7 +31,7 @@ struct wanted {
 
 struct addition {
     const struct group_add_options *options;
-    struct wanted wanted[REGIONS_MAX];
+    struct wanted wanted[1 + REGIONS_MAX];
     unsigned n;
     struct cluster_view view;
     struct regions regions;
@@ -257,6 +257,11 @@ static void want(struct addition *a, const char *name, const char *home)
     }
 }
 
+static bool adds_merge_groups(const struct addition *a)
+{
+    return a->options->name == NULL || a->options->with_merge_groups;
+}
+
 /* When the cluster is seen for the first time. */
 static void choose(struct addition *a)
 {
@@ -266,7 +271,7 @@ static void choose(struct addition *a)
     if (a->options->name != NULL) {
         want(a, a->options->name, a->options->home);
     }
-    for (unsigned i = 0; i < a->regions.n && a->options->name == NULL; i++) {
+    for (unsigned i = 0; i < a->regions.n && adds_merge_groups(a); i++) {
         region_merge_group(a->regions.list[i].name, name);
         want(a, name, a->regions.list[i].name);
     }
@@ -290,7 +295,7 @@ static enum result step(void *ctx)
     if (a->n == 0) {
         choose(a);
     }
-    for (unsigned i = 0; i < a->regions.n && a->options->name == NULL; i++) {
+    for (unsigned i = 0; i < a->regions.n && adds_merge_groups(a); i++) {
         if (a->regions.list[i].up == 0) { /* an earlier run may have restarted its node */
             snprintf(a->text, sizeof a->text, "no node of %s answers", a->regions.list[i].name);
             return WAITS;

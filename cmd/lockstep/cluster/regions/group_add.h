@@ -10,6 +10,7 @@ struct group_add_options {
     const struct seeds *seeds;
     unsigned timeout_ms, wait_s; /* tries for so long without progress */
     const char *name, *home;     /* NULL: the merge groups of all regions */
+    bool with_merge_groups;      /* those too, beside the named group */
     uint64_t without;            /* the group has begun on this node, which is lost for good; 0: none is */
     struct origins *origins;     /* private: of the shards that were visited */
 };

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -138,15 +139,19 @@ static bool has_open_prefix(const struct store *store)
     return has;
 }
 
-/* A merge group is added to a cluster that may have functions. It takes them before its first prefix. From then on
- * FUNCTION LOAD reaches it like any group. */
-static unsigned library_words(const struct group_prefixes *p, struct iovec *argv)
+/* An added group needs the cluster's options and functions before its first prefix, which the `argc` words open. From
+ * then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
+static unsigned prepare_words(const struct group_prefixes *p, struct iovec *argv, unsigned argc)
 {
-    const struct store *store = group_store(node_group(p->node, p->group));
+    struct group *group = node_group(p->node, p->group);
+    const struct store *store = group_store(group);
     struct store_library library, known;
 
-    if (has_open_prefix(store)) {
-        return 0;
+    if (has_open_prefix(store) || (!group_merges(group) && addition_is_first(p->node, group_name(group)))) {
+        return argc;
+    }
+    if (!cluster_options_are_in(node_first_group(p->node), group)) {
+        return 0; /* cluster_options_copy is about to bring them */
     }
     for (unsigned cursor = 0; store_library_next(group_store(node_first_group(p->node)), &cursor, &library);) {
         if (!store_library_find(store, library.name, &known) || !arg_equal(known.text, library.text)) {
@@ -157,7 +162,7 @@ static unsigned library_words(const struct group_prefixes *p, struct iovec *argv
             return 4;
         }
     }
-    return 0;
+    return argc;
 }
 
 /* The copy of this group may be replaced: searches in it begin again. */
@@ -198,9 +203,8 @@ static void look(struct group_prefixes *p)
         /* Nobody knows all that a lost group has given away. */
         argc = i != p->group && !group_is_retired(giver) && is_readable(giver) ? open_words(p, i, argv, numbers) : 0;
     }
-    if (argc > 0 && group_merges(group) && arg_is(argv[1], "merge")) {
-        const unsigned before = library_words(p, argv);
-        argc = before > 0 ? before : argc;
+    if (argc > 0 && (arg_is(argv[1], "merge") || arg_is(argv[1], "receive"))) {
+        argc = prepare_words(p, argv, argc);
     }
     if (argc > 0) {
         p->changing = executor_change_prefixes(group_executor(group), argv, argc, changed_cb, p);

@@ -4,7 +4,8 @@
  * merge group, and in all others every key belongs to the first group
  *   - a prefix that another group has given to this one is opened, after the receipts of IDMP were taken that go with
  * it
- *   - a merge group opens every merge prefix, once it has its origin and the first group's functions
+ *   - a merge group opens every merge prefix, once it has its origin
+ *   - a group that was added takes the first group's options and functions before its first prefix
  *   - the only group of a cluster forgets prefixes, which it has if the cluster was made from a backup of one group. If
  *     only this node has no other group, since it was down when they were added, the prefixes stay
  *

@@ -228,18 +228,25 @@ static bool run_in_shards(const struct growth_options *o, const struct stage *st
                                                   .ctx = stage}) == EXIT_OK;
 }
 
+/* Both at once, so that the present nodes restart only once. */
+static bool add_groups(const struct growth_options *o, bool with_merge_group)
+{
+    return groups_add(&(struct group_add_options){.seeds = o->seeds,
+                                                  .timeout_ms = o->timeout_ms,
+                                                  .wait_s = o->wait_s,
+                                                  .name = o->region,
+                                                  .home = o->region,
+                                                  .with_merge_groups = with_merge_group});
+}
+
 int region_add(const struct growth_options *o)
 {
     static struct addition a; /* too large for the stack */
-    const struct group_add_options merge_groups = {.seeds = o->seeds, .timeout_ms = o->timeout_ms, .wait_s = o->wait_s};
-    struct group_add_options group = merge_groups;
 
     a.options = *o;
-    group.name = group.home = o->region;
     if (!run_in_shards(o, &(struct stage){&a, check_step, "nothing was changed"}) ||
-        !run_in_shards(o, &(struct stage){&a, join_step, "not done yet"}) || !groups_add(&group) ||
-        (a.has_merge_groups &&
-         (!groups_add(&merge_groups) || !run_in_shards(o, &(struct stage){&a, merge_step, "not done yet"}))) ||
+        !run_in_shards(o, &(struct stage){&a, join_step, "not done yet"}) || !add_groups(o, a.has_merge_groups) ||
+        (a.has_merge_groups && !run_in_shards(o, &(struct stage){&a, merge_step, "not done yet"})) ||
         run_cb(&(struct stage){&a, give_step, "not done yet"}, o->seeds, NULL) != EXIT_OK) {
         return EXIT_FAILED;
     }

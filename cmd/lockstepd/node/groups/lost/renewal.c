@@ -231,17 +231,28 @@ static bool is_connected(struct node *node, uint64_t id)
     return is;
 }
 
-/* Merge groups are added together, and one restart is to bring them all. So a node follows none while another one is
+/* Is it a merge group, or the group of a region whose merge group is missing, too? */
+static bool is_added_jointly(const struct addition *a, const struct addition *missing, unsigned n)
+{
+    bool is = store_is_merge_group(a->name);
+
+    for (unsigned i = 0; i < n && !is; i++) {
+        is = region_has_merge_group(a->name, missing[i].name);
+    }
+    return is;
+}
+
+/* Such groups are added together, and one restart is to bring them all. So a node follows none while another one is
  * about to run. */
 static bool is_early(struct node *node, const struct addition *missing, unsigned n)
 {
     bool is = false;
 
     for (const struct addition *a = missing; a < missing + n; a++) {
-        if (a->source == node_config(node)->id || (a->runs && !store_is_merge_group(a->name))) {
+        if (a->source == node_config(node)->id || (a->runs && !is_added_jointly(a, missing, n))) {
             return false;
         }
-        is = is || (!a->runs && store_is_merge_group(a->name) && is_connected(node, a->source));
+        is = is || (!a->runs && is_added_jointly(a, missing, n) && is_connected(node, a->source));
     }
     return is;
 }
