@@ -112,11 +112,15 @@ static bool look(struct feed_reader *f, struct cluster_view *view)
 {
     char error[CONNECTION_ERROR_MAX];
     struct seeds seeds = {.n = 0};
-    shard_add_seeds(shard_of(f->shards, 0), &seeds);
+    char merge_group[REGION_NAME_MAX + 1] = "";
+    if (f->region != NULL) {
+        region_merge_group(f->region, merge_group);
+    }
+    feed_source_add_seeds(shard_of(f->shards, 0), merge_group, &seeds);
     for (unsigned i = 0; i < f->seeds.n && seeds.n < SEEDS_MAX; i++) {
         seeds.at[seeds.n++] = f->seeds.at[i];
     }
-    if (!cluster_view_get(view, &seeds, f->timeout_ms, error)) {
+    if (!cluster_view_get_for(view, &seeds, merge_group, f->timeout_ms, error)) {
         note_error(f, "%s", error);
         return false;
     }
@@ -141,6 +145,12 @@ static bool look(struct feed_reader *f, struct cluster_view *view)
 
 /* --- Beginning in a sharded cluster ------------------------------------------------------------------------------- */
 
+/* Without the first group's leader, the list has only hints. Then each shard has to confirm its slots. */
+static bool confirms_slots(const struct feed_reader *f, struct feed_source *source, const json_t *shard)
+{
+    return !shard_is(f->shards, "state", "unknown") || feed_source_owns(source, shard_text(shard, "ranges"));
+}
+
 /* The present position of a shard, from its leader. */
 static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, struct feed_place *place)
 {
@@ -152,10 +162,11 @@ static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, 
     const char *data;
     size_t len;
     if (feed_source_connect_shard(&source, shard) && feed_source_joined(&source, &place->since_ms) &&
-        feed_source_ask(&source, FEED_NOW, false)) {
+        confirms_slots(f, &source, shard) && feed_source_ask(&source, FEED_NOW, false)) {
         outcome = feed_source_hear(&source, &data, &len);
     }
-    if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry)) {
+    if (outcome == FEED_SOME && feed_entries_begin(&cursor, data, len) > 0 && feed_entry_read(&cursor, &entry) &&
+        confirms_slots(f, &source, shard)) {
         /* A change that has come in that millisecond counts as before the beginning. */
         memcpy(place->position, entry.id, sizeof entry.id);
         place->slots = (unsigned)shard_number(shard, "slots");
@@ -171,7 +182,7 @@ static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, 
 
 static bool have_same_slots(const json_t *one, const json_t *other)
 {
-    bool same = !shard_is(one, "state", "unknown") && !shard_is(other, "state", "unknown");
+    bool same = shard_is(one, "state", "unknown") || !shard_is(other, "state", "unknown"); /* see confirms_slots */
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         same = same && shard_is(shard_of(one, i), "ranges", shard_text(shard_of(other, i), "ranges"));
     }

@@ -84,6 +84,7 @@ static bool connect_to(struct feed_source *s, const struct cluster_view *view, c
     }
     s->stall.command = s->is_quiet ? NULL : "feed";
     s->stall.seeds = &s->seeds;
+    s->stall.group = s->group;
     s->stall.timeout_ms = s->timeout_ms;
     s->id = node->member.id;
     s->n_nodes = view->n;
@@ -136,6 +137,18 @@ bool feed_source_connect(struct feed_source *s, const struct cluster_view *view)
     return connect_to(s, view, NULL);
 }
 
+void feed_source_add_seeds(const json_t *shard, const char *group, struct seeds *seeds)
+{
+    const json_t *nodes = json_object_get(shard, "nodes");
+
+    for (size_t i = 0; i < json_array_size(nodes) && seeds->n < SEEDS_MAX; i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (!group_merges(group) || region_has_merge_group(shard_text(node, "region"), group)) {
+            seeds->n += option_address("the address of a node", shard_text(node, "address"), &seeds->at[seeds->n]);
+        }
+    }
+}
+
 bool feed_source_connect_shard(struct feed_source *s, const json_t *shard)
 {
     char error[CONNECTION_ERROR_MAX];
@@ -143,8 +156,9 @@ bool feed_source_connect_shard(struct feed_source *s, const json_t *shard)
     struct cluster_view view;
     bool ok = false;
 
-    shard_add_seeds(shard, &seeds);
-    if (!cluster_view_get(&view, &seeds, s->timeout_ms, error) || !feed_source_narrow(&view, s->group, error)) {
+    feed_source_add_seeds(shard, s->group, &seeds);
+    if (!cluster_view_get_for(&view, &seeds, s->group, s->timeout_ms, error) ||
+        !feed_source_narrow(&view, s->group, error)) {
         (void)snprintf(s->error, sizeof s->error, "shard %.32s: %s", shard_text(shard, "name"), error);
     } else if (cluster_view_shard(&view) == NULL || !shard_is(shard, "name", cluster_view_shard(&view))) {
         (void)snprintf(s->error, sizeof s->error, "the nodes of shard %.32s don't answer as such",
@@ -177,6 +191,18 @@ bool feed_source_joined(struct feed_source *s, uint64_t *joined_ms)
         *joined_ms = entry.joined_ms;
     }
     return outcome != FEED_LOST;
+}
+
+bool feed_source_owns(struct feed_source *s, const char *ranges)
+{
+    struct shard_asker asker = {.seeds = {.at = {s->address}, .n = 1}, .timeout_ms = s->timeout_ms};
+    json_t *all = shard_ask_status(&asker), *own = shard_list_narrow(all, s->group);
+    const char *owned = json_string_value(json_object_get(shard_find(own, s->shard), "local_ranges"));
+    const bool owns = owned != NULL && strcmp(owned, ranges) == 0;
+
+    json_decref(all);
+    json_decref(own);
+    return owns || fail_text(s, "the first shard has no leader, and this node does not confirm its slots");
 }
 
 bool feed_source_confirm(struct feed_source *s)

@@ -48,6 +48,8 @@ struct feed_source {
 
 /* As cluster_view_choose. For a merge group, only the nodes of its region stay: the others have feeds of their own. */
 bool feed_source_narrow(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX]);
+/* As shard_add_seeds, with the same exception. */
+void feed_source_add_seeds(const json_t *shard, const char *group, struct seeds *seeds);
 /* To a node of a cluster with one shard, which `view` shows. False: `error` says why. */
 bool feed_source_connect(struct feed_source *source, const struct cluster_view *view);
 /* The same to redirect-port of a node of this shard of a reply to LOCKSTEP SHARD STATUS. */
@@ -55,6 +57,8 @@ bool feed_source_connect_shard(struct feed_source *source, const json_t *shard);
 void feed_source_disconnect(struct feed_source *source);
 /* When the shard has joined, in cluster time; 0: the node's feed does not reach back so far. False: as above. */
 bool feed_source_joined(struct feed_source *source, uint64_t *joined_ms);
+/* Does the shard own exactly these slots, at the end of the node's feed? False: as above. */
+bool feed_source_owns(struct feed_source *source, const char *ranges);
 
 /* Waits until the node has all changes that were acknowledged before this call. A node of version 0.3 or older can't
  * confirm that, and is believed. False: as above. */

@@ -43,6 +43,7 @@ static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shar
     while (!leader_find_current(&search, &status, &address, error)) {
         if (now_ms() >= listing->until_ms) {
             fprintf(stderr, "lockstep member: %s%s%s\n", search.shard, shard != NULL ? ": " : "", error);
+            fputs("Only a leader can confirm the members. `lockstep status` shows those that a node knows.\n", stderr);
             return EXIT_FAILED;
         }
         progress_wait("member", error);

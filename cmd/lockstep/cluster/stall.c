@@ -45,8 +45,8 @@ static bool is_behind(struct stall *stall, const struct cluster_view *view, cons
     *lags = false;
     for (unsigned g = 0; g < n; g++) {
         const uint64_t applied = progress_of(node, names[g]).applied;
-        if (applied == 0) {
-            continue; /* it does not have this group */
+        if (applied == 0 || (stall->group[0] != '\0' && strcmp(names[g], stall->group) != 0)) {
+            continue; /* it does not have this group, or needs none of its entries */
         }
         behind = behind || applied < stall->committed[g];
         for (unsigned i = 0; i < view->n; i++) {
@@ -72,7 +72,8 @@ static const char *look(struct stall *stall, const struct cluster_view *view, ui
     if (!node->up) {
         return NULL; /* the connection will tell */
     }
-    if (node->status.leader == 0) {
+    const struct node_group *group = node_status_group(&node->status, stall->group);
+    if ((group != NULL ? group->leader : node->status.leader) == 0) {
         return "it knows no leader";
     }
     const bool behind = is_behind(stall, view, node, &lags);
@@ -93,7 +94,9 @@ bool stall_check(struct stall *stall, uint64_t id, const struct address *address
         return false;
     }
     stall->check_ms = now_ms() + QUIET_MS;
-    const char *why = cluster_view_get(&view, stall->seeds, stall->timeout_ms, error) ? look(stall, &view, id) : NULL;
+    const char *why = cluster_view_get_for(&view, stall->seeds, stall->group, stall->timeout_ms, error)
+                          ? look(stall, &view, id)
+                          : NULL;
     cluster_view_free(&view);
     if (why == NULL) {
         return false;

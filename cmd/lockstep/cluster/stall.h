@@ -9,6 +9,7 @@ struct stall {
     /* public */
     const char *command; /* named in messages; NULL: none are printed */
     const struct seeds *seeds;
+    const char *group; /* that is followed; "": any */
     unsigned timeout_ms;
     uint64_t node; /* id of the last node that stood still, 0: none did. Choose another one if possible */
     /* private */

@@ -297,7 +297,7 @@ static bool connect_next(struct archive *a)
 {
     struct cluster_view view;
     char error[CONNECTION_ERROR_MAX];
-    if (!cluster_view_get(&view, &a->seeds, a->timeout_ms, error)) {
+    if (!cluster_view_get_for(&view, &a->seeds, a->group, a->timeout_ms, error)) {
         a->node++;
         return fail(a, "%s", error);
     }
@@ -568,7 +568,7 @@ int command_archive(int argc, char **argv)
     }
     a.quiet = a.quiet || a.json;
     a.dir = argv[optind];
-    a.stall = (struct stall){.command = "archive", .seeds = &a.seeds, .timeout_ms = a.timeout_ms};
+    a.stall = (struct stall){.command = "archive", .seeds = &a.seeds, .group = a.group, .timeout_ms = a.timeout_ms};
     if (strlen(a.dir) + 64 >= PATH_MAX) {
         fprintf(stderr, "lockstep archive: the path of DIR is too long\n");
         return EXIT_USAGE;

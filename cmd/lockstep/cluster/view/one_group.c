@@ -106,7 +106,7 @@ bool cluster_view_choose(struct cluster_view *view, const char *group, char erro
 }
 
 /* The rows of a reply to LOCKSTEP PREFIX LIST are prefix, group and state. The longest prefix decides. */
-static void owner_read(struct iovec reply, const char *key, char group[NODE_GROUP_NAME_MAX])
+static void owner_read(struct iovec reply, const char *key, bool must_confirm, char group[NODE_GROUP_NAME_MAX])
 {
     struct reply_cursor cursor;
     struct reply_item row, prefix, name, state;
@@ -118,9 +118,23 @@ static void owner_read(struct iovec reply, const char *key, char group[NODE_GROU
            reply_read(&cursor, &state) && prefix.text != NULL && name.text != NULL) {
         if (prefix.len >= longest && prefix.len <= strlen(key) && memcmp(prefix.text, key, prefix.len) == 0) {
             longest = prefix.len;
-            (void)snprintf(group, NODE_GROUP_NAME_MAX, "%.*s", (int)name.len, name.text);
+            const bool is_unsure = must_confirm && state.len == strlen("unknown") && state.text != NULL &&
+                                   memcmp(state.text, "unknown", state.len) == 0;
+            (void)snprintf(group, NODE_GROUP_NAME_MAX, "%.*s", is_unsure ? 0 : (int)name.len, name.text);
         }
     }
+}
+
+/* A node that has restarted without the first group learns them when its merge group has applied its log. */
+static bool may_lack_merge_prefixes(const struct node_status *status)
+{
+    bool has_merge_groups = false, has_applied = false;
+
+    for (const struct node_group *g = status->groups; g < status->groups + status->n_groups; g++) {
+        has_merge_groups = has_merge_groups || group_merges(g->name);
+        has_applied = has_applied || (group_merges(g->name) && g->age_ms != UINT64_MAX);
+    }
+    return has_merge_groups && !has_applied;
 }
 
 bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, const char *prefix,
@@ -139,7 +153,8 @@ bool cluster_view_owner(const struct cluster_view *view, unsigned timeout_ms, co
         has_groups = true;
         struct connection *c = connection_open(&node->member.address, timeout_ms, true, error);
         if (c != NULL && connection_send(c, 3, words, NULL) && connection_read(c, &data, &len)) {
-            owner_read((struct iovec){(void *)(uintptr_t)data, len}, prefix, group);
+            owner_read((struct iovec){(void *)(uintptr_t)data, len}, prefix, may_lack_merge_prefixes(&node->status),
+                       group);
         }
         connection_close(c);
     }

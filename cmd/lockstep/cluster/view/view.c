@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/parallel.h"
+#include "consensus/members/region.h"
 
 /* A follower counts as up to date if it is at most this many entries behind. */
 #define BEHIND_MAX 10000u
@@ -136,18 +137,42 @@ static bool first_seed(const struct seeds *seeds, unsigned timeout_ms, struct no
     return node_status_fetch(&seeds->at[first], timeout_ms, seed, error);
 }
 
-bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsigned timeout_ms,
-                      char error[CONNECTION_ERROR_MAX])
+/* False: the seed is not in the region of this merge group, and its members stay as they are. */
+static bool keep_region(struct node_status *seed, const char *group)
+{
+    unsigned n = 0;
+
+    if (seed->n_groups == 0 || !region_has_merge_group(node_group_region(&seed->groups[0], seed->id), group)) {
+        return false;
+    }
+    for (const struct node_member *m = seed->members; m < seed->members + seed->n_members; m++) {
+        if (m->id == seed->leader || region_has_merge_group(node_group_region(&seed->groups[0], m->id), group)) {
+            seed->members[n++] = *m;
+        }
+    }
+    seed->n_members = n;
+    return true;
+}
+
+bool cluster_view_get_for(struct cluster_view *view, const struct seeds *seeds, const char *group, unsigned timeout_ms,
+                          char error[CONNECTION_ERROR_MAX])
 {
     struct node_status *seed = malloc(sizeof *seed);
     unsigned at = 0;
     *view = (struct cluster_view){0};
     snprintf(error, CONNECTION_ERROR_MAX, "out of memory");
-    const bool ok = seed != NULL && first_seed(seeds, timeout_ms, seed, &at, error) &&
-                    members_ask(view, seed, &seeds->at[at], timeout_ms) &&
-                    members_update(view, view->leader, timeout_ms);
+    const bool has_seed = seed != NULL && first_seed(seeds, timeout_ms, seed, &at, error);
+    const bool is_regional = has_seed && keep_region(seed, group);
+    const bool ok = has_seed && members_ask(view, seed, &seeds->at[at], timeout_ms) &&
+                    (is_regional || members_update(view, view->leader, timeout_ms));
     free(seed);
     return ok;
+}
+
+bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsigned timeout_ms,
+                      char error[CONNECTION_ERROR_MAX])
+{
+    return cluster_view_get_for(view, seeds, "", timeout_ms, error);
 }
 
 void cluster_view_get_listed(struct cluster_view *view, const char *shard, const struct node_member *listed, unsigned n,

@@ -184,6 +184,22 @@ static void put_summary(struct resp_buffer *out, const struct summary *summary)
     put_number(out, "shared_version", summary->shared_version);
 }
 
+/* Without the balancer, `ranges` are hints. These are the slots that this node's copy of the group owns. */
+static void put_local_ranges(struct resp_buffer *out, const struct store *store)
+{
+    struct slot_set owned = {0};
+    char text[SLOT_SET_TEXT_MAX];
+
+    for (unsigned slot = 0; store_is_sharded(store) && slot < KEY_SLOTS; slot++) {
+        const enum store_slot_state state = store_slot_state(store, slot);
+        if (state == STORE_SLOT_OPEN || state == STORE_SLOT_FROZEN) {
+            slot_set_add(&owned, slot);
+        }
+    }
+    (void)slot_set_format(&owned, text);
+    put_text(out, "local_ranges", text);
+}
+
 static void write_shard(const struct status_source *source, const struct shard *shard, struct resp_buffer *out)
 {
     const struct shards *first = node_shards(source->node);
@@ -216,6 +232,9 @@ static void write_shard(const struct status_source *source, const struct shard *
             put_text(out, "name", group_name(node_group(source->node, i)));
             put_state(out, &groups[i]);
             put_summary(out, &groups[i]);
+            if (source->job == NULL && shard->number == shards_own(first)) {
+                put_local_ranges(out, group_store(node_group(source->node, i)));
+            }
             put(out, "}");
         }
         put(out, "]");
