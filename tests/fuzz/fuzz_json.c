@@ -7,7 +7,6 @@
 #include "store/commands/call.h"
 #include "store/growth.h"
 #include "store/reply_record.h"
-#include "store/value/json/cutter.h"
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 #include "store/value/types.h"
@@ -35,19 +34,11 @@ static void check_document(const struct key *key)
     json_buffer_fini(&again);
 }
 
-/* Leading blanks move the first cut to the middle of the text. */
-static void check_cut(struct iovec text)
+static void check_cuts(struct iovec text)
 {
-    static char padded[2 * JSON_PIECE_BYTES];
     struct json_buffer whole = {0}, cut = {0};
-    if (text.iov_len > JSON_PIECE_BYTES || memchr(text.iov_base, ',', text.iov_len) == NULL) {
-        return;
-    }
-    const size_t blanks = JSON_PIECE_BYTES - text.iov_len / 2;
-    memset(padded, ' ', blanks);
-    memcpy(padded + blanks, text.iov_base, text.iov_len);
     (void)json_parse(text, &whole, &(struct json_parse){0});
-    (void)json_parse(json_span(padded, blanks + text.iov_len), &cut, &(struct json_parse){0});
+    (void)json_parse(text, &cut, &(struct json_parse){.piece_bytes = 1 + text.iov_len % 7 + text.iov_len / 64});
     assert(whole.len == cut.len && (cut.len == 0 || memcmp(whole.data, cut.data, cut.len) == 0));
     json_buffer_fini(&whole);
     json_buffer_fini(&cut);
@@ -98,7 +89,7 @@ static void run_line(struct store *store, const char *line, size_t len)
         const size_t n = words[i].len;
         argv[i] = (struct iovec){realloc(words[i].data, n > 0 ? n : 1), n};
     }
-    check_cut(argv[argc - 1]);
+    check_cuts(argv[argc - 1]);
     execute(store, argv, argc);
     for (unsigned i = 0; i < argc; i++) {
         free(argv[i].iov_base);

@@ -197,6 +197,10 @@ END_TEST
 
 static const char *const cut_texts[] = {
     "{\"a\":[1,{\"\":2,\"b\":[[],\"],\\\",\"],\"\":3} , 1e2],\"c\":{},\"a\":{\"x\":[4,5],\"x\":6},\"d\":0}",
+    "\"aé😀\\\\\\ud83d\\uDE00\\\"\\u0041\\\\\" ",
+    "[{},\"first\",{\"name\":\"second\"},[\"third\"]]",
+    "[\"ab\\ud83dcdefghi\"]",
+    "{\"a\" \"long\"}",
     "[[1,2],[,3]]",
     "[1,,2]",
     "[1,2,]",
@@ -209,22 +213,19 @@ static const char *const cut_texts[] = {
     "[1,\"2,3",
     "[1,1e999,2]"};
 
-START_TEST(a_text_may_be_cut_at_any_comma)
+START_TEST(a_text_may_be_cut_anywhere)
 {
-    static char padded[JSON_PIECE_BYTES + 128];
     const size_t len = strlen(cut_texts[_i]);
     struct json_buffer want = {0}, got = {0};
     struct json_parse whole = {0}, cut = {0};
-    ck_assert(json_parse(json_span(cut_texts[_i], len), &want, &whole) == (_i == 0));
-    for (size_t blanks = JSON_PIECE_BYTES - len; blanks <= JSON_PIECE_BYTES; blanks++) {
-        memset(padded, ' ', blanks);
-        memcpy(padded + blanks, cut_texts[_i], len);
+    ck_assert(json_parse(json_span(cut_texts[_i], len), &want, &whole) == (_i < 3));
+    for (cut.piece_bytes = 1; cut.piece_bytes < len; cut.piece_bytes++) {
         got.len = 0;
-        if (json_parse(json_span(padded, blanks + len), &got, &cut)) {
+        if (json_parse(json_span(cut_texts[_i], len), &got, &cut)) {
             ck_assert_uint_eq(got.len, want.len);
             ck_assert_mem_eq(got.data, want.data, want.len);
         } else {
-            ck_assert_uint_eq(cut.error.offset, blanks + whole.error.offset);
+            ck_assert_uint_eq(cut.error.offset, whole.error.offset);
         }
         ck_assert_int_eq(cut.error.status, whole.error.status);
     }
@@ -239,7 +240,7 @@ static bool count_cb(void *n)
     return true;
 }
 
-/* The text has no end, so the command does nothing but parse. */
+/* The first text has no end, so the command does nothing but parse. */
 START_TEST(parsing_pauses)
 {
     static char text[10 * JSON_PIECE_BYTES] = "[";
@@ -252,6 +253,10 @@ START_TEST(parsing_pauses)
     probe_init(&probe);
     store_set_pause(probe.store, &(struct store_pause){.ask = count_cb, .ctx = &n_pauses});
     ck_assert_str_eq(probe_execute(&probe, argv, 4), "-ERR invalid JSON at byte 655360: unexpected end of data");
+    ck_assert_uint_ge(n_pauses, 9);
+    text[0] = text[sizeof text - 1] = '"';
+    n_pauses = 0;
+    ck_assert_str_eq(probe_execute(&probe, argv, 4), "+OK");
     ck_assert_uint_ge(n_pauses, 9);
     probe_fini(&probe);
 }
@@ -267,7 +272,7 @@ int main(void)
     tcase_add_test(tests, a_large_object_keeps_one_member_of_each_name);
     tcase_add_test(tests, nesting_is_limited);
     tcase_add_test(tests, multiplication_by_a_path_is_limited);
-    tcase_add_loop_test(tests, a_text_may_be_cut_at_any_comma, 0, sizeof cut_texts / sizeof cut_texts[0]);
+    tcase_add_loop_test(tests, a_text_may_be_cut_anywhere, 0, sizeof cut_texts / sizeof cut_texts[0]);
     tcase_add_test(tests, parsing_pauses);
     tcase_set_timeout(tests, 120);
     suite_add_tcase(suite, tests);

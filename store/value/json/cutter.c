@@ -1,30 +1,51 @@
 #include "store/value/json/cutter.h"
 
-/* The position of the closing quote; at least `len` if there is none. */
-static size_t string_end(const char *text, size_t at, size_t len)
+/* True for a later byte of a UTF-8 sequence, and for the escape of a low surrogate. */
+static bool continues_character(const char *at, size_t left)
 {
-    for (at++; at < len && text[at] != '"';) {
-        at += text[at] == '\\' ? 2 : 1;
+    return (*at & 0xc0) == 0x80 ||
+           (left > 3 && at[0] == '\\' && at[1] == 'u' && (at[2] | 32) == 'd' && (at[3] | 32) >= 'c');
+}
+
+/* From a character of a string value on: returns the position of the closing quote, or cuts the string. */
+static size_t pass_string(struct json_cutter *c, size_t at)
+{
+    const char *text = c->text.iov_base;
+    const size_t stop = c->end - at > c->piece_bytes ? at + c->piece_bytes : c->end;
+    const char *quote = memchr(text + at, '"', stop - at);
+    if (quote != NULL && quote[-1] != '\\') {
+        return (size_t)(quote - text);
+    }
+    at = memchr(text + at, '\\', stop - at) == NULL ? stop : at;
+    while (at < c->end && text[at] != '"') {
+        if (at >= stop && !continues_character(text + at, c->end - at)) {
+            c->end = at;
+            c->ends_in_string = true;
+        }
+        at += text[at] != '\\' ? 1 : at + 1 < c->end && text[at + 1] == 'u' ? 6 : 2;
     }
     return at;
 }
 
 /* Lowers `end` to the cut, if there is one. Leaves syntax errors to the parser. False: the text is too deep. */
-static bool find_cut(struct json_cutter *c)
+static bool find_cut(struct json_cutter *c, bool begins_in_string)
 {
     const char *text = c->text.iov_base;
-    for (size_t at = c->begin; at < c->end; at++) {
+    bool expects_name = false;
+    for (size_t at = begins_in_string ? pass_string(c, c->begin) + 1 : c->begin; at < c->end; at++) {
         if (text[at] == '"') {
-            at = string_end(text, at, c->end);
+            at = expects_name ? (size_t)(json_skip(text + at, text + c->end) - text) - 1 : pass_string(c, at + 1);
+            expects_name = false;
         } else if (text[at] == '[' || text[at] == '{') {
             if (c->depth == JSON_DEPTH_MAX) {
                 return false;
             }
-            c->is_object[c->depth++] = text[at] == '{';
+            c->is_object[c->depth++] = expects_name = text[at] == '{';
         } else if (text[at] == ']' || text[at] == '}') {
             c->depth -= c->depth > 0;
-        } else if (at - c->begin >= JSON_PIECE_BYTES && text[at] == ',' && c->depth > 0) {
-            c->end = at;
+        } else if (text[at] == ',' && c->depth > 0) {
+            expects_name = c->is_object[c->depth - 1];
+            c->end = at - c->begin >= c->piece_bytes ? at : c->end;
         }
     }
     return true;
@@ -40,7 +61,7 @@ static void reopen_containers(struct json_cutter *c)
     for (unsigned i = 0; i < c->depth; i++) {
         add_word(c, c->is_object[i] ? "{\"\":" : "[");
     }
-    add_word(c, "0");
+    add_word(c, c->ends_in_string ? "\"" : "0");
 }
 
 static void close_containers(struct json_cutter *c)
@@ -63,12 +84,15 @@ enum json_status json_cutter_next(struct json_cutter *c)
         reopen_containers(c);
     }
     c->reopening_len = c->piece.len;
-    if (c->end - c->begin > JSON_PIECE_BYTES && !find_cut(c)) {
+    const bool begins_in_string = c->ends_in_string;
+    c->ends_in_string = false;
+    if (c->end - c->begin > c->piece_bytes && !find_cut(c, begins_in_string)) {
         return JSON_TOO_DEEP;
     }
     (void)json_buffer_room(&c->piece, c->end - c->begin + JSON_PIECE_PADDING);
     json_buffer_add(&c->piece, (const char *)c->text.iov_base + c->begin, c->end - c->begin);
-    if (c->end < c->text.iov_len) {
+    json_buffer_add(&c->piece, "\"", c->ends_in_string);
+    if (c->end < c->text.iov_len && c->depth > 0) {
         close_containers(c);
     }
     void *padding = json_buffer_room(&c->piece, JSON_PIECE_PADDING);

@@ -1,6 +1,6 @@
 #include "store/value/json/document.h"
 
-#include "store/keyspace/state.h"
+#include "store/keyspace/pause.h"
 #include "store/value/json/element.h"
 #include "store/value/json/text.h"
 
@@ -27,14 +27,18 @@ bool json_check(struct json_document *document, enum json_status status)
     return document->status == JSON_OK;
 }
 
+bool json_goes_on(struct store *store, uint64_t work)
+{
+    return store == NULL || (pause_after(store, work / 2) && pause_after(store, work - work / 2));
+}
+
 bool json_work(struct json_document *document, uint64_t work)
 {
     if (!json_check(document, work > document->work_left ? JSON_TOO_COSTLY : JSON_OK)) {
         return false;
     }
     document->work_left -= work;
-    return document->store == NULL || keyspace_goes_on(document->store, SLOWER_THAN_COPYING * work) ||
-           json_check(document, JSON_GIVEN_UP);
+    return json_goes_on(document->store, SLOWER_THAN_COPYING * work) || json_check(document, JSON_GIVEN_UP);
 }
 
 bool json_needs(struct json_document *document, uint64_t bytes)
@@ -188,8 +192,8 @@ static const char *skip_value(const struct json_document *document, const char *
     }
     do {
         at = json_skip_part(at, end, STEP_BYTES, &depth);
-        if (depth > 0 && document->store != NULL) {
-            (void)keyspace_goes_on(document->store, (uint64_t)SLOWER_THAN_COPYING * STEP_BYTES);
+        if (depth > 0) {
+            (void)json_goes_on(document->store, (uint64_t)SLOWER_THAN_COPYING * STEP_BYTES);
         }
     } while (depth > 0);
     return at;

@@ -41,6 +41,9 @@ struct json_node {
 /* `key` holds a document. Long work pauses through `store`; NULL: it never pauses. */
 void json_open_key(struct json_document *document, const struct key *key, struct store *store);
 void json_open_value(struct json_document *document, const struct value *value, struct store *store);
+/* As keyspace_goes_on; `store` may be NULL. Much work is reported in parts, because the owner's clock starts with the
+ * first report after a pause: so each pass over a long string gets a loop iteration of its own. */
+bool json_goes_on(struct store *store, uint64_t work);
 /* Counts work. False: the document has failed, now or before. */
 bool json_work(struct json_document *document, uint64_t work);
 /* Announces that the command will take about so much memory, which a trial may refuse. Returns as json_work. */

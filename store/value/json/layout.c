@@ -38,7 +38,7 @@ void json_layout_fini(struct json_layout *layout)
 
 static void count_work(const struct json_layout *layout, size_t bytes)
 {
-    (void)keyspace_goes_on(layout->change->store, 4 * (KEYSPACE_WORK_KEY + bytes));
+    (void)json_goes_on(layout->change->store, 4 * (KEYSPACE_WORK_KEY + bytes));
 }
 
 static struct json_node read_at(const struct json_layout *layout, uint64_t rank)

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "store/keyspace/state.h"
+#include "store/value/json/document.h"
 
 /* Comparing all pairs of so many names is faster than hashing them. */
 #define FEW_NAMES 12u
@@ -54,7 +55,7 @@ static uint32_t *slot_of(const struct members *m, struct json_name name)
 
 static bool goes_on(const struct members *m, size_t bytes)
 {
-    return m->store == NULL || keyspace_goes_on(m->store, KEYSPACE_WORK_KEY + bytes);
+    return json_goes_on(m->store, KEYSPACE_WORK_KEY + bytes);
 }
 
 static enum json_status keep_last_values(const struct members *m)

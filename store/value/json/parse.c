@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <yyjson.h>
 
-#include "store/keyspace/keyspace.h"
 #include "store/value/json/cutter.h"
+#include "store/value/json/document.h"
 #include "store/value/json/names.h"
 
 static_assert(JSON_PIECE_PADDING >= YYJSON_PADDING_SIZE, "yyjson reads a piece in place");
@@ -84,15 +84,21 @@ static inline char *copy(char *to, const char *from, size_t len)
     return to + len;
 }
 
-static inline char *write_string(char *to, yyjson_val *string)
+/* All but the opening quote. */
+static inline char *write_rest(char *to, yyjson_val *string)
 {
     const char *bytes = unsafe_yyjson_get_str(string);
     const size_t len = unsafe_yyjson_get_len(string);
     const bool is_plain = unsafe_yyjson_get_subtype(string) == YYJSON_SUBTYPE_NOESC;
-    *to++ = '"';
     to = is_plain ? copy(to, bytes, len) : write_escaped(to, (const uint8_t *)bytes, len);
     *to++ = '"';
     return to;
+}
+
+static inline char *write_string(char *to, yyjson_val *string)
+{
+    *to = '"';
+    return write_rest(to + 1, string);
 }
 
 /* Most numbers need no conversion, because a double keeps any 15 digits. False: perhaps. */
@@ -214,14 +220,19 @@ static inline char *write_child(struct writer *w, char *to, yyjson_val *name, yy
 
 /* --- Pieces ------------------------------------------------------------------------------------------------------- */
 
-/* Returns what follows the containers that the piece reopens, and their placeholder. */
-static yyjson_val *resume(struct writer *w, yyjson_val *at)
+/* Moves `*at` past the containers that the piece reopens, and past their placeholder or the rest of a string. */
+static char *resume(struct writer *w, char *to, yyjson_val **at)
 {
     for (struct frame *frame = w->open + 1; frame <= w->inner; frame++) {
-        frame->left = (uint32_t)unsafe_yyjson_get_len(at) - 1;
-        at += 1 + frame->is_object;
+        frame->left = (uint32_t)unsafe_yyjson_get_len(*at) - 1;
+        *at += 1 + frame->is_object;
     }
-    return at + (w->inner > w->open);
+    if (unsafe_yyjson_is_str(*at)) {
+        to = write_rest(to - strlen("\","), *at);
+        *to++ = ',';
+    }
+    ++*at;
+    return to;
 }
 
 static void write_piece(struct writer *w, yyjson_doc *parsed)
@@ -230,14 +241,18 @@ static void write_piece(struct writer *w, yyjson_doc *parsed)
     const yyjson_val *end = parsed->root + n - w->cutter.placeholders;
     char *to = json_buffer_room(w->text, w->cutter.piece.len + n * JSON_NUMBER_GROWTH_MAX + JSON_NUMBER_BYTES);
     if (to == NULL || (n > 2 && json_buffer_room(&w->names, n / 2 * sizeof(struct json_name)) == NULL)) {
-        to = fail(w, to == NULL ? w->text->status : w->names.status);
+        (void)fail(w, to == NULL ? w->text->status : w->names.status);
+        return;
     }
-    for (yyjson_val *at = resume(w, parsed->root); to != NULL && at < end;) {
-        yyjson_val *value = at + w->inner->is_object;
-        to = write_child(w, to, at, value);
-        at = value + 1;
-        while (w->inner->left == 0 && to != NULL) {
+    yyjson_val *at = parsed->root;
+    to = w->cutter.begin > 0 ? resume(w, to, &at) : to;
+    while (to != NULL && (w->inner->left == 0 || at < end)) {
+        if (w->inner->left == 0) {
             to = close_container(w, to);
+        } else {
+            yyjson_val *value = at + w->inner->is_object;
+            to = write_child(w, to, at, value);
+            at = value + 1;
         }
     }
     if (to != NULL) {
@@ -245,9 +260,19 @@ static void write_piece(struct writer *w, yyjson_doc *parsed)
     }
 }
 
+/* After each pass over a piece, which a name or a number can make long. */
+static bool goes_on(struct writer *w)
+{
+    enum { SLOWER_THAN_COPYING = 16 };
+    if (w->parse->error.status == JSON_OK &&
+        !json_goes_on(w->parse->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * w->cutter.piece.len)) {
+        (void)fail(w, JSON_GIVEN_UP);
+    }
+    return w->parse->error.status == JSON_OK;
+}
+
 static void parse_piece(struct writer *w)
 {
-    enum { SLOWER_THAN_COPYING = 32 };
     const struct json_buffer *piece = &w->cutter.piece;
     yyjson_read_err error;
     yyjson_doc *parsed =
@@ -255,10 +280,7 @@ static void parse_piece(struct writer *w)
     if (parsed == NULL) {
         (void)(error.code == YYJSON_READ_ERROR_MEMORY_ALLOCATION ? fail(w, JSON_NO_MEMORY)
                                                                  : fail_at(w, error.pos, error.msg));
-    } else if (w->parse->store != NULL &&
-               !keyspace_goes_on(w->parse->store, KEYSPACE_WORK_KEY + SLOWER_THAN_COPYING * piece->len)) {
-        (void)fail(w, JSON_GIVEN_UP);
-    } else {
+    } else if (goes_on(w)) {
         write_piece(w, parsed);
     }
     yyjson_doc_free(parsed);
@@ -276,15 +298,16 @@ bool json_parse(struct iovec text, struct json_buffer *to, struct json_parse *pa
     w.parse = parse;
     w.text = to;
     w.names = (struct json_buffer){0};
-    w.cutter = (struct json_cutter){.text = text};
+    w.cutter = (struct json_cutter){.text = text,
+                                    .piece_bytes = parse->piece_bytes > 0 ? parse->piece_bytes : JSON_PIECE_BYTES};
     w.inner = w.open;
     w.open[0] = (struct frame){.left = UINT32_MAX, .drops_nulls = parse->is_patch};
     do {
         parse->error = (struct json_error){.status = json_cutter_next(&w.cutter)};
-        if (parse->error.status == JSON_OK) {
+        if (goes_on(&w)) {
             parse_piece(&w);
         }
-    } while (parse->error.status == JSON_OK && w.cutter.placeholders > 0);
+    } while (goes_on(&w) && w.cutter.end < text.iov_len);
     to->len = parse->error.status == JSON_OK ? to->len - 1 : begin;
     json_buffer_fini(&w.names);
     json_buffer_fini(&w.cutter.piece);

@@ -3,8 +3,8 @@
 static const char *skip_string(const char *at, const char *end)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);
-    for (at++;; at++) {
-        while (end - at >= 8) { /* eight bytes at a time, up to a quote or a backslash */
+    for (at++; at < end; at++) {
+        while (*at != '\\' && end - at > 8) { /* eight bytes at a time, up to a quote or a backslash */
             uint64_t word;
             memcpy(&word, at, sizeof word);
             const uint64_t found = (((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones)) & ~word & ones << 7;
@@ -17,8 +17,11 @@ static const char *skip_string(const char *at, const char *end)
         if (*at == '"') {
             return at + 1;
         }
-        at += *at == '\\';
+        if (*at == '\\' && end - at > 1) {
+            at++;
+        }
     }
+    return end;
 }
 
 static bool opens(char c)

@@ -15,6 +15,7 @@ struct store;
 struct json_parse {
     struct store *store;     /* in: long work pauses through it; NULL: it never pauses */
     bool is_patch;           /* in: drop a canonical text's members that are null, except inside arrays (RFC 7396) */
+    size_t piece_bytes;      /* in: for tests; 0: JSON_PIECE_BYTES */
     unsigned depth;          /* out: of the deepest container; 0 for a scalar */
     struct json_error error; /* out */
 };
@@ -30,7 +31,7 @@ static inline struct iovec json_span(const char *from, size_t len)
     return (struct iovec){.iov_base = (void *)(uintptr_t)from, .iov_len = len};
 }
 
-/* The end of the value that begins at `at`, and ends at or before `end`. */
+/* The end of the value that begins at `at`, and ends at or before `end`. A string need not be valid. */
 const char *json_skip(const char *at, const char *end);
 /* The same for a container, in steps of about `bytes`. `*depth` is 0 at first, and again when it has ended. */
 const char *json_skip_part(const char *at, const char *end, size_t bytes, int *depth);
