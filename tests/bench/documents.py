@@ -11,6 +11,8 @@ from cluster import Client
 from values import Own, cost_of, fill, line
 
 KEYS = 10000
+# Enough to outweigh the 2 MB of pages that the allocator has only begun to fill.
+DATASET_BYTES = 40 * 10 ** 6
 
 
 def text_of(value: Any) -> str:
@@ -61,7 +63,7 @@ def measure_speed(args: argparse.Namespace, say: Callable[[str], None]) -> None:
 def measure_memory(args: argparse.Namespace, say: Callable[[str], None]) -> None:
     for title, make in SHAPES.items():
         text = make()
-        n = max(1, 5 * 10 ** 6 // len(text))
+        n = DATASET_BYTES // len(text)
         with Own(os.path.join(args.dir, "documents"), 1) as own:
             fill(own.port, (("JSON.SET", "j:%d" % i, "$", text) for i in range(n)))
             used = int(own.cluster.leader().info()["used_memory_dataset"])
