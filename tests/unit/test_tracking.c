@@ -37,8 +37,9 @@ static void set(const char *key)
 
 START_TEST(clients_are_told_of_what_they_read)
 {
+    static const char *const reads[] = {"GET k", "XINFO STREAM k", "JSON.DEBUG MEMORY k"};
     client_assert(&a, "CLIENT TRACKING ON", "+OK\r\n");
-    (void)client_send(&a, "GET k");
+    (void)client_send(&a, reads[_i]);
     fake_finish_elements("$v");
     (void)client_output(&a);
     set("other");
@@ -344,7 +345,7 @@ int main(void)
     Suite *suite = suite_create("tracking");
     TCase *tests = tcase_create("tracking");
     tcase_add_checked_fixture(tests, setup, teardown);
-    tcase_add_test(tests, clients_are_told_of_what_they_read);
+    tcase_add_loop_test(tests, clients_are_told_of_what_they_read, 0, 3);
     tcase_add_loop_test(tests, clients_are_not_told_of_their_own_changes, 0, 3);
     tcase_add_test(tests, an_own_change_does_not_end_the_tracking_of_a_later_read);
     tcase_add_loop_test(tests, copies_of_a_node_that_is_cut_off_are_thrown_away, 0, 2);

@@ -266,7 +266,7 @@ static bool each_read_key(struct session *s, struct store_request in, void (*eac
     }
     const struct store_command *command = store_command_guarded(in.command, &in.argv, &in.argc);
     command = command != NULL ? store_command_as_read(command, in.argv, in.argc) : NULL;
-    if (command == NULL || !reads_keys(command)) {
+    if (command == NULL || !reads_keys(store_command_measured(command, in.argv, in.argc))) {
         return false;
     }
     (void)store_command_keys(command, in.argv, in.argc, each, s);
