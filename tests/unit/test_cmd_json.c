@@ -262,6 +262,21 @@ START_TEST(parsing_pauses)
 }
 END_TEST
 
+START_TEST(only_a_string_value_may_be_of_any_length)
+{
+    static const char *const around[][2] = {{"{\"a\":\"", "\"}"}, {"{\"", "\":1}"}, {"[0.", "]"}};
+    static char text[1100 * 1000];
+    struct json_buffer canonical = {0};
+    struct json_parse parse = {0};
+    memset(text, '1', sizeof text);
+    memcpy(text, around[_i][0], strlen(around[_i][0]));
+    const char *end = stpcpy(text + sizeof text - 8, around[_i][1]);
+    (void)json_parse(json_span(text, (size_t)(end - text)), &canonical, &parse);
+    ck_assert_int_eq(parse.error.status, _i == 0 ? JSON_OK : JSON_LONG_TOKEN);
+    json_buffer_fini(&canonical);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("cmd_json");
@@ -274,6 +289,7 @@ int main(void)
     tcase_add_test(tests, multiplication_by_a_path_is_limited);
     tcase_add_loop_test(tests, a_text_may_be_cut_anywhere, 0, sizeof cut_texts / sizeof cut_texts[0]);
     tcase_add_test(tests, parsing_pauses);
+    tcase_add_loop_test(tests, only_a_string_value_may_be_of_any_length, 0, 3);
     tcase_set_timeout(tests, 120);
     suite_add_tcase(suite, tests);
     return suite_run(suite);

@@ -17,6 +17,7 @@
     X(JSON_BAD_TEXT, "ERR invalid JSON")                                                                               \
     X(JSON_BAD_PATH, "ERR invalid JSONPath")                                                                           \
     X(JSON_TOO_DEEP, "ERR recursion limit exceeded: a document can be nested at most 128 levels deep")                 \
+    X(JSON_LONG_TOKEN, "ERR invalid JSON, or a name, number or run of whitespace above 1 MiB")                         \
     X(JSON_TOO_LARGE, "ERR the document would exceed 64 MiB: split it over several keys")                              \
     X(JSON_TOO_LONG, "ERR the result would exceed 256 MiB: use a narrower path")                                       \
     X(JSON_TOO_COSTLY, "ERR the path visits too many values: use a narrower path")

@@ -1,5 +1,8 @@
 #include "store/value/json/cutter.h"
 
+/* Names, numbers and whitespace can't be cut. */
+#define TOKEN_BYTES_MAX ((size_t)1024 * 1024)
+
 /* True for a later byte of a UTF-8 sequence, and for the escape of a low surrogate. */
 static bool continues_character(const char *at, size_t left)
 {
@@ -27,28 +30,38 @@ static size_t pass_string(struct json_cutter *c, size_t at)
     return at;
 }
 
-/* Lowers `end` to the cut, if there is one. Leaves syntax errors to the parser. False: the text is too deep. */
-static bool find_cut(struct json_cutter *c, bool begins_in_string)
+/* Lowers `end` to the cut, if there is one. Leaves syntax errors to the parser. */
+static enum json_status find_cut(struct json_cutter *c, bool begins_in_string)
 {
     const char *text = c->text.iov_base;
+    size_t token = begins_in_string ? pass_string(c, c->begin) + 1 : c->begin;
     bool expects_name = false;
-    for (size_t at = begins_in_string ? pass_string(c, c->begin) + 1 : c->begin; at < c->end; at++) {
-        if (text[at] == '"') {
-            at = expects_name ? (size_t)(json_skip(text + at, text + c->end) - text) - 1 : pass_string(c, at + 1);
+    for (size_t at = token; at < c->end; at++) {
+        if (text[at] == '"' && !expects_name) {
+            token = at = pass_string(c, at + 1);
+        } else if (text[at] == '"') {
+            at = (size_t)(json_skip(text + at, text + c->end) - text) - 1;
+        } else if (text[at] == ':' && expects_name) {
             expects_name = false;
+            token = at;
         } else if (text[at] == '[' || text[at] == '{') {
             if (c->depth == JSON_DEPTH_MAX) {
-                return false;
+                return JSON_TOO_DEEP;
             }
             c->is_object[c->depth++] = expects_name = text[at] == '{';
+            token = at;
         } else if (text[at] == ']' || text[at] == '}') {
             c->depth -= c->depth > 0;
         } else if (text[at] == ',' && c->depth > 0) {
             expects_name = c->is_object[c->depth - 1];
             c->end = at - c->begin >= c->piece_bytes ? at : c->end;
+            token = at;
+        }
+        if (at - token > TOKEN_BYTES_MAX) {
+            return JSON_LONG_TOKEN;
         }
     }
-    return true;
+    return JSON_OK;
 }
 
 static void add_word(struct json_cutter *c, const char *word)
@@ -86,8 +99,9 @@ enum json_status json_cutter_next(struct json_cutter *c)
     c->reopening_len = c->piece.len;
     const bool begins_in_string = c->ends_in_string;
     c->ends_in_string = false;
-    if (c->end - c->begin > c->piece_bytes && !find_cut(c, begins_in_string)) {
-        return JSON_TOO_DEEP;
+    const enum json_status status = c->end - c->begin > c->piece_bytes ? find_cut(c, begins_in_string) : JSON_OK;
+    if (status != JSON_OK) {
+        return status;
     }
     (void)json_buffer_room(&c->piece, c->end - c->begin + JSON_PIECE_PADDING);
     json_buffer_add(&c->piece, (const char *)c->text.iov_base + c->begin, c->end - c->begin);
