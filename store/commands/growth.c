@@ -21,7 +21,6 @@
 #include "store/rdb.h"
 #include "store/search/hooks.h"
 #include "store/value/hll.h"
-#include "store/value/ledger/ledger.h"
 
 /* What is known of a value's size once all earlier writes are applied. */
 struct size {
@@ -547,49 +546,9 @@ uint64_t growth_fields(struct store_growth *g, const struct iovec *argv, unsigne
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + more;
 }
 
-/* Each argument may be stored twice: in an entry, and in a record or in the room that a hold keeps for its end. */
-static uint64_t add_to_ledger(struct store_growth *g, const struct iovec *argv, unsigned argc, uint64_t more)
-{
-    more += LEDGER_CALL_BYTES_MAX;
-    for (unsigned i = 2; i < argc; i++) {
-        more += 2 * argv[i].iov_len;
-    }
-    note_more(g, argv[1], more);
-    return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + more;
-}
-
-uint64_t growth_ledger(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    const uint64_t legs = (argc - 2) / 4, name_bytes = argv[2].iov_len;
-    return add_to_ledger(
-        g, argv, argc, 2 * name_bytes + legs * (2 * (LEDGER_LEG_BYTES_MAX + name_bytes) + LEDGER_LEG_LIMITS_BYTES_MAX));
-}
-
-uint64_t growth_ledger_consumer(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    return arg_is(argv[1], "CREATE") ? add_to_ledger(g, argv + 1, argc - 1, 0) : 0;
-}
-
-/* A name may stand in an element, in its metadata and in a tally. Each leg of a hold takes room, and perhaps a tally.
- */
-uint64_t growth_ledger_import(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    uint64_t more = 0;
-    for (unsigned i = 4; i < argc; i++) {
-        int64_t legs;
-        more += argv[i].iov_len + NUMBER_BYTES_MAX;
-        if (arg_is(argv[i - 1], "legs") && arg_integer(argv[i], &legs) && legs > 0 && legs <= LEDGER_LEGS_MAX) {
-            more += (uint64_t)legs * (LEDGER_LEG_BYTES_MAX + 5 * LEDGER_NAME_BYTES_MAX);
-        }
-    }
-    return argc > 3 || arg_is(argv[2], "BEGIN") ? add_to_ledger(g, argv, argc, more) : 0;
-}
-
 static uint64_t noted_of(const struct store_growth *g, unsigned what, struct iovec stream)
 {
-    const uint64_t hash = hash_of(g, what + g->database, stream);
-    const struct noted *noted = &g->values[hash % VALUES];
-    return matters(g, noted) && noted->hash == hash ? noted->size.most : 0;
+    return pending_of(g, what, stream).most;
 }
 
 /* What may have happened to the groups of a stream. What was forgotten may be anything. */
