@@ -5,6 +5,7 @@
  * This file stands for the node, its group and its links. */
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -69,6 +70,7 @@ struct group *node_group_of_key(struct node *node, struct iovec key) { return NU
 const char *node_region(const struct node *node) { return ""; }
 unsigned node_groups(const struct node *node) { return 1; }
 bool addition_find(struct node *node, struct addition *addition) { return false; }
+bool cluster_options_are_in(struct group *first, struct group *group) { return true; }
 bool successor_comes_after(struct node *node, const uint8_t early[16], const uint8_t late[16]) { return false; }
 bool group_is_current(struct group *group) { return true; }
 void node_log(struct node *node, int level, const char *format, ...) {}
@@ -90,6 +92,7 @@ bool replica_reads_refused(struct replica *replica) { return false; }
 uint64_t replica_applied(const struct replica *replica) { return 0; }
 uint64_t replica_fresh_us(struct replica *replica) { return 0; }
 uint32_t replica_feature_level(const struct replica *replica) { return STORE_LEVEL_SHARDS; }
+bool replica_feature_level_may_be(const struct replica *replica, uint32_t level) { return level <= STORE_LEVEL_SHARDS; }
 uint32_t replica_election_timeout_ms(const struct replica *replica) { return 30; }
 void replica_info(struct replica *replica, struct replica_info *info) { *info = (struct replica_info){.term = 2}; }
 uint64_t group_term(const struct group *group) { return 2; }
