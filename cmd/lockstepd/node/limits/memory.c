@@ -187,12 +187,12 @@ static void limit_groups(struct node_memory *m)
     const struct usage usage = usage_of(m);
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
-        c->maxmemory_of_group[i] = shares ? share_of(m, &usage, i) : each;
+        const uint64_t share = share_of(m, &usage, i);
+        c->maxmemory_of_group[i] = shares ? share : each;
         executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
                                (enum store_policy)c->maxmemory_policy);
         /* A low maxmemory must not cost an index for which the node has room. */
-        store_search_set_limit(group_store(node_group(m->node, i)),
-                               larger(c->maxmemory_of_group[i], share_of(m, &usage, i)) + grace);
+        store_search_set_limit(group_store(node_group(m->node, i)), larger(c->maxmemory_of_group[i], share) + grace);
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);
