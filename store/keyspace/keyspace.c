@@ -352,6 +352,29 @@ static void put_key(struct mutation *m, struct store *store, uint64_t hash, stru
     }
 }
 
+/* False: there is no key, or the string does not fit into its block. */
+__attribute__((always_inline)) static inline bool overwrite(struct store *store, struct key *old, struct iovec value,
+                                                            uint64_t deadline_ms, enum store_event event)
+{
+    const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
+    struct mutation m;
+    if (old == NULL || key_large(old) != NULL ||
+        !block_fits(store, old, KEYSPACE_STRING, value.iov_len, has_deadline)) {
+        return false;
+    }
+    mutation_begin(&m, store, old);
+    pause_copy(store, key_value(old).iov_base, value.iov_base, value.iov_len);
+    key_header_write(old, pieces_type(store, value.iov_len), key_name(old).iov_len, value.iov_len, has_deadline);
+    mutation_end(&m, old, deadline_ms, event);
+    return true;
+}
+
+bool put_in_place(struct store *store, struct key *key, struct iovec value, uint64_t deadline_ms,
+                  enum store_event event)
+{
+    return key != NULL && !keyspace_is_dead(store, key) && overwrite(store, key, value, deadline_ms, event);
+}
+
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event)
 {
@@ -359,11 +382,7 @@ void keyspace_set_string(struct store *store, struct iovec name, struct iovec va
     uint64_t hash = keyspace_hash(store, name);
     struct key *old = find_to_write(store, hash, name);
     struct mutation m;
-    if (old != NULL && key_large(old) == NULL && block_fits(store, old, KEYSPACE_STRING, value.iov_len, has_deadline)) {
-        mutation_begin(&m, store, old);
-        pause_copy(store, key_value(old).iov_base, value.iov_base, value.iov_len);
-        key_header_write(old, pieces_type(store, value.iov_len), key_name(old).iov_len, value.iov_len, has_deadline);
-        mutation_end(&m, old, deadline_ms, event);
+    if (overwrite(store, old, value, deadline_ms, event)) {
         return;
     }
     struct key *made = block_new(store, pieces_type(store, value.iov_len), name, value.iov_len, has_deadline);

@@ -715,7 +715,9 @@ size_t memory_used(const struct memory *memory)
     size_t bytes = memory->spans.used_bytes + memory->large_bytes;
 
     for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
-        bytes += memory->classes[class].used * class_bytes(class);
+        if (memory->classes[class].used > 0) { /* few are, and each group asks several times in each tick */
+            bytes += memory->classes[class].used * class_bytes(class);
+        }
     }
     return bytes;
 }

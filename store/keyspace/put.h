@@ -1,4 +1,4 @@
-/* Inside store/: how a changed collection gets into its key's block. Only store/value/ uses this. */
+/* Inside store/: how a changed value gets into its key's block. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_PUT_H
 #define LOCKSTEP_STORE_KEYSPACE_PUT_H
 
@@ -25,6 +25,10 @@ void put_value(struct mutation *mutation, struct iovec name, struct key *key, co
                enum store_event event);
 /* A mutation of its own: `name` gets a new value and its deadline, whatever it held before. */
 void put_new(struct store *store, struct iovec name, const struct put_value *value, enum store_event event);
+/* As keyspace_set_string, without looking for the key again. False: nothing was changed, since `key` is NULL or dead,
+ * or its block has another size. */
+bool put_in_place(struct store *store, struct key *key, struct iovec value, uint64_t deadline_ms,
+                  enum store_event event);
 /* mutation_end for a key that goes. */
 void put_nothing(struct mutation *mutation, struct key *key, enum store_event event);
 

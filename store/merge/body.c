@@ -2,6 +2,7 @@
 
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
+#include "store/keyspace/put.h"
 #include "store/merge/hooks.h"
 #include "store/value/hash.h"
 #include "store/value/set.h"
@@ -105,7 +106,9 @@ void body_set_string(struct merge *merge, struct iovec value, uint64_t deadline_
                           (key_value(old).iov_base == value.iov_base || arg_equal(key_value(old), value));
     deadline_ms = is_hidden ? on_shelf_ms(deadline_ms) : deadline_ms;
     if (!is_equal) {
-        keyspace_set_string(store, name, value, deadline_ms, event);
+        if (!put_in_place(store, old, value, deadline_ms, event)) {
+            keyspace_set_string(store, name, value, deadline_ms, event);
+        }
     } else if (key_deadline_ms(old) != deadline_ms) {
         keyspace_set_deadline(store, old, deadline_ms);
     }

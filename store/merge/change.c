@@ -2,6 +2,7 @@
 
 #include "store/arg.h"
 #include "store/keyspace/keys.h"
+#include "store/keyspace/put.h"
 #include "store/merge/body.h"
 #include "store/merge/bounded/escrow.h"
 #include "store/merge/bounded/lots.h"
@@ -32,7 +33,9 @@ void change_head_store(struct merge *merge)
         if (key->head_key != NULL) {
             keyspace_delete(merge->store, merged_find(key, HIDDEN_HEAD), STORE_EVENT_DEL);
         }
-    } else if (key->head_key == NULL || !arg_equal(key_value(key->head_key), head)) {
+    } else if (key->head_key == NULL || (!arg_equal(key_value(key->head_key), head) &&
+                                         !put_in_place(merge->store, (struct key *)(uintptr_t)key->head_key, head,
+                                                       KEYSPACE_NO_DEADLINE, STORE_EVENT_SET))) {
         keyspace_set_string(merge->store, merged_name(key, HIDDEN_HEAD), head, KEYSPACE_NO_DEADLINE, STORE_EVENT_SET);
     }
 }
@@ -65,14 +68,34 @@ bool change_elements_anew(struct merge *merge, struct value_change *elements, st
     return true;
 }
 
-void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell)
+struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_place *at)
+{
+    struct hash_field field = {0};
+    at->label = label;
+    at->found = hash_find(&elements->value, label, &at->wanted, &at->place);
+    if (at->found) {
+        hash_field_read(&field, at->place.element);
+    }
+    return field.value;
+}
+
+void change_element_at(struct merge *merge, struct value_change *elements, const struct element_place *at,
+                       const struct cell *cell)
 {
     encode(merge, cell);
     if (cell->n > 0) {
-        (void)hash_set(elements, &(struct hash_field){label, buffer_bytes(&merge->encoded), KEYSPACE_NO_DEADLINE});
-    } else {
-        (void)hash_remove(elements, label);
+        hash_set_at(elements, &at->place, at->found,
+                    &(struct hash_field){at->label, buffer_bytes(&merge->encoded), KEYSPACE_NO_DEADLINE});
+    } else if (at->found) {
+        value_remove(elements, &at->place);
     }
+}
+
+void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell)
+{
+    struct element_place at;
+    (void)change_element_find(elements, label, &at);
+    change_element_at(merge, elements, &at, cell);
 }
 
 void change_elements_end(struct value_change *elements)

@@ -20,6 +20,16 @@ void change_elements_begin(struct merge *merge, struct value_change *elements);
 bool change_elements_anew(struct merge *merge, struct value_change *elements, struct value *old);
 /* `cell` was decoded from the one that it replaces. */
 void change_element(struct merge *merge, struct value_change *elements, struct iovec label, const struct cell *cell);
+/* The same in two steps, which search only once. The first gives the cell's bytes; no element may change in between. */
+struct element_place {
+    struct iovec label;
+    struct wanted wanted;
+    struct place place;
+    bool found;
+};
+struct iovec change_element_find(const struct value_change *elements, struct iovec label, struct element_place *at);
+void change_element_at(struct merge *merge, struct value_change *elements, const struct element_place *at,
+                       const struct cell *cell);
 void change_elements_end(struct value_change *elements);
 
 /* Cleans up a cell as the group's own write: see cell_tidy. An empty label is the head. True: it has changed. */

@@ -184,12 +184,13 @@ static void join_listed(struct join *j)
     /* A label that comes twice is behind the others in the set. */
     for (uint32_t i = 0; i < merge->listed.n && record_next(&r, &label, &theirs);) {
         struct body_value old;
+        struct element_place at;
         if (!arg_equal(label, name_set_at(&merge->listed, i))) {
             continue;
         }
         i++;
-        if (settle_element(j, label, join_bytes(j, elements_find(&elements.value, label), theirs), &old)) {
-            change_element(merge, &elements, label, &merge->cells[JOINED]);
+        if (settle_element(j, label, join_bytes(j, change_element_find(&elements, label, &at), theirs), &old)) {
+            change_element_at(merge, &elements, &at, &merge->cells[JOINED]);
         }
         (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY + theirs.iov_len);
     }

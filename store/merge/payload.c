@@ -159,7 +159,6 @@ bool payload_command_keys(const struct iovec *argv, unsigned argc,
 {
     struct reader r = reader_of(argc >= 3 && arg_is(argv[1], "apply") ? argv[2] : (struct iovec){0});
     const uint64_t kind = take_fixed(&r, 1);
-    struct step_header header;
     struct record record;
     if (kind != PAYLOAD_STEPS) {
         return kind == PAYLOAD_BEAT;
@@ -167,7 +166,7 @@ bool payload_command_keys(const struct iovec *argv, unsigned argc,
     (void)take_origin(&r);
     while (reader_has_more(&r)) {
         struct reader step = reader_of(take_text(&r, UINT32_MAX));
-        step_header_read(&step, &header);
+        step_header_skip(&step);
         while (reader_has_more(&step)) {
             record_read(&step, &record);
             if (step.ok) {

@@ -124,11 +124,12 @@ static void follow_element(struct following *f, struct iovec element)
     buffer_add_fixed(&merge->label, key_type(f->body), 1);
     buffer_add(&merge->label, element);
     const struct iovec label = buffer_bytes(&merge->label);
-    (void)cell_decode(cell, elements_find(&f->elements.value, label));
+    struct element_place at;
+    (void)cell_decode(cell, change_element_find(&f->elements, label, &at));
     if (follow_cell(f, cell, element)) {
         step_wrote(merge, label);
         (void)change_tidy(merge, cell, label);
-        change_element(merge, &f->elements, label, cell);
+        change_element_at(merge, &f->elements, &at, cell);
     }
     (void)keyspace_goes_on(merge->store, KEYSPACE_WORK_KEY + element.iov_len);
 }

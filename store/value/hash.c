@@ -298,21 +298,26 @@ static uint8_t *head_write(uint8_t *to, const struct hash_field *field)
     return to;
 }
 
-bool hash_set(struct value_change *hash, const struct hash_field *field)
+void hash_set_at(struct value_change *hash, const struct place *place, bool found, const struct hash_field *field)
 {
     uint8_t head[PACKED_LENGTH_BYTES_MAX + DEADLINE_BYTES];
     const uint8_t *end = head_write(head, field);
     hash->value.timed = hash->value.timed || field->deadline_ms != KEYSPACE_NO_DEADLINE;
     const struct iovec pieces[] = {{.iov_base = head, .iov_len = (size_t)(end - head)}, field->name, field->value};
     const struct pieces element = {.at = pieces, .n = 3};
+    if (found) {
+        value_replace(hash, place, element);
+    } else {
+        value_insert(hash, place, element);
+    }
+}
+
+bool hash_set(struct value_change *hash, const struct hash_field *field)
+{
     struct wanted wanted;
     struct place place;
     const bool found = hash_find(&hash->value, field->name, &wanted, &place);
-    if (found) {
-        value_replace(hash, &place, element);
-    } else {
-        value_insert(hash, &place, element);
-    }
+    hash_set_at(hash, &place, found, field);
     return !found;
 }
 

@@ -24,6 +24,8 @@ uint64_t hash_count(const struct value *hash, uint64_t time_ms);
 
 /* Puts a field, in place of the one with its name. True: the field is new. */
 bool hash_set(struct value_change *hash, const struct hash_field *field);
+/* The same, with the results of hash_find. */
+void hash_set_at(struct value_change *hash, const struct place *place, bool found, const struct hash_field *field);
 /* The field at `place` gets another deadline. */
 void hash_set_deadline(struct value_change *hash, const struct place *place, uint64_t deadline_ms);
 /* False: there is no such field. */

@@ -34,7 +34,9 @@ bool vector_join(struct vector *vector, const struct vector *other)
 {
     bool fits = true;
     for (unsigned i = 0; i < other->n; i++) {
-        if (!vector_has_seen(vector, other->at[i])) {
+        if (i < vector->n && vector->at[i].origin == other->at[i].origin) { /* as a rule */
+            vector->at[i].stamp = other->at[i].stamp > vector->at[i].stamp ? other->at[i].stamp : vector->at[i].stamp;
+        } else if (other->at[i].stamp != 0) {
             fits = vector_raise(vector, other->at[i]) && fits;
         }
     }
@@ -54,14 +56,20 @@ void vector_write(struct buffer *to, const struct vector *vector, const struct v
     }
 }
 
+/* A copy of the reader can stay in registers. */
 void vector_read(struct reader *r, struct vector *vector)
 {
-    const uint64_t n = take_fixed(r, 1);
-    r->ok = r->ok && n <= STORE_MERGE_ORIGINS_MAX;
-    for (vector->n = 0; r->ok && vector->n < n; vector->n++) {
-        struct dot *dot = &vector->at[vector->n];
-        dot->origin = take_origin(r);
-        dot->stamp = take_fixed(r, STAMP_BYTES);
-        r->ok = r->ok && dot->stamp > 0 && (vector->n == 0 || dot[-1].origin < dot->origin);
+    struct reader from = *r;
+    const uint64_t n = take_fixed(&from, 1);
+    unsigned i = 0;
+    from.ok = from.ok && n <= STORE_MERGE_ORIGINS_MAX;
+    for (uint32_t previous = 0; from.ok && i < n; i++) {
+        const uint32_t origin = (uint32_t)take_fixed(&from, ORIGIN_BYTES);
+        const uint64_t stamp = take_fixed(&from, STAMP_BYTES);
+        from.ok = from.ok && stamp > 0 && origin > previous;
+        vector->at[i] = (struct dot){origin, stamp};
+        previous = origin;
     }
+    vector->n = i;
+    *r = from;
 }
