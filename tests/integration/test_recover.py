@@ -643,6 +643,10 @@ def a_leader_that_lacks_an_added_group_keeps_its_prefixes():
         expect_equal(others[0].call("SET", "key", "two"), "OK", "a write to the first group")
         why = str(refusal(away, "LOCKSTEP", "PREFIX", "GIVE", "new:", "orders"))
         expect("does not have the group orders yet" in why, "the operator is told what is missing, not %s", why)
+        away.wait_applied(others[0].status()["applied"])
+        for command in (("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",)):
+            why = str(refusal(away, *command))
+            expect("belong to a group" in why, "%s leaves out the keys of orders: %s", command[0], why)
         cluster.stop()
         cluster.start()
         for node in others:

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/groups/additions.h"
+#include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/operation.h"
@@ -54,6 +56,23 @@ bool gather_spans_shards(const struct store_command *command)
 {
     return (command->flags & (COMMAND_ALL_KEYS | COMMAND_SCRIPT)) == COMMAND_ALL_KEYS &&
            reducer_find(command, arg_of("")) != NULL;
+}
+
+static void note_missing_cb(void *ctx, const struct routing_row *row)
+{
+    *(bool *)ctx |= row->state == ROUTING_MISSING;
+}
+
+/* DBSIZE is left out: it is how many probes ask whether a node serves reads. */
+const char *gather_groups_refusal(const struct session *s, const struct store_command *command)
+{
+    bool misses_keys = false;
+
+    if (s->remote == NULL && gather_spans_shards(command) && strcmp(command->name, "dbsize") != 0 &&
+        group_name(s->owner->first_group)[0] != '\0' && addition_find(s->owner->node, &(struct addition){0})) {
+        routing_each(s->owner->node, note_missing_cb, &misses_keys);
+    }
+    return misses_keys ? ERROR_NO_GROUP : NULL;
 }
 
 const char *gather_shards_refusal(const struct session *s, const struct store_request *in)
