@@ -304,7 +304,7 @@ def sync_to_postgres_survives_kills():
 
 @test
 def sync_feed_with_regions_and_shards():
-    """The prefix of one region is followed, and a merge prefix as one region sees it; what has no single order is refused."""
+    """A region's prefix is followed, and its view of a merge prefix; what has no single order is refused."""
     with PostgresServer() as pg:
         with Merged("cart:", flags=FEED) as cluster, cluster.nodes[0].client() as client:
             for i in range(2):

@@ -1,5 +1,7 @@
 #include "store/merge_alias.h"
 
+#include <assert.h>
+
 #include "store/arg.h"
 #include "store/keyspace/state.h"
 #include "store/merge/body.h"
@@ -121,6 +123,7 @@ static void rename_keys(struct store *store, const struct store_merge_aliases *a
         cursor = table_scan(database_table(store, DATABASE_CELLS), cursor, note_head_cb, &names);
         for (struct reader r = reader_of(buffer_bytes(&names)); reader_has_more(&r);) {
             const struct iovec name = take_text(&r, SIZE_MAX);
+            assert(name.iov_len > 0);
             if (store->slots == NULL || !slots_key_is(store->slots, DATABASE_CELLS, name, STORE_SLOT_AWAY)) {
                 rename_key(store->merge, aliases, name);
             }

@@ -21,7 +21,6 @@
 #define PATIENCE_US_MIN 10000000u
 /* Locks and TTLs would end earlier by so much, as after a move of slots. */
 #define SKEW_MS_MAX 100u
-#define CLOCKS_DIFFER "TRYAGAIN the clocks of the two groups differ by more than 100 ms: synchronise them"
 
 /* The giver or a receiver. */
 struct party {
@@ -450,7 +449,7 @@ static bool compare_clocks(struct worker *w)
         w->answered_ms = store_time_ms(group_store(node_group_named(node_of(w), arg_of(w->job.target))));
     }
     if (w->answered_ms > now_ms + SKEW_MS_MAX || w->answered_ms + SKEW_MS_MAX < w->asked_ms) {
-        fail(w, arg_of(CLOCKS_DIFFER));
+        fail(w, arg_of(ERROR_CONVERSION_CLOCKS));
     }
     w->has_begun = w->answered_ms >= w->job.frozen_ms;
     return w->has_begun && now_ms >= w->answered_ms;
