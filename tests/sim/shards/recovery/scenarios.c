@@ -2,6 +2,7 @@
  * second shard, and even ones the first. */
 #include <string.h>
 
+#include "store/settings.h"
 #include "tests/sim/shards/steps.h"
 
 #define DELAY_US (50 * MS)
@@ -61,6 +62,34 @@ static void shards_recover_copies(struct sim_cluster *first)
     shard_step_expect(s, lost, "ACL USERS", "bob default");
     recover(s, LOSS_EMPTY, lost, "nil");
     shard_step_expect(s, lost, "ACL USERS", "bob default");
+}
+
+static bool first_has_ann(struct sharded *s, void *unused)
+{
+    (void)unused;
+    return store_setting_find(sharded_store(s, SOURCE), STORE_USER_PREFIX "ann", &(struct store_setting){0});
+}
+
+/* The first shard replies to the client's node, but the other shard can't fetch the change. The recovery then brings a
+ * higher version without it. */
+static void shards_recover_change(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first, false);
+    struct pipeline p;
+
+    losses_back_up(s, SOURCE);
+    pipeline_connect(&p, shard_step_leader(s, TARGET), false);
+    pipeline_send(&p, "ACL SETUSER ann");
+    (void)sharded_until(s, first_has_ann, NULL, "the first shard has the user");
+    faults_cut(s, TARGET, SOURCE, true);
+    shard_step_run(s, DELAY_US);
+    losses_inflict(s, SOURCE, LOSS_BACKUP, DELAY_US);
+    shard_step_cut(s, false);
+    losses_await(s);
+    pipeline_finish(&p);
+    if (strcmp(shard_step_ask(s, TARGET, "ACL USERS"), "ann default") != 0) { /* a fetch may have been under way */
+        pipeline_require(&p, 0, "UNKNOWN");
+    }
 }
 
 static void shards_recover_moved(struct sim_cluster *first)
@@ -186,6 +215,8 @@ static void shards_recover_old_nodes(struct sim_cluster *first)
 const struct sim_scenario sim_scenarios_shard_recovery[] = {
     {"shards-recover-copies", "a shard begins again with an older backup, and then with nothing", 3, 3,
      shards_recover_copies},
+    {"shards-recover-change", "the first shard is lost before the other has copied a new user", 3, 3,
+     shards_recover_change},
     {"shards-recover-moved", "its backup has slots that it has given away since", 3, 3, shards_recover_moved},
     {"shards-recover-source", "the source of a move is lost when the target is ready", 3, 3, shards_recover_source},
     {"shards-recover-target", "the target of a move is lost when the slots are given", 3, 3, shards_recover_target},

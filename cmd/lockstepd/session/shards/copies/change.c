@@ -36,6 +36,7 @@ struct copies_change {
     struct iovec *argv;             /* of COPIES_CHANGE */
     unsigned argc;
     uint64_t version;
+    uint8_t first_uuid[16]; /* of the first shard that was called */
     unsigned n_calls;
     unsigned n_groups; /* that need the change, from the first on */
     struct copies_outcome outcome;
@@ -175,6 +176,7 @@ static void seek_first(struct copies_change *c, bool is_late)
             fail(c, ERROR_FIRST_DOWN);
         }
     } else if (call_shard(c, 0, c->argv, c->argc)) {
+        memcpy(c->first_uuid, first->uuid, sizeof c->first_uuid);
         enter(c, EXECUTING, 0); /* a call always ends */
     } else {
         fail(c, ERROR_TRYAGAIN);
@@ -224,6 +226,14 @@ static void spread(struct copies_change *c, bool is_late)
     }
 }
 
+/* A first shard that was recovered spreads higher versions, which may lack the change. All shards list it before. */
+static bool is_first_replaced(const struct copies_change *c)
+{
+    const struct shard *first = shards_get(c->sessions->shards, 0);
+
+    return first != NULL && memcmp(first->uuid, c->first_uuid, sizeof c->first_uuid) != 0;
+}
+
 const struct copies_outcome *copies_change_poll(struct copies_change *c)
 {
     const uint64_t now_ms = uv_now(c->sessions->loop);
@@ -231,7 +241,10 @@ const struct copies_outcome *copies_change_poll(struct copies_change *c)
     if (c->stage == SEEKING_FIRST) {
         seek_first(c, now_ms >= c->deadline_ms);
     }
-    if (c->stage == SPREADING) {
+    if (c->stage == SPREADING && is_first_replaced(c)) {
+        c->outcome = (struct copies_outcome){0};
+        fail(c, ERROR_UNKNOWN);
+    } else if (c->stage == SPREADING) {
         spread(c, now_ms >= c->deadline_ms);
     }
     return c->stage == ENDED ? &c->outcome : NULL;
