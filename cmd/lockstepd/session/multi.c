@@ -187,11 +187,11 @@ static bool is_within(const struct session *s, const struct store_command *comma
     return !keys.are_spread && (keys.group == NULL || keys.group == group);
 }
 
-/* Have the keys of all queued commands been given to this group since? */
+/* Have the watched keys and those of all queued commands been given to this group since? */
 static bool has_moved(struct session *s, const struct group *to)
 {
     const struct multi *m = s->multi;
-    bool all = watch_group(s) == NULL; /* revisions of watched keys mean nothing in another group */
+    bool all = watch_group(s) == NULL || watch_has_moved(s, to);
 
     for (unsigned i = 0; i < m->n && all; i++) {
         const struct queued *q = &m->commands[i];

@@ -50,6 +50,17 @@ struct group *watch_group(const struct session *s)
     return s->watch != NULL && s->watch->n > 0 ? s->watch->group : NULL;
 }
 
+bool watch_has_moved(const struct session *s, const struct group *to)
+{
+    const struct watch *w = s->watch;
+    bool all = w != NULL && w->n_read > 0 && w->group != to;
+
+    for (unsigned i = 0; all && i < w->n_read; i++) {
+        all = node_group_of_key(s->owner->node, w->keys[i].key) == to;
+    }
+    return all;
+}
+
 size_t watch_bytes(const struct session *s)
 {
     const struct watch *w = s->watch;
@@ -159,6 +170,17 @@ static void confirm(struct watch *w)
     wait_end(&w->wait);
 }
 
+/* The new keys are in another group than the earlier ones were. If those have moved, EXEC fails without the new ones.
+ */
+static void reply_other_group(struct call call, const char *error)
+{
+    if (watch_has_moved(call.session, call.session->at->group)) {
+        call_ok(&call);
+    } else {
+        call_error(&call, "%s", error);
+    }
+}
+
 static void read_reply(struct session *s, struct reply_view *reply, void *data, struct resp_buffer *out)
 {
     struct wait *wait = s->wait;
@@ -170,7 +192,8 @@ static void read_reply(struct session *s, struct reply_view *reply, void *data, 
     } else if (reply->first.kind == REPLY_ERROR) {
         wait_pass_on(wait, reply);
     } else if (w->n_read > 0 && w->group != s->at->group) { /* the new keys were given to another group */
-        wait_fail(wait, ERROR_CROSSSLOT);
+        reply_other_group(wait_call(wait), ERROR_CROSSSLOT);
+        wait_end(wait);
     } else if (!take_revisions(w, reply)) {
         wait_fail(wait, "ERR unexpected answer to the read of revisions");
     } else {
@@ -194,7 +217,8 @@ static void take_one_cb(struct router_operation *operation, enum exec_outcome ou
     } else if (operation->n_pending == 0 && w->group == s->at->group) {
         confirm(w);
     } else if (operation->n_pending == 0 && w->n_read > 0) {
-        wait_fail(&w->wait, ERROR_CROSSSLOT);
+        reply_other_group(wait_call(&w->wait), ERROR_CROSSSLOT);
+        wait_end(&w->wait);
     } else if (operation->n_pending == 0) { /* some revisions may be those of the keys' former group */
         w->group = s->at->group;
         wait_go(&w->wait);
@@ -284,7 +308,7 @@ void run_watch(struct call *call)
         return;
     }
     if (s->watch->n > 0 && s->watch->group != s->at->group) {
-        call_error(call, "%s", destination_spread_error(s->owner->node));
+        reply_other_group(*call, destination_spread_error(s->owner->node));
         return;
     }
     s->watch->group = s->at->group;
