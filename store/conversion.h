@@ -36,6 +36,8 @@ struct store_marker {
 bool store_marker_next(const struct store *store, unsigned *cursor, struct store_marker *marker);
 /* The attempt of the marker with this prefix; 0: there is none. */
 uint64_t store_marker_attempt(const struct store *store, struct iovec prefix);
+/* The number of rows that are open or away. It is equal in the shards of a group that have seen the same gifts. */
+unsigned store_settled_prefixes(const struct store *store);
 
 /* --- Passes over the keys of a prefix ----------------------------------------------------------------------------- */
 

@@ -1,8 +1,10 @@
 /* `lockstep.owned`: a command over all shards asks this before and after, to see that it has covered each slot once. */
 #include "store/commands/call.h"
+#include "store/conversion.h"
 #include "store/slots.h"
 
-/* The sum differs if a slot has left and come back. A store without a table has all slots. */
+/* The sum differs if a slot has left and come back. A store without a table has all slots. During a conversion, a third
+ * element shows whether this shard has seen the gift. */
 void cmd_owned(struct store_call *call)
 {
     struct slot_set owned = {{0}};
@@ -19,7 +21,11 @@ void cmd_owned(struct store_call *call)
             epochs += facts.epoch * (end - slot);
         }
     }
-    reply_array(call, 2);
+    const bool converts = store_marker_next(call->store, &(unsigned){0}, &(struct store_marker){0});
+    reply_array(call, converts ? 3 : 2);
     reply_integer(call, (int64_t)(epochs >> 1));
     reply_bulk(call, (struct iovec){owned.words, sizeof owned.words});
+    if (converts) {
+        reply_integer(call, store_settled_prefixes(call->store));
+    }
 }

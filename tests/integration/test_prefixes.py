@@ -6,6 +6,7 @@ import os
 import random
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import HOST, UNSETTLED, Cluster, RespError, wait_for
 from harness import expect, expect_equal, settled, test
@@ -186,6 +187,38 @@ def only_an_empty_prefix_is_given():
         run("prefix", "give", "us:jobs:", "eu", "--with-keys", "--addr", addr(cluster))
         wait_prefixes(cluster, {**FIRST, "cart:": "us", "us:jobs:": "eu"})
         expect_equal(cluster.nodes[2].call("LRANGE", "us:jobs:1", 0, -1), jobs, "the list in its new group")
+
+
+def expect_gift_is_followed(node):
+    """Gives us:old: to eu, which SCAN reads first, while one client scans, one lists the keys and one watches."""
+    keys = sorted(b"us:old:%d" % i for i in range(20))
+    with node.client() as client, node.client() as watcher, ThreadPoolExecutor(1) as pool:
+        client.write_all([("SET", key, 1) for key in keys])
+        watcher.call("WATCH", keys[0])
+        cursor, found = client.call("SCAN", 0, "COUNT", 10000)
+        expect_equal(set(keys) & set(found), set(), "the keys that are in eu already")
+        gift = pool.submit(run, "prefix", "give", "us:old:", "eu", "--with-keys", "--addr", "%s:%d" % (HOST, node.port))
+        while not gift.done():
+            expect_equal(sorted(client.call("KEYS", "us:old:*")), keys, "KEYS during the gift")
+        gift.result()
+        while cursor != b"0":
+            cursor, more = client.call("SCAN", cursor)
+            found += more
+        expect_equal(set(keys) - set(found), set(), "the keys that SCAN has missed")
+        client.call("SET", keys[0], 2)
+        watcher.call("WATCH", keys[1])
+        *queued, reply = watcher.pipeline([("MULTI",), ("SET", keys[0], 3), ("EXEC",)])
+        expect_equal(queued, ["OK", "QUEUED"], "a transaction on watched keys that have moved")
+        expect(reply is None or getattr(reply, "code", None) in UNSETTLED, "its EXEC: %r", reply)
+        expect_equal(client.call("GET", keys[0]), b"2", "the watched key")
+
+
+@test
+def scans_and_watches_follow_keys_to_another_group():
+    """No key is missed, and a transaction fails as it does after a conflict."""
+    with Cluster(3, regions=REGIONS) as cluster:
+        wait_prefixes(cluster, FIRST)
+        expect_gift_is_followed(cluster.nodes[2])
 
 
 @test

@@ -7,6 +7,7 @@ from faults import FaultyDisks
 from harness import expect, expect_equal
 from shards import sharded_test
 from test_backup import run, run_json
+from test_prefixes import expect_gift_is_followed
 from test_shard_backup import address
 from test_shard_regions import CALM, REGIONS, counting, expect_values, fill, groups_of, tool, tool_json
 
@@ -63,6 +64,12 @@ def a_prefix_is_given_in_all_shards_under_writes(cluster):
     await_state(cluster.nodes, "cart:", ("us", "open"))
     await_state(cluster.nodes, "cart:eu:", ("eu", "open"))
     expect_values(cluster.nodes, values)
+
+
+@sharded_test((2, 2), regions=REGIONS, flags=CALM)
+def scans_and_watches_follow_a_gift_in_all_shards(cluster):
+    await_state(cluster.nodes, "us:", ("us", "open"))
+    expect_gift_is_followed(cluster.first.nodes[0])
 
 
 @sharded_test((2, 2), regions=REGIONS, flags=CALM)

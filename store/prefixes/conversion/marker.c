@@ -65,6 +65,17 @@ uint64_t store_marker_attempt(const struct store *store, struct iovec prefix)
     return marker_find(store, prefix, &marker) ? marker.attempt : 0;
 }
 
+unsigned store_settled_prefixes(const struct store *store)
+{
+    struct store_prefix row;
+    unsigned n = store->prefixes.n;
+
+    for (unsigned i = 0; prefixes_have_frozen(&store->prefixes) && store_prefix_at(store, i, &row); i++) {
+        n -= row.state == STORE_PREFIX_FROZEN;
+    }
+    return n;
+}
+
 bool marker_is_complete(const struct store *store, struct iovec name)
 {
     struct store_marker marker;

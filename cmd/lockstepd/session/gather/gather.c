@@ -9,10 +9,12 @@
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/operation.h"
+#include "cmd/lockstepd/session/gather/gifts.h"
 #include "cmd/lockstepd/session/gather/reducers.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "consensus/plant.h"
+#include "store/conversion.h"
 #include "store/search_shared.h"
 
 static const char flushable[] = "lockstep.flushable";
@@ -40,6 +42,8 @@ struct gather {
     struct reduction reduction;
     unsigned n_rounds; /* groups that have answered; 0: the next round begins a pass */
     unsigned n_replies;
+    unsigned gifts_version;   /* at its beginning */
+    bool has_other_prefixes;  /* than this node: a shard that has replied */
     struct resp_buffer error; /* as text: the first one, unless an outcome is unknown */
     /* Of one round with shards */
     struct owned before; /* of the shard whose replies are coming */
@@ -138,11 +142,11 @@ static void take_error(struct gather *g, enum exec_outcome outcome, struct iovec
     }
 }
 
-static bool read_owned(struct reply_view *reply, struct owned *owned)
+static bool read_owned(struct gather *g, struct reply_view *reply, struct owned *owned)
 {
-    struct reply_element epochs, slots;
+    struct reply_element epochs, slots, prefixes;
 
-    if (reply->first.kind != REPLY_ARRAY || reply->first.n != 2) {
+    if (reply->first.kind != REPLY_ARRAY || reply->first.n < 2) {
         return false;
     }
     reply_next(&reply->rest, &epochs);
@@ -155,6 +159,11 @@ static bool read_owned(struct reply_view *reply, struct owned *owned)
     }
     owned->epochs = epochs.integer;
     memcpy(&owned->slots, slots.text.iov_base, sizeof owned->slots);
+    if (reply->first.n > 2) {
+        reply_next(&reply->rest, &prefixes);
+        g->has_other_prefixes |=
+            prefixes.kind != REPLY_INTEGER || prefixes.integer != store_settled_prefixes(group_store(group_of(g)));
+    }
     return true;
 }
 
@@ -162,7 +171,7 @@ static bool take_after(struct gather *g, struct reply_view *reply)
 {
     struct owned after;
 
-    if (!read_owned(reply, &after)) {
+    if (!read_owned(g, reply, &after)) {
         return false;
     }
     g->has_moved = g->has_moved || memcmp(&after, &g->before, sizeof after) != 0;
@@ -185,7 +194,7 @@ static const char *take_value(struct gather *g, enum stage stage, struct iovec r
         resp_buffer_append(&r->bytes, resp.iov_base, resp.iov_len);
     } else if (!makes_sense && render_read(&record, resp.iov_base, resp.iov_len)) {
         struct reply_view reply = reply_view_of(&record);
-        makes_sense = stage == STAGE_BEFORE    ? read_owned(&reply, &g->before)
+        makes_sense = stage == STAGE_BEFORE    ? read_owned(g, &reply, &g->before)
                       : stage == STAGE_COMMAND ? g->reducer->take(r, &reply)
                                                : take_after(g, &reply);
         r->n_slots = slot_set_count(&g->before.slots);
@@ -226,12 +235,22 @@ static void write_error(const struct gather *g, struct resp_buffer *out)
     resp_write_error(out, len > 0 ? text : g->error.data, len > 0 ? (size_t)len : g->error.len);
 }
 
+static bool meets_gift(const struct gather *g)
+{
+    struct node *node = g->wait.session->owner->node;
+
+    return g->reduction.lists != LISTS_NO_KEYS &&
+           (g->has_other_prefixes || gifts_version(node) != g->gifts_version ||
+            (g->reduction.lists == LISTS_ANY_KEYS && gifts_are_in_transit(node)));
+}
+
 static void end_round(struct gather *g)
 {
     struct reduction *r = &g->reduction;
     struct wait *wait = &g->wait;
-    const bool is_whole =
+    const bool has_all_slots =
         !r->spans_shards || (!g->has_moved && slot_set_count(&g->covered) == KEY_SLOTS) || PLANT(PLANT_SLOTS_UNCOUNTED);
+    const bool is_whole = has_all_slots && !meets_gift(g);
 
     if (g->error.failed || r->excuse.failed) {
         wait_fail(wait, count_emptied(g) > 0 ? ERROR_UNKNOWN : ERROR_NO_MEMORY);
@@ -239,7 +258,7 @@ static void end_round(struct gather *g)
         write_error(g, wait_call(wait).out);
         wait_end(wait);
     } else if (!is_whole && (count_emptied(g) > 0 || uv_now(wait->session->owner->loop) >= g->until_ms)) {
-        wait_fail(wait, count_emptied(g) > 0 ? ERROR_FLUSH_MOVED : ERROR_SLOT_MOVING);
+        wait_fail(wait, count_emptied(g) > 0 ? ERROR_FLUSH_MOVED : has_all_slots ? ERROR_GIVING : ERROR_SLOT_MOVING);
     } else if (!is_whole) {
         g->n_rounds = 0;
         wait_retry(wait, false);
@@ -342,6 +361,8 @@ static void begin_pass(struct gather *g)
                             .n_groups = r->n_groups,
                             .bytes.max = owner->config->client_output_bytes};
     g->n_replies = 0;
+    g->gifts_version = gifts_version(owner->node);
+    g->has_other_prefixes = false;
     g->until_ms = g->until_ms != 0 ? g->until_ms : uv_now(owner->loop) + router_timeout_ms(owner->forwarding->router);
     if (g->reducer->begin != NULL) {
         g->reducer->begin(r);

@@ -6,7 +6,10 @@
 
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/router/destination.h"
+#include "cmd/lockstepd/session/gather/gifts.h"
 #include "store/scan_position.h"
+
+#define GIFTS_LAG_MAX 32u
 
 static struct store *store_at(const struct reduction *r, unsigned position)
 {
@@ -50,6 +53,7 @@ static void begin_keys(struct reduction *r)
 {
     r->position = first_position_for(r, r->wait->argv[1]);
     r->is_complete = r->position > 0;
+    r->lists = r->is_complete ? LISTS_MERGE_KEYS : LISTS_ANY_KEYS;
 }
 
 static bool take_keys(struct reduction *r, struct reply_view *reply)
@@ -108,6 +112,21 @@ static struct iovec scan_pattern(const struct wait *wait)
     return pattern;
 }
 
+/* A store's cursors are multiples of 256. In that byte the client's cursor has gifts_count_backward, and the scan
+ * begins again when that has risen. The count of a lagging node is lower than the cursor's. */
+static uint64_t follow_gifts(struct reduction *r, uint64_t cursor)
+{
+    const unsigned count = gifts_count_backward(r->wait->session->owner->node);
+    const uint8_t now = (uint8_t)count, then = (uint8_t)cursor;
+    const bool begins = cursor == 0 || (uint8_t)(then - now) > GIFTS_LAG_MAX;
+
+    if (count == 0) {
+        return cursor;
+    }
+    r->gifts = begins ? now : then;
+    return begins ? 0 : cursor - then;
+}
+
 /* A cursor has the position of its group above the position in that group. The first group judges any other text. */
 static void begin_scan(struct reduction *r)
 {
@@ -117,6 +136,8 @@ static void begin_scan(struct reduction *r)
     r->is_complete = true;
     if (arg_digits(r->wait->argv[1], &cursor) && cursor / STORE_SCAN_END < r->n_groups) {
         const uint64_t first = first_position_for(r, scan_pattern(r->wait)) * STORE_SCAN_END;
+        r->lists = first > 0 ? LISTS_MERGE_KEYS : LISTS_ANY_KEYS;
+        cursor = first == 0 ? follow_gifts(r, cursor) : cursor;
         cursor = cursor < first ? first : cursor;
         r->position = (unsigned)(cursor / STORE_SCAN_END);
         r->from = cursor % STORE_SCAN_END;
@@ -135,9 +156,9 @@ static bool is_in_range(const struct reduction *r, const struct store *store, st
 static void finish_scan(const struct reduction *r, struct resp_buffer *out)
 {
     const struct store *store = store_at(r, r->position);
-    const uint64_t next = r->position * STORE_SCAN_END + r->cursor;
+    const uint64_t next = (r->position * STORE_SCAN_END + r->cursor) % (r->n_groups * STORE_SCAN_END);
     char text[sizeof "18446744073709551615"];
-    const int len = snprintf(text, sizeof text, "%" PRIu64, next % (r->n_groups * STORE_SCAN_END));
+    const int len = snprintf(text, sizeof text, "%" PRIu64, next != 0 ? next | r->gifts : 0);
     struct iovec name;
     size_t n = 0;
 

@@ -14,7 +14,9 @@ struct reduction {
     unsigned n_taken;  /* replies so far, without errors */
     unsigned n_slots;  /* of the shard that replies */
     /* set by the reducer */
-    bool is_complete; /* no further group is to be asked */
+    bool is_complete;                                               /* no further group is to be asked */
+    enum { LISTS_NO_KEYS, LISTS_MERGE_KEYS, LISTS_ANY_KEYS } lists; /* see gifts.h */
+    uint8_t gifts;                                                  /* SCAN: the low byte of the next cursor */
     uint64_t n;
     uint64_t from, cursor;                      /* SCAN: positions in the group ... */
     char cursor_text[sizeof "281474976710655"]; /* ... and what replaces the first argument; "": nothing */
