@@ -205,3 +205,7 @@ def commands_that_wait_or_are_queued_are_refused_at_once():
             client.send("BZPOPMIN", "own:z", 0)
             cluster.nodes[0].call("ZADD", "own:z", 1, "m")
             expect_equal(client.read(), [b"own:z", b"m", b"1"], "a pop that a write in another region has woken")
+            client.send("BLPOP", "late:1", 0)
+            wait_for(lambda: int(cluster.nodes[1].info("clients")["blocked_clients"]) > 0, what="BLPOP to block")
+            cluster.run("prefix", "merge", "late:")
+            expect_equal(client.read().code, "NOMERGE", "the error of a client that was blocked already")

@@ -7,7 +7,9 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/group.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/dispatch.h"
+#include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
@@ -44,6 +46,7 @@ struct blocked {
         struct waiter waiter;
         struct wait wait; /* with which a waiter begins */
     };
+    const struct command_entry *entry;
     const struct store_command *command;
     struct iovec *look;         /* the read that looks whether there is something */
     uint64_t n_tries;           /* of the command itself. INFO commandstats has the first one */
@@ -145,11 +148,30 @@ static bool stand(struct blocked *b)
     return true;
 }
 
+/* The keys may belong to a merge prefix by now, where no list or stream ever comes. NULL: the client may wait. */
+static const char *merge_refusal(const struct blocked *b)
+{
+    struct session *s = b->wait.session;
+    struct group *group;
+
+    if (!s->owner->has_merge_groups || b->waiter.n_keys == 0 ||
+        !group_merges(node_group_of_key(s->owner->node, b->keys[0].name))) {
+        return NULL;
+    }
+    return keys_check(s, &(struct client_request){.entry = b->entry, .argv = b->wait.argv, .argc = b->wait.argc},
+                      &group);
+}
+
 /* There was nothing (`was_told`), or the request was refused. */
 static void wait_on(struct blocked *b, bool was_told)
 {
     const bool again = was_told && (b->wait.event == WAIT_CHANGED || b->waiter.more);
+    const char *refusal = was_told ? merge_refusal(b) : NULL;
 
+    if (refusal != NULL) {
+        end_with(b, refusal);
+        return;
+    }
     b->waiter.found = b->waiter.early = false;
     b->waiter.more = b->waiter.more || !was_told; /* if it leaves before it is tried again, it is the next one's turn */
     b->picked.argc = 0;
@@ -673,6 +695,7 @@ static struct blocked *blocked_new(struct call *call)
     if (b == NULL) {
         return NULL;
     }
+    b->entry = call->command;
     b->command = command;
     b->waiter.blocks = call->session->owner->blocks;
     b->waiter.group = call->session->at->group;
