@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import HOST, Cluster, RespError, lockstep_path, wait_for
 from harness import expect, expect_equal, expect_error, test
@@ -207,5 +208,10 @@ def commands_that_wait_or_are_queued_are_refused_at_once():
             expect_equal(client.read(), [b"own:z", b"m", b"1"], "a pop that a write in another region has woken")
             client.send("BLPOP", "late:1", 0)
             wait_for(lambda: int(cluster.nodes[1].info("clients")["blocked_clients"]) > 0, what="BLPOP to block")
-            cluster.run("prefix", "merge", "late:")
+            with cluster.nodes[1].client() as other, ThreadPoolExecutor(1) as pool:
+                merging = pool.submit(cluster.run, "prefix", "merge", "late:", "regional")
+                while not merging.done():
+                    expect_equal(other.pipeline([["MULTI"], ["SET", "late:2", 1, "NX"], ["DISCARD"]])[1], "QUEUED",
+                                 "a command that is allowed before and after the change")
+                merging.result()
             expect_equal(client.read().code, "NOMERGE", "the error of a client that was blocked already")

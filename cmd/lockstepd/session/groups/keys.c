@@ -40,7 +40,9 @@ static const char *merge_refusal(const struct session *s, const struct client_re
         return follow_is_wanted(r->entry, r->argv, r->argc) ? NULL : ERROR_NOMERGE; /* for a stream that can't come */
     }
     const struct store_request request = {.command = command, .argv = r->argv, .argc = r->argc};
-    return store_merge_refusal(group_store(keys->group), &request);
+    const char *refusal = store_merge_refusal(group_store(keys->group), &request);
+    /* Until the merge group has opened a prefix, only its former group knows the rules. */
+    return refusal != NULL && !keys->lack_regional && strcmp(refusal, ERROR_REGIONAL) == 0 ? NULL : refusal;
 }
 
 const char *keys_check(struct session *s, const struct client_request *r, struct group **group)
