@@ -4,6 +4,7 @@ import glob
 import json
 import os
 import random
+import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -273,6 +274,7 @@ class RestoredRegions(Cluster):
             text = run(*words, "--to", node.dir, "--id", node.id, "--nodes", nodes, *uuid, "--json")
             made = json.loads(text[text.index("{"):text.rindex("}") + 1])
             uuid = ["--uuid", made["uuid"], "--data", made["data"]]
+        self.printed = text
 
 
 @test
@@ -294,6 +296,8 @@ def a_cluster_with_regions_is_restored():
         refused = lockstep("restore", *backups[:2], "--to", "/nowhere", "--id", 1, "--nodes", "1=127.0.0.1:1:2/eu")
         expect("add asia=FILE" in refused.stderr, "a backup is missing: %s", refused.stderr)
         with RestoredRegions(6, ["restore", *backups, "--election-timeout-ms", 400]) as restored:
+            expect_equal(re.findall(r"warning: (\w+) has given the prefix (\S+) to (\w+)", restored.printed),
+                         [("asia", "asia:cart:", "eu")], "the prefixes whose keys may be in no backup")
             wait_prefixes(restored, {**FIRST, "us:cart:": "asia", "asia:cart:": "eu"})
             for node in restored.nodes:
                 for key in ("key", "us:key", "asia:key", "us:cart:1"):

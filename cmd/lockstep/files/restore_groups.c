@@ -17,6 +17,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/s3/spool.h"
+#include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 #include "store/succession.h"
@@ -265,6 +266,43 @@ static bool is_complete(struct work *w, unsigned i)
     return true;
 }
 
+/* True if the receiver of a prefix that was given away has data, but from before it opened the prefix. */
+static bool predates_gift(const struct work *w, const struct store_prefix *gift)
+{
+    const bool merges = store_merge_rules_of(gift->group) != 0;
+    bool predates = false;
+    struct store_prefix row;
+
+    for (unsigned g = 0; g < w->n; g++) {
+        const struct new_cluster_group *to = &w->groups[g];
+        if ((merges ? store_is_merge_group(to->name) : arg_equal(text_of(to->name), gift->group)) &&
+            store_prefix_of_key(to->content.store, gift->prefix, &row)) {
+            if (row.state == STORE_PREFIX_OPEN && arg_equal(row.prefix, gift->prefix)) {
+                return false;
+            }
+            predates = true;
+        }
+    }
+    return predates;
+}
+
+/* Rows don't say whether a prefix had keys, and an empty one loses nothing. So this is no error. */
+static void warn_of_later_gifts(const struct work *w, unsigned i)
+{
+    struct store_prefix row;
+
+    for (unsigned k = 0; store_prefix_at(w->groups[i].content.store, k, &row); k++) {
+        if (row.state == STORE_PREFIX_AWAY && row.prefix.iov_len > 0 && predates_gift(w, &row)) {
+            const struct iovec to = store_merge_rules_of(row.group) != 0 ? text_of("the merge groups") : row.group;
+            fprintf(stderr,
+                    "lockstep: warning: %s has given the prefix %.*s to %.*s, whose data is older than that. If the "
+                    "prefix had keys, they may be missing: use backups that are all from before, or all from after\n",
+                    w->groups[i].name, (int)row.prefix.iov_len, (const char *)row.prefix.iov_base, (int)to.iov_len,
+                    (const char *)to.iov_base);
+        }
+    }
+}
+
 /* The backups may be of different times. What a group has opened is its own, also if the backup of the group that gave
  * it away is older than that. If the backup of the receiver is the older one, it opens the prefix when it runs. */
 static bool share_keys(struct work *w, unsigned i)
@@ -411,6 +449,7 @@ static bool make(struct work *w)
         if (!is_complete(w, i)) {
             return false;
         }
+        warn_of_later_gifts(w, i);
     }
     if (!is_same_data(w) || !accepts_loss(w)) {
         return false;
