@@ -12,6 +12,8 @@ from test_once import LossyProxy
 
 PLACE = os.path.join("docs", "guides", "ledger")
 COPY = os.path.join(ROOT, "build", "examples")  # what the languages' tools install and build stays here
+# Go and Maven keep compiled libraries across checkouts by themselves.
+CARGO_TARGET = os.path.join(os.environ.get("LOCKSTEP_DEPS") or os.path.expanduser("~/.cache/lockstep"), "cargo")
 LOST = {  # a word of a command -> the error that the client gets instead of the reply, or nothing
     b"IDMP": b"",
     b"order-7": b"-UNKNOWN the outcome is not known\r\n",
@@ -53,11 +55,13 @@ def run_example(language, folder):
     commands, output = page_of(language)
     again = commands.strip().rpartition("\n")[2]
     shutil.copytree(os.path.join(ROOT, PLACE, folder), os.path.join(COPY, PLACE, folder), dirs_exist_ok=True,
+                    copy_function=shutil.copy,  # with new times, so that no program of another checkout counts as current
                     ignore=shutil.ignore_patterns(".venv", "node_modules", "target"))
     with Cluster(3) as cluster, LossyProxy(cluster.nodes[1].port, LOST) as proxy:
         url = "redis://%s:%d" % (HOST, proxy.own_port)
-        run = subprocess.run(["bash", "-ec", commands + again], cwd=COPY, env=dict(os.environ, REDIS_URL=url), check=False,
-                             stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
+        env = dict(os.environ, REDIS_URL=url, CARGO_TARGET_DIR=CARGO_TARGET)
+        run = subprocess.run(["bash", "-ec", commands + again], cwd=COPY, env=env, check=False,
+                             stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=1200)
         expect(run.returncode == 0, "exit status %d; it printed:\n%s%s", run.returncode, run.stdout, run.stderr)
         expect(matches(output + output, run.stdout), "the page shows another output; printed:\n%s", run.stdout)
         expect_equal(proxy.words, {}, "what no reply was lost to")
