@@ -333,6 +333,7 @@ static const struct {
     {"lockstep member", "all"},
     {"lockstep shard", "to"},
     {"lockstep shard", "together"},
+    {"lockstep prefix", "with-keys"},
 };
 
 /* The lowest rank gets an abbreviation. */
