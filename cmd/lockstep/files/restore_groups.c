@@ -449,7 +449,9 @@ static bool make(struct work *w)
         if (!is_complete(w, i)) {
             return false;
         }
-        warn_of_later_gifts(w, i);
+        if (r->instant == NULL) {
+            warn_of_later_gifts(w, i);
+        }
     }
     if (!is_same_data(w) || !accepts_loss(w)) {
         return false;
