@@ -1,23 +1,39 @@
 # lint: checks the code without running it
 #
-# usage: ./dev lint [--quick | --built]
+# usage: ./dev lint [--quick | --built [COMMIT]]
 #
 # Checks which layer includes which (docs/internals/ARCHITECTURE.md), the length of functions and files,
 # formatting, links between the pages, and more. ruff, mypy, shellcheck and gofmt check the files
 # that scripts/lint_exempt.txt does not name. Without --quick, go vet checks those too, and
 # clang-tidy every C file, which takes many minutes the first time. Later it checks only the files
 # that a change affects; scripts/tidy.py FILE... checks single ones. --built: ./dev build has just run.
+# With COMMIT, clang-tidy checks only the C files that have changed since then, and for each changed
+# header one file that includes it.
+
+# Prints nothing, which stands for all files, if the commit is unknown or the checks have changed.
+sources_changed_since() { # COMMIT
+    local file
+    git -C "$ROOT" diff --quiet "$1" -- '*.clang-tidy' || return 0
+    git -C "$ROOT" diff --name-only --diff-filter=d "$1" -- '*.c' '*.h' | while read -r file; do
+        if [ -e "$ROOT/${file%.?}.c" ]; then
+            echo "${file%.?}.c"
+        else
+            git -C "$ROOT" grep -lF "#include \"$file\"" -- '*.c' | sed -n 1p || true
+        fi
+    done | sort -u
+}
 
 dev_lint() {
-    local failed=0
+    local failed=0 sources=()
     case ${1:-} in '' | --quick | --built) ;; *) die "unknown argument '$1'; see ./dev lint --help" ;; esac
     run_command deps test lint
     python3 "$ROOT/scripts/lint.py" || failed=1
     if [ "${1:-}" = '' ]; then run_command build release; fi
     if [ "${1:-}" != --quick ]; then
         python3 "$ROOT/scripts/lint_tools.py" || failed=1
-        say "clang-tidy"
-        python3 "$ROOT/scripts/tidy.py" || failed=1
+        [ -z "${2:-}" ] || mapfile -t sources < <(sources_changed_since "$2")
+        say "clang-tidy${sources[0]:+, only for the changes since $2}"
+        (cd "$ROOT" && python3 scripts/tidy.py "${sources[@]}") || failed=1
     fi
     [ $failed -eq 0 ] || die "lint found something"
     say "lint: clean"
