@@ -96,6 +96,9 @@ def run_in_pieces(cluster, seeds, *words):
             for node in seeds:
                 node.wait_up()  # the run before may have restarted the last one
             return run.returncode, said
+        if "recover" in words:  # it would take a node for lost whose restart lasts more than 5 seconds
+            for node in seeds:
+                wait_for(node.status, what="%r to answer" % node, check=node.check_alive)
 
 
 @test
