@@ -9,6 +9,7 @@ import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import layers
 import lint_tools
@@ -339,7 +340,9 @@ def main():
             check_functions(path, lines)
     findings.extend(layers.check({path: read_text(path) for path in tracked_files()
                                   if path.startswith(layers.SERVER) and path.endswith((".c", ".h", ".def"))}))
-    check_format(c_paths)
+    cores = len(os.sched_getaffinity(0))
+    with ThreadPoolExecutor(cores) as pool:
+        list(pool.map(check_format, (c_paths[first::cores] for first in range(cores))))
     check_packages()
     check_docker_context()
     check_slow_tests()
