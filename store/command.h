@@ -24,7 +24,7 @@ struct store_reply;
 
 /* The newest feature level whose commands and options the store knows. An entry of a higher level is one of a newer
  * version. Entries that were written before there were levels are of level 1. */
-#define STORE_LEVEL_MAX 9u
+#define STORE_LEVEL_MAX 10u
 /* The level from which on there are databases beside 0. */
 #define STORE_LEVEL_DATABASES 3u
 /* From this level on

@@ -13,5 +13,6 @@
  *   7  INCREX takes NX and XX; IDMP does not keep -NOLEDGER; who stores nothing in an absent key ends its fill
  *   8  node sessions: writes are numbered, and entries have stamps; a leader compares the user of each request
  *   9  an empty XREADGROUP marks its consumer as seen; deleting a bounded counter destroys rebalanced units; a shard
- *      that is being removed stops logging messages; ledgers have retention, limits and 128-bit amounts */
-const uint32_t feature_level_max = 9;
+ *      that is being removed stops logging messages; ledgers have retention, limits and 128-bit amounts
+ *  10  version 0.5.0 */
+const uint32_t feature_level_max = 10;
