@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "store/budgets.h"
 #include "store/store.h"
 
 #define ENTRY_VERSION 1u
@@ -26,12 +27,6 @@
 /* As Redis's limit on the elements of one request. */
 #define ENTRY_ARGUMENTS_MAX (1024u * 1024)
 #define ENTRY_WATCHES_MAX (1024u * 1024)
-
-/* Keys that one entry may expire; part of the entry's meaning (docs/internals/FORMATS.md), so the same on all replicas.
- */
-#define ENTRY_EXPIRES 256u
-#define ENTRY_EXPIRES_PER_COMMAND 4u
-#define ENTRY_EXPIRES_PER_TICK 1024u
 
 enum record_kind { RECORD_COMMAND = 1, RECORD_TRANSACTION = 2 };
 
@@ -63,8 +58,8 @@ void entry_apply_records(struct store *store, const uint8_t *entry);
 /* Keys that an entry of `count` records may remove before its commands. */
 static inline unsigned entry_expires(uint32_t count)
 {
-    const uint64_t n =
-        count == 0 ? ENTRY_EXPIRES_PER_TICK : ENTRY_EXPIRES + (uint64_t)ENTRY_EXPIRES_PER_COMMAND * count;
+    const struct store_budgets *budgets = store_budgets();
+    const uint64_t n = count == 0 ? budgets->tick_keys : budgets->entry_keys + (uint64_t)budgets->record_keys * count;
     return n < UINT32_MAX ? (unsigned)n : UINT32_MAX;
 }
 

@@ -1,6 +1,7 @@
 /* Time moves forward, and keys expire. */
 #include <assert.h>
 
+#include "store/budgets.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/parking.h"
 #include "store/merge/hooks.h"
@@ -82,7 +83,7 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         } else if (keyspace_is_dead(store, first->key)) {
             spent = expire_some(store, budget < last - store->revision ? budget : last - store->revision);
         } else {
-            spent = value_expire(store, first->key, KEYSPACE_EXPIRED_FIELDS);
+            spent = value_expire(store, first->key, store_budgets()->step_fields);
         }
     }
     database_select(store, 0);

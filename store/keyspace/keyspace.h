@@ -155,9 +155,8 @@ uint64_t keyspace_read_random(struct store *store);
 uint64_t keyspace_victim_random(struct store *store);
 
 /* Move cluster time forward (never back) and remove at most `budget` keys that are due, in the order of (deadline,
- * key bytes), one mutation each. A key of which only fields are due loses up to KEYSPACE_EXPIRED_FIELDS of them in a
+ * key bytes), one mutation each. A key of which only fields are due loses up to `step_fields` (store/budgets.h) in a
  * mutation, and comes again if there are more. So does a ledger, of which each leg that ends counts as a key. */
-#define KEYSPACE_EXPIRED_FIELDS 64u
 void keyspace_advance(struct store *store, uint64_t time_ms, unsigned budget);
 /* The same, but no further than to the revision `last`. */
 void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budget, uint64_t last);

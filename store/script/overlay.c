@@ -552,7 +552,7 @@ uint64_t overlay_bytes(const struct overlay *o)
 void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level, uint32_t count)
 {
     assert(o->n_names == 0);
-    o->expires = entry_expires(count) + KEYSPACE_EXPIRED_FIELDS + LEDGER_LEGS_MAX; /* the last mutation may end more */
+    o->expires = entry_expires(count) + store_budgets()->step_fields + LEDGER_LEGS_MAX; /* the last step may end more */
     o->changes = 0;
     o->copied = 0;
     o->shared = 0;

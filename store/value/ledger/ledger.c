@@ -4,6 +4,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "store/budgets.h"
 #include "store/keyspace/key.h"
 #include "store/value/ledger/ledger_import.h"
 #include "store/value/ledger/ledger_order.h"
@@ -82,7 +83,8 @@ static uint64_t next_deadline(const struct value *ledger)
 static unsigned expire(struct value_change *ledger, uint64_t time_ms, unsigned budget)
 {
     (void)time_ms; /* the store's */
-    const unsigned n = ledger_end_overdue(ledger, budget < LEDGER_LEGS_MAX ? budget : LEDGER_LEGS_MAX);
+    (void)budget;  /* a step is the same for every caller */
+    const unsigned n = ledger_end_overdue(ledger, store_budgets()->step_legs);
     return n + ledger_retain(ledger);
 }
 

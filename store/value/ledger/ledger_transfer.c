@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "store/arg.h"
+#include "store/budgets.h"
 #include "store/plant.h"
 #include "store/value/ledger/ledger_limit.h"
 #include "store/value/ledger/ledger_order.h"
@@ -333,7 +334,7 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
             result->outcome = plan_leg(&plan, &legs->at[plan.n], NULL);
         } while (result->outcome == LEDGER_DONE && plan.n < legs->n);
     } while (result->outcome == LEDGER_NO_FUNDS && lacks_reserved(&plan, &legs->at[result->leg]) &&
-             ledger_end_overdue(ledger, LEDGER_LEGS_MAX) > 0);
+             ledger_end_overdue(ledger, store_budgets()->step_legs) > 0);
     if (result->outcome == LEDGER_DONE) {
         result->id = plan_write(&plan, transfer->id, legs->data, alone);
     }
