@@ -6,6 +6,7 @@
 #include "store/keyspace/parking.h"
 #include "store/merge/hooks.h"
 #include "store/prefixes/conversion/marker.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 #include "store/value/value.h"
 
@@ -85,6 +86,10 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
         } else {
             spent = value_expire(store, first->key, store_budgets()->step_fields);
         }
+        (void)keyspace_goes_on(store, 0);
     }
     database_select(store, 0);
+    if (store->search != NULL && store->applying) {
+        search_follow_expiry(store);
+    }
 }

@@ -194,7 +194,7 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
     mutation_count(store, key, 1);
     store->logical_bytes += mutation_logical_bytes(key);
     if (store->search != NULL) {
-        search_key_changed(store, key_name(key), key);
+        search_key_changed(store, key_name(key), key, event);
     }
     keyspace_note_use(store, key);
     if (store->migration != NULL) {
@@ -224,13 +224,13 @@ void mutation_end(struct mutation *m, struct key *key, uint64_t deadline_ms, enu
 void mutation_end_removed(struct mutation *m, enum store_event event)
 {
     assert(m->old != NULL);
-    if (m->store->search != NULL) {
-        search_key_changed(m->store, key_name(m->old), NULL);
-    }
     if (m->by_sum) {
         m->store->key_digests += digest_sum(key_name(m->old), m->sum);
     }
     deadline_follow(m, NULL, KEYSPACE_NO_DEADLINE);
+    if (m->store->search != NULL) {
+        search_key_changed(m->store, key_name(m->old), NULL, event);
+    }
     if (m->store->migration != NULL && m->store->selected != DATABASE_RECEIPTS) {
         migration_changed(m->store->migration, m->old, event, true);
     }

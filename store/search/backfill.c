@@ -46,7 +46,7 @@ static void discard_if_full(struct store *store, struct search_index *index)
 
 void search_key_loaded(struct store *store, const struct key *key)
 {
-    search_key_changed(store, key_name(key), key);
+    search_key_changed(store, key_name(key), key, STORE_EVENT_RESTORE);
     if (store->search != NULL && !has_room(store, 0)) {
         for (unsigned i = 0; i < store->search->n; i++) {
             discard_if_full(store, store->search->indexes[i]);
@@ -66,6 +66,28 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
         return first_outdated(store, index) != NULL;
     }
     return index->state != SEARCH_DISCARDED || has_room(store, index->needed_bytes);
+}
+
+static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
+{
+    const struct iovec name = search_record_name(record);
+    return search_index_update(index, name, keyspace_find_in(store, 0, name), store->time_ms);
+}
+
+void search_follow_expiry(struct store *store)
+{
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        struct search_index *index = store->search->indexes[i];
+        const uint64_t work_max = PAUSE_EVERY + 2 * index->written_work;
+        const struct search_record *record;
+
+        index->written_work = 0;
+        for (uint64_t done = 0; done < work_max && (record = search_index_first_due(index, store->time_ms)) != NULL;) {
+            const uint64_t work = refresh(store, index, record);
+            done += work;
+            (void)pause_after(store, work);
+        }
+    }
 }
 
 struct walk {
@@ -91,8 +113,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
 
     while (walk.work < work && search_backfill_is_due(store, index)) {
         if (index->state == SEARCH_READY) {
-            const struct iovec name = search_record_name(first_outdated(store, index));
-            walk.work += search_index_update(index, name, keyspace_find_in(store, 0, name), store->time_ms);
+            walk.work += refresh(store, index, first_outdated(store, index));
         } else {
             index->cursor = table_walk(database_table(store, 0), index->cursor, index_key_cb, &walk);
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
@@ -117,11 +138,15 @@ bool search_backfill_finish(struct store *store, struct search_index *index)
 bool store_search_prepare(struct store *store, const struct store_request *read)
 {
     const char *name = read->command->name;
-    if (store->search == NULL || (strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0)) {
+    if ((read->command->flags & COMMAND_ALL_KEYS) == 0) {
+        return true;
+    }
+    const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
+    if (!is_info && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
         return true;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);
-    if (index == NULL) {
+    if (index == NULL || (is_info && index->state != SEARCH_READY)) {
         return true;
     }
     search_backfill_step(store, index, PAUSE_EVERY);

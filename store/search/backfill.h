@@ -1,5 +1,5 @@
 /* Inside store/search/: brings an index up to date in steps. It lags while it lacks keys that are older than its
- * definition, while it has keys or fields that have expired but are not reclaimed yet, and after large keys have
+ * definition, while it has keys or fields that have expired, reclaimed or not, and after large keys have
  * arrived from another shard.
  *
  * A query begins only when its index is current, and the index then stays so until the next entry. So a step never

@@ -199,21 +199,36 @@ void search_replace(struct store *store, struct store *loaded)
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
-void search_key_changed(struct store *store, struct iovec name, const struct key *key)
+static void update(struct store *store, struct search_index *index, struct iovec name, const struct key *key)
 {
-    const bool may_postpone = store->search != NULL && key != NULL && search_arrives_in_pieces(store, key);
+    if (key == NULL || !search_arrives_in_pieces(store, key) ||
+        !search_index_postpone(index, name, search_arrival(store))) {
+        const uint64_t work = search_index_update(index, name, key, store->time_ms);
+        store->work += work;
+        index->written_work += store->applying ? work : 0;
+    }
+}
+
+void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event)
+{
+    /* One entry may reclaim a thousand documents, and all clients would wait for their postings. */
+    const bool is_reclaimed = store->running == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
 
     if (STORE_PLANT(STORE_PLANT_MOVE_UNINDEXED) && slots_hide(store, name) && key != NULL) {
         return;
     }
     for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
         struct search_index *index = store->search->indexes[i];
-        if ((index->state == SEARCH_BUILDING || index->state == SEARCH_READY) &&
-            search_definition_covers(&index->definition, name) &&
-            !(may_postpone && search_index_postpone(index, name, search_arrival(store)))) {
-            store->work += search_index_update(index, name, key, store->time_ms);
+        if ((index->state != SEARCH_BUILDING && index->state != SEARCH_READY) ||
+            !search_definition_covers(&index->definition, name)) {
+            continue;
         }
-        if (store->applying && key != NULL) {
+        if (is_reclaimed) {
+            store->work += search_index_outdate(index, name);
+        } else {
+            update(store, index, name, key);
+        }
+        if (store->applying) {
             (void)pause_after(store, 0);
         }
     }

@@ -154,6 +154,111 @@ START_TEST(queries_can_pause_and_be_given_up)
 }
 END_TEST
 
+enum { ARTICLES = 40 };
+
+static void write_article(unsigned i, bool is_json)
+{
+    char text[3000] = "";
+    for (unsigned word = 0; word < 400; word++) {
+        append_text(text, sizeof text, "w%u,", word);
+    }
+    say(&probe, is_json ? "JSON.SET k%u $ {\"t\":\"%s\"}" : "HSET k%u t %s n 1", i, text);
+}
+
+static uint64_t n_postings(void)
+{
+    return search_catalog_find(probe.store, arg_of("i"))->content.terms.count;
+}
+
+/* Also does what a leader may do in a pause. */
+static bool expect_little_work_cb(void *ctx)
+{
+    uint64_t *before = ctx;
+    struct store_victim victim;
+    ck_assert_uint_lt(*before, n_postings() + 1000);
+    *before = n_postings();
+    (void)store_choose_victim(probe.store, false, &victim);
+    return true;
+}
+
+static const struct {
+    const char *command, *arguments;
+    bool is_json;
+    unsigned n_left;
+} endings[] = {{"PEXPIRE", "5", false, 0},
+               {"PEXPIRE", "5", true, 0},
+               {"HPEXPIRE", "5 FIELDS 2 t n", false, 0},
+               {"HPEXPIRE", "5 FIELDS 1 t", false, ARTICLES}};
+
+static void write_expiring_articles(int ending)
+{
+    say(&probe, endings[ending].is_json ? "FT.CREATE i ON JSON SCHEMA $.t AS t TEXT" : CREATE);
+    backfill();
+    for (unsigned i = 0; i < ARTICLES; i++) {
+        write_article(i, endings[ending].is_json);
+        say(&probe, "%s k%u %s", endings[ending].command, i, endings[ending].arguments);
+    }
+}
+
+START_TEST(expiry_leaves_postings_to_the_backfill_and_to_writes)
+{
+    write_expiring_articles(_i);
+    const uint64_t full = n_postings();
+    uint64_t before = full;
+    store_set_policy(probe.store, STORE_VOLATILE_TTL);
+    store_set_pause(probe.store, &(struct store_pause){expect_little_work_cb, &before});
+    probe.time_ms += 5;
+    say(&probe, "DEL other; DEL other; DEL other");
+    ck_assert_uint_eq(store_keys(probe.store), endings[_i].n_left);
+    ck_assert_uint_gt(n_postings(), full / 2);
+    for (unsigned i = 0; i < ARTICLES / 2; i++) {
+        write_article(ARTICLES + i, endings[_i].is_json);
+    }
+    ck_assert_uint_eq(n_postings(), full / 2 + 2 * (uint64_t)endings[_i].n_left); /* `n` and its sort key */
+    store_set_pause(probe.store, &(struct store_pause){0});
+}
+END_TEST
+
+START_TEST(deletes_pause_between_documents)
+{
+    char names[ARTICLES * 5] = "";
+    write_expiring_articles(_i);
+    for (unsigned i = 0; i < ARTICLES; i++) {
+        append_text(names, sizeof names, " k%u", i);
+    }
+    uint64_t before = n_postings();
+    store_set_policy(probe.store, _i == 0 ? STORE_VOLATILE_TTL : STORE_ALLKEYS_LRU);
+    store_set_pause(probe.store, &(struct store_pause){expect_little_work_cb, &before});
+    say(&probe, "DEL%s", names);
+    ck_assert_uint_eq(before, 0);
+    store_set_pause(probe.store, &(struct store_pause){0});
+}
+END_TEST
+
+START_TEST(replies_do_not_depend_on_what_is_reclaimed)
+{
+    static const char *const reads[] = {"FT.SEARCH i w7|new WITHSCORES", "FT.SEARCH i -w7 LIMIT 0 3",
+                                        "FT.SEARCH i * SORTBY t RETURN 1 t", "FT.INFO i"};
+    char first[1000] = "";
+
+    for (unsigned i = 0; i < 3; i++) {
+        teardown();
+        setup();
+        write_expiring_articles(_i % 4);
+        say(&probe, "HSET knew t new; JSON.SET kjson $ {\"t\":\"new\"}");
+        keyspace_advance(probe.store, probe.time_ms + 5, i * ARTICLES / 2);
+        const char *reply = say(&probe, "%s", reads[_i / 4]);
+        if (i == 0 && _i / 4 == 3) {
+            append_text(first, sizeof first, "+num_docs :%u ", 1 + endings[_i % 4].n_left);
+        } else if (i == 0) {
+            append_text(first, sizeof first, "%s", reply);
+        }
+        expect_part(reply, first);
+        ck_assert(reply[0] != '-' && strstr(reply, "w7") == NULL);
+    }
+}
+END_TEST
+
 START_TEST(corruption_is_found_and_repaired)
 {
     fill(200);
@@ -399,6 +504,9 @@ int main(void)
     tcase_add_loop_test(tcase, index_without_room_is_discarded_until_there_is_some, 0, 2);
     tcase_add_test(tcase, budget_stops_scans_but_not_ordered_reads);
     tcase_add_test(tcase, queries_can_pause_and_be_given_up);
+    tcase_add_loop_test(tcase, expiry_leaves_postings_to_the_backfill_and_to_writes, 0, 4);
+    tcase_add_loop_test(tcase, deletes_pause_between_documents, 0, 2);
+    tcase_add_loop_test(tcase, replies_do_not_depend_on_what_is_reclaimed, 0, 16);
     tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 5);
     tcase_add_test(tcase, invalid_documents_are_counted_until_they_change);
     tcase_add_test(tcase, keys_of_other_shards_are_hidden);

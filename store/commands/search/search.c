@@ -184,6 +184,9 @@ static bool describe(struct store_call *call, bool is_alone, struct store_reply 
     struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
     if (index != NULL) {
         search_backfill_step(call->store, index, PAUSE_EVERY);
+        if (index->state == SEARCH_READY) { /* expired documents must not count */
+            (void)search_backfill_finish(call->store, index);
+        }
         part_of_info(call->store, index, to);
     }
     return index != NULL;

@@ -209,7 +209,7 @@ static void set_deadline(struct search_content *c, uint32_t id, uint64_t due_ms,
     }
 }
 
-bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move)
+static bool set_due(struct search_index *index, struct iovec name, uint64_t due_ms)
 {
     struct search_content *c = &index->content;
     uint32_t id;
@@ -218,9 +218,19 @@ bool search_index_postpone(struct search_index *index, struct iovec name, uint64
         return false;
     }
     set_deadline(c, id, c->records[id]->due_ms, false);
-    c->records[id]->due_ms = POSTPONED_MS + move;
+    c->records[id]->due_ms = due_ms;
     set_deadline(c, id, c->records[id]->due_ms, true);
     return true;
+}
+
+uint64_t search_index_outdate(struct search_index *index, struct iovec name)
+{
+    return set_due(index, name, 0) ? 3 * WORK_POSTING : WORK_POSTING;
+}
+
+bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move)
+{
+    return set_due(index, name, POSTPONED_MS + move);
 }
 
 /* Returns a copy of `new` that takes the place of the block `old`. Either may be empty. */

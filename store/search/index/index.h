@@ -43,6 +43,7 @@ struct search_index {
     enum search_state state;
     uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
     uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
+    uint64_t written_work; /* of updates by writes, since search_follow_expiry */
     uint64_t verified_id, verified_rank;
     struct search_error last_failure;
     char last_failed_key[65];
@@ -66,6 +67,8 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
 const struct search_record *search_index_first_due(const struct search_index *index, uint64_t time_ms);
+/* Makes a key's record due at any time, if it has one. Returns the work. */
+uint64_t search_index_outdate(struct search_index *index, struct iovec name);
 /* Leaves a key's record outdated during the move of slots with this id, which is below 2^62. False: it has none. */
 bool search_index_postpone(struct search_index *index, struct iovec name, uint64_t move);
 /* A record that was left outdated during another move than this one; 0 is none's id. NULL: there is none. */
