@@ -108,14 +108,24 @@ bool analyzer_is_stop_word(const struct analyzer *a, struct iovec word)
     return bsearch(&word, a->stop_words, a->n_stop_words, sizeof word, compare_words) != NULL;
 }
 
-bool analyzer_next(const struct analyzer *a, struct iovec *text, struct buffer *word)
+bool analyzer_next_any(struct iovec *text, struct buffer *word)
 {
     while (text->iov_len > 0) {
         const struct iovec raw = {text->iov_base, analyzer_word_bytes(*text)};
         const size_t taken = raw.iov_len > 0 ? raw.iov_len : 1;
         *text = term_span((const char *)text->iov_base + taken, text->iov_len - taken);
-        if (raw.iov_len > 0 &&
-            !analyzer_is_stop_word(a, analyzer_normalize(word, raw, ANALYZER_FOLD | ANALYZER_UNESCAPE))) {
+        if (raw.iov_len > 0) {
+            (void)analyzer_normalize(word, raw, ANALYZER_FOLD | ANALYZER_UNESCAPE);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool analyzer_next(const struct analyzer *a, struct iovec *text, struct buffer *word)
+{
+    while (analyzer_next_any(text, word)) {
+        if (!analyzer_is_stop_word(a, buffer_bytes(word))) {
             return true;
         }
     }

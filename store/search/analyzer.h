@@ -29,7 +29,9 @@ struct iovec analyzer_trim(struct iovec text);
 enum analyzer_steps { ANALYZER_FOLD = 1, ANALYZER_UNESCAPE = 2 };
 /* Replaces the content of `to`, and returns it. Bytes that are not UTF-8 stay as they are. */
 struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps);
-/* Takes the next word that is no stop word from `text`, and normalizes it into `word`. False: there is none. */
+/* Takes the next word from `text`, and normalizes it into `word`. False: there is none. */
+bool analyzer_next_any(struct iovec *text, struct buffer *word);
+/* The same, but skips stop words. */
 bool analyzer_next(const struct analyzer *analyzer, struct iovec *text, struct buffer *word);
 /* These two take a normalized word. The stem is never empty, and is borrowed until the next call. */
 bool analyzer_is_stop_word(const struct analyzer *analyzer, struct iovec word);

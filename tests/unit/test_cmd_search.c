@@ -101,6 +101,62 @@ START_TEST(query_has_its_matches)
 }
 END_TEST
 
+static const struct {
+    const char *query, *reply;
+} compounds[] = {
+    {"@t:(user-1)", "*2 :1 $user-1"},
+    {"@t:USER--1=>{$weight:2}", "*2 :1 $user-1"},
+    {"user-a", "*2 :1 $user-a"},
+    {"user-bob|to-be", "*3 :2 $to-be $user-bob"},
+    {"user-1*", "*3 :2 $user-1 $user-12"},
+    {"user-a*", "*2 :1 $user-a"},
+    {"*ser-1", "*2 :1 $user-1"},
+    {"use-*", "*1 :0"},
+    {"user-\\_bob", "*2 :1 $user-bob"},
+    {"user\\_-user-1*", "*3 :2 $user-a $user-bob"},
+    {"user,-bob,-(12)", "*3 :2 $user-1 $user-a"},
+    {"user-@t:(1*)", "*3 :2 $user-a $user-bob"},
+    {"2024-01-02", "*2 :1 $2024-01-02"},
+    {"2024-02-*", "*2 :1 $2024-02-01"},
+    {"550e8400-e29b-41d4", "*2 :1 $550e8400-e29b-41d4"},
+    {"c++-dev", "*2 :1 $c++-dev"},
+    {"2.5", "*2 :1 $2.5"},
+    {"-7", "*2 :1 $\\-7"},
+    {"@t:(-2.5)|-.5|-1e-3|-inf|-1*|*-1", "*1 :0"},
+    {"\"ann-lee@x.org\"", "*2 :1 $ann-lee@x.org"},
+    {"ann-lee@x.org", "-Unknown field"},
+    {"user-(1)", "-Syntax error at offset 4: this `-` is ambiguous"},
+    {"us*-bob", "-Syntax error"},
+    {"*-bob", "-Syntax error"},
+    {"user-$p", "-Syntax error"},
+    {"$p-bob", "-Syntax error"},
+    {"%user-1%", "-Syntax error"},
+};
+
+START_TEST(hyphen_inside_a_word_never_negates)
+{
+    static const char *const texts[] = {
+        "user-1",  "user-12", "user-a", "user-bob", "to-be", "2024-01-02",   "2024-02-01", "550e8400-e29b-41d4",
+        "c++-dev", "c",       "2.5",    "5.2",      "\\-7",  "ann-lee@x.org"};
+    const char *wanted = compounds[_i].reply;
+    struct probe probe;
+    char line[200];
+
+    probe_init(&probe);
+    probe_script(&probe, "FT.CREATE i SCHEMA t TEXT");
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        probe_execute(&probe, (struct iovec[]){arg_of("HSET"), arg_of(texts[i]), arg_of("t"), arg_of(texts[i])}, 4);
+    }
+    for (int dialect = 1; dialect <= 2; dialect++) {
+        (void)snprintf(line, sizeof line, "FT.SEARCH i %s NOCONTENT SORTBY t PARAMS 2 p user DIALECT %d",
+                       compounds[_i].query, dialect);
+        const char *reply = probe_script(&probe, line);
+        ck_assert_msg(strncmp(reply, wanted, strlen(wanted) + (wanted[0] != '-')) == 0, "%s: got <%s>", line, reply);
+    }
+    probe_fini(&probe);
+}
+END_TEST
+
 START_TEST(huge_queries_are_refused)
 {
     static char query[40001];
@@ -178,6 +234,7 @@ int main(void)
     TCase *tcase = tcase_create("search");
     tcase_add_loop_test(tcase, query_has_its_matches, 0, (int)(sizeof queries / sizeof *queries));
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof *rows));
+    tcase_add_loop_test(tcase, hyphen_inside_a_word_never_negates, 0, sizeof compounds / sizeof *compounds);
     tcase_add_test(tcase, huge_queries_are_refused);
     tcase_add_test(tcase, score_is_bm25);
     suite_add_tcase(suite, tcase);

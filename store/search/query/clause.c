@@ -144,13 +144,14 @@ struct clause *clause_word(struct query *q, uint64_t fields, const struct clause
     return any != NULL ? any : clause_not(q, clause_all(q));
 }
 
-struct iovec clause_phrase_text(struct query *q, struct iovec text)
+struct iovec clause_phrase_text(struct query *q, struct iovec text, bool has_stop_words)
 {
     const struct iovec zero = term_span("", 1);
     q->text.len = 0;
     buffer_add(&q->text, zero);
     if (query_spend(q, 20 * text.iov_len)) {
-        while (analyzer_next(&q->index->analyzer, &text, &q->word)) {
+        while (has_stop_words ? analyzer_next_any(&text, &q->word)
+                              : analyzer_next(&q->index->analyzer, &text, &q->word)) {
             buffer_add(&q->text, buffer_bytes(&q->word));
             buffer_add(&q->text, zero);
         }
@@ -158,23 +159,37 @@ struct iovec clause_phrase_text(struct query *q, struct iovec text)
     return buffer_bytes(&q->text);
 }
 
-struct clause *clause_phrase(struct query *q, uint64_t fields, struct iovec phrase)
+/* The words that have postings. An affix may be part of a stop word, which has none. */
+static struct clause *whole_words(struct query *q, const struct search_field *field, const struct clause_phrase *phrase)
 {
-    const struct iovec pattern = arena_copy(&q->arena, clause_phrase_text(q, phrase));
+    const size_t skipped = phrase->has_star_before ? analyzer_word_bytes(phrase->text) : 0;
+    struct iovec rest = term_span((const char *)phrase->text.iov_base + skipped, phrase->text.iov_len - skipped);
+    struct clause *all = NULL;
+
+    while (search_ok(&q->error) && analyzer_next(&q->index->analyzer, &rest, &q->word) &&
+           (rest.iov_len > 0 || !phrase->has_star_after)) {
+        all = clause_join(q, CLAUSE_AND, all, term_clause(q, field, TERM_VALUE, buffer_bytes(&q->word)));
+    }
+    return all;
+}
+
+struct clause *clause_phrase(struct query *q, uint64_t fields, const struct clause_phrase *phrase)
+{
+    const struct iovec words = arena_copy(&q->arena, clause_phrase_text(q, phrase->text, phrase->has_stop_words));
     struct clause *any = NULL;
 
-    if (pattern.iov_len == 1) {
+    if (words.iov_len == 1) {
         return NULL;
     }
     for (const struct search_field *field;
-         (field = next_text_field(q, &fields)) != NULL && query_spend(q, 20 * phrase.iov_len);) {
-        struct clause *all = NULL;
-        for (struct iovec rest = phrase; search_ok(&q->error) && analyzer_next(&q->index->analyzer, &rest, &q->word);) {
-            all = clause_join(q, CLAUSE_AND, all, term_clause(q, field, TERM_VALUE, buffer_bytes(&q->word)));
-        }
-        if (all != NULL && all->kind == CLAUSE_AND) {
+         (field = next_text_field(q, &fields)) != NULL && query_spend(q, 20 * phrase->text.iov_len);) {
+        struct clause *all = whole_words(q, field, phrase);
+        if ((field->flags & SEARCH_NOINDEX) == 0 &&
+            (phrase->has_stop_words || (all != NULL && all->kind == CLAUSE_AND))) {
             struct clause *order = clause_new(q, CLAUSE_PHRASE, field);
-            order->pattern = pattern;
+            order->pattern = term_span((const char *)words.iov_base + phrase->has_star_before,
+                                       words.iov_len - phrase->has_star_before - phrase->has_star_after);
+            order->has_stop_words = phrase->has_stop_words;
             all = clause_join(q, CLAUSE_AND, all, order);
         }
         any = clause_join(q, CLAUSE_OR, any, all);

@@ -16,11 +16,17 @@ struct clause_string {
     unsigned edits;
 };
 struct clause *clause_tag(struct query *query, const struct search_field *field, const struct clause_string *tag);
-/* These two look in the TEXT fields among the bits of `fields`. The phrase is not normalized. */
+/* Words that must follow each other. */
+struct clause_phrase {
+    struct iovec text;                    /* not normalized */
+    bool has_stop_words;                  /* they count, too: `plan-a` is not `plan-b` */
+    bool has_star_before, has_star_after; /* the first word is a suffix, the last one a prefix */
+};
+/* These two look in the TEXT fields among the bits of `fields`. */
 struct clause *clause_word(struct query *query, uint64_t fields, const struct clause_string *word);
-struct clause *clause_phrase(struct query *query, uint64_t fields, struct iovec phrase);
+struct clause *clause_phrase(struct query *query, uint64_t fields, const struct clause_phrase *phrase);
 /* The words of a text, each between two zero bytes, in the query's `text`. */
-struct iovec clause_phrase_text(struct query *query, struct iovec text);
+struct iovec clause_phrase_text(struct query *query, struct iovec text, bool has_stop_words);
 
 /* Numbers whose term_rank is at least `low`, and below `high`. */
 struct clause *clause_numbers(struct query *query, const struct search_field *field, uint64_t low, uint64_t high);

@@ -71,7 +71,7 @@ static bool match_phrase(struct query *q, const struct clause *clause, const str
     if (query_open(q, record)) {
         (void)search_source_select(&q->source, &clause->field->location, true);
         while (!found && search_source_next(&q->source)) {
-            found = contains(clause_phrase_text(q, q->source.text), clause->pattern);
+            found = contains(clause_phrase_text(q, q->source.text, clause->has_stop_words), clause->pattern);
         }
         query_close(q);
     }

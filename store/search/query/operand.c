@@ -25,6 +25,11 @@ static void refuse_wildcard(struct scanner *s)
 
 static struct iovec take_word(struct scanner *s)
 {
+    const struct iovec number = term_span(s->at, scanner_negative_bytes(s));
+    if (number.iov_len > 0) {
+        s->at += number.iov_len;
+        return analyzer_normalize(&s->query->word, number, ANALYZER_FOLD);
+    }
     const bool is_parameter = scanner_take_adjacent(s, '$');
     const struct iovec raw = is_parameter ? scanner_parameter(s) : scanner_word(s);
     return analyzer_normalize(&s->query->word, raw, ANALYZER_FOLD | (is_parameter ? 0 : ANALYZER_UNESCAPE));
@@ -46,6 +51,30 @@ static struct clause *parse_fuzzy(struct scanner *s, uint64_t fields)
     return clause_word(s->query, fields, &word);
 }
 
+/* A word or a compound, with its stars. */
+static struct clause *parse_words(struct scanner *s, uint64_t fields)
+{
+    struct query *q = s->query;
+    struct clause_phrase compound = {.has_stop_words = true, .has_star_before = scanner_take(s, "*")};
+    const char *begin = s->at;
+
+    compound.text = scanner_compound(s);
+    if (compound.text.iov_len > 0) {
+        const bool ends_in_word = analyzer_word_bytes(term_span(s->at - 1, 1)) > 0 || s->at[-2] == '\\';
+        compound.has_star_after = scanner_take_adjacent(s, '*') && ends_in_word;
+        return clause_phrase(q, fields, &compound);
+    }
+    struct clause_string word = {.text = take_word(s)};
+    if (s->at == begin) {
+        if (!compound.has_star_before || scanner_take_adjacent(s, '"')) {
+            scanner_fail(s, scanner_peek(s) == '~' ? "optional terms are not supported" : "expected a word");
+        }
+        return clause_all(q);
+    }
+    word.kind = affix_kind(compound.has_star_before, scanner_take_adjacent(s, '*'));
+    return clause_word(q, fields, &word);
+}
+
 struct clause *operand_text(struct scanner *s, uint64_t fields)
 {
     struct query *q = s->query;
@@ -62,22 +91,17 @@ struct clause *operand_text(struct scanner *s, uint64_t fields)
         if (scanner_take_adjacent(s, '*')) {
             scanner_fail(s, "a phrase can't be a prefix");
         }
-        return phrase.text.iov_len > 0 ? clause_phrase(q, fields, phrase.text) : clause_word(q, fields, &phrase);
+        return phrase.text.iov_len > 0 ? clause_phrase(q, fields, &(struct clause_phrase){.text = phrase.text})
+                                       : clause_word(q, fields, &phrase);
     }
     if (scanner_peek(s) == '%') {
         return parse_fuzzy(s, fields);
     }
-    const bool has_star = scanner_take(s, "*");
-    const char *begin = s->at;
-    struct clause_string word = {.text = take_word(s)};
-    if (s->at == begin) {
-        if (!has_star || scanner_take_adjacent(s, '"')) {
-            scanner_fail(s, scanner_peek(s) == '~' ? "optional terms are not supported" : "expected a word");
-        }
-        return clause_all(q);
+    struct clause *words = parse_words(s, fields);
+    if (s->end - s->at > 1 && s->at[0] == '-' && s->at[1] != '@') {
+        scanner_fail(s, "this `-` is ambiguous: put a space before it to negate, or put the text in quotes");
     }
-    word.kind = affix_kind(has_star, scanner_take_adjacent(s, '*'));
-    return clause_word(q, fields, &word);
+    return words;
 }
 
 /* Up to the next delimiter, without the unescaped whitespace before that. */

@@ -4,7 +4,8 @@
 
 #include "store/search/query/scanner.h"
 
-/* A word, an affix, a fuzzy word, a phrase, `*` or ismissing(). Words are looked for among the bits of `fields`. */
+/* A word, a compound, an affix, a fuzzy word, a phrase, `*` or ismissing(). Words are looked for among the bits of
+ * `fields`. */
 struct clause *operand_text(struct scanner *scanner, uint64_t fields);
 /* What follows the name of a field that is not TEXT. */
 struct clause *operand_field(struct scanner *scanner, const struct search_field *field);

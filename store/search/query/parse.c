@@ -98,7 +98,7 @@ static void parse_operand(struct parser *p)
         p->is_word = is_at_word(s);
         if (scanner_take(s, "(")) {
             push(p, OPERATION_GROUP);
-        } else if (scanner_take(s, "-")) {
+        } else if (scanner_negative_bytes(s) == 0 && scanner_take(s, "-")) {
             push(p, OPERATION_NOT);
         } else if (!scanner_take(s, "@")) {
             p->operand = operand_text(s, p->fields);
@@ -166,7 +166,7 @@ static bool parse_operator(struct parser *p)
 void query_parse(struct query *q, struct iovec text)
 {
     const char *begin = text.iov_len > 0 ? text.iov_base : "";
-    struct parser p = {.scanner = {q, begin, begin, begin + text.iov_len}, .fields = q->text_fields};
+    struct parser p = {.scanner = {q, begin, begin, begin + text.iov_len, begin}, .fields = q->text_fields};
 
     if (text.iov_len > TEXT_BYTES_MAX) {
         search_fail(&q->error, "ERR a query has at most %zu bytes", TEXT_BYTES_MAX);

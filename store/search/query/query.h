@@ -41,6 +41,7 @@ struct clause {
     const struct search_field *field;
     struct iovec low, high;
     struct iovec pattern; /* text to find; of a phrase as by clause_phrase_text */
+    bool has_stop_words;  /* of a phrase: they count, too */
     double radius;        /* in edits, metres, or the vector metric */
     struct geo_point centre;
     const float *vector;

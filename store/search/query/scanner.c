@@ -4,6 +4,12 @@
 
 #include "store/commands/number.h"
 
+#define DIGITS "0123456789"
+/* The hyphen, and punctuation without a meaning in queries. A comma lists words instead of joining them. */
+#define JOINTS "-./+#&=!?^<>`"
+/* An operand that is no plain word begins with one of these. */
+#define OPERAND_MARKS "(\"'@$%"
+
 static struct iovec rest_of(const struct scanner *s)
 {
     return term_span(s->at, (size_t)(s->end - s->at));
@@ -57,6 +63,62 @@ struct iovec scanner_word(struct scanner *s)
     const struct iovec word = term_span(s->at, analyzer_word_bytes(rest_of(s)));
     s->at += word.iov_len;
     return word;
+}
+
+static bool is_one_of(const struct scanner *s, const char *at, const char *set)
+{
+    return at < s->end && *at != '\0' && strchr(set, *at) != NULL;
+}
+
+static const char *skip_all(const struct scanner *s, const char *at, const char *set)
+{
+    while (is_one_of(s, at, set)) {
+        at++;
+    }
+    return at;
+}
+
+static const char *skip_word(const struct scanner *s, const char *at)
+{
+    return at + analyzer_word_bytes(term_span(at, (size_t)(s->end - at)));
+}
+
+struct iovec scanner_compound(struct scanner *s)
+{
+    const char *begin = s->at, *at = s->at, *end;
+    bool is_compound = false;
+
+    if (begin < s->plain_end) {
+        return term_span(begin, 0);
+    }
+    while ((end = skip_word(s, at)) > at) {
+        for (at = end; is_one_of(s, at, JOINTS) && !(*at == '-' && is_one_of(s, at + 1, OPERAND_MARKS)) &&
+                       !(*at == '=' && is_one_of(s, at + 1, ">"));
+             at++) {
+            is_compound = is_compound || *at == '-' ||
+                          (*at == '.' && is_one_of(s, at - 1, DIGITS) && is_one_of(s, at + 1, DIGITS));
+        }
+    }
+    s->plain_end = end;
+    s->at = is_compound ? end : begin;
+    return term_span(begin, (size_t)(s->at - begin));
+}
+
+size_t scanner_negative_bytes(const struct scanner *s)
+{
+    if (!is_one_of(s, s->at, "-")) {
+        return 0;
+    }
+    const char *digits = s->at + 1 + is_one_of(s, s->at + 1, "."), *at = skip_all(s, digits, DIGITS);
+    if (at == digits) {
+        return arg_is(term_span(s->at, (size_t)(skip_word(s, at) - s->at)), "-inf") ? 4 : 0;
+    }
+    at = is_one_of(s, at, ".") ? skip_all(s, at + 1, DIGITS) : at;
+    if (is_one_of(s, at, "eE")) {
+        digits = at + 1 + is_one_of(s, at + 1, "+-");
+        at = is_one_of(s, digits, DIGITS) ? skip_all(s, digits, DIGITS) : at;
+    }
+    return skip_word(s, at) == at ? (size_t)(at - s->at) : 0;
 }
 
 struct iovec scanner_parameter(struct scanner *s)

@@ -8,6 +8,7 @@
 struct scanner {
     struct query *query;
     const char *begin, *at, *end;
+    const char *plain_end; /* no compound begins before it, so long runs are scanned once */
 };
 
 /* A syntax error at the current position. */
@@ -24,6 +25,11 @@ void scanner_expect(struct scanner *scanner, const char *text);
 
 /* A word with its escapes, perhaps empty. Does not skip whitespace. */
 struct iovec scanner_word(struct scanner *scanner);
+/* Words that punctuation joins, such as `user-1`, `pre-` or `10.0.0.1`: with a hyphen, or with a dot between digits.
+ * Empty if something else comes next. Does not skip whitespace. */
+struct iovec scanner_compound(struct scanner *scanner);
+/* The length of the negative number that comes next, or 0. Does not skip whitespace. */
+size_t scanner_negative_bytes(const struct scanner *scanner);
 /* After `$`: the value of the parameter. */
 struct iovec scanner_parameter(struct scanner *scanner);
 /* True if a quoted string comes next. */
