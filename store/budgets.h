@@ -16,7 +16,7 @@ struct store_budgets {
 #define STORE_BUDGETS_DEFAULT                                                                                          \
     {                                                                                                                  \
         .entry_keys = 256, .record_keys = 4, .tick_keys = 1024, .step_fields = 64, .step_legs = 16,                    \
-        .backlog_steps = 64                                                                                            \
+        .backlog_steps = 256                                                                                           \
     }
 
 /* Returns the defaults, unless a test links its own definition. */

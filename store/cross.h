@@ -6,7 +6,8 @@
  *
  *   coordinator   store_trial_begin, store_trial_coordinate, store_trial_reach and store_trial_run for each request,
  *                 store_trial_finish, store_trial_end
- *   participant   store_trial_begin, store_trial_serve for each frame, store_trial_locks, store_trial_end
+ *   participant   store_trial_begin, store_trial_serve for each frame, store_trial_locks, store_trial_end,
+ *                 store_trial_rehearse
  *
  * Knows nothing of Raft, sockets and the commit protocol. Loop thread only. */
 #ifndef LOCKSTEP_STORE_CROSS_H
@@ -41,7 +42,8 @@ enum store_failure_kind {
     STORE_FAILURE_BUSY,    /* `slot` is not open at `shard`. STORE_NO_SLOT: some slot is open at no shard */
     STORE_FAILURE_LATER,   /* end the batch before the request, which is not its first */
     STORE_FAILURE_AGAIN,   /* run the same batch again: the next trial makes checks that this one has skipped */
-    STORE_FAILURE_BROKEN   /* the exchange has failed, or `shard` has given up or sent malformed bytes */
+    STORE_FAILURE_BROKEN,  /* the exchange has failed, or `shard` has given up or sent malformed bytes */
+    STORE_FAILURE_BACKLOG  /* see store_script_host.has_backlog. A participant reports STORE_FAILURE_BUSY instead */
 };
 
 struct store_failure {
@@ -89,6 +91,9 @@ bool store_trial_serve(struct store_scripts *scripts, struct iovec frame, bool i
                        struct reply_record *reply);
 /* The slots that the frames have read or written. Borrowed until the next trial begins. */
 const struct slot_set *store_trial_locks(const struct store_scripts *scripts);
+/* Before the vote, when `prepare` is applied and no other trial has begun: runs the prepared effects on an overlay, as
+ * `finish` will run them on the store. False: their replies are not the trial's. Pauses like an entry. */
+bool store_trial_rehearse(struct store_scripts *scripts);
 
 /* --- Splitting a command; needs no store -------------------------------------------------------------------------- */
 

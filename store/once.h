@@ -10,6 +10,7 @@
 #define STORE_IDMPDONE "IDMPDONE executed; its reply was too large to keep"
 #define STORE_TRANSFERDONE                                                                                             \
     "TRANSFERDONE a transfer of this transaction was made before; there is no memory to execute the rest now"
+#define STORE_MISMATCH "UNKNOWN internal error: the command was executed, but its result is not known; read its keys"
 #define STORE_IDREUSED "IDREUSED this producer has used this id for another command; nothing was executed"
 
 /* Is there an IDMP before the command or transaction? */

@@ -10,6 +10,8 @@ enum store_plant {
     STORE_PLANT_GIVE_UNSCANNED, /* a prefix is given away although there are keys */
     STORE_PLANT_PREFIX_UNCHECKED_READS, /* reads are executed wherever the key belongs */
     STORE_PLANT_EFFECTS_REVERSED,       /* the last effect of a script is logged first */
+    STORE_PLANT_TRIAL_UNSETTLED,        /* a trial uses keys with overdue parts as they are */
+    STORE_PLANT_TRIAL_UNCHECKED,        /* the same, and its effects have no checksum */
     STORE_PLANT_DIGEST_MISSES,          /* an element that leaves a large collection stays in its digest */
     STORE_PLANT_SHARED_CHANGES,         /* nodes of a collection are changed although a snapshot shares them */
     STORE_PLANT_EVICT_BLINDLY,          /* a key is evicted although it has changed since it was chosen */

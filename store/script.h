@@ -60,6 +60,9 @@ struct store_script_host {
     void (*calls)(void *ctx, const struct store_command *command);
     /* It has been executed. Optional, and only called with a `node`. */
     void (*called)(void *ctx, const struct store_script_call *call, bool failed);
+    /* A ledger needs more than store_budgets.backlog_steps (store/overdue.h). True: the host logs the steps, and the
+     * trial fails. False, or NULL: the trial takes them all. */
+    bool (*has_backlog)(void *ctx, unsigned database, struct iovec name);
     /* redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
     void (*log)(void *ctx, int level, const char *text, size_t len);
     void *ctx;
@@ -81,7 +84,7 @@ enum store_trial_result {
     STORE_TRIAL_LOGGED,   /* it goes into the log as it is, and gets its reply when it is applied */
     STORE_TRIAL_ANSWERED, /* the log gets its effects; `replies` has got its reply */
     STORE_TRIAL_LATER,    /* it has not run, nor may those behind it: they belong into another trial */
-    STORE_TRIAL_FAILED    /* drop the whole trial (store/cross.h); never with STORE_REACH_SLOT */
+    STORE_TRIAL_FAILED    /* drop the whole trial (store/cross.h); with STORE_REACH_SLOT only for a backlog */
 };
 
 struct store_trial {
@@ -111,6 +114,8 @@ enum store_trial_result store_trial_run(struct store_scripts *scripts, const str
  * It is refused as a whole if it passes `memory_left`. Not with STORE_REACH_CLUSTER. */
 enum store_trial_result store_trial_measure(struct store_scripts *scripts, const struct store_request *request,
                                             struct store_batch *effects, struct reply_record *replies);
+/* After STORE_TRIAL_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
+uint32_t store_trial_checksum(const struct store_scripts *scripts);
 void store_trial_end(struct store_scripts *scripts);
 
 #endif

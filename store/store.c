@@ -289,6 +289,11 @@ void store_stats(const struct store *store, struct store_stats *stats)
     stats->entry_bytes = bytes > stats->table_bytes ? bytes - stats->table_bytes : 0;
 }
 
+uint64_t store_mismatches(const struct store *store)
+{
+    return store->stats.mismatches;
+}
+
 void store_stats_reset(struct store *store)
 {
     store->stats = (struct store_stats){0};

@@ -139,11 +139,14 @@ enum store_status store_batch_add(struct store_batch *batch, const struct iovec 
 enum store_status store_batch_add_transaction(struct store_batch *batch, const struct store_watch *watches,
                                               unsigned n_watches, const struct store_queued *commands,
                                               unsigned n_commands) __attribute__((warn_unused_result));
-/* Add the commands of another batch, which holds nothing else, as one transaction. A long copy calls `pause`, if
- * there is one, and goes on whatever the answer. */
+/* Add the commands of another batch, which holds nothing else, as one transaction. `checksum` is that of their replies
+ * in the trial, and 0 below STORE_LEVEL_CHECKSUMS. A long copy calls `pause`, if there is one, and goes on whatever the
+ * answer. */
+#define STORE_LEVEL_CHECKSUMS 10u
 struct store_pause;
 enum store_status store_batch_add_effects(struct store_batch *batch, const struct store_batch *commands,
-                                          const struct store_pause *pause) __attribute__((warn_unused_result));
+                                          uint32_t checksum, const struct store_pause *pause)
+    __attribute__((warn_unused_result));
 /* Forget what was added. Keeps a moderate amount of memory. */
 void store_batch_clear(struct store_batch *batch);
 /* Forget what was added after the batch had `count` commands and `bytes` bytes. */
@@ -203,6 +206,11 @@ struct store_apply_hooks {
      * allowed. */
     void (*executes)(void *ctx, const struct store_command *command);
     void (*executed)(void *ctx, const struct store_command *command, const struct iovec *argv, unsigned argc);
+    /* Called after `begin` below STORE_LEVEL_CHECKSUMS: gives store_trial_checksum, or 0. NULL allowed. */
+    uint32_t (*checksum)(void *ctx);
+    /* Called before `end` if effects have replied otherwise than in their trial. The trial's replies to this record and
+     * to all later ones of the entry may then be false. NULL allowed. */
+    void (*mismatched)(void *ctx);
 };
 /* Apply a checked entry: moves time forward, removes expired keys, and executes the commands in order. `hooks` may be
  * NULL. An entry removes only a bounded number of expired keys. Later entries remove the others, which no command can
@@ -416,7 +424,7 @@ uint64_t store_time_ms(const struct store *store);  /* cluster time of the last 
  * of the content). Digests are compared only if they are of the same formula. */
 uint64_t store_digest(const struct store *store);
 #define STORE_DIGEST_FORMULA 1u
-/* Keys not yet removed, of all databases: like Redis's DBSIZE, it counts those that are dead and still wait to be
+/* Keys not yet removed, of all databases: unlike DBSIZE, it counts those that are dead and still wait to be
  * removed. Hidden keys (store/slots.h) don't count. */
 uint64_t store_keys(const struct store *store);
 uint64_t store_keys_with_deadline(const struct store *store);
@@ -453,10 +461,13 @@ uint64_t store_key_deadline_ms(const struct store *store, struct iovec name);
 
 struct store_stats {
     uint64_t hits, misses, expired, evicted; /* of this process; not part of the content */
+    uint64_t mismatches;                     /* the same: effects that replied otherwise than in their trial */
     uint64_t table_bytes, entry_bytes;       /* real memory of the table and of the entries */
     unsigned scripts, libraries;             /* whose texts are part of the content (store/script.h) */
 };
 void store_stats(const struct store *store, struct store_stats *stats);
+/* store_stats.mismatches, in constant time. */
+uint64_t store_mismatches(const struct store *store);
 void store_stats_reset(struct store *store);
 /* Is there a library of functions with exactly this text? */
 bool store_has_library(const struct store *store, struct iovec text);

@@ -130,7 +130,7 @@ static void run(struct store_scripts *s, const struct operation *operation, stru
         trial_fail_at(s, STORE_FAILURE_BUSY, STORE_NO_SLOT);
     } else if (request->command->keys[0].use == 0 && arg_is(request->argv[0], RECEIPT_COMMAND)) {
         overlay_run(&s->overlay, request->command, &words, s->trial.level, &reply->reply);
-        trial_log(s, request); /* the overlay does not count it as a change */
+        effects_log_ok(s, request); /* the overlay does not count it as a change */
     } else {
         s->trial.memory_max = is_full ? UINT64_MAX : memory_max; /* the reserve is above it */
         trial_command(s, request->command, &words, &reply->reply);
@@ -254,7 +254,7 @@ void operation_execute(struct store_scripts *s, const struct operation *operatio
         reply->reply.ops->integer(&reply->reply, count_open(s->store));
         break;
     case OPERATION_TEXTS:
-        trial_log(s, request);
+        effects_log_ok(s, request);
         reply->reply.ops->status(&reply->reply, "OK");
         break;
     default:

@@ -45,11 +45,10 @@ static void lock(struct store_scripts *s, const struct operation *operation)
 /* The effects of one request become one record, so that observers see them together. */
 static void end_request(struct store_scripts *s, struct store_batch *effects)
 {
-    if (s->effects_lost || (s->effects.count > 0 && store_batch_add_effects(effects, &s->effects, NULL) != STORE_OK)) {
+    if (s->effects_lost || (s->effects.count > 0 && effects_add_to(s, effects, NULL) != STORE_OK)) {
         trial_fail(s, STORE_FAILURE_LATER);
     }
-    store_batch_clear(&s->effects);
-    s->n_demands = 0;
+    effects_clear(s);
 }
 
 /* Takes an operation from the front of `rest`. False: it is malformed. */
@@ -137,6 +136,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
     struct store_reply *to = &reply->reply;
     if (!s->serves) {
         s->serves = true;
+        s->served_checksum = 0;
         s->locks = (struct slot_set){0};
     }
     if (!store_is_sharded(s->store)) {
@@ -146,7 +146,7 @@ bool store_trial_serve(struct store_scripts *s, struct iovec frame, bool is_last
     to->ops->open(to);
     const size_t n = run_frame(s, frame, effects, reply);
     to->ops->close(to, STORE_ARRAY, n);
-    write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_demands);
+    write_outcome(to, STORE_FAILURE_NONE, s->request, s->effects.count > s->n_incidental);
     if (reply->failed) {
         trial_fail(s, STORE_FAILURE_LATER);
     }

@@ -206,18 +206,23 @@ void ahead_fetch(struct ahead *ahead, const struct store *store, bool elements)
     struct keyed keyed;
     keyed.n = keyed.database = 0;
     for (unsigned i = 0; i < AHEAD_RECORDS && ahead->at != ahead->end; i++) {
-        const struct record_header header = record_header_load(ahead->at);
+        const uint8_t *record = ahead->at;
+        struct record_header header = record_header_load(record);
         struct iovec key;
-        if (first_key(ahead->at, &header, &key)) { /* only the header of a command has a database */
+        ahead->at += header.bytes;
+        if (header.kind == RECORD_TRANSACTION && header.number != 0 && header.n > 0) { /* effects: the first one */
+            record += TRANSACTION_HEADER_BYTES;
+            header = record_header_load(record);
+        }
+        if (first_key(record, &header, &key)) { /* only the header of a command has a database */
             if (header.database != keyed.database) {
                 fetch(&keyed, store, elements);
                 keyed.n = 0;
                 keyed.database = header.database;
             }
-            keyed.records[keyed.n] = ahead->at;
+            keyed.records[keyed.n] = record;
             keyed.hashes[keyed.n++] = table_hash(&store->table, key.iov_base, key.iov_len);
         }
-        ahead->at += header.bytes;
     }
     fetch(&keyed, store, elements);
 }

@@ -6,6 +6,7 @@
 #include "store/commands/call.h"
 #include "store/commands/table.h"
 #include "store/entry/ahead.h"
+#include "store/entry/checksum.h"
 #include "store/entry/format.h"
 #include "store/guards/guarded.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -13,6 +14,7 @@
 #include "store/keyspace/pause.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/merge/hooks.h"
+#include "store/overdue/settle.h"
 #include "store/parts.h"
 #include "store/prefixes.h"
 #include "store/slots/table.h"
@@ -164,10 +166,60 @@ static void apply_transaction(struct store *store, const uint8_t *at, unsigned l
     }
 }
 
+/* Executes the commands of a record of effects, and returns the checksum of their replies. */
+static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply)
+{
+    const struct record_header header = record_header_load(at);
+    const bool is_transaction = header.kind == RECORD_TRANSACTION;
+    const uint32_t logged = record_checksum(at, level);
+    uint32_t checksum = 0;
+    if (is_transaction && logged == 0 && store->merge != NULL && is_refused(store, at, reply)) {
+        return 0; /* as on the other replicas, which can't tell these effects from a client's transaction */
+    }
+    if (is_transaction && reply != NULL) {
+        reply->ops->aggregate(reply, STORE_ARRAY, header.n);
+    }
+    const uint8_t *end = at + header.bytes;
+    for (at += is_transaction ? TRANSACTION_HEADER_BYTES : 0; at < end; at += record_header_load(at).bytes) {
+        const struct store_command *command = command_by_number(record_header_load(at).number);
+        struct reply_hash hash;
+        if (logged != 0 && !checksum_counts(command) && checksum != logged) {
+            store->has_mismatch = true; /* the idempotency record, which comes last, must know it */
+        }
+        reply_hash_init(&hash, reply);
+        apply_command(store, at, level, &hash.reply, NULL);
+        checksum = checksum_add(checksum, command, hash.value);
+        (void)pause_after(store, KEYSPACE_WORK_KEY);
+    }
+    store->has_mismatch = store->has_mismatch || (logged != 0 && checksum != logged);
+    return checksum;
+}
+
+/* False: the record has no known checksum, and was not applied. */
+__attribute__((noinline)) static bool apply_effects(struct store *store, const uint8_t *at, unsigned level,
+                                                    struct store_reply *reply, const struct store_apply_hooks *hooks)
+{
+    uint32_t expected = record_checksum(at, level);
+    if (level < STORE_LEVEL_CHECKSUMS && hooks != NULL && hooks->checksum != NULL) {
+        expected = hooks->checksum(hooks->ctx);
+    }
+    if (expected != 0 && execute_effects(store, at, level, reply) != expected) {
+        store->stats.mismatches++;
+        if (hooks != NULL && hooks->mismatched != NULL) {
+            hooks->mismatched(hooks->ctx);
+        }
+    }
+    return expected != 0;
+}
+
 static void apply_record(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
                          const struct store_apply_hooks *hooks)
 {
-    if (record_header_load(at).kind == RECORD_TRANSACTION) {
+    const bool is_transaction = record_header_load(at).kind == RECORD_TRANSACTION;
+    if ((is_transaction || level < STORE_LEVEL_CHECKSUMS) && apply_effects(store, at, level, reply, hooks)) {
+        return;
+    }
+    if (is_transaction) {
         apply_transaction(store, at, level, reply, hooks);
     } else {
         apply_command(store, at, level, reply, hooks);
@@ -182,7 +234,9 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     struct iovec *argv = store->argv;
     const unsigned argv_capacity = store->argv_capacity;
     const struct store_request_reader requests = store->requests;
+    const bool had_mismatch = store->has_mismatch; /* these records are of another trial */
 
+    store->has_mismatch = false;
     store->argv = NULL;
     store->argv_capacity = 0;
     store->requests = (struct store_request_reader){0};
@@ -198,6 +252,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     store->argv = argv;
     store->argv_capacity = argv_capacity;
     store->requests = requests;
+    store->has_mismatch = had_mismatch;
 }
 
 /* Are all keys of the record in this group? Only asked in a group with prefixes. */
@@ -217,6 +272,16 @@ __attribute__((noinline)) static bool record_is_open(struct store *store, const 
     return is_open;
 }
 
+/* Effects bring their own steps. */
+__attribute__((noinline)) static void settle_keys(struct store *store, const uint8_t *at, unsigned level)
+{
+    if (level >= STORE_LEVEL_OVERDUE && record_checksum(at, level) == 0) {
+        overdue_settle(store, read_request(store, at));
+        request_end(store);
+        mutation_settled(store);
+    }
+}
+
 static void apply_with_hooks(struct store *store, const uint8_t *at, unsigned level, unsigned i,
                              const struct store_apply_hooks *hooks)
 {
@@ -232,6 +297,9 @@ static void apply_with_hooks(struct store *store, const uint8_t *at, unsigned le
             hooks->not_here(hooks->ctx, i, NULL);
         }
         return;
+    }
+    if (overdue_is_possible(store)) {
+        settle_keys(store, at, level);
     }
     struct store_reply *reply = hooks != NULL && hooks->begin != NULL ? hooks->begin(hooks->ctx, i) : NULL;
     apply_record(store, at, level, reply, hooks);
@@ -267,6 +335,7 @@ static void advance(struct store *store, const struct entry_header *entry, uint6
 static void note_level(struct store *store, const struct entry_header *entry)
 {
     store->level = entry->level;
+    store->has_mismatch = false;
     if (entry->level >= WATCH_LEVEL_REMOVALS && store->removals.buckets == NULL) {
         removals_begin(&store->removals, store->revision);
     }

@@ -245,18 +245,21 @@ static void copy_records(uint8_t *to, const struct store_batch *commands, size_t
 }
 
 enum store_status store_batch_add_effects(struct store_batch *batch, const struct store_batch *commands,
-                                          const struct store_pause *pause)
+                                          uint32_t checksum, const struct store_pause *pause)
 {
     const size_t records = commands->count > 0 ? commands->len - ENTRY_HEADER_BYTES : 0;
-    const size_t head = commands->count == 1 ? 0 : TRANSACTION_HEADER_BYTES; /* a single one needs none */
+    const size_t head = commands->count == 1 && checksum == 0 ? 0 : TRANSACTION_HEADER_BYTES;
     uint8_t *at;
     const enum store_status status = batch_reserve(batch, head + records, &at);
     if (status != STORE_OK) {
         return status;
     }
     if (head > 0) {
-        const struct record_header header = {
-            .bytes = (uint32_t)(head + records), .kind = RECORD_TRANSACTION, .n = commands->count};
+        const struct record_header header = {.bytes = (uint32_t)(head + records),
+                                             .kind = RECORD_TRANSACTION,
+                                             .database = (uint8_t)checksum,
+                                             .number = (uint16_t)(checksum >> 8),
+                                             .n = commands->count};
         entry_store32(put_header(at, &header), 0);
     }
     if (records > 0) {

@@ -63,11 +63,12 @@ static inline enum store_status check_command(const struct record_header *header
 __attribute__((noinline)) static enum store_status check_transaction(const struct record_header *header,
                                                                      struct reader body, unsigned level)
 {
-    if (header->number != 0 || body.left < 4) {
+    if ((header->number != 0 && level < STORE_LEVEL_CHECKSUMS) || body.left < 4) {
         return STORE_MALFORMED;
     }
+    const bool is_effects = record_checksum(body.at - RECORD_HEADER_BYTES, level) != 0;
     uint32_t n_watches = entry_load32(body.at);
-    bool ok = n_watches <= ENTRY_WATCHES_MAX && skip(&body, 4);
+    bool ok = n_watches <= (is_effects ? 0 : ENTRY_WATCHES_MAX) && skip(&body, 4);
     for (uint32_t i = 0; ok && i < n_watches; i++) {
         const uint64_t database = body.left >= 8 ? entry_load64(body.at) >> WATCH_DATABASE_SHIFT : 0;
         if (database >= STORE_DATABASES) {

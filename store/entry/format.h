@@ -42,7 +42,7 @@ struct record_header {
     uint32_t bytes; /* of the record, with this header */
     uint8_t kind;
     uint8_t database; /* of the command's keys */
-    uint16_t number;  /* of the command; 0 for a transaction */
+    uint16_t number;  /* of the command. In a transaction, these two hold record_checksum */
     uint32_t n;       /* arguments after the name, or commands of the transaction */
 };
 
@@ -121,6 +121,12 @@ static inline struct record_header record_header_load(const uint8_t *from)
                                   .database = from[5],
                                   .number = entry_load16(from + 6),
                                   .n = entry_load32(from + 8)};
+}
+
+/* Of the effects of a trial (checksum.h). 0: the record has none. */
+static inline uint32_t record_checksum(const uint8_t *record, unsigned level)
+{
+    return record[4] == RECORD_TRANSACTION && level >= STORE_LEVEL_CHECKSUMS ? entry_load32(record + 4) >> 8 : 0;
 }
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "store/commands/call.h"
 #include "store/keyspace/put.h"
+#include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/once.h"
 #include "store/plant.h"
@@ -228,6 +229,19 @@ void receipt_put(struct store *store, const struct receipt *receipt, const struc
     database_select(store, selected);
 }
 
+/* A retry must neither execute the request again, nor get the reply of its trial. */
+static void put_mismatch(struct store *store, const struct receipt *receipt)
+{
+    struct reply_record error;
+    reply_record_init(&error);
+    reply_error_text(&error.reply, STORE_MISMATCH);
+    if (error.failed) {
+        memory_exhausted(sizeof STORE_MISMATCH);
+    }
+    receipt_put(store, receipt, &(struct iovec){error.data, error.len});
+    reply_record_fini(&error);
+}
+
 /* The leader has executed a script, and knows the reply. */
 void cmd_receipt(struct store_call *call)
 {
@@ -243,7 +257,10 @@ void cmd_receipt(struct store_call *call)
                        receipt.subject.iov_len <= RECEIPT_SUBJECT_MAX && keep_ms > 0 &&
                        keep_ms <= (int64_t)GUARD_KEEP_S_MAX * 1000 &&
                        (call->argc == 6 || reply_check(call->argv[6].iov_base, call->argv[6].iov_len));
-    if (valid) {
+    if (valid && call->store->has_mismatch) {
+        put_mismatch(call->store, &receipt);
+        reply_ok(call);
+    } else if (valid) {
         receipt_put(call->store, &receipt, call->argc > 6 ? &call->argv[6] : NULL);
         reply_ok(call);
     } else {

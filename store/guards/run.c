@@ -113,6 +113,9 @@ bool guard_holds(const struct store *store, const struct guard *guard, bool in_t
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         const struct guard_condition *c = &guard->conditions[i];
         const struct key *key = keyspace_find_in(store, c->database, c->key);
+        if (key != NULL && !store->applying && keyspace_is_emptied(store, key)) {
+            key = NULL;
+        }
         if (key != NULL && compares_value(c->kind) && key_type(key) != KEYSPACE_STRING) {
             reply_other_type(store, in_transaction, reply);
             return false;

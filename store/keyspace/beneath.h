@@ -3,11 +3,13 @@
 #ifndef LOCKSTEP_STORE_KEYSPACE_BENEATH_H
 #define LOCKSTEP_STORE_KEYSPACE_BENEATH_H
 
+#include "store/keyspace/databases/deadline.h"
 #include "store/keyspace/databases/table.h"
 
 struct beneath {
     /* Gives the table, with the same seed as the overlay's; and how many of its keys are not hidden. NULL: none. */
     const struct table *(*table)(void *ctx, uint64_t *n_keys);
+    const struct deadlines *(*deadlines)(void *ctx); /* of that table's keys */
     /* Has the overlay its own idea of this key of that table? */
     bool (*hides)(void *ctx, const struct key *key);
     void *ctx;

@@ -2,12 +2,15 @@
 #include <assert.h>
 
 #include "store/budgets.h"
+#include "store/commands/call.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/parking.h"
 #include "store/merge/hooks.h"
+#include "store/overdue.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/value/hash.h"
 #include "store/value/value.h"
 
 static_assert(KEYSPACE_EXPIRE_MAX <= DEADLINE_PREFETCH && KEYSPACE_EXPIRE_MAX <= TABLE_PREFETCH_MAX,
@@ -92,4 +95,30 @@ void keyspace_advance_until(struct store *store, uint64_t time_ms, unsigned budg
     if (store->search != NULL && store->applying) {
         search_follow_expiry(store);
     }
+}
+
+bool keyspace_is_emptied(const struct store *store, const struct key *key)
+{
+    struct value hash;
+    if (!key_has_deadline(key) || key_type_exact(key) != KEYSPACE_HASH || value_next_deadline(key) > store->time_ms) {
+        return false;
+    }
+    if (store->running != NULL && store->running->level < STORE_LEVEL_OVERDUE && !store->is_trial) {
+        return false;
+    }
+    value_open(&hash, key, KEYSPACE_HASH);
+    return hash_count(&hash, store->time_ms) == 0;
+}
+
+uint64_t keyspace_ttl_time_ms(const struct store *store)
+{
+    return store->origin_ms != 0 ? store->origin_ms : keyspace_read_time_ms(store);
+}
+
+uint64_t keyspace_deadline_after(const struct store *store, uint64_t ms)
+{
+    if (store->origin_ms == 0 || ms == 0) {
+        return store->time_ms + ms;
+    }
+    return store->origin_ms + ms > store->time_ms ? store->origin_ms + ms : store->time_ms + 1;
 }

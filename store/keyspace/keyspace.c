@@ -156,9 +156,25 @@ void keyspace_note_use(struct store *store, const struct key *key)
     }
 }
 
+static inline struct key *peek(const struct store *store, struct iovec name)
+{
+    struct key *found = keyspace_find_any(store, name);
+    if (found == NULL || !key_has_deadline(found)) {
+        return found;
+    }
+    const bool is_gone =
+        keyspace_is_dead(store, found) || (key_type_exact(found) == KEYSPACE_HASH && keyspace_is_emptied(store, found));
+    return is_gone ? NULL : found;
+}
+
+struct key *keyspace_peek(const struct store *store, struct iovec name)
+{
+    return peek(store, name);
+}
+
 struct key *keyspace_find_read(struct store *store, struct iovec name)
 {
-    struct key *found = keyspace_find(store, name);
+    struct key *found = peek(store, name);
     if (found != NULL) {
         keyspace_note_use(store, found);
         store->stats.hits++;

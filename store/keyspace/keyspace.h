@@ -34,7 +34,12 @@ struct key; /* one key, borrowed until the next mutation */
 
 /* NULL: there is no such key, or its deadline has passed. */
 struct key *keyspace_find(const struct store *store, struct iovec name);
-/* The same for a command that reads: counts a hit or a miss, and notes the use for eviction. */
+/* True for a hash whose fields are all overdue. A write finds none (store/overdue.h); a read can't remove it, and must
+ * take it for absent. Always false in entries below STORE_LEVEL_OVERDUE. */
+bool keyspace_is_emptied(const struct store *store, const struct key *key);
+/* As keyspace_find, but also NULL for such a hash. */
+struct key *keyspace_peek(const struct store *store, struct iovec name);
+/* The same for a command that reads the value: counts a hit or a miss, and notes the use for eviction. */
 struct key *keyspace_find_read(struct store *store, struct iovec name);
 /* As keyspace_find, in any database. */
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
@@ -51,6 +56,8 @@ unsigned keyspace_selected(const struct store *store);
 unsigned keyspace_databases(const struct store *store);
 /* Keys of the selected database, with those that are dead and not removed yet. */
 uint64_t keyspace_size(const struct store *store);
+/* Without those, and without emptied hashes. Takes as long as there are any, and pauses. */
+uint64_t keyspace_size_live(struct store *store);
 /* Ledgers that hold money, in this database; STORE_DATABASES: in all. No command may remove them. */
 uint64_t keyspace_protected(const struct store *store, unsigned database);
 
@@ -148,6 +155,11 @@ uint64_t keyspace_scan(const struct store *store, uint64_t cursor, void (*each)(
 struct key *keyspace_random(struct store *store, uint64_t random);
 /* The time that replies count down to: the store's, or a later one set by store_set_read_time. */
 uint64_t keyspace_read_time_ms(const struct store *store);
+/* The same for TTL and its relatives: the time from which keyspace_deadline_after counts. */
+uint64_t keyspace_ttl_time_ms(const struct store *store);
+/* The end of a lifetime of `ms` that begins now; both numbers are below 2^63. In a batch across shards, now is the
+ * coordinator's time, so that one TTL gives one deadline in all shards. A lifetime above 0 still outlasts the batch. */
+uint64_t keyspace_deadline_after(const struct store *store, uint64_t ms);
 /* 64 random bits for reads only. Behind IDMP they are the same on all replicas. */
 uint64_t keyspace_read_random(struct store *store);
 /* 64 random bits for eviction. The leader chooses victims while an entry is paused, so they must not come from the

@@ -77,6 +77,7 @@ struct store {
     struct tokens tokens;
     struct cut *cut; /* of the running snapshot, NULL if there is none */
     uint64_t time_ms;
+    uint64_t origin_ms; /* see keyspace_deadline_after; 0, except during a batch across shards */
     uint64_t revision;
     uint64_t n_collections;                           /* keys that are no strings, in all databases */
     uint64_t n_in_pieces;                             /* strings with KEY_IN_PIECES, in all databases */
@@ -108,6 +109,7 @@ struct store {
     uint64_t applied_work; /* of all entries, up to then */
     bool applying;         /* an entry: nothing else may change the content, nor read it */
     struct figures before; /* that entry */
+    bool has_mismatch;     /* effects in that entry have missed the checksum that the log has for them */
     /* The key whose large value is being changed, and its bytes before: see keyspace_value_bytes. */
     const struct key *changing;
     uint64_t changing_bytes;

@@ -37,6 +37,36 @@ uint64_t keyspace_size(const struct store *store)
     return store->table.n_keys + n_beneath - slots_hidden(store, store->selected).keys;
 }
 
+struct overdue_count {
+    struct store *store;
+    bool is_beneath;
+    uint64_t n;
+};
+
+static bool count_overdue_cb(void *ctx, struct key *key)
+{
+    struct overdue_count *count = ctx;
+    struct store *store = count->store;
+    const bool may_be_foreign = store->hidden_keys > 0 || count->is_beneath;
+    count->n += (keyspace_is_dead(store, key) || keyspace_is_emptied(store, key)) &&
+                !(may_be_foreign && slots_hide(store, key_name(key))) && !(count->is_beneath && is_hidden(store, key));
+    return pause_after(store, KEYSPACE_WORK_KEY);
+}
+
+uint64_t keyspace_size_live(struct store *store)
+{
+    struct overdue_count count = {.store = store};
+    uint64_t n_beneath;
+    deadlines_each_due(&store->deadlines, store->time_ms, count_overdue_cb, &count);
+    count.is_beneath = table_beneath(store, &n_beneath) != NULL;
+    if (count.is_beneath) {
+        /* A copy, since reads may select other databases of that store during a pause. */
+        const struct deadlines deadlines = *store->beneath->deadlines(store->beneath->ctx);
+        deadlines_each_due(&deadlines, store->time_ms, count_overdue_cb, &count);
+    }
+    return keyspace_size(store) - count.n;
+}
+
 static void each_live(void *ctx, struct key *key)
 {
     const struct live_walk *walk = ctx;
@@ -85,10 +115,15 @@ uint64_t keyspace_scan(const struct store *store, uint64_t cursor, void (*each)(
     return beneath != NULL ? scan_both(&walk, beneath, cursor) : table_scan(&store->table, cursor, each_live, &walk);
 }
 
+struct pick {
+    const struct store *store;
+    const struct key *key;
+};
+
 static void remember_live(void *ctx, const struct key *key)
 {
-    const struct key **found = ctx;
-    *found = key;
+    struct pick *found = ctx;
+    found->key = keyspace_is_emptied(found->store, key) ? found->key : key;
 }
 
 struct key *keyspace_random(struct store *store, uint64_t random)
@@ -103,17 +138,18 @@ struct key *keyspace_random(struct store *store, uint64_t random)
     for (unsigned i = 0; i < 64; i++) {
         random = random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
         struct key *key = table_pick(is_beneath ? beneath : &store->table, random ^ random >> 29);
-        if (key != NULL && is_visible(store, key) && !(is_beneath && is_hidden(store, key))) {
+        if (key != NULL && is_visible(store, key) && !keyspace_is_emptied(store, key) &&
+            !(is_beneath && is_hidden(store, key))) {
             return key;
         }
     }
     /* Then the first live one from a random point on, around the end. */
-    const struct key *found = NULL;
+    struct pick found = {.store = store};
     uint64_t cursor = random >> 16;
     unsigned ends = 0;
-    while (found == NULL && ends < 2 && pause_after(store, KEYSPACE_WORK_KEY)) {
+    while (found.key == NULL && ends < 2 && pause_after(store, KEYSPACE_WORK_KEY)) {
         cursor = keyspace_scan(store, cursor, remember_live, &found);
         ends += cursor == 0 ? 1 : 0;
     }
-    return (struct key *)found;
+    return (struct key *)found.key;
 }

@@ -1,6 +1,7 @@
 /* Inside store/: the parts of the script engine, and what they share.
  *
- *   trial        runs requests on the overlay, and collects their effects
+ *   trial        runs requests on the overlay
+ *   effects      what the log gets of a request
  *   reach        which slots a request may use
  *   eval         the commands of clients: EVAL, EVALSHA, SCRIPT
  *   shebang      the first line of a script, with its flags
@@ -45,10 +46,12 @@ struct store_scripts {
     struct store_trial trial;
     struct ahead ahead;         /* if the trial has `data` */
     bool spoiled;               /* the overlay may differ from what the log will make: no script looks at it */
+    bool runs_plain;            /* the request that runs is logged as it is */
     bool texts_flushed;         /* the scripts of the store are gone */
     bool libraries_copied;      /* those of the overlay count, not those of the store */
     struct store_batch effects; /* of the request that runs */
-    unsigned n_demands;         /* among them: see overlay.has_only_demanded */
+    unsigned n_incidental;      /* among them: steps of expiry, and see overlay.has_only_demanded */
+    uint32_t checksum;          /* of their replies */
     bool effects_lost;          /* they are too many */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
@@ -78,9 +81,10 @@ struct store_scripts {
     enum store_reach reach;
     unsigned request, n_requests; /* the number of the one that runs, and how many have begun */
     struct store_failure failure;
-    struct cross cross;    /* at the coordinator */
-    bool serves;           /* the trial is a participant's ... */
-    struct slot_set locks; /* ... and has used these slots */
+    struct cross cross;       /* at the coordinator */
+    bool serves;              /* the trial is a participant's ... */
+    struct slot_set locks;    /* ... and has used these slots */
+    uint32_t served_checksum; /* of the effects of all its requests */
 };
 
 /* --- trial -------------------------------------------------------------------------------------------------------- */
@@ -92,11 +96,22 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
 /* Must a command that adds so many bytes be refused? Never in a request that has written: it would stay half done. */
 bool trial_is_full(const struct store_scripts *s, uint64_t bytes);
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc);
-/* Adds a command to the effects. */
-void trial_log(struct store_scripts *s, const struct store_request *command);
 /* Forgets why the last request has ended. */
 void trial_resume(struct store_scripts *s);
 extern const char trial_reads_too_much[];
+
+/* --- effects ------------------------------------------------------------------------------------------------------ */
+
+/* Adds a command to the effects, with the hash of its reply (store/entry/checksum.h). */
+void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash);
+/* The same for a command that must reply OK. */
+void effects_log_ok(struct store_scripts *s, const struct store_request *command);
+void effects_clear(struct store_scripts *s);
+/* Adds them to an entry as one record, as store_batch_add_effects does. */
+enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to,
+                                 const struct store_pause *pause);
+/* For overlay.settle; `ctx` is the engine. */
+void effects_settle_cb(void *ctx, const struct key *key, struct iovec name);
 
 /* --- reach -------------------------------------------------------------------------------------------------------- */
 

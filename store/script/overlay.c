@@ -6,7 +6,6 @@
 
 #include "store/commands/call.h"
 #include "store/commands/keys/databases.h"
-#include "store/entry/format.h"
 #include "store/guards/receipt.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/keyspace.h"
@@ -14,9 +13,9 @@
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
 #include "store/merge/hooks.h"
+#include "store/overdue/settle.h"
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
-#include "store/value/ledger/ledger.h"
 #include "store/value/tree/node.h"
 #include "store/value/value.h"
 
@@ -106,19 +105,6 @@ static struct overlay_name *name_touch(struct overlay *o, unsigned database, str
 
 /* --- Copying in --------------------------------------------------------------------------------------------------- */
 
-/* The entry will end what is overdue in a ledger before its commands run, as far as it may. So a script must find none
- * of that: what it settled would not be settled by the entry. */
-static void end_overdue(struct overlay *o, struct iovec name)
-{
-    struct key *key = keyspace_find(o->store, name);
-    unsigned left = o->expires;
-    while (key != NULL && left > 0 && value_next_deadline(key) <= store_time_ms(o->store)) {
-        const unsigned n = value_expire(o->store, key, UINT32_MAX);
-        left -= n < left ? n : left;
-        key = keyspace_find(o->store, name);
-    }
-}
-
 /* The one place where content comes from beneath: a key goes into the selected database. */
 static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
 {
@@ -129,9 +115,6 @@ static void copy_in(struct overlay *o, const struct key *key, bool is_blank)
     keyspace_import(o->store, key, is_blank);
     if (kept.token != 0) {
         (void)fill_add(&o->store->tokens, &kept); /* the import has ended the fill, as a change does */
-    }
-    if (key_type(key) == KEYSPACE_LEDGER) {
-        end_overdue(o, key_name(key));
     }
     if (value_is_protected(key)) {
         o->store->protected_beneath[o->store->selected]--;
@@ -263,11 +246,49 @@ static void touch(const struct touching *t, struct iovec name)
     }
 }
 
+/* For a key that is copied in. A read leaves out the overdue fields of a hash by itself. Once a ledger has changed, the
+ * entry's own expiry is over for it, so trimming may stay due. */
+static void settle(struct overlay *o, struct iovec name, bool reads)
+{
+    const uint64_t time_ms = o->store->time_ms;
+    const struct key *key = deadlines_are_due(&o->store->deadlines, time_ms) ? keyspace_find(o->store, name) : NULL;
+    if (key == NULL || o->settle == NULL || (reads && key_type(key) == KEYSPACE_HASH)) {
+        return;
+    }
+    const bool is_tried = keyspace_is_tried(o->store, key), is_large = key_large(key) != NULL;
+    const uint64_t before = store_memory(o->store);
+    if (is_tried ? overdue_in_key(key, time_ms) : value_next_deadline(key) <= time_ms) {
+        o->settle(o->settle_ctx, key, name);
+    }
+    if (!is_tried) { /* expiry is no growth of the request */
+        o->copied += store_memory(o->store) - before;
+        o->shared += is_large ? store_memory(o->store) - before : 0;
+    }
+}
+
+bool overlay_step(struct overlay *o, const struct store_request *step, struct store_reply *reply)
+{
+    const uint64_t revision = o->store->revision;
+    const bool reads = o->reads;
+    o->copying = true;
+    o->reads = false;
+    call_execute(&(struct store_call){.store = o->store,
+                                      .command = step->command,
+                                      .argv = step->argv,
+                                      .argc = step->argc,
+                                      .level = o->store->level,
+                                      .reply = reply});
+    o->copying = false;
+    o->reads = reads;
+    return o->store->revision != revision;
+}
+
 static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct touching *t = ctx;
     struct overlay *o = t->overlay;
     touch(t, name);
+    settle(o, name, o->reads);
     if ((use & KEY_ACCESS) != 0 && o->beneath->recency.kind != RECENCY_NONE) { /* reads are not in the log */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
@@ -303,17 +324,6 @@ static void touch_one(struct overlay *o)
     } while (cursor != 0 && o->store->table.n_keys == 0 && keyspace_goes_on(o->store, KEYSPACE_WORK_KEY));
 }
 
-/* DBSIZE must not count the keys that the entry removes before its commands run. */
-static void touch_due(struct overlay *o)
-{
-    const unsigned database = o->origins[o->store->selected];
-    if (!o->has_due[database]) {
-        o->has_due[database] = true;
-        deadlines_each_due(database_deadlines(o->beneath, database), store_time_ms(o->store), o->expires, take_over_cb,
-                           o);
-    }
-}
-
 /* A flush asks whether there are keys. */
 static void touch_some(struct overlay *o)
 {
@@ -335,6 +345,12 @@ static const struct table *view_table_cb(void *ctx, uint64_t *n_keys)
     const struct table *table = database_table(o->beneath, database);
     *n_keys = o->flushed[database] ? 0 : table->n_keys - o->hidden[database] - slots_hidden(o->beneath, database).keys;
     return *n_keys > 0 ? table : NULL;
+}
+
+static const struct deadlines *view_deadlines_cb(void *ctx)
+{
+    const struct overlay *o = ctx;
+    return database_deadlines(o->beneath, o->origins[o->store->selected]);
 }
 
 static bool view_hides_cb(void *ctx, const struct key *key)
@@ -388,6 +404,7 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
     for (unsigned i = 0; i < guard->n_conditions; i++) {
         database_select(o->store, guard->conditions[i].database);
         touch(&(struct touching){.overlay = o}, guard->conditions[i].key);
+        settle(o, guard->conditions[i].key, false);
     }
     const struct key *receipt =
         guard->is_once && !receipt_answers(o->store, &wanted, NULL) ? receipt_find(o->beneath, &wanted) : NULL;
@@ -409,9 +426,7 @@ static void touch_all(struct overlay *o, const struct store_command *command, co
         (void)command->reaches(o->store, words->argv, words->argc, touch_reached_cb, o);
         return;
     }
-    if (!named && (command->flags & (COMMAND_WRITE | COMMAND_LOGGED)) == 0) {
-        touch_due(o);
-    } else if (!named) {
+    if (!named && (command->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0) {
         touch_some(o);
     }
 }
@@ -519,6 +534,7 @@ bool overlay_is_unchanged(struct overlay *o, const struct store_watch *watch, un
     const size_t n_names = o->n_names;
     database_select(o->store, watch->database);
     const struct overlay_name *name = take_over(o, watch->key);
+    settle(o, watch->key, false); /* or the retry would fail, too */
     database_select(o->store, 0);
     const bool is_new = o->n_names > n_names;
     const struct key *key = keyspace_find_in(o->beneath, watch->database, watch->key);
@@ -549,10 +565,10 @@ uint64_t overlay_bytes(const struct overlay *o)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level, uint32_t count)
+void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
-    o->expires = entry_expires(count) + store_budgets()->step_fields + LEDGER_LEGS_MAX; /* the last step may end more */
+    o->settle = NULL;
     o->changes = 0;
     o->copied = 0;
     o->shared = 0;
@@ -572,7 +588,6 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level, uint32_t
     mutation_raise(o->store, store_revision(o->beneath)); /* keys that are changed get higher revisions */
     memset(o->flushed, 0, sizeof o->flushed);
     memset(o->hidden, 0, sizeof o->hidden);
-    memset(o->has_due, 0, sizeof o->has_due);
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         o->origins[i] = i;
     }
@@ -666,7 +681,8 @@ bool overlay_init(struct overlay *o, struct store *beneath)
         return false;
     }
     o->store->settings_beneath = &beneath->settings;
-    o->view = (struct beneath){.table = view_table_cb, .hides = view_hides_cb, .ctx = o, .store = beneath};
+    o->view = (struct beneath){
+        .table = view_table_cb, .deadlines = view_deadlines_cb, .hides = view_hides_cb, .ctx = o, .store = beneath};
     o->store->beneath = &o->view;
     memory_keep_region(o->store->memory);
     o->observer = (struct store_observer){.changed = changed_cb, .ctx = o};

@@ -38,22 +38,24 @@ struct overlay {
     bool ahead;             /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
+    /* Called before a key of the selected database is used in which steps are due (store/overdue.h). `key` is borrowed
+     * until the first overlay_step. NULL, as after overlay_begin: keys are used as they are. */
+    void (*settle)(void *ctx, const struct key *key, struct iovec name);
+    void *settle_ctx;
     /* private */
     struct store *beneath; /* only its knowledge of which keys are used changes */
     struct beneath view;
     struct store_observer observer;
-    bool copying;     /* a mutation is no change now */
-    unsigned expires; /* legs of a ledger that are ended when it is copied in */
-    bool shares;      /* large collections with the store beneath */
-    bool has_pages;   /* some name has had */
-    bool reads;       /* the command that runs may be given up */
+    bool copying;   /* a mutation is no change now */
+    bool shares;    /* large collections with the store beneath */
+    bool has_pages; /* some name has had */
+    bool reads;     /* the command that runs may be given up */
     bool flushes_all;
     /* The number that each database has beneath; SWAPDB exchanges them. The names, and `flushed`, go by that number. */
     unsigned origins[STORE_DATABASES];
     /* By database: nothing from beneath is visible any more, but what was touched. */
     bool flushed[STORE_DATABASES];
     uint64_t hidden[STORE_DATABASES]; /* keys beneath whose names were touched */
-    bool has_due[STORE_DATABASES];    /* the keys that the entry will expire were touched */
     struct overlay_name *names;
     /* By bucket: its fills were copied in. Nothing is copied any more once all fills have ended. */
     bool fills_copied[FILL_BUCKETS];
@@ -66,14 +68,16 @@ struct overlay {
 /* False: out of memory. */
 bool overlay_init(struct overlay *overlay, struct store *beneath);
 void overlay_fini(struct overlay *overlay);
-/* Begin with the content beneath, as an entry of this feature level with `count` records will find it at `time_ms`. */
-void overlay_begin(struct overlay *overlay, uint64_t time_ms, unsigned level, uint32_t count);
+/* Begin with the content beneath, as an entry of this feature level will find it at `time_ms`. */
+void overlay_begin(struct overlay *overlay, uint64_t time_ms, unsigned level);
 /* Forget everything. */
 void overlay_end(struct overlay *overlay);
 
 /* Execute a command of the store, whose arity is checked. */
 void overlay_run(struct overlay *overlay, const struct store_command *command, const struct store_queued *words,
                  unsigned level, struct store_reply *reply);
+/* For overlay.settle: executes a step, which does not count in `changes`. False: it has changed nothing. */
+bool overlay_step(struct overlay *overlay, const struct store_request *step, struct store_reply *reply);
 /* What guards look at (store/guards/guard.h) comes from beneath: the keys of conditions, and the receipt of IDMP. */
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
 /* Is the key as it was when the client watched it at this revision? */

@@ -7,6 +7,7 @@
 #include "store/arg.h"
 #include "store/commands/call.h"
 #include "store/commands/growth.h"
+#include "store/entry/checksum.h"
 #include "store/entry/format.h"
 #include "store/growth.h"
 #include "store/guards/guarded.h"
@@ -44,7 +45,7 @@ bool store_request_has_script(const struct store_request *request)
     return false;
 }
 
-/* --- Effects ------------------------------------------------------------------------------------------------------ */
+/* --- Commands ----------------------------------------------------------------------------------------------------- */
 
 const char trial_reads_too_much[] = "ERR the script reads too much data: not executed";
 
@@ -106,11 +107,6 @@ static bool admits_cb(void *ctx, uint64_t bytes)
     return false;
 }
 
-void trial_log(struct store_scripts *s, const struct store_request *command)
-{
-    s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
-}
-
 void trial_command(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                    struct store_reply *reply)
 {
@@ -128,15 +124,17 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
     }
     s->overlay.view.admits = admits_cb;
     s->overlay.view.trial = s;
-    overlay_run(&s->overlay, command, words, s->trial.level, reply);
+    struct reply_hash hash;
+    reply_hash_init(&hash, reply);
+    overlay_run(&s->overlay, command, words, s->trial.level, (row->flags & COMMAND_READ) != 0 ? reply : &hash.reply);
     s->overlay.view.admits = NULL;
     if (s->overlay.changes != changes) {
-        trial_log(s, &request);
+        effects_log(s, &request, hash.value);
         if (store_has_indexes(s->store) && store_trial_growth(s) > growth) {
             s->overlay.postings += search_growth(s->store, &request, store_trial_growth(s) - growth);
         }
     }
-    s->n_demands += s->overlay.has_only_demanded;
+    s->n_incidental += s->overlay.has_only_demanded;
     if ((row->flags & (COMMAND_WRITE | COMMAND_LOGGED)) != 0 && (row->flags & COMMAND_INTERNAL) == 0) {
         s->has_written = true;
     }
@@ -144,27 +142,20 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
     check_copied(s);
 }
 
-static void effects_clear(struct store_scripts *s)
-{
-    s->effects_lost = false;
-    s->n_demands = 0;
-    store_batch_clear(&s->effects);
-}
-
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
 
-/* Has nothing changed but the texts of scripts, and demands of bounded counters? */
+/* Has nothing changed but by expiry, the texts of scripts, and demands of bounded counters? */
 static bool is_without_effect(const struct store_scripts *s)
 {
     const uint8_t *at = s->effects.data + ENTRY_HEADER_BYTES;
     const struct store_command *texts = store_command_find(SCRIPT_TEXT_COMMAND, sizeof SCRIPT_TEXT_COMMAND - 1);
     unsigned n_others = 0;
-    for (unsigned i = 0; i < s->effects.count && n_others <= s->n_demands; i++) {
+    for (unsigned i = 0; i < s->effects.count && n_others <= s->n_incidental; i++) {
         const struct record_header header = record_header_load(at);
         n_others += header.number != texts->number;
         at += header.bytes;
     }
-    return !s->effects_lost && n_others <= s->n_demands;
+    return !s->effects_lost && n_others <= s->n_incidental;
 }
 
 /* The same, in all shards. */
@@ -266,7 +257,7 @@ static void leave_receipt(struct store_scripts *s, const struct receipt *receipt
         cross_leave_receipt(s, receipt, &request);
     } else {
         overlay_run(&s->overlay, request.command, &words, s->trial.level, NULL);
-        trial_log(s, &request);
+        effects_log_ok(s, &request);
     }
 }
 
@@ -279,7 +270,7 @@ static bool admits(struct store_scripts *s, const struct guard *guard, const str
         return cross_admits(s, guard, receipt, reply);
     }
     overlay_touch_guard(&s->overlay, guard);
-    if (s->overlay.ahead || (guard->is_once && receipt_answers(s->overlay.store, receipt, reply))) {
+    if (s->overlay.ahead || s->ended != NULL || (guard->is_once && receipt_answers(s->overlay.store, receipt, reply))) {
         return false;
     }
     for (unsigned i = 0; i < request->n_watches; i++) {
@@ -361,8 +352,8 @@ static bool is_here(const struct store_scripts *s, const struct store_request *r
            (s->reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
 }
 
-/* Evictions, and changes of prefixes and slots, don't run on the overlay: scripts behind them run when they are
- * applied. Other commands of nodes concern no keys. */
+/* Commands of nodes, such as evictions and changes of settings, don't run on the overlay. Later scripts run when those
+ * are applied. */
 static enum store_trial_result run_plain(struct store_scripts *s, const struct store_request *request,
                                          struct store_batch *to)
 {
@@ -374,11 +365,17 @@ static enum store_trial_result run_plain(struct store_scripts *s, const struct s
         return STORE_TRIAL_LOGGED; /* no script looks at the overlay any more */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
+        s->runs_plain = true;
         overlay_run(&s->overlay, request->command, &words, s->trial.level, NULL);
-        s->spoiled = s->overlay.ahead;
+        s->runs_plain = false;
+        /* Expiry may release the last hold of a ledger for which the overlay has refused a flush. */
+        s->spoiled =
+            s->spoiled || s->overlay.ahead ||
+            ((request->command->flags & COMMAND_ALL_KEYS) != 0 && keyspace_protected(s->store, STORE_DATABASES) > 0);
     } else {
-        s->spoiled = request->command->keys[0].use != 0 || ((request->command->flags & COMMAND_ALL_KEYS) != 0 &&
-                                                            !slots_command_is_quiet(request->command, request->argv));
+        s->spoiled = request->command->keys[0].use != 0 ||
+                     ((request->command->flags & (COMMAND_ALL_KEYS | COMMAND_WRITE)) != 0 &&
+                      !slots_command_is_quiet(request->command, request->argv));
     }
     return STORE_TRIAL_LOGGED;
 }
@@ -442,8 +439,7 @@ static enum store_status add_effects(struct store_scripts *s, struct store_batch
 {
     const unsigned count = to->count;
     const size_t len = to->len;
-    const enum store_status status =
-        store_batch_add_effects(to, &s->effects, &(struct store_pause){.ask = ask_cb, .ctx = s});
+    const enum store_status status = effects_add_to(s, to, &(struct store_pause){.ask = ask_cb, .ctx = s});
     if (status != STORE_OK && status != STORE_FULL) {
         *error = "ERR the effects of the script are larger than max-entry-size: not executed";
     } else if (s->ended != NULL) { /* during the copy */
@@ -512,7 +508,7 @@ static enum store_trial_result run_next(struct store_scripts *s, const struct st
     enum store_status status = error == NULL ? add_effects(s, to, &error) : STORE_OK;
     if (error != NULL) {
         refuse(s, replies, begin, error);
-        status = store_batch_add_effects(to, &s->effects, NULL);
+        status = effects_add_to(s, to, NULL);
     }
     if (status != STORE_OK) {
         replies->len = begin;
@@ -559,12 +555,12 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
     s->spoiled = false;
     s->texts_flushed = false;
     s->libraries_copied = false;
-    uint32_t count = 1;
     if (trial->data != NULL) {
-        count = entry_header_load(trial->data).count;
         ahead_begin(&s->ahead, (const uint8_t *)trial->data + ENTRY_HEADER_BYTES, trial->len - ENTRY_HEADER_BYTES);
     }
-    overlay_begin(&s->overlay, trial->time_ms, trial->level, count);
+    overlay_begin(&s->overlay, trial->time_ms, trial->level);
+    s->overlay.settle = effects_settle_cb;
+    s->overlay.settle_ctx = s;
 }
 
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc)

@@ -146,8 +146,11 @@ bool slots_allow_call(const struct store *store, const struct store_request *cal
 
 bool slots_command_is_quiet(const struct store_command *command, const struct iovec *argv)
 {
-    if ((command->flags & COMMAND_INTERNAL) == 0 || strcmp(command->name, STORE_SLOTS_COMMAND) != 0) {
+    if ((command->flags & COMMAND_INTERNAL) == 0) {
         return false;
+    }
+    if (strcmp(command->name, STORE_SLOTS_COMMAND) != 0) {
+        return strcmp(command->name, STORE_ARRIVE_COMMAND) == 0; /* its keys are hidden */
     }
     return arg_is(argv[1], "drop") || arg_is(argv[1], "learn") || arg_is(argv[1], "walked") ||
            (STORE_PLANT(STORE_PLANT_MOVE_FREEZE_UNSEEN) && (arg_is(argv[1], "freeze") || arg_is(argv[1], "give")));

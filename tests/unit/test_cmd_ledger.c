@@ -204,6 +204,7 @@ START_TEST(reservations_that_have_ended_refuse_no_transfer)
     struct probe probe;
     char line[64];
     probe_init(&probe);
+    probe.level = (unsigned)_i;
     probe_script(&probe, "LEDGER.OPEN b bank NOFLOOR; LEDGER.OPEN b ann; LEDGER.OPEN b shop");
     probe_ask(&probe, "LEDGER.TRANSFER b dep bank ann 1000");
     for (unsigned i = 0; i < 1000; i++) {
@@ -211,9 +212,9 @@ START_TEST(reservations_that_have_ended_refuse_no_transfer)
         ck_assert_int_eq(probe_ask(&probe, line)[0], '$');
     }
     probe.time_ms += 1000;
-    /* What no release can help is refused without any. */
+    /* Below level 10, what no release can help is refused without any. */
     ck_assert_str_eq(probe_ask(&probe, "LEDGER.TRANSFER b much ann shop 1001"), NO_FUNDS "1");
-    ck_assert_str_ne(probe_ask(&probe, "LEDGER.BALANCE b ann"), "*1 *2 :1000 :0");
+    ck_assert_int_eq(strcmp(probe_ask(&probe, "LEDGER.BALANCE b ann"), "*1 *2 :1000 :0") == 0, _i >= 10);
     ck_assert_int_eq(probe_ask(&probe, "LEDGER.TRANSFER b half ann shop 500 AND ann shop 500")[0], '$');
     ck_assert_str_eq(probe_ask(&probe, "LEDGER.BALANCE b ann shop"), "*2 *2 :0 :0 *2 :1000 :0");
     ck_assert_str_eq(probe_ask(&probe, "LEDGER.TRANSFER b more ann shop 1"), NO_FUNDS "1");
@@ -294,6 +295,7 @@ START_TEST(reservations_that_are_due_together_end_in_pieces)
     struct probe probe;
     char line[64];
     probe_init(&probe);
+    probe.level = (unsigned)_i;
     probe_script(&probe, OPEN "SET a 1");
     for (unsigned i = 0; i < 1000; i++) {
         snprintf(line, sizeof line, "LEDGER.TRANSFER b p%u bank ann 1 PENDING 1", i);
@@ -307,7 +309,7 @@ START_TEST(reservations_that_are_due_together_end_in_pieces)
     ck_assert_uint_lt(left, 1000);
     ck_assert_uint_ge(n_asked, 250 / 32);
     probe_ask(&probe, "LEDGER.OPEN b new");
-    ck_assert_uint_gt(reserved(&probe), 100);
+    ck_assert(_i < 10 ? reserved(&probe) > 100 : reserved(&probe) == 0); /* from 10 on, the leader bounds this */
     for (unsigned i = 0; i < 5; i++) {
         probe_ask(&probe, "SET a 3");
     }
@@ -364,8 +366,8 @@ int main(void)
     TCase *tcase = tcase_create("cmd_ledger");
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof rows[0]));
     tcase_add_loop_test(tcase, time_has_its_effect, 0, (int)(sizeof late_rows / sizeof late_rows[0]));
-    tcase_add_test(tcase, reservations_that_have_ended_refuse_no_transfer);
-    tcase_add_test(tcase, reservations_that_are_due_together_end_in_pieces);
+    tcase_add_loop_test(tcase, reservations_that_have_ended_refuse_no_transfer, 9, 11);
+    tcase_add_loop_test(tcase, reservations_that_are_due_together_end_in_pieces, 9, 11);
     tcase_add_loop_test(tcase, holds_that_have_timed_out_refuse_no_other_command, 0, 3);
     tcase_add_test(tcase, the_feed_does_not_report_trimming_as_the_command_that_meets_it);
     tcase_add_test(tcase, an_imported_ledger_forgets_ids_on_time);

@@ -125,16 +125,20 @@ static void change(unsigned i, uint64_t at_ms)
     }
 }
 
-static void count_cb(void *ctx, struct key *key)
+static unsigned visits_left;
+
+static bool count_cb(void *ctx, struct key *key)
 {
     ((uint8_t *)ctx)[key_place_get(key)]++;
+    return --visits_left > 0;
 }
 
 static void check_due(uint64_t time_ms, unsigned max)
 {
     uint8_t *visits = calloc(n_model + 1, 1);
     unsigned due = 0, visited = 0, wrong = 0;
-    deadlines_each_due(&queue, time_ms, max, count_cb, visits);
+    visits_left = max;
+    deadlines_each_due(&queue, time_ms, count_cb, visits);
     for (unsigned i = 0; i < n_model; i++) {
         const unsigned n = visits[key_place_get(model[i].key)];
         due += model[i].at_ms <= time_ms;
@@ -168,7 +172,7 @@ START_TEST(random_changes_keep_the_order)
                 ck_assert_uint_eq(queue.n, n_model);
                 ck_assert(n_model > 0 ? memcmp(deadlines_first(&queue), &model[first], sizeof *model) == 0
                                       : deadlines_first(&queue) == NULL);
-                check_due(at_ms, below(2) ? below(100) : UINT32_MAX);
+                check_due(at_ms, below(2) ? 1 + below(100) : UINT32_MAX);
             }
         }
     }

@@ -95,7 +95,7 @@ START_TEST(a_long_transaction_leaves_the_memory)
         add(&commands, "a", "b");
         add(&commands, "b", "a");
     }
-    ck_assert_int_eq(store_batch_add_effects(&batch, &commands, NULL), STORE_OK);
+    ck_assert_int_eq(store_batch_add_effects(&batch, &commands, 0, NULL), STORE_OK);
     store_batch_fini(&commands);
     store_set_pause(probe.store, &(struct store_pause){.ask = ask_cb});
     probe_seal(&probe, &batch, &probe);

@@ -67,7 +67,8 @@ static uint64_t troubles_of_group(struct overview_snapshots *snapshots, const st
     }
     return (info->quarantined != 0 ? TROUBLE_QUARANTINED : 0u) | (info->disk_full ? TROUBLE_DISK_FULL : 0u) |
            (strcmp(info->local_reads, "clock-drift") == 0 ? TROUBLE_CLOCK : 0u) |
-           (snapshots->fail ? TROUBLE_SNAPSHOTS : 0u) | (g->is_loading ? TROUBLE_LOADING : 0u);
+           (snapshots->fail ? TROUBLE_SNAPSHOTS : 0u) | (g->is_loading ? TROUBLE_LOADING : 0u) |
+           (g->store.mismatches > 0 ? TROUBLE_MISMATCH : 0u);
 }
 
 static uint64_t troubles_of(struct overview *o, const struct sample *s)

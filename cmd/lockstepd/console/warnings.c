@@ -468,6 +468,18 @@ static void look_at_data(struct finder *f, const struct fact_node *node, uint64_
          flags_for(f->facts, node).text);
 }
 
+static void check_mismatches(struct finder *f, const struct fact_node *node, uint64_t troubles)
+{
+    if ((troubles & TROUBLE_MISMATCH) == 0) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_CRITICAL, "effect-mismatch", node->id);
+    title(w, "On node %s, a script or transaction gave other results than on its first run.", node->name.text);
+    explain(w, "Some of its writes may have had no effect. This is a bug: report it, and check the keys.");
+    service_step(f, w, "Its log names the entry.", node->host, "journalctl -u lockstepd | grep 'mismatch in'");
+    step(w, "Then clear this warning.", NULL, "lockstep cli %s CONFIG RESETSTAT", flags_for(f->facts, node).text);
+}
+
 static void look_at_disk(struct finder *f, const struct fact_node *node, uint64_t troubles)
 {
     const uint64_t free_bytes = node->figures[FIGURE_DISK_FREE], total = node->figures[FIGURE_DISK_TOTAL];
@@ -599,6 +611,7 @@ static void look_at_node(struct finder *f, unsigned i)
     }
     const uint64_t troubles = node->figures[FIGURE_TROUBLES] != FIGURE_UNKNOWN ? node->figures[FIGURE_TROUBLES] : 0;
     look_at_data(f, node, troubles);
+    check_mismatches(f, node, troubles);
     look_at_disk(f, node, troubles);
     look_at_certificate(f, node);
     look_at_clock(f, node, troubles);

@@ -71,6 +71,9 @@ void executor_turn_end(struct executor *ex)
         route_settle(ex);
         reads_answer(ex);
         reads_confirm(ex);
+        if (!list_empty(&ex->reclaims.ledgers)) {
+            reclaims_turn(ex);
+        }
         if (transactions_are_on(ex)) {
             transactions_turn(ex);
         }
@@ -131,6 +134,7 @@ void exec_content_changed(struct executor *ex)
     const uint64_t settings = store_settings_digest(ex->config.store);
 
     ownership_applied(ex);
+    reclaims_content_changed(ex);
     if (transactions_are_on(ex)) {
         participant_content_changed(ex);
     }
@@ -233,6 +237,7 @@ struct executor *executor_new(const struct executor_config *config)
     sharding_init(&ex->sharding);
     ownership_update(ex, 0);
     list_init(&ex->reads.sessions);
+    list_init(&ex->reclaims.ledgers);
     list_init(&ex->proxies.holding);
     stops_init(ex);
     recovery_init(ex);
@@ -301,6 +306,7 @@ void executor_free(struct executor *ex)
     stops_fini(ex);
     transactions_free(ex);
     scripts_fini(ex);
+    reclaims_fini(ex);
     work_fini(ex);
     writes_fini(ex);
     assert(list_empty(&ex->reads.sessions));

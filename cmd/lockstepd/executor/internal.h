@@ -31,6 +31,7 @@
 #include "cmd/lockstepd/executor/reads/read.h"
 #include "cmd/lockstepd/executor/routing/route.h"
 #include "cmd/lockstepd/executor/routing/sharding.h"
+#include "cmd/lockstepd/executor/writes/reclaim.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
 #include "cmd/lockstepd/executor/work/work.h"
 #include "cmd/lockstepd/executor/writes/write.h"
@@ -78,6 +79,7 @@ struct executor {
     uint64_t settings; /* their digest, as it was announced last */
     struct executor_stats stats;
     struct settlement settlement;
+    struct reclaims reclaims;
     struct transactions *transactions; /* NULL until transactions_open */
 };
 

@@ -322,6 +322,12 @@ void queue_answered(struct exec_request *request, enum exec_outcome outcome)
     (void)queue_deliver(request->session);
 }
 
+void queue_replace_reply(struct exec_request *request, const char *error)
+{
+    drop_kept(request);
+    request->error = error;
+}
+
 void queue_answered_at_once(struct exec_request *request)
 {
     set_done(request, EXEC_REFUSED); /* the log will not have it */
@@ -421,6 +427,9 @@ static uint64_t deadline_of(const struct executor *ex, struct exec_request *requ
 
     switch (patience) {
     case EXEC_UNTIL_LEADERLESS_TIMEOUT:
+        if (outcome == EXEC_BACKLOG) {
+            return ex->reclaims.progress_us + route_patience_us(ex);
+        }
         return outcome == EXEC_NO_LEADER ? route_leaderless_deadline_us(ex) : deadline_for_shard(request, now_us);
     case EXEC_ONE_ELECTION_TIMEOUT:
     case EXEC_UNTIL_MOVE_TIMEOUT:
@@ -469,7 +478,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         list_push(&ex->queues.waiting, &s->link);
     }
     ex->queues.wake_us = deadline_us < ex->queues.wake_us ? deadline_us : ex->queues.wake_us;
-    if (s->is_proxy && awaits_shard(outcome)) {
+    if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG)) {
         const uint64_t again_us = proxy_await_shard(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
     }

@@ -85,6 +85,8 @@ void queue_reply_rendered(struct exec_request *request, const void *bytes, size_
 void queue_answered(struct exec_request *request, enum exec_outcome outcome);
 /* The same while the request is being routed, after queue_keep_reply. It has changed nothing, and ends later. */
 void queue_answered_at_once(struct exec_request *request);
+/* Before queue_answered: a constant error takes the place of the reply, which is at most kept so far. */
+void queue_replace_reply(struct exec_request *request, const char *error);
 
 /* For routing/route.c. Nothing of the session is away. A parked request must not take effect after a later write, so
  * it fails if there was one. Reads that were answered behind a parked request are parked again. */

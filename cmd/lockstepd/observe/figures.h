@@ -49,12 +49,13 @@ extern const char *const figure_names[FIGURES_N];
 enum trouble {
     TROUBLE_QUARANTINED = 1u << 0, /* its data differs from that of a majority */
     TROUBLE_DISK_FULL = 1u << 1,
-    TROUBLE_CLOCK = 1u << 2,       /* a clock runs too fast or too slow for reads from memory */
-    TROUBLE_SNAPSHOTS = 1u << 3,   /* the last snapshots have failed */
-    TROUBLE_LOADING = 1u << 4,     /* it loads its data after a start */
-    TROUBLE_AUDIT = 1u << 5,       /* its audit log can't be written */
-    TROUBLE_MERGE_LAG = 1u << 6,   /* its region lacks recent writes of another one ... */
-    TROUBLE_MERGE_MEMORY = 1u << 7 /* ... or the memory to merge them */
+    TROUBLE_CLOCK = 1u << 2,        /* a clock runs too fast or too slow for reads from memory */
+    TROUBLE_SNAPSHOTS = 1u << 3,    /* the last snapshots have failed */
+    TROUBLE_LOADING = 1u << 4,      /* it loads its data after a start */
+    TROUBLE_AUDIT = 1u << 5,        /* its audit log can't be written */
+    TROUBLE_MERGE_LAG = 1u << 6,    /* its region lacks recent writes of another one ... */
+    TROUBLE_MERGE_MEMORY = 1u << 7, /* ... or the memory to merge them */
+    TROUBLE_MISMATCH = 1u << 8      /* effects have replied otherwise than in their trial */
 };
 
 #define FIGURE_UNKNOWN UINT64_MAX

@@ -46,7 +46,7 @@ void cmd_pexpireat(struct store_call *call)
 /* The deadline of the key in ms, counted from `origin_ms`; -2 and -1 as Redis has them for no key and no deadline. */
 static int64_t deadline_from(const struct store_call *call, uint64_t origin_ms)
 {
-    const struct key *key = keyspace_find(call->store, call->argv[1]);
+    const struct key *key = keyspace_peek(call->store, call->argv[1]);
     if (key == NULL) {
         return -2;
     }

@@ -206,13 +206,13 @@ void cmd_randomkey(struct store_call *call)
 
 void cmd_dbsize(struct store_call *call)
 {
-    reply_integer(call, (int64_t)keyspace_size(call->store));
+    reply_integer(call, (int64_t)keyspace_size_live(call->store));
 }
 
 /* False: answered. */
 static bool may_flush(struct store_call *call, unsigned database)
 {
-    if (marker_forbids_flush(call->store)) {
+    if (marker_forbids_flush(call->store->beneath != NULL ? call->store->beneath->store : call->store)) {
         reply_error(call, STORE_PREFIX_BUSY);
         return false;
     }
@@ -277,7 +277,7 @@ void cmd_types(struct store_call *call)
 {
     reply_array(call, call->argc - 1);
     for (unsigned i = 1; i < call->argc && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY); i++) {
-        const struct key *key = keyspace_find(call->store, call->argv[i]);
+        const struct key *key = keyspace_peek(call->store, call->argv[i]);
         reply_status(call, key != NULL ? keyspace_type_name(key_type(key)) : "none");
     }
 }

@@ -30,7 +30,7 @@ void memory_usage(struct store_call *call)
     if (!parse_samples(call)) {
         return;
     }
-    const struct key *key = keyspace_find(call->store, call->argv[2]);
+    const struct key *key = keyspace_peek(call->store, call->argv[2]);
     if (key != NULL) {
         reply_integer(call, (int64_t)mutation_logical_bytes(key));
     } else {

@@ -12,7 +12,7 @@
 /* The key named by argv[2]; a null is replied if there is none. */
 static const struct key *find_or_null(struct store_call *call)
 {
-    const struct key *key = keyspace_find(call->store, call->argv[2]);
+    const struct key *key = keyspace_peek(call->store, call->argv[2]);
     if (key == NULL) {
         reply_null(call);
     }

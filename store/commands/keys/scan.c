@@ -54,7 +54,7 @@ bool scan_wants(struct store *store, const struct scan_filter *filter, struct io
 static bool walk_wants(const struct walk *walk, const struct key *key)
 {
     const struct scan_filter *filter = &walk->filter;
-    return scan_wants(walk->call->store, filter, key_name(key)) &&
+    return !keyspace_is_emptied(walk->call->store, key) && scan_wants(walk->call->store, filter, key_name(key)) &&
            (filter->type.iov_base == NULL || arg_is(filter->type, keyspace_type_name(key_type(key))));
 }
 

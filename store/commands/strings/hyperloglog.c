@@ -53,7 +53,7 @@ static uint64_t search_work(struct iovec string)
 /* The key keeps its deadline. */
 static void write_key(struct store_call *call, struct iovec name, struct hll *hll, enum store_event event)
 {
-    const struct key *key = keyspace_find(call->store, name);
+    const struct key *key = keyspace_peek(call->store, name);
     const uint64_t deadline_ms = key != NULL ? key_deadline_ms(key) : KEYSPACE_NO_DEADLINE;
     keyspace_set_string(call->store, name, hll_string(hll), deadline_ms, event);
 }

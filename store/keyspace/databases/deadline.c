@@ -445,14 +445,14 @@ const struct deadline *deadlines_first(const struct deadlines *deadlines)
     return deadlines->n > 0 ? &deadlines->first : NULL;
 }
 
-void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, unsigned max,
-                        void (*each)(void *ctx, struct key *key), void *ctx)
+void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, bool (*each)(void *ctx, struct key *key),
+                        void *ctx)
 {
-    if (deadlines->n == 0 || deadlines->first.at_ms > time_ms) {
+    if (!deadlines_are_due(deadlines, time_ms)) {
         return;
     }
     unsigned tier = deadlines->n_tiers - 1;
-    for (uint32_t i = 0; max > 0 && tier < deadlines->n_tiers;) {
+    for (uint32_t i = 0; tier < deadlines->n_tiers;) {
         const struct deadline seat = seat_at(deadlines, tier, i);
         const bool is_due = seat.key != NULL && seat.at_ms <= time_ms;
         if (is_due && tier > 0) {
@@ -460,9 +460,8 @@ void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, uns
             i *= SEATS;
             continue;
         }
-        if (is_due) {
-            each(ctx, seat.key);
-            max--;
+        if (is_due && !each(ctx, seat.key)) {
+            return;
         }
         for (i++; i % SEATS == 0 && tier < deadlines->n_tiers; i /= SEATS) {
             tier++;

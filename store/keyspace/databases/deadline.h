@@ -50,9 +50,13 @@ const struct key *deadlines_at(const struct deadlines *deadlines, uint32_t place
 struct deadline deadlines_seat(const struct deadlines *deadlines, uint32_t place);
 /* The soonest, NULL if there is none. */
 const struct deadline *deadlines_first(const struct deadlines *deadlines);
-/* Visit the keys that are due at `time_ms`, in any order, and at most `max`. */
-void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, unsigned max,
-                        void (*each)(void *ctx, struct key *key), void *ctx);
+static inline bool deadlines_are_due(const struct deadlines *deadlines, uint64_t time_ms)
+{
+    return deadlines->n > 0 && deadlines->first.at_ms <= time_ms;
+}
+/* Visit the keys that are due at `time_ms`, in any order, until `each` returns false. */
+void deadlines_each_due(const struct deadlines *deadlines, uint64_t time_ms, bool (*each)(void *ctx, struct key *key),
+                        void *ctx);
 /* Search for a key that expires soon and that `suits`. Offers the soonest key first, and at most 144 others, chosen by
  * `random`. After a key has suited, only sooner ones are offered. */
 void deadlines_search(const struct deadlines *deadlines, uint64_t random,

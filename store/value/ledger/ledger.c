@@ -79,6 +79,24 @@ static uint64_t next_deadline(const struct value *ledger)
     return next_ms == SUSPENDED ? LEDGER_NEVER_MS : next_ms;
 }
 
+struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
+{
+    struct ledger_head head;
+    struct value ledger;
+    struct place later;
+    uint8_t label[8];
+    if (value_next_deadline(key) > time_ms) {
+        return (struct store_backlog){0};
+    }
+    value_open(&ledger, key, KEYSPACE_LEDGER);
+    ledger_head_read(&ledger, &head);
+    (void)stream_number_write(label, time_ms + 1, sizeof label);
+    (void)ledger_find(&ledger, ELEMENT_DUE, (struct iovec){label, sizeof label}, &later);
+    const uint64_t end = later.element.iov_base != NULL ? place_rank(&later) : ledger.count;
+    return (struct store_backlog){.overdue = end - ledger_rank(&ledger, ELEMENT_DUE),
+                                  .trims = head.flags != 0 && head.due_ms <= time_ms};
+}
+
 /* What is left waits for the next mutation. */
 static unsigned expire(struct value_change *ledger, uint64_t time_ms, unsigned budget)
 {

@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_H
 
+#include "store/overdue.h"
 #include "store/value/ledger/ledger_amount.h"
 #include "store/value/stream/stream.h"
 
@@ -71,5 +72,7 @@ static inline bool ledger_in_range(unsigned flags, int128 amount)
 
 /* True if an account has a balance or a reserve. Costs the same for any number of accounts. */
 bool ledger_holds_money(const struct value *ledger);
+/* The work that is due in the ledger of this key. */
+struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms);
 
 #endif

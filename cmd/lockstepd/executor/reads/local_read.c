@@ -103,6 +103,9 @@ static enum verdict judge(struct executor *ex, struct local_read *read)
     if (ex->retired || ex->users_are_old || !replica_read_local(ex->replica, &received)) {
         return NO;
     }
+    if (ex->reclaims.is_needed && reclaims_hold_up_read(ex, read->in)) {
+        return NO;
+    }
     if (received > applied && is_touched(ex, read, applied, received)) {
         read->index = received;
         read->counter = &ex->stats.reads_waited;

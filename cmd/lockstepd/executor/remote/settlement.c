@@ -257,16 +257,16 @@ struct store_reply *settlement_record_begins(struct settlement_entry *e, unsigne
     return e->stamp.kind == STORE_STAMP_PLAIN ? &tee->reply : to;
 }
 
-void settlement_record_ends(struct settlement_entry *e, unsigned record)
+void settlement_record_ends(struct settlement_entry *e, unsigned record, bool has_mismatch)
 {
     struct reply_record *recorded = &e->executor->settlement.tee.record;
 
     if (!has_tag(e, record) || e->stamp.tag.number == STORE_TAG_FENCE) {
         return;
     }
+    const struct iovec of_trial = has_mismatch ? (struct iovec){0} : e->stamp.reply;
     const struct iovec own = {recorded->data, recorded->failed ? 0 : recorded->len};
-    keep(e, e->stamp.tag.number + (record - e->stamp.record),
-         e->stamp.kind == STORE_STAMP_PLAIN ? own : e->stamp.reply);
+    keep(e, e->stamp.tag.number + (record - e->stamp.record), e->stamp.kind == STORE_STAMP_PLAIN ? own : of_trial);
     reply_record_clear(recorded);
     recorded->max = SETTLEMENT_REPLY_BYTES_MAX;
 }

@@ -69,6 +69,7 @@ struct settlement_entry {
 bool settlement_entry_init(struct settlement_entry *entry, struct executor *ex, const void *data, size_t len);
 /* Around the execution of a record, whose request, if any, takes its reply at `to`. Returns the sink for the store. */
 struct store_reply *settlement_record_begins(struct settlement_entry *entry, unsigned record, struct store_reply *to);
-void settlement_record_ends(struct settlement_entry *entry, unsigned record);
+/* `has_mismatch`: a reply that comes from the trial counts as lost. */
+void settlement_record_ends(struct settlement_entry *entry, unsigned record, bool has_mismatch);
 
 #endif

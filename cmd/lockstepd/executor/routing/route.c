@@ -267,6 +267,8 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
         obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
     } else if (obstacle == EXEC_UNDECIDED && indexes_lag(ex, in)) {
         obstacle = EXEC_INDEX_LAGS; /* before it can get into an entry, or ride on one */
+    } else if (obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed && leader == ex->config.id) {
+        obstacle = reclaims_judge(ex, request, in);
     }
     if (obstacle != EXEC_UNDECIDED) {
         put_off(ex, request, in, obstacle);

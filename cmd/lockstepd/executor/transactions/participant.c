@@ -132,16 +132,27 @@ static void drop(struct executor *ex)
     resp_buffer_clear(&p->frame);
 }
 
+/* `finish` may follow the reply to the client, so a mismatch must be found now. The trial may be dropped while the
+ * rehearsal pauses. */
+void participant_vote(struct executor *ex)
+{
+    struct participant *p = &ex->transactions->participant;
+    const struct store_prepared *prepared = store_prepared(ex->config.store);
+    const bool may_commit = p->state == PARTICIPANT_PREPARING && prepared != NULL &&
+                            store_batch_id_compare(prepared->id, p->head.id) == 0 &&
+                            store_trial_rehearse(ex->scripts.engine);
+
+    if (may_commit && p->state == PARTICIPANT_PREPARING) {
+        answer(ex, TXN_VOTE);
+        set_state(p, PARTICIPANT_IDLE);
+    }
+}
+
 void participant_batch_ends(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct store_prepared *prepared = p->batch->is_applied ? store_prepared(ex->config.store) : NULL;
 
-    if (p->state == PARTICIPANT_PREPARING && prepared != NULL &&
-        store_batch_id_compare(prepared->id, p->head.id) == 0) {
-        answer(ex, TXN_VOTE);
-        set_state(p, PARTICIPANT_IDLE);
-    } else if (p->state != PARTICIPANT_INVITED) {
+    if (p->state != PARTICIPANT_INVITED) {
         become_idle(ex);
     }
     p->batch->scripts = 0; /* a trial never runs twice */
@@ -242,6 +253,7 @@ static bool is_working(const struct executor *ex)
         return false;
     }
     return (p->state == PARTICIPANT_RUNNING && ex->scripts.batch == p->batch) ||
+           (p->batch != NULL && p->batch->is_applied) || /* the rehearsal */
            exec_now_us(ex) - p->frame_us < COMMIT_TIMEOUTS * txn_timeout_us(ex);
 }
 

@@ -53,6 +53,8 @@ bool participant_run(struct executor *ex, struct store_batch *entry);
 void participant_receive(struct executor *ex, uint64_t node, const struct txn_head *head, struct iovec body);
 void participant_link_lost(struct executor *ex, uint64_t node);
 void participant_turn(struct executor *ex);
+/* On the stack that applies entries: the batch's `prepare` is applied. Pauses. */
+void participant_vote(struct executor *ex);
 void participant_batch_ends(struct executor *ex);
 /* An entry was applied, or a snapshot installed. */
 void participant_content_changed(struct executor *ex);

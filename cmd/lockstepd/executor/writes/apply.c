@@ -1,8 +1,11 @@
 #include "cmd/lockstepd/executor/writes/apply.h"
 
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/parts.h"
 
 struct applying {
@@ -14,6 +17,7 @@ struct applying {
     struct store_reply *sink;      /* of that request */
     uint64_t revision;             /* before that record */
     bool is_metered;               /* the record counts as a command of a client */
+    bool has_mismatch;             /* the replies of the trial may be false from here on */
     struct settlement_entry *tags; /* NULL: the entry has none */
 };
 
@@ -102,20 +106,45 @@ static void give_answer(struct applying *a, struct store_reply *reply)
     }
 }
 
+static uint32_t checksum_cb(void *ctx)
+{
+    const struct applying *a = ctx;
+
+    return a->batch != NULL && a->request != NULL && a->request->is_answered ? a->request->checksum : 0;
+}
+
+static void mismatched_cb(void *ctx)
+{
+    ((struct applying *)ctx)->has_mismatch = true;
+}
+
+/* In an entry of another leader, the request has kept the reply from its stamp. */
+static void answer_from_trial(struct applying *a, struct exec_request *request)
+{
+    const bool is_fence = settlement_is_fence(request);
+
+    if (a->batch != NULL) {
+        give_answer(a, is_fence || a->has_mismatch ? NULL : queue_reply(request));
+    }
+    if (a->has_mismatch && !is_fence) {
+        queue_replace_reply(request, ERROR_MISMATCH);
+    }
+}
+
 static void end_cb(void *ctx, unsigned i)
 {
     struct applying *a = ctx;
     struct exec_request *request = a->request;
 
     if (a->tags != NULL) {
-        settlement_record_ends(a->tags, i);
+        settlement_record_ends(a->tags, i, a->has_mismatch);
     }
     if (request == NULL) {
         return;
     }
     a->executor->work.request = NULL;
-    if (request->is_answered && a->batch != NULL) {
-        give_answer(a, settlement_is_fence(request) ? NULL : queue_reply(request));
+    if (request->is_answered) {
+        answer_from_trial(a, request);
     }
     list_remove(&request->link);
     const uint64_t revision = store_revision(a->executor->config.store);
@@ -155,7 +184,9 @@ static void apply_requests(struct applying *a, const struct work_entry *entry)
                                             .end = end_cb,
                                             .not_here = not_here_cb,
                                             .executes = executes_cb,
-                                            .executed = executed_cb};
+                                            .executed = executed_cb,
+                                            .checksum = checksum_cb,
+                                            .mismatched = mismatched_cb};
 
     store_apply(a->executor->config.store, entry->data, entry->len, &hooks);
     const struct exec_request *left = run_riders(a);
@@ -173,6 +204,9 @@ static void apply_own(struct executor *ex, struct exec_batch *batch, const struc
     reply_reader_init(&a.answers, batch->replies.data, batch->replies.len);
     apply_requests(&a, entry);
     batch->is_applied = true;
+    if (batch->is_shared && batch == ex->transactions->participant.batch) {
+        participant_vote(ex);
+    }
     batch_free(batch);
 }
 
@@ -187,6 +221,17 @@ static void apply_other(struct executor *ex, const struct work_entry *entry, str
     } else {
         apply_requests(&(struct applying){.executor = ex, .requests = &claimed, .tags = tags}, entry);
     }
+}
+
+static void log_mismatch(const struct executor *ex, uint64_t index)
+{
+    char text[200];
+
+    (void)snprintf(text, sizeof text,
+                   "mismatch in log entry %" PRIu64 ": the writes of a script or transaction gave other results than "
+                   "when the leader ran it; check their keys, and report this bug",
+                   index);
+    ex->config.env->ops->log(ex->config.env, 0, text);
 }
 
 void apply_entry(struct executor *ex, const struct work_entry *logged)
@@ -207,12 +252,16 @@ void apply_entry(struct executor *ex, const struct work_entry *logged)
         assert(entry.proposal == NULL || entry.proposal->data == NULL);
         return; /* further parts follow */
     }
+    const uint64_t mismatches = store_mismatches(ex->config.store);
     struct settlement_entry cursor;
     struct settlement_entry *tags = settlement_entry_init(&cursor, ex, entry.data, entry.len) ? &cursor : NULL;
     if (entry.proposal != NULL) {
         apply_own(ex, entry.proposal->data, &entry, tags);
     } else {
         apply_other(ex, &entry, tags);
+    }
+    if (store_mismatches(ex->config.store) > mismatches) {
+        log_mismatch(ex, entry.index);
     }
     recovery_applied(ex, entry.data, entry.len);
     free(whole.iov_base);

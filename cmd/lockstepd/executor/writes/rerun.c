@@ -34,6 +34,9 @@ static enum exec_outcome outcome_of(struct executor *ex, struct exec_request *wr
         return obstacles_await_slot(ex, write, failure->slot);
     case STORE_FAILURE_BROKEN:
         return obstacles_await_shard(ex, write, failure->shard);
+    case STORE_FAILURE_BACKLOG:
+        write->has_met_backlog = true;
+        return EXEC_BACKLOG;
     default:
         return EXEC_UNDECIDED;
     }
@@ -64,6 +67,9 @@ static void sift_write(struct exec_batch *to, struct exec_request *write, const 
 
     if (outcome == EXEC_UNDECIDED && write->reach == EXEC_REACH_CLUSTER) {
         outcome = obstacles_judge(ex, write, in);
+    }
+    if (outcome == EXEC_UNDECIDED && ex->reclaims.is_needed) {
+        outcome = reclaims_judge(ex, write, in);
     }
     write->clears = 0;
     write->is_answered = false;

@@ -94,6 +94,13 @@ static const char *check_user_cb(void *ctx, const struct iovec *argv, unsigned a
                : NULL;
 }
 
+static bool has_backlog_cb(void *ctx, unsigned database, struct iovec name)
+{
+    struct executor *ex = ctx;
+
+    return reclaims_take_backlog(ex, ex->scripts.request, database, name);
+}
+
 /* Redis does not wait long for the text of a library, which should only register functions. */
 static bool is_load(const struct store_request *request)
 {
@@ -247,6 +254,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
             break;
         }
         request->is_answered = result == STORE_TRIAL_ANSWERED;
+        request->checksum = store_trial_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
         if (coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->stats.cross_round_trips != round_trips)) {
@@ -480,6 +488,7 @@ bool scripts_init(struct executor *ex)
                                            .calls = calls_cb,
                                            .called = called_cb,
                                            .check_user = check_user_cb,
+                                           .has_backlog = has_backlog_cb,
                                            .ctx = ex};
     struct scripts *s = &ex->scripts;
 

@@ -56,7 +56,7 @@ void scripts_go_on(struct executor *ex);
 bool scripts_wait(struct executor *ex);
 /* If they wait, go on with them now. */
 void scripts_wake(struct executor *ex);
-/* On the scripts' stack: the trial must be dropped. The first reason counts. */
+/* The oldest batch can't be proposed as it is, and its trial must be dropped. The first reason counts. */
 void scripts_fail(struct executor *ex, const struct store_failure *failure);
 /* After scripts_run has returned false. True, once: the trial has failed, and so would the next one (rerun.h). */
 bool scripts_take_failure(struct executor *ex, struct store_failure *failure);

@@ -228,6 +228,10 @@ static bool run_and_propose(struct executor *ex, struct exec_batch *batch)
     if (!has_begun && !batch_recall_expired(batch)) {
         return false;
     }
+    if (!has_begun && reclaims_hold_up_batch(ex, batch)) {
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
+        return false;
+    }
     return (batch->scripts == 0 || scripts_run(ex, batch)) && propose_one(ex, batch);
 }
 

@@ -1,0 +1,281 @@
+#include "cmd/lockstepd/executor/writes/reclaim.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "cmd/lockstepd/executor/internal.h"
+#include "store/arg.h"
+#include "store/budgets.h"
+#include "store/overdue.h"
+#include "store/prepared.h"
+
+/* Requests for further ledgers are judged again when one of these is done. */
+#define LEDGERS_MAX 64u
+/* Steps that the log has refused are submitted again after this part of an election timeout. */
+#define BACKOFF_PART 8u
+
+struct reclaim {
+    struct exec_request request; /* first: a transaction of steps */
+    struct list link;
+    unsigned steps;    /* of the request; 0: it is not submitted */
+    uint64_t time_ms;  /* what is due by this cluster time must end ... */
+    bool is_for_trial; /* ... and retention must catch up */
+    uint64_t retry_us;
+    unsigned database;
+    struct iovec name; /* its bytes follow the struct */
+};
+
+/* The earliest time that the next entry can have. */
+static uint64_t entry_time_ms(const struct executor *ex)
+{
+    const uint64_t applied_ms = store_time_ms(ex->config.store);
+
+    return ex->reclaims.batch_ms > applied_ms ? ex->reclaims.batch_ms : applied_ms;
+}
+
+void reclaims_content_changed(struct executor *ex)
+{
+    struct reclaims *all = &ex->reclaims;
+    const struct store *store = ex->config.store;
+
+    all->batch_ms = 0;
+    all->is_needed =
+        store_may_have_ledgers(store) && (all->n_ledgers > 0 || store_next_deadline_ms(store) <= store_time_ms(store));
+}
+
+/* --- The ledgers -------------------------------------------------------------------------------------------------- */
+
+static struct reclaim *find(const struct reclaims *all, unsigned database, struct iovec name)
+{
+    for (struct list *l = all->ledgers.next; l != &all->ledgers; l = l->next) {
+        struct reclaim *r = LIST_OWNER(l, struct reclaim, link);
+        if (r->database == database && arg_equal(r->name, name)) {
+            return r;
+        }
+    }
+    return NULL;
+}
+
+static bool has_one_for_trial(const struct reclaims *all)
+{
+    bool has = false;
+
+    for (struct list *l = all->ledgers.next; l != &all->ledgers && !has; l = l->next) {
+        has = LIST_OWNER(l, struct reclaim, link)->is_for_trial;
+    }
+    return has;
+}
+
+/* NULL: there is no room. A ledger keeps its first time, so that later requests can't prolong the wait. */
+static struct reclaim *find_or_add(struct executor *ex, unsigned database, struct iovec name, uint64_t time_ms)
+{
+    struct reclaims *all = &ex->reclaims;
+    struct reclaim *r = find(all, database, name);
+
+    if (r != NULL || all->n_ledgers == LEDGERS_MAX || (r = malloc(sizeof *r + name.iov_len)) == NULL) {
+        return r;
+    }
+    *r = (struct reclaim){.time_ms = time_ms, .database = database, .name = {r + 1, name.iov_len}};
+    memcpy(r->name.iov_base, name.iov_base, name.iov_len);
+    list_push(&all->ledgers, &r->link);
+    if (all->n_ledgers++ == 0) {
+        all->progress_us = exec_now_us(ex);
+    }
+    all->is_needed = true;
+    executor_turn_again(ex);
+    return r;
+}
+
+static void forget(struct reclaims *all, struct reclaim *r)
+{
+    assert(r->steps == 0);
+    list_remove(&r->link);
+    all->n_ledgers--;
+    free(r);
+}
+
+void reclaims_fini(struct executor *ex)
+{
+    for (struct list *l = ex->reclaims.ledgers.next, *next; l != &ex->reclaims.ledgers; l = next) {
+        next = l->next;
+        forget(&ex->reclaims, LIST_OWNER(l, struct reclaim, link));
+    }
+}
+
+/* --- Which requests wait ------------------------------------------------------------------------------------------ */
+
+struct verdict {
+    struct executor *executor;
+    uint64_t time_ms;
+    uint64_t overdue_max;
+    bool needs_trial, adds_ledgers;
+    bool waits;
+};
+
+static void judge_key_cb(void *ctx, unsigned database, struct iovec name)
+{
+    struct verdict *v = ctx;
+    struct executor *ex = v->executor;
+    const struct store_backlog backlog = store_ledger_backlog(ex->config.store, database, name, v->time_ms);
+    const struct reclaim *known = v->needs_trial || backlog.is_unknown ? find(&ex->reclaims, database, name) : NULL;
+    const bool is_large = backlog.is_unknown ? v->overdue_max == 0 || known != NULL : backlog.overdue > v->overdue_max;
+
+    if (is_large || (known != NULL && known->is_for_trial)) {
+        v->waits = true;
+        if (v->adds_ledgers) {
+            (void)find_or_add(ex, database, name, v->time_ms);
+        }
+    }
+}
+
+/* Commands of nodes can't be parked. */
+static bool may_wait(const struct exec_request *request)
+{
+    return !request->session->is_internal && !request->only_here;
+}
+
+enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
+{
+    struct verdict v = {.executor = ex, .adds_ledgers = true};
+
+    if (!may_wait(request)) {
+        return EXEC_UNDECIDED;
+    }
+    if (exec_is_logged(request)) {
+        v.time_ms = entry_time_ms(ex);
+        v.overdue_max = (uint64_t)store_budgets()->backlog_steps * store_budgets()->step_legs;
+        v.needs_trial = batch_needs_trial(request, in);
+        /* The script may not have declared the ledger. */
+        v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_trial(&ex->reclaims);
+    } else {
+        v.time_ms = request->overdue_ms =
+            request->overdue_ms != 0 ? request->overdue_ms : store_time_ms(ex->config.store);
+    }
+    store_request_each_key(in, judge_key_cb, &v);
+    return v.waits ? EXEC_BACKLOG : EXEC_UNDECIDED;
+}
+
+bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in)
+{
+    struct verdict v = {.executor = ex, .time_ms = store_time_ms(ex->config.store)};
+
+    store_request_each_key(in, judge_key_cb, &v);
+    return v.waits;
+}
+
+bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
+{
+    struct store_entry_reader reader;
+    bool waits = false;
+
+    if (!store_may_have_ledgers(ex->config.store)) {
+        return false;
+    }
+    const uint64_t time_ms = replica_cluster_time(ex->replica);
+    if (store_next_deadline_ms(ex->config.store) > time_ms ||
+        !batch_seal(batch, time_ms, replica_feature_level(ex->replica))) {
+        return false;
+    }
+    ex->reclaims.batch_ms = time_ms;
+    store_entry_reader_init(&reader, batch->data, batch->len);
+    for (struct exec_request *write = NULL;
+         !waits && store_entry_next(&reader) && (write = batch_next_write(batch, write)) != NULL;) {
+        waits = reclaims_judge(ex, write, &reader.request) != EXEC_UNDECIDED;
+    }
+    store_entry_reader_fini(&reader);
+    return waits && ex->reclaims.is_needed;
+}
+
+bool reclaims_take_backlog(struct executor *ex, const struct exec_request *request, unsigned database,
+                           struct iovec name)
+{
+    struct reclaim *r =
+        request == NULL || may_wait(request) ? find_or_add(ex, database, name, ex->scripts.time_ms) : NULL;
+
+    if (r != NULL) {
+        r->is_for_trial = true;
+    }
+    return r != NULL;
+}
+
+/* --- Logging steps ------------------------------------------------------------------------------------------------ */
+
+static struct store_reply *steps_begin_cb(struct exec_request *request)
+{
+    (void)request;
+    return NULL;
+}
+
+static void steps_end_cb(struct exec_request *request)
+{
+    struct reclaim *r = (struct reclaim *)request;
+    struct executor *ex = request->session->executor;
+
+    ex->reclaims.steps -= r->steps;
+    r->steps = 0;
+    if (request->outcome == EXEC_EXECUTED) {
+        ex->reclaims.progress_us = exec_now_us(ex);
+    } else {
+        r->retry_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 1000 / BACKOFF_PART;
+    }
+    list_move(&ex->reclaims.ledgers, &r->link);
+    executor_turn_again(ex);
+}
+
+/* Submits up to `wanted` steps, as far as the budget and the size of an entry allow. */
+static void submit_steps(struct executor *ex, struct reclaim *r, uint64_t wanted)
+{
+    static const struct exec_request_ops ops = {.begin = steps_begin_cb, .end = steps_end_cb};
+    struct iovec argv[STORE_STEP_WORDS_MAX];
+    const struct store_request step = store_ledger_step(argv, r->database, r->name);
+    const uint64_t fitting = 1 + ex->config.entry_bytes_max / 4 / store_request_bytes(&step);
+    unsigned n = store_budgets()->backlog_steps - ex->reclaims.steps;
+
+    n = wanted < n ? (unsigned)wanted : n;
+    n = fitting < n ? (unsigned)fitting : n;
+    struct store_queued *commands =
+        n > 0 && !store_request_meets_lock(ex->config.store, &step) ? malloc(n * sizeof *commands) : NULL;
+    if (commands == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        commands[i] = (struct store_queued){step.argv, step.argc, step.database};
+    }
+    r->steps = n;
+    ex->reclaims.steps += n;
+    exec_request_init(&r->request, &ops, 2);
+    r->request.only_here = r->request.reads_reply = true;
+    executor_submit_as(&ex->own, &r->request, ex->own.user, EXEC_LINEARIZABLE,
+                       &(struct store_request){.commands = commands, .n_commands = n});
+    free(commands);
+}
+
+static void advance(struct executor *ex, struct reclaim *r)
+{
+    const struct store *store = ex->config.store;
+    const uint64_t applied_ms = store_time_ms(store);
+    const struct store_backlog backlog = store_ledger_backlog(store, r->database, r->name, r->time_ms);
+    /* A backlog of retention is always due at the time of the last step. */
+    const bool trims =
+        r->is_for_trial && (backlog.trims || store_ledger_backlog(store, r->database, r->name, applied_ms).trims);
+
+    if (!replica_is_leader(ex->replica) || ex->draining || (!backlog.is_unknown && backlog.overdue == 0 && !trims)) {
+        forget(&ex->reclaims, r);
+        queues_wake(&ex->queues);
+    } else if (exec_now_us(ex) < r->retry_us) {
+        executor_turn_at(ex, r->retry_us);
+    } else {
+        submit_steps(ex, r, trims ? UINT64_MAX : backlog.overdue); /* a hold with many legs takes a whole step */
+    }
+}
+
+void reclaims_turn(struct executor *ex)
+{
+    for (struct list *l = ex->reclaims.ledgers.next, *next; l != &ex->reclaims.ledgers; l = next) {
+        struct reclaim *r = LIST_OWNER(l, struct reclaim, link);
+        next = l->next;
+        if (r->steps == 0) {
+            advance(ex, r);
+        }
+    }
+}

@@ -1,0 +1,34 @@
+/* Hash fields, holds and refusals whose deadlines have passed, and which the bounded expiry of entries has not reached
+ * (docs/internals/EXPIRY.md). A *step* is a command that does nothing but end some of them in one key.
+ *
+ * This header is for the owner, who logs steps for ledgers: a read can't release a hold, and a write must not hold up
+ * the group while it releases a million. Called from the store's thread, also while an entry is paused. */
+#ifndef LOCKSTEP_STORE_OVERDUE_H
+#define LOCKSTEP_STORE_OVERDUE_H
+
+#include "store/store.h"
+
+/* From this level on, a record first ends all that is overdue in the keys that it names or watches. */
+#define STORE_LEVEL_OVERDUE 10u
+
+#define STORE_STEP_WORDS_MAX 7u
+/* A step of a ledger, at any feature level. It borrows `argv` and `name`. */
+struct store_request store_ledger_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name);
+
+/* False is certain. Takes a few instructions. */
+bool store_may_have_ledgers(const struct store *store);
+
+/* The work that is due in a ledger. All zeros for other keys, and for ledgers whose slots or prefixes are not open. */
+struct store_backlog {
+    uint64_t overdue; /* holds and refusals */
+    bool trims;       /* retention has work, too */
+    bool is_unknown;  /* a paused entry is changing the ledger */
+};
+struct store_backlog store_ledger_backlog(const struct store *store, unsigned database, struct iovec name,
+                                          uint64_t time_ms);
+
+/* Calls `each` for every key that the request names or watches, with the database that is selected for it. */
+void store_request_each_key(const struct store_request *request,
+                            void (*each)(void *ctx, unsigned database, struct iovec name), void *ctx);
+
+#endif

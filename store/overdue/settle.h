@@ -1,0 +1,24 @@
+/* Inside store/: to *settle* a key is to take steps (store/overdue.h) until nothing in it is overdue. Expiry takes the
+ * same steps, so the result does not depend on how many it has taken. Knows nothing of trials. */
+#ifndef LOCKSTEP_STORE_OVERDUE_SETTLE_H
+#define LOCKSTEP_STORE_OVERDUE_SETTLE_H
+
+#include "store/keyspace/state.h"
+#include "store/overdue.h"
+
+/* False: no key of the store needs a step. Every record asks. */
+static inline bool overdue_is_possible(const struct store *store)
+{
+    return store->n_collections > 0 &&
+           (deadlines_are_due(&store->deadlines, store->time_ms) ||
+            (store->others.n_deadlines > 0 && store_next_deadline_ms(store) <= store->time_ms));
+}
+
+/* True if fields, holds or refusals of the key are overdue at this time. */
+bool overdue_in_key(const struct key *key, uint64_t time_ms);
+/* As store_ledger_step, for a hash. It ends all overdue fields. */
+struct store_request overdue_hash_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name);
+/* Settles the keys that the request names or watches, unless it consists of steps. Pauses. */
+void overdue_settle(struct store *store, const struct store_request *request);
+
+#endif

@@ -1,0 +1,137 @@
+/* The effects of a request: commands that repeat in the log what the trial has done, and the checksum of their replies.
+ *
+ * A trial can't know how far the expiry of its entry will get. So it takes all steps (store/overdue.h) that are due in
+ * a key before it uses the key, and logs them. A step that the entry has taken already then does nothing. */
+#include <assert.h>
+
+#include "store/entry/checksum.h"
+#include "store/entry/format.h"
+#include "store/overdue/settle.h"
+#include "store/plant.h"
+#include "store/prepared.h"
+#include "store/script/engine.h"
+#include "store/value/value.h"
+
+/* --- Collecting --------------------------------------------------------------------------------------------------- */
+
+void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
+{
+    s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
+    if (STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
+        return;
+    }
+    s->checksum = checksum_add(s->checksum, command->command, reply_hash);
+    if (s->serves) {
+        s->served_checksum = checksum_add(s->served_checksum, command->command, reply_hash);
+    }
+}
+
+void effects_log_ok(struct store_scripts *s, const struct store_request *command)
+{
+    struct reply_hash hash;
+    reply_hash_init(&hash, NULL);
+    hash.reply.ops->status(&hash.reply, "OK");
+    effects_log(s, command, hash.value);
+}
+
+void effects_clear(struct store_scripts *s)
+{
+    s->effects_lost = false;
+    s->n_incidental = 0;
+    s->checksum = 0;
+    store_batch_clear(&s->effects);
+}
+
+enum store_status effects_add_to(const struct store_scripts *s, struct store_batch *to, const struct store_pause *pause)
+{
+    return store_batch_add_effects(to, &s->effects, s->trial.level >= STORE_LEVEL_CHECKSUMS ? s->checksum : 0, pause);
+}
+
+uint32_t store_trial_checksum(const struct store_scripts *s)
+{
+    return s->checksum;
+}
+
+/* --- Settling keys ------------------------------------------------------------------------------------------------ */
+
+static bool is_due(const struct store *store, struct iovec name)
+{
+    const struct key *key = keyspace_find(store, name);
+    return key != NULL && value_next_deadline(key) <= store->time_ms;
+}
+
+/* True: the trial has failed, and the host logs the steps in entries of their own. */
+static bool leave_to_host(struct store_scripts *s, struct iovec name)
+{
+    const unsigned database = s->overlay.origins[s->overlay.store->selected];
+    if (s->host.has_backlog == NULL || !s->host.has_backlog(s->host.ctx, database, name)) {
+        return false;
+    }
+    trial_fail_at(s, s->serves ? STORE_FAILURE_BUSY : STORE_FAILURE_BACKLOG, store_key_slot(s->store, name));
+    return true;
+}
+
+void effects_settle_cb(void *ctx, const struct key *key, struct iovec name)
+{
+    struct store_scripts *s = ctx;
+    const struct store *store = s->overlay.store;
+    const bool is_as_beneath = !keyspace_is_tried(store, key);
+    struct iovec argv[STORE_STEP_WORDS_MAX];
+    const struct store_request step = key_type(key) == KEYSPACE_LEDGER ? store_ledger_step(argv, store->selected, name)
+                                                                       : overdue_hash_step(argv, store->selected, name);
+    if (STORE_PLANT(STORE_PLANT_TRIAL_UNSETTLED) || STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
+        return;
+    }
+    if (s->runs_plain) { /* its record has no place for steps */
+        s->spoiled = true;
+        return;
+    }
+    for (unsigned n = 0; s->ended == NULL && is_due(store, name); n++) {
+        struct reply_hash hash;
+        reply_hash_init(&hash, NULL);
+        if ((n == store_budgets()->backlog_steps && is_as_beneath && leave_to_host(s, name)) ||
+            !overlay_step(&s->overlay, &step, &hash.reply)) {
+            return;
+        }
+        effects_log(s, &step, hash.value);
+        s->n_incidental++;
+    }
+}
+
+/* --- Rehearsing --------------------------------------------------------------------------------------------------- */
+
+static uint32_t replay(struct overlay *o, struct store_entry_reader *reader)
+{
+    uint32_t checksum = 0;
+    while (store_entry_next_command(reader)) {
+        const struct store_request *r = &reader->request;
+        struct reply_hash hash;
+        reply_hash_init(&hash, NULL);
+        overlay_run(o, r->command, &(struct store_queued){r->argv, r->argc, r->database}, o->store->level, &hash.reply);
+        checksum = checksum_add(checksum, r->command, hash.value);
+        (void)keyspace_goes_on(o->store, KEYSPACE_WORK_KEY);
+    }
+    return checksum;
+}
+
+bool store_trial_rehearse(struct store_scripts *s)
+{
+    const struct iovec effects = store_prepared(s->store)->effects;
+    const struct entry_header header = entry_header_load(effects.iov_base);
+    struct overlay *o = &s->overlay;
+    const struct store_pause pause = o->store->pause;
+    struct store_entry_reader reader;
+    assert(s->serves);
+    if (s->served_checksum == 0) {
+        return true;
+    }
+    store_set_pause(o->store, &s->store->pause);
+    store_entry_reader_init(&reader, effects.iov_base, effects.iov_len);
+    overlay_begin(o, header.time_ms, header.level);
+    const bool agrees = replay(o, &reader) == s->served_checksum;
+    overlay_end(o);
+    store_set_pause(o->store, &pause);
+    s->store->stats.mismatches += !agrees && !reader.no_memory;
+    store_entry_reader_fini(&reader);
+    return agrees;
+}
