@@ -13,6 +13,7 @@
 #ifndef LOCKSTEP_STORE_CROSS_H
 #define LOCKSTEP_STORE_CROSS_H
 
+#include "store/lifespan.h"
 #include "store/script.h"
 #include "store/slots.h"
 
@@ -54,6 +55,8 @@ struct store_failure {
 };
 /* Why store_trial_run gave STORE_TRIAL_FAILED, or store_trial_finish false. Borrowed until the next trial begins. */
 const struct store_failure *store_trial_failure(const struct store_scripts *scripts);
+/* Of all keys that the trial has used so far. */
+struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
 
 /* --- The coordinator ---------------------------------------------------------------------------------------------- */
 

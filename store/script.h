@@ -94,6 +94,7 @@ struct store_trial {
     size_t len;
     uint64_t time_ms; /* of the entry, as is the level */
     unsigned level;
+    uint64_t origin_ms; /* of a participant: the time from which TTLs count; 0: `time_ms` */
     /* Bytes that the requests may add to store_memory; UINT64_MAX: no limit. A command that would pass `memory_left` is
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
      * behind. */

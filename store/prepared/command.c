@@ -1,4 +1,4 @@
-/* Executes lockstep.batch (store/prepared.h). Each function returns NULL, or the text of an error. */
+/* Executes lockstep.batch (store/prepared.h) and lockstep.origin. Each step returns NULL, or the text of an error. */
 #include "store/commands/call.h"
 #include "store/entry/format.h"
 #include "store/keyspace/mutation.h"
@@ -88,4 +88,18 @@ void cmd_batch(struct store_call *call)
     } else {
         reply_ok(call);
     }
+}
+
+void cmd_origin(struct store_call *call)
+{
+    struct store *store = call->store;
+    const struct iovec time = call->argv[1];
+    const bool is_in_batch = store->is_trial || (store->slots != NULL && store->slots->prepared.is_finishing);
+
+    if (!is_in_batch || time.iov_len != sizeof store->origin_ms || entry_load64(time.iov_base) > INT64_MAX) {
+        reply_syntax_error(call);
+        return;
+    }
+    store->origin_ms = entry_load64(time.iov_base);
+    reply_ok(call);
 }

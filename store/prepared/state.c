@@ -92,6 +92,7 @@ static void apply_effects(struct store *store, struct prepared *p)
     entry_apply_records(store, p->batch.effects.iov_base);
     p->is_finishing = false;
     store->time_ms = now_ms;
+    store->origin_ms = 0;
 }
 
 void prepared_end(struct store *store, bool commits)

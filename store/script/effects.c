@@ -4,6 +4,7 @@
  * a key before it uses the key, and logs them. A step that the entry has taken already then does nothing. */
 #include <assert.h>
 
+#include "store/arg.h"
 #include "store/entry/checksum.h"
 #include "store/entry/format.h"
 #include "store/overdue/settle.h"
@@ -14,7 +15,7 @@
 
 /* --- Collecting --------------------------------------------------------------------------------------------------- */
 
-void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
+static void add(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
     if (STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
@@ -26,12 +27,34 @@ void effects_log(struct store_scripts *s, const struct store_request *command, u
     }
 }
 
-void effects_log_ok(struct store_scripts *s, const struct store_request *command)
+static uint64_t hash_of_ok(void)
 {
     struct reply_hash hash;
     reply_hash_init(&hash, NULL);
     hash.reply.ops->status(&hash.reply, "OK");
-    effects_log(s, command, hash.value);
+    return hash.value;
+}
+
+/* The first effect of a participant, unless its trial has the coordinator's time. */
+static void add_origin(struct store_scripts *s)
+{
+    const struct iovec argv[] = {arg_of("lockstep.origin"), {&s->overlay.store->origin_ms, sizeof(uint64_t)}};
+    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
+    add(s, &(struct store_request){.command = command, .argv = argv, .argc = 2}, hash_of_ok());
+    s->n_incidental++;
+}
+
+void effects_log(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
+{
+    if (s->overlay.store->origin_ms != 0 && s->served_checksum == 0) {
+        add_origin(s);
+    }
+    add(s, command, reply_hash);
+}
+
+void effects_log_ok(struct store_scripts *s, const struct store_request *command)
+{
+    effects_log(s, command, hash_of_ok());
 }
 
 void effects_clear(struct store_scripts *s)

@@ -50,7 +50,7 @@ struct store_scripts {
     bool texts_flushed;         /* the scripts of the store are gone */
     bool libraries_copied;      /* those of the overlay count, not those of the store */
     struct store_batch effects; /* of the request that runs */
-    unsigned n_incidental;      /* among them: steps of expiry, and see overlay.has_only_demanded */
+    unsigned n_incidental;      /* among them: steps, the origin, and see overlay.has_only_demanded */
     uint32_t checksum;          /* of their replies */
     bool effects_lost;          /* they are too many */
     struct store_script_caller caller;

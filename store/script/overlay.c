@@ -8,7 +8,7 @@
 #include "store/commands/keys/databases.h"
 #include "store/guards/receipt.h"
 #include "store/keyspace/shortage/exhausted.h"
-#include "store/keyspace/keyspace.h"
+#include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
 #include "store/keyspace/watch/watch.h"
@@ -210,6 +210,9 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
                                 ? table_find(table, touched->hash - database, name.iov_base, name.iov_len)
                                 : NULL;
     o->hidden[database] += key != NULL;
+    if (is_new) {
+        o->lifespan = lifespan_overlap(o->lifespan, keyspace_lifespan(o->beneath, key, o->store->time_ms));
+    }
     if (key != NULL && is_alive(o, key)) {
         if (key_type(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
@@ -569,6 +572,8 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
     o->settle = NULL;
+    o->lifespan = LIFESPAN_ALWAYS;
+    o->store->origin_ms = 0;
     o->changes = 0;
     o->copied = 0;
     o->shared = 0;

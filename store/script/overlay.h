@@ -12,6 +12,7 @@
 
 #include "store/keyspace/beneath.h"
 #include "store/keyspace/locks/tokens.h"
+#include "store/lifespan.h"
 #include "store/store.h"
 
 struct overlay_pages;
@@ -30,12 +31,13 @@ struct guard;
 
 struct overlay {
     /* public, read only */
-    struct store *store;    /* what was touched, in its new form */
-    uint64_t changes;       /* mutations by commands so far */
-    bool has_only_demanded; /* the last command was a decrement that failed, and asked other regions for units */
-    uint64_t copied;        /* bytes of store_memory that came from beneath */
-    uint64_t shared;        /* ... of them in large collections and blank pages, which take no memory here */
-    bool ahead;             /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
+    struct store *store;      /* what was touched, in its new form */
+    uint64_t changes;         /* mutations by commands so far */
+    bool has_only_demanded;   /* the last command was a decrement that failed, and asked other regions for units */
+    uint64_t copied;          /* bytes of store_memory that came from beneath */
+    uint64_t shared;          /* ... of them in large collections and blank pages, which take no memory here */
+    bool ahead;               /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
+    struct lifespan lifespan; /* of the keys that were looked up beneath */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
     /* Called before a key of the selected database is used in which steps are due (store/overdue.h). `key` is borrowed

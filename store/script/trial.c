@@ -11,6 +11,7 @@
 #include "store/entry/format.h"
 #include "store/growth.h"
 #include "store/guards/guarded.h"
+#include "store/keyspace/state.h"
 #include "store/merge.h"
 #include "store/parts.h"
 #include "store/prefixes.h"
@@ -561,6 +562,7 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
     overlay_begin(&s->overlay, trial->time_ms, trial->level);
     s->overlay.settle = effects_settle_cb;
     s->overlay.settle_ctx = s;
+    s->overlay.store->origin_ms = trial->origin_ms != store_time_ms(s->overlay.store) ? trial->origin_ms : 0;
 }
 
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc)
@@ -581,6 +583,11 @@ uint64_t store_trial_growth(const struct store_scripts *s)
 {
     const uint64_t bytes = store_memory(s->overlay.store) + s->overlay.postings;
     return bytes > s->overlay.copied ? bytes - s->overlay.copied : 0;
+}
+
+struct lifespan store_trial_lifespan(const struct store_scripts *s)
+{
+    return s->overlay.lifespan;
 }
 
 void store_trial_end(struct store_scripts *s)

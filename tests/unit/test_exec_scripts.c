@@ -54,6 +54,23 @@ START_TEST(the_log_gets_the_effects)
 }
 END_TEST
 
+/* The key changes between the trial and its entry, as only a bug could make it. _i: the feature level. */
+START_TEST(a_mismatch_gives_unknown)
+{
+    fake.feature_level = (uint32_t)_i;
+    struct test_request *before = submit("EVAL return(redis.call('INCR','m')) 0"), *script = submit(INCR);
+    struct test_request *reader = submit("EVAL return(redis.call('GET','n')) 0"), *plain = submit("INCR n");
+    turn();
+    apply("SET n 10");
+    fake_commit(ex);
+    assert_reply(before, ":1");
+    assert_reply(script, "-UNKNOWN internal error");
+    assert_reply(reader, "-UNKNOWN internal error");
+    assert_reply(plain, ":12");
+    ck_assert_uint_eq(store_mismatches(store), 1);
+}
+END_TEST
+
 START_TEST(a_script_has_the_rights_of_its_user)
 {
     session.user = (struct exec_user){.id = 7, .is_restricted = true};
@@ -257,6 +274,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup_scripts, teardown);
     tcase_add_test(tcase, a_script_sees_what_is_before_it);
     tcase_add_test(tcase, the_log_gets_the_effects);
+    tcase_add_loop_test(tcase, a_mismatch_gives_unknown, 9, 11);
     tcase_add_test(tcase, a_script_has_the_rights_of_its_user);
     tcase_add_test(tcase, an_endless_script_is_cut_out);
     tcase_add_test(tcase, a_read_stays_behind_the_newest_write);

@@ -228,6 +228,7 @@ START_TEST(what_a_node_tells_of_itself)
         const char *code;
         enum warning_severity severity;
     } rows[] = {{TROUBLE_QUARANTINED, "quarantine", WARNING_CRITICAL},
+                {TROUBLE_MISMATCH, "effect-mismatch", WARNING_CRITICAL},
                 {TROUBLE_CLOCK, "clock", WARNING_NORMAL},
                 {TROUBLE_SNAPSHOTS, "snapshots", WARNING_NORMAL},
                 {TROUBLE_AUDIT, "audit-log", WARNING_NORMAL}};

@@ -89,7 +89,7 @@ static void reply_deadlines(struct store_call *call, bool relative, bool seconds
 {
     struct value hash;
     struct fields fields;
-    const uint64_t origin_ms = relative ? keyspace_read_time_ms(call->store) : 0;
+    const uint64_t origin_ms = relative ? keyspace_ttl_time_ms(call->store) : 0;
     int64_t n = 0;
     if (!arg_is(call->argv[2], "FIELDS") || (arg_integer(call->argv[3], &n) && n != (int64_t)call->argc - 4)) {
         reply_syntax_error(call);

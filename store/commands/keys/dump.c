@@ -157,9 +157,9 @@ static bool parse(struct restore *restore)
         reply_error(call, "ERR Invalid TTL value, must be >= 0");
         return false;
     }
-    if (restore->deadline_ms > 0 && !absolute &&
-        __builtin_add_overflow(restore->deadline_ms, (int64_t)store_time_ms(call->store), &restore->deadline_ms)) {
-        restore->deadline_ms = INT64_MAX;
+    if (restore->deadline_ms > 0 && !absolute) {
+        const uint64_t end_ms = keyspace_deadline_after(call->store, (uint64_t)restore->deadline_ms);
+        restore->deadline_ms = end_ms < INT64_MAX ? (int64_t)end_ms : INT64_MAX;
     }
     return true;
 }

@@ -66,12 +66,12 @@ static int64_t to_seconds(int64_t ms)
 
 void cmd_ttl(struct store_call *call)
 {
-    reply_integer(call, to_seconds(deadline_from(call, keyspace_read_time_ms(call->store))));
+    reply_integer(call, to_seconds(deadline_from(call, keyspace_ttl_time_ms(call->store))));
 }
 
 void cmd_pttl(struct store_call *call)
 {
-    reply_integer(call, deadline_from(call, keyspace_read_time_ms(call->store)));
+    reply_integer(call, deadline_from(call, keyspace_ttl_time_ms(call->store)));
 }
 
 void cmd_expiretime(struct store_call *call)

@@ -52,10 +52,15 @@ bool expiry_parse_signed(struct store_call *call, struct iovec arg, enum expiry_
     if (in_seconds(unit) && __builtin_mul_overflow(value, INT64_C(1000), &value)) {
         return refuse(call);
     }
-    if (is_relative(unit) && __builtin_add_overflow(value, time_now(call->store), &value)) {
+    if (!is_relative(unit) || value < 0) {
+        *deadline_ms = is_relative(unit) ? value + time_now(call->store) : value;
+        return true;
+    }
+    const uint64_t end_ms = keyspace_deadline_after(call->store, (uint64_t)value);
+    if (end_ms > INT64_MAX) {
         return refuse(call);
     }
-    *deadline_ms = value;
+    *deadline_ms = (int64_t)end_ms;
     return true;
 }
 

@@ -1,12 +1,13 @@
 /* `lockstep.validate REVISIONS KEY...`: WATCH for reads over several shards. If REVISIONS is empty, the reply is a
- * string with the keys' revisions. Given that string later, the reply is 1 if no key has changed, and otherwise 0. */
+ * string with the keys' revisions. Given that string later, the reply is 1 if no key has changed, and otherwise 0.
+ * If one more byte follows the revisions, the lifespan of the keys (store/lifespan.h) is replied in place of 1. */
 #include <stdlib.h>
 
 #include "store/commands/call.h"
 #include "store/entry/format.h"
-#include "store/keyspace/keyspace.h"
-#include "store/keyspace/state.h"
+#include "store/keyspace/keys.h"
 #include "store/keyspace/watch/watch.h"
+#include "store/overdue/settle.h"
 
 static void reply_revisions(struct store_call *call, const struct iovec *keys, unsigned n)
 {
@@ -28,7 +29,10 @@ void cmd_validate(struct store_call *call)
     const uint8_t *revisions = call->argv[1].iov_base;
     const struct iovec *keys = call->argv + 2;
     const unsigned n = call->argc - 2;
-    bool is_valid = call->argv[1].iov_len == n * sizeof(uint64_t);
+    const uint64_t time_ms = call->store->time_ms;
+    const bool wants_lifespan = call->argv[1].iov_len == n * sizeof(uint64_t) + 1;
+    bool is_valid = call->argv[1].iov_len == n * sizeof(uint64_t) || wants_lifespan;
+    struct lifespan span = LIFESPAN_ALWAYS;
 
     if (call->argv[1].iov_len == 0) {
         reply_revisions(call, keys, n);
@@ -37,8 +41,16 @@ void cmd_validate(struct store_call *call)
     for (unsigned i = 0; i < n && is_valid; i++) {
         const struct store_watch watch = {keys[i], entry_load64(revisions + i * sizeof(uint64_t)),
                                           call->store->selected};
-        is_valid =
-            watch_is_unchanged(call->store, &watch, call->level) && keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
+        const struct key *key = keyspace_find_any(call->store, keys[i]);
+        span = lifespan_overlap(span, keyspace_lifespan(call->store, key, time_ms));
+        /* A field that has become overdue has not changed the revision yet. */
+        is_valid = !(key != NULL && overdue_in_key(key, time_ms)) &&
+                   watch_is_unchanged(call->store, &watch, call->level) &&
+                   keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
-    reply_integer(call, is_valid);
+    if (is_valid && wants_lifespan) {
+        reply_bulk(call, (struct iovec){&span, sizeof span});
+    } else {
+        reply_integer(call, is_valid);
+    }
 }

@@ -303,7 +303,7 @@ static void remember(struct value_change *ledger, const struct ledger_transfer *
     } else if (transfer->pending_ms > 0) {
         record.state = STATE_PENDING;
         record.legs = transfer->legs.n;
-        record.due_ms = time_ms + transfer->pending_ms;
+        record.due_ms = keyspace_deadline_after(ledger->store, transfer->pending_ms);
     }
     record_write(ledger, &record, record.state == STATE_PENDING ? &transfer->legs : NULL);
 }

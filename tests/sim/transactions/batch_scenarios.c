@@ -1,7 +1,7 @@
 /* Scenarios of how the coordinator forms batches, and of requests that leave one (docs/internals/TRANSACTIONS.md). */
 #include <stdio.h>
 
-#include "tests/sim/transactions/steps.h"
+#include "tests/sim/transactions/traps.h"
 
 #define PRODUCERS 50u
 #define JOBS 10u
@@ -121,11 +121,48 @@ static void cross_unnamed_shard_silent(struct sim_cluster *first)
     cross_step_expect(s, SHARD_B, "MGET {a}k {b}k", "2 2");
 }
 
+/* The frame reaches SHARD_B 100 ms late, and after an entry of that time. */
+static void expect_with_late_frame(struct sharded *s, const char *lines, const char *reply)
+{
+    struct trap trap = {.participant = SHARD_B, .kind = TXN_PREPARE};
+    struct pipeline p;
+
+    trap_set(s, &trap);
+    cross_step_start(&p, shard_step_leader(s, SHARD_A), lines);
+    trap_await(s, &trap);
+    shard_step_run(s, 100 * MS);
+    cross_step_expect(s, SHARD_B, "SET {B}other 1", "OK");
+    traps_remove(s);
+    trap_deliver(s, &trap);
+    cross_step_finish(&p, reply);
+}
+
+static void cross_one_time(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+
+    expect_with_late_frame(s, "MULTI ; MSETEX 2 {a}k 1 {b}k 1 PX 9000 ; PTTL {b}k ; EXEC", "1 9000");
+    cross_step_expect(
+        s, SHARD_A, "EVAL return`redis.call('pexpiretime',KEYS[1])-redis.call('pexpiretime',KEYS[2]) 2 {a}k {b}k", "0");
+    expect_with_late_frame(s, "MULTI ; MSETEX 2 {a}k 1 {b}k 1 PX 1 ; EXISTS {a}k {b}k ; EXEC", "1 2");
+
+    cross_step_expect(s, SHARD_A, "MSETEX 2 {a}k 1 {b}k 1 PX 50", "1");
+    expect_with_late_frame(s, "MULTI ; INCR {a}n ; EXISTS {a}k {b}k ; EXEC", "1 0");
+
+    /* A validated read, while one shard has not logged the expiry yet. */
+    cross_step_expect(s, SHARD_A, "MSETEX 2 {b}k 1 {c}k 1 PX 200", "1");
+    cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "2");
+    executor_hold_writes(group_executor(node_first_group(shard_step_leader(s, SHARD_C))), 350);
+    shard_step_run(s, 280 * MS);
+    cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "0");
+}
+
 const struct sim_scenario sim_scenarios_cross_batches[] = {
     {"cross-cost", "entries and round trips of single transactions, and of 50 producers", 1, 2, cross_cost},
     {"cross-declined-in-flight", "a script needs another shard while its pipeline still arrives", 3, 6,
      cross_declined_in_flight},
     {"cross-unnamed-shard-silent", "requests need a silent shard of which they name no key", 1, 2,
      cross_unnamed_shard_silent},
+    {"cross-one-time", "keys of two shards get one deadline, and no read finds only one of them", 1, 2, cross_one_time},
     {0},
 };

@@ -29,7 +29,7 @@ static void tell(struct executor *ex, unsigned shard, uint64_t node, enum txn_ki
     struct txn_head head = {.kind = (uint8_t)kind, .committed = store_committed(ex->config.store, shard)};
 
     if (find_horizon(ex, &head.id)) {
-        (void)txn_send(ex, shard, node, head, (struct iovec){0});
+        (void)txn_send(ex, shard, node, head, (struct txn_body){0});
     }
 }
 
@@ -123,14 +123,20 @@ static void send_frame(struct executor *ex, const struct store_frame *frame, boo
         *part = (struct coordinator_part){.node = txn_leader(ex, frame->shard), .reply = part->reply};
         c->participants |= bit;
     }
+    const struct transaction_links *links = &ex->transactions->links;
+    const bool has_times = part->frames == 0 && links->level(links->ctx, frame->shard) >= STORE_LEVEL_LIFESPANS;
+    const struct txn_body body = {
+        .times.clock = {ex->scripts.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
+        .bytes = frame->request};
     const struct txn_head head = {.kind = is_last ? TXN_PREPARE : TXN_RUN,
+                                  .has_times = has_times,
                                   .number = part->frames,
                                   .id = c->id,
                                   .committed = store_committed(ex->config.store, frame->shard)};
     part->bytes += frame->request.iov_len;
     part->deadline_us = txn_deadline_us(ex, is_last ? part->bytes : frame->request.iov_len);
     c->awaited |= bit;
-    c->failed |= txn_send(ex, frame->shard, part->node, head, frame->request) ? 0 : bit;
+    c->failed |= txn_send(ex, frame->shard, part->node, head, body) ? 0 : bit;
 }
 
 static bool share_batch(struct executor *ex)
@@ -201,6 +207,7 @@ bool coordinator_begin(struct executor *ex)
     assert(c->batch == NULL);
     assert(c->participants == 0);
     c->voted = c->failed = 0;
+    c->time.voted = LIFESPAN_ALWAYS;
     c->round_trips = c->requests = 0;
     store_trial_coordinate(ex->scripts.engine, &(struct store_cross_host){.owner = owner_cb,
                                                                           .shards = shards_cb,
@@ -230,6 +237,8 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
     } else if (c->voted != c->participants) {
         obstacles_add_silent(ex, c->participants & ~c->voted);
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
+    } else if (c->participants != 0 && !one_time_accepts(ex, &c->time)) {
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
     } else if (c->participants != 0) {
         store_step_commit(&step, c->id, c->participants);
         if (store_batch_add_request(effects, &step.request) != STORE_OK) {
@@ -250,6 +259,10 @@ static void take_answer(struct executor *ex, unsigned shard, const struct txn_he
     } else if (head->kind == TXN_DROPPED) {
         c->failed |= txn_bit(shard);
     } else if (head->number == part->frames) {
+        union txn_times times;
+        if (txn_take_times(head, &body, &times)) {
+            c->time.voted = lifespan_overlap(c->time.voted, times.lifespan);
+        }
         resp_buffer_clear(&part->reply);
         resp_buffer_append(&part->reply, body.iov_base, body.iov_len);
         part->frames++;

@@ -6,7 +6,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_COORDINATOR_H
 
-#include "cmd/lockstepd/executor/transactions/frames.h"
+#include "cmd/lockstepd/executor/transactions/one_time.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "net/resp.h"
 
@@ -37,6 +37,7 @@ struct coordinator {
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */
     uint64_t alive_us; /* when the participants are told next that the batch still runs */
+    struct one_time time;
     struct coordinator_part parts[STORE_SHARDS_MAX];
 };
 

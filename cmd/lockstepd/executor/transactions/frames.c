@@ -4,6 +4,7 @@
 #include <string.h>
 
 static_assert(sizeof(struct txn_head) == 56, "wire format");
+static_assert(sizeof(union txn_times) == 16, "wire format");
 
 bool txn_frame_read(struct iovec frame, struct txn_head *head, struct iovec *body)
 {
@@ -14,5 +15,16 @@ bool txn_frame_read(struct iovec frame, struct txn_head *head, struct iovec *bod
     *body = (struct iovec){(uint8_t *)frame.iov_base + sizeof *head, frame.iov_len - sizeof *head};
     const bool has_body =
         head->kind == TXN_RUN || head->kind == TXN_PREPARE || head->kind == TXN_REPLY || head->kind == TXN_VOTE;
-    return head->kind >= TXN_RUN && head->kind <= TXN_READY && body->iov_len <= (has_body ? TXN_BODY_BYTES_MAX : 0);
+    const size_t times = head->has_times != 0 ? sizeof(union txn_times) : 0;
+    return head->kind >= TXN_RUN && head->kind <= TXN_READY && body->iov_len >= times &&
+           body->iov_len <= (has_body ? times + TXN_BODY_BYTES_MAX : 0);
+}
+
+bool txn_take_times(const struct txn_head *head, struct iovec *body, union txn_times *times)
+{
+    if (head->has_times != 0) {
+        memcpy(times, body->iov_base, sizeof *times);
+        *body = (struct iovec){(uint8_t *)body->iov_base + sizeof *times, body->iov_len - sizeof *times};
+    }
+    return head->has_times != 0;
 }

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_FRAMES_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_FRAMES_H
 
+#include "store/lifespan.h"
 #include "store/prepared.h"
 
 #define TXN_BODY_BYTES_MAX ((size_t)72 * 1024 * 1024)
@@ -24,10 +25,23 @@ enum txn_kind {
 };
 
 struct txn_head {
-    uint8_t channel, kind, unused[2];
+    uint8_t channel, kind;
+    uint8_t has_times; /* 1: the body begins with a union txn_times */
+    uint8_t unused;
     uint32_t number; /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
     struct store_batch_id id;
     struct store_batch_id committed; /* from the coordinator: the receiver's last committed batch */
+};
+
+/* Cluster times of the coordinator. */
+struct txn_clock {
+    uint64_t trial_ms, now_ms;
+};
+
+/* From STORE_LEVEL_LIFESPANS on (one_time.h). */
+union txn_times {
+    struct txn_clock clock;   /* in frame 0 */
+    struct lifespan lifespan; /* in a vote */
 };
 
 static inline bool txn_is_from_coordinator(const struct txn_head *head)
@@ -37,5 +51,7 @@ static inline bool txn_is_from_coordinator(const struct txn_head *head)
 
 /* `body` borrows from the frame. False: it is malformed. */
 bool txn_frame_read(struct iovec frame, struct txn_head *head, struct iovec *body);
+/* Takes the times off the body of a frame that was read. False: it has none. */
+bool txn_take_times(const struct txn_head *head, struct iovec *body, union txn_times *times);
 
 #endif

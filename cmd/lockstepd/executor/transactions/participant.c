@@ -23,15 +23,19 @@ static void set_state(struct participant *p, enum participant_state state)
 
 static void notify(struct executor *ex, uint64_t node, enum txn_kind kind, struct store_batch_id id)
 {
-    (void)txn_send(ex, 0, node, (struct txn_head){.kind = (uint8_t)kind, .id = id}, (struct iovec){0});
+    (void)txn_send(ex, 0, node, (struct txn_head){.kind = (uint8_t)kind, .id = id}, (struct txn_body){0});
 }
 
 static void answer(struct executor *ex, enum txn_kind kind)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct txn_head head = {.kind = (uint8_t)kind, .number = p->head.number, .id = p->head.id};
+    const struct txn_head head = {.kind = (uint8_t)kind,
+                                  .has_times = kind == TXN_VOTE && p->origin_ms != 0,
+                                  .number = p->head.number,
+                                  .id = p->head.id};
 
-    (void)txn_send(ex, 0, p->node, head, (struct iovec){p->reply.data, p->reply.len});
+    (void)txn_send(ex, 0, p->node, head,
+                   (struct txn_body){.times.lifespan = p->lifespan, .bytes = {p->reply.data, p->reply.len}});
     p->deadline_us = txn_deadline_us(ex, p->reply.len);
     executor_turn_at(ex, p->deadline_us);
     reply_record_clear(&p->reply);
@@ -98,6 +102,7 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
         store_may_prepare(ex->config.store, p->head.id) && run_frames(ex, &effects) && add_prepare(ex, &effects, entry);
     store_batch_fini(&effects);
     if (prepares) {
+        p->lifespan = store_trial_lifespan(ex->scripts.engine);
         set_state(p, PARTICIPANT_PREPARING);
     }
     if (prepares && PLANT(PLANT_VOTE_EARLY)) {
@@ -196,8 +201,11 @@ static void take_frame(struct executor *ex, uint64_t node, const struct txn_head
     const bool is_first = (order > 0 && head->number == 0) || (PLANT(PLANT_TRIALS_MIXED) && order == 0);
     const bool is_next =
         order == 0 && node == p->node && (head->number == p->head.number + 1 || PLANT(PLANT_FRAME_UNCHECKED));
+    union txn_times times;
+    const bool has_times = txn_take_times(head, &body, &times);
 
     if (p->state == PARTICIPANT_IDLE && is_first && may_take_part(ex)) {
+        p->origin_ms = has_times ? one_time_origin_ms(ex, times.clock) : 0;
         set_state(p, PARTICIPANT_INVITED);
     } else if (p->state == PARTICIPANT_WAITING && is_next) {
         set_state(p, PARTICIPANT_RUNNING);

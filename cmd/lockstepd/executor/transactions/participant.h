@@ -27,9 +27,11 @@ enum participant_state {
 
 struct participant {
     enum participant_state state;
-    uint64_t node;        /* the coordinator */
-    struct txn_head head; /* of the last frame that was accepted; ids only rise */
-    uint64_t frame_us;    /* when it arrived */
+    uint64_t node;            /* the coordinator */
+    struct txn_head head;     /* of the last frame that was accepted; ids only rise */
+    uint64_t frame_us;        /* when it arrived */
+    uint64_t origin_ms;       /* one_time_origin_ms of the batch */
+    struct lifespan lifespan; /* of its trial, after the last frame */
     struct resp_buffer frame;
     struct reply_record reply;
     struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped trial */

@@ -47,7 +47,11 @@ uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
-bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct iovec body);
+struct txn_body {
+    union txn_times times; /* with txn_head.has_times */
+    struct iovec bytes;
+};
+bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body);
 
 /* While transactions are on: in each loop iteration, after parked requests were routed and before proposing. */
 void transactions_turn(struct executor *ex);

@@ -29,14 +29,17 @@ uint64_t txn_leader(const struct executor *ex, unsigned shard)
     return t->is_stopped ? 0 : t->links.leader(t->links.ctx, shard);
 }
 
-bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct iovec body)
+bool txn_send(struct executor *ex, unsigned shard, uint64_t node, struct txn_head head, struct txn_body body)
 {
     const struct transactions *t = ex->transactions;
-    const struct iovec pieces[] = {{&head, sizeof head}, body};
+    struct iovec pieces[3] = {{&head, sizeof head}, {&body.times, sizeof body.times}};
+    const unsigned n = head.has_times != 0 ? 2 : 1;
 
-    assert(body.iov_len <= TXN_BODY_BYTES_MAX);
+    assert(body.bytes.iov_len <= TXN_BODY_BYTES_MAX);
+    pieces[n] = body.bytes;
     head.channel = TRANSACTIONS_CHANNEL;
-    return node != 0 && !t->is_stopped && t->links.send(t->links.ctx, shard, node, pieces, body.iov_len > 0 ? 2 : 1);
+    return node != 0 && !t->is_stopped &&
+           t->links.send(t->links.ctx, shard, node, pieces, n + (body.bytes.iov_len > 0));
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
  *   coordinator   the first shard's leader: exchanges frames for a trial, and decides its batch
  *   participant   another shard's leader: runs these frames, prepares, votes and finishes
  *   obstacles     which requests have to wait for a slot or a shard
+ *   one_time      one time for the trials of all shards
  *   frames        what they send each other */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_TRANSACTIONS_H
@@ -23,6 +24,7 @@ struct transaction_links {
     unsigned (*owner)(void *ctx, unsigned slot); /* a hint */
     /* 0: none is linked, or the shard is below the feature level of transactions. */
     uint64_t (*leader)(void *ctx, unsigned shard);
+    unsigned (*level)(void *ctx, unsigned shard); /* its feature level; 0: unknown */
     /* Frames to one node keep their order. False: the frame was dropped. */
     bool (*send)(void *ctx, unsigned shard, uint64_t node, const struct iovec *pieces, unsigned n);
     void *ctx;

@@ -283,6 +283,7 @@ static void run_main(void *ctx)
     const struct store_trial trial = {.data = takes_part ? NULL : batch->data,
                                       .len = batch->len,
                                       .time_ms = s->time_ms,
+                                      .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
                                       .level = s->level,
                                       .memory_left = admission_left(ex),
                                       .memory_max = admission_left_max(ex),
@@ -407,6 +408,9 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     const unsigned level = replica_feature_level(ex->replica);
 
     s->time_ms = replica_cluster_time(ex->replica);
+    if (batch->is_shared) {
+        s->time_ms = one_time_trial_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
+    }
     s->level = level < STORE_LEVEL_MAX ? level : STORE_LEVEL_MAX;
     if (!batch_seal(batch, s->time_ms, s->level)) {
         return false;

@@ -37,6 +37,13 @@ static uint64_t leader_cb(void *shards, unsigned number)
     return shard != NULL && shard->is_led && shard->level >= STORE_LEVEL_PREPARED ? shard->leader : 0;
 }
 
+static unsigned level_cb(void *shards, unsigned number)
+{
+    const struct shard *shard = shards_get(shards, number);
+
+    return shard != NULL ? shard->level : 0;
+}
+
 /* A shard that has lost data must neither vote nor decide. */
 static bool send_cb(void *shards, unsigned shard, uint64_t node, const struct iovec *pieces, unsigned n)
 {
@@ -75,7 +82,7 @@ static void stop_cb(void *ctx)
 bool transaction_links_attach(struct shards *shards)
 {
     const struct transaction_links links = {
-        .shards = shards_cb, .owner = owner_cb, .leader = leader_cb, .send = send_cb, .ctx = shards};
+        .shards = shards_cb, .owner = owner_cb, .leader = leader_cb, .level = level_cb, .send = send_cb, .ctx = shards};
     struct links_module *m = malloc(sizeof *m);
 
     if (m == NULL || !transactions_open(group_executor(shards_group(shards)), &links)) {

@@ -1,6 +1,7 @@
 /* A run of reads takes two rounds. In the first, each shard reports the revisions of its keys, and then executes its
  * reads. In the second, each confirms that the revisions still hold. So all replies were true at the instant between
  * the rounds. By then the connection's earlier requests have ended, since they are ahead in the same queue.
+ * The second round also brings the lifespans of the keys, which must overlap (store/lifespan.h).
  *
  * Stale reads promise no such instant, and are not validated. */
 #include "cmd/lockstepd/session/shards/staging/internal.h"
@@ -8,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/router/resp_bounds.h"
 #include "cmd/lockstepd/util/array.h"
 #include "consensus/plant.h"
@@ -38,6 +40,7 @@ struct validated {
     enum exec_outcome refusal;
     struct validation validations[STORE_SHARDS_MAX];
     uint64_t shards, awaited;  /* a bit for each that has a validation, and whose reply to it is still to come */
+    struct lifespan lifespan;  /* the overlap of those that have come */
     struct reply_record parts; /* the replies to the parts of the current read ... */
     unsigned n_parts;          /* ... and their number */
     unsigned n_reads, n_answered;
@@ -154,16 +157,29 @@ static bool ask_for_read(struct staging *st, const struct read *read)
 /* --- Replies ------------------------------------------------------------------------------------------------------ */
 
 /* False: the run has failed, as in the next functions. */
-static bool take_revisions(struct validation *validation, struct iovec reply)
+static bool take_revisions(struct validation *validation, struct iovec reply, bool asks_lifespan)
 {
     const size_t len = (validation->argc - 2) * sizeof(uint64_t);
-    void *copy = arg_begins_with(reply, arg_of("$")) && reply.iov_len > len + 2 ? malloc(len) : NULL;
+    void *copy = arg_begins_with(reply, arg_of("$")) && reply.iov_len > len + 2 ? calloc(1, len + 1) : NULL;
 
     if (copy != NULL) {
         memcpy(copy, (const char *)reply.iov_base + reply.iov_len - 2 - len, len);
-        validation->argv[1] = (struct iovec){copy, len};
+        validation->argv[1] = (struct iovec){copy, len + asks_lifespan};
     }
     return copy != NULL;
+}
+
+static bool take_confirmation(struct validated *v, struct iovec reply)
+{
+    const struct iovec head = arg_of("$16\r\n");
+    struct lifespan span;
+
+    if (reply.iov_len != head.iov_len + sizeof span + 2 || !arg_begins_with(reply, head)) {
+        return arg_equal(reply, arg_of(":1\r\n"));
+    }
+    memcpy(&span, (const char *)reply.iov_base + head.iov_len, sizeof span);
+    v->lifespan = lifespan_overlap(v->lifespan, span);
+    return !lifespan_is_empty(v->lifespan);
 }
 
 /* The table of XREAD has another shape in each version of RESP. */
@@ -237,9 +253,14 @@ static bool take_reply(struct staging *st, struct iovec reply)
     if (v->awaited == 0) {
         return take_read(st, reply);
     }
-    struct validation *validation = &v->validations[__builtin_ctzll(v->awaited)];
+    const unsigned shard = (unsigned)__builtin_ctzll(v->awaited);
     v->awaited &= v->awaited - 1;
-    return v->stage == STAGE_READING ? take_revisions(validation, reply) : arg_equal(reply, arg_of(":1\r\n"));
+    if (v->stage != STAGE_READING) {
+        return take_confirmation(v, reply);
+    }
+    const struct shard *listed =
+        shards_get(shards_of(st->session->owner->shards, v->reads[0].request->input.to.group), shard);
+    return take_revisions(&v->validations[shard], reply, listed != NULL && listed->level >= STORE_LEVEL_LIFESPANS);
 }
 
 static void answer_all(struct staging *st)
@@ -359,6 +380,7 @@ void validated_start(struct staging *st)
         staging_fall_back(st);
         return;
     }
+    v->lifespan = LIFESPAN_ALWAYS;
     reply_record_init(&v->parts);
     st->replies.max = st->n_running == 1                 ? output_max
                       : output_max / 4 < REPLY_BYTES_MAX ? output_max / 4
