@@ -63,8 +63,12 @@ def probe(client: Client) -> dict[str, float]:
         longest[figure] = max(longest[figure], (time.monotonic() - began) * 1000)
         return reply
 
-    wait_for(lambda: timed("write_ms", "SET", "probe", "x") and timed("read_ms", "DBSIZE") == 1, EXPIRY_S_MAX,
-             "all keys to expire", interval=PROBE_PAUSE_S)
+    def is_reclaimed() -> bool:
+        timed("write_ms", "SET", "probe", "x")
+        timed("read_ms", "GET", "probe")
+        return "db0:keys=1," in str(client.call("INFO", "keyspace"))  # unlike DBSIZE, it counts overdue keys
+
+    wait_for(is_reclaimed, EXPIRY_S_MAX, "all keys to expire", interval=PROBE_PAUSE_S)
     return longest
 
 
