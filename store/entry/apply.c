@@ -372,8 +372,7 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
         store->argv = NULL;
         store->argv_capacity = 0;
     }
-    (void)memory_step(store->memory, STORE_GIVE_BACK_BYTES);
-    (void)nodes_step(&store->nodes, STORE_GIVE_BACK_NODES);
+    compaction_end_entry(store);
     assert(!store->given_up);
     store->applying = false;
 }

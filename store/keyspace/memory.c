@@ -5,7 +5,10 @@
  *
  * Size classes are 2 bytes apart up to 64 bytes. Above that there are 32 classes per doubling, so at most 3 % are lost
  * by rounding. This many classes pay off: with tens of millions of blocks, rounding is the largest overhead. A page
- * that few blocks use costs little, because the system provides its memory only as the used part grows. */
+ * that few blocks use costs little, because the system provides its memory only as the used part grows.
+ *
+ * Under a limit on address space, holes count although they are not resident. Then free pages are unmapped, and spans
+ * are short, both as far as the grain allows (mapping.h). */
 #include "store/keyspace/memory.h"
 
 #include <assert.h>
@@ -17,7 +20,7 @@
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/spans.h"
 
-#define PAGE_BYTES ((size_t)64 * 1024)
+#define PAGE_BYTES MAPPING_PAGE_BYTES
 #define REGION_PAGES 64u
 #define REGION_BYTES (PAGE_BYTES * REGION_PAGES)
 #define FINE_MAX 64u /* classes of 2 bytes up to here */
@@ -35,6 +38,8 @@
 #define SPARSE_SLOTS 16u
 /* memory_gather leaves a page alone if less than this part of it is free. */
 #define DENSE_PART 32u
+/* To move so many bytes costs about as much as to gather a small block. */
+#define GATHER_COST_BYTES 1024u
 /* Moves that one released block pays for, and the most that one call makes. */
 #define MOVES_PER_RELEASE 2u
 #define MOVES_MAX 8u
@@ -60,9 +65,9 @@ struct class
 };
 
 struct region {
-    struct link link;    /* first: a link is its region */
-    uint64_t free_pages; /* bit mask */
-    uint64_t warm_pages; /* free pages that still have their memory */
+    struct mapping mapping; /* its gaps are neither free nor used */
+    uint64_t free_pages;    /* bit mask */
+    uint64_t warm_pages;    /* free pages that still have their memory */
     struct page pages[REGION_PAGES];
 };
 static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
@@ -70,11 +75,7 @@ static_assert(REGION_PAGES == 64, "a region's free pages are one bit mask");
 static_assert(sizeof(struct region) <= HEAD_BYTES, "page 0 begins with the region's description");
 
 /* A block above SPAN_BLOCK_MAX is mapped by itself, so that it can be given back in pieces. */
-struct large {
-    struct link link; /* first: a link is its block */
-    size_t bytes;     /* with this header */
-    size_t pad;       /* blocks stay aligned as malloc's */
-};
+static_assert(sizeof(struct mapping) % 16 == 0, "large blocks are aligned as malloc's");
 
 struct memory {
     struct class classes[MEMORY_KINDS * N_CLASSES];
@@ -88,14 +89,13 @@ struct memory {
     struct link full; /* regions without */
     struct link dead; /* discarded regions: for reuse, or to be given back */
     struct spans spans;
-    struct link large;      /* live large blocks */
-    struct link dead_large; /* to be given back */
-    uint8_t *shrinking;     /* what is being given back piece by piece, its end first */
-    size_t shrinking_bytes;
-    size_t n_free_pages, n_regions;
+    struct link large;  /* live large blocks */
+    struct link doomed; /* mappings that are given back piece by piece */
+    size_t n_free_pages, n_pages;
     unsigned n_warm_pages;
     bool keeps_region; /* memory_keep_region */
-    size_t large_bytes;
+    size_t large_bytes, visited_bytes;
+    size_t limit_bytes, grain_bytes; /* see mapping.h */
 };
 
 struct memory *memory_new(void)
@@ -109,26 +109,11 @@ struct memory *memory_new(void)
     list_init(&memory->full);
     list_init(&memory->dead);
     list_init(&memory->large);
-    list_init(&memory->dead_large);
+    list_init(&memory->doomed);
+    memory->limit_bytes = mapping_limit_bytes();
+    memory->grain_bytes = mapping_grain_bytes(memory->limit_bytes);
     spans_init(&memory->spans);
     return memory;
-}
-
-static void *map(size_t bytes)
-{
-    void *address = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (address == MAP_FAILED) {
-        memory_exhausted(bytes);
-    }
-    return address;
-}
-
-static void unmap(void *address, size_t bytes)
-{
-    UNPOISON(address, bytes);
-    int rc = munmap(address, bytes);
-    assert(rc == 0);
-    (void)rc;
 }
 
 /* --- Classes ------------------------------------------------------------------------------------------------------ */
@@ -170,56 +155,51 @@ size_t memory_usable(size_t size)
         return spans_usable(size);
     }
     /* Room to grow in place costs address space only. */
-    const size_t bytes = size + sizeof(struct large);
+    const size_t bytes = size + sizeof(struct mapping);
     const size_t unit = (size_t)1 << (60u - (unsigned)__builtin_clzll((unsigned long long)bytes));
-    return (bytes + unit - 1) / unit * unit - sizeof(struct large);
+    return (bytes + unit - 1) / unit * unit - sizeof(struct mapping);
 }
 
 /* --- Regions and pages -------------------------------------------------------------------------------------------- */
 
-static struct region *region_map(void)
+/* A discarded region or span of this size, whose memory is probably resident. NULL: the caller is to map one. */
+static struct mapping *region_reuse(struct memory *memory, size_t bytes)
 {
-    /* Twice the size always holds an aligned region; the rest goes back. */
-    uint8_t *address = map(2 * REGION_BYTES);
-    uint8_t *aligned = (uint8_t *)(((uintptr_t)address + REGION_BYTES - 1) & ~(uintptr_t)(REGION_BYTES - 1));
-    size_t before = (size_t)(aligned - address);
-    if (before > 0) {
-        unmap(address, before);
+    struct link *link = memory->dead.next;
+
+    for (unsigned i = 0; i < KEPT_REGIONS && link != &memory->dead; i++, link = link->next) {
+        struct mapping *mapping = (struct mapping *)link;
+        if (mapping->bytes == bytes && mapping->gaps == 0) {
+            list_remove(link);
+            UNPOISON(mapping, bytes);
+            return mapping;
+        }
     }
-    unmap(aligned + REGION_BYTES, REGION_BYTES - before);
-    return (struct region *)(void *)aligned;
+    if (memory->limit_bytes != 0) {
+        (void)memory_step(memory, 2 * bytes);
+    }
+    return NULL;
 }
 
-/* A discarded one, whose memory is probably resident, or else a new one. */
-static struct region *region_take(struct memory *memory)
+__attribute__((noinline)) static void region_open(struct memory *memory)
 {
-    if (list_empty(&memory->dead)) {
-        return region_map();
-    }
-    struct region *region = (struct region *)memory->dead.next;
-    list_remove(&region->link);
-    UNPOISON(region, REGION_BYTES);
-    return region;
-}
-
-static void region_open(struct memory *memory)
-{
-    struct region *region = region_take(memory);
-    memset(region, 0, sizeof *region);
+    struct mapping *reused = region_reuse(memory, REGION_BYTES);
+    struct region *region = (struct region *)(reused != NULL ? reused : mapping_new_aligned(REGION_BYTES, true));
+    *region = (struct region){.mapping.bytes = REGION_BYTES};
     region->free_pages = UINT64_MAX;
-    list_add(&memory->open, &region->link);
+    list_add(&memory->open, &region->mapping.link);
     memory->n_free_pages += REGION_PAGES;
-    memory->n_regions++;
+    memory->n_pages += REGION_PAGES;
 }
 
 /* Its free or warm pages have changed. */
 static void region_relist(struct memory *memory, struct region *region)
 {
-    list_remove(&region->link);
+    list_remove(&region->mapping.link);
     list_add(region->warm_pages != 0   ? &memory->warm
              : region->free_pages != 0 ? &memory->open
                                        : &memory->full,
-             &region->link);
+             &region->mapping.link);
 }
 
 static struct region *region_of(const void *block)
@@ -309,13 +289,33 @@ static void page_give(struct memory *memory, struct page *page)
     memory->n_free_pages++;
     memory->n_warm_pages++;
     region_relist(memory, region);
-    if (region->free_pages == UINT64_MAX && memory->n_free_pages > REGION_PAGES + WARM_PAGES_MAX) {
-        memory->n_free_pages -= REGION_PAGES;
+    if ((region->free_pages | region->mapping.gaps) == UINT64_MAX &&
+        (region->mapping.gaps != 0 || memory->n_free_pages > REGION_PAGES + WARM_PAGES_MAX)) {
+        const size_t n = (size_t)__builtin_popcountll(region->free_pages);
+        memory->n_free_pages -= n;
         memory->n_warm_pages -= (unsigned)__builtin_popcountll(region->warm_pages);
-        memory->n_regions--;
-        list_remove(&region->link);
-        list_add(&memory->dead, &region->link);
+        memory->n_pages -= n;
+        list_remove(&region->mapping.link);
+        list_add(&memory->dead, &region->mapping.link);
     }
+}
+
+/* Unmaps the grain with page `i`. False: it has the region's description, or a page in use. */
+static bool grain_unmap(struct memory *memory, struct region *region, unsigned i)
+{
+    const unsigned n = (unsigned)(memory->grain_bytes / PAGE_BYTES);
+    const uint64_t pages = UINT64_MAX >> (REGION_PAGES - n) << (i - i % n);
+
+    if (i < n || (region->free_pages & pages) != pages) {
+        return false;
+    }
+    mapping_add_gap(&region->mapping, pages);
+    memory->n_pages -= n;
+    memory->n_free_pages -= n;
+    memory->n_warm_pages -= (unsigned)__builtin_popcountll(region->warm_pages & pages);
+    region->free_pages &= ~pages;
+    region->warm_pages &= ~pages;
+    return true;
 }
 
 /* Gives back the memory of a warm page. Not done as the page becomes free: when keys are removed in random order, each
@@ -326,10 +326,12 @@ static void page_purge(struct memory *memory)
     struct region *region = (struct region *)memory->warm.prev;
     const unsigned i = (unsigned)__builtin_ctzll(region->warm_pages);
     const size_t kept = i == 0 ? HEAD_BYTES : 0;
-    /* Failure only means that the memory stays. */
-    (void)madvise(page_address(&region->pages[i]) + kept, PAGE_BYTES - kept, MADV_DONTNEED);
-    region->warm_pages &= ~((uint64_t)1 << i);
-    memory->n_warm_pages--;
+    if (!grain_unmap(memory, region, i)) {
+        /* Failure only means that the memory stays. */
+        (void)madvise(page_address(&region->pages[i]) + kept, PAGE_BYTES - kept, MADV_DONTNEED);
+        region->warm_pages &= ~((uint64_t)1 << i);
+        memory->n_warm_pages--;
+    }
     if (region->warm_pages == 0) {
         region_relist(memory, region);
     }
@@ -497,11 +499,8 @@ static uint32_t class_spare_pages(const struct memory *memory, unsigned class)
     return c->pages > needed ? c->pages - needed : 0;
 }
 
-void memory_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx)
+static void small_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx)
 {
-    if (size > MEMORY_SMALL_MAX) {
-        return; /* spans give back their holes */
-    }
     const struct page *page = &region_of(block)->pages[(uintptr_t)block % REGION_BYTES / PAGE_BYTES];
     const unsigned class = page->class;
     const struct page *target = memory->classes[class].partial;
@@ -516,6 +515,27 @@ void memory_gather(struct memory *memory, void *block, size_t size, memory_move 
     small_release(memory, block, class);
 }
 
+unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move, void *ctx)
+{
+    memory->visited_bytes += block.iov_len;
+    if (block.iov_len <= MEMORY_SMALL_MAX) {
+        small_gather(memory, block.iov_base, block.iov_len, move, ctx);
+        return 1;
+    }
+    void *to = block.iov_len <= SPAN_BLOCK_MAX ? spans_alloc_denser(&memory->spans, block.iov_base) : NULL;
+    if (to == NULL) {
+        return 1;
+    }
+    move(ctx, kind, to, block.iov_base, spans_usable(block.iov_len));
+    spans_release(&memory->spans, block.iov_base, &memory->dead);
+    return (unsigned)(block.iov_len / GATHER_COST_BYTES);
+}
+
+size_t memory_visited(const struct memory *memory)
+{
+    return memory->visited_bytes;
+}
+
 size_t memory_scattered(const struct memory *memory)
 {
     size_t pages = 0;
@@ -523,7 +543,7 @@ size_t memory_scattered(const struct memory *memory)
     for (unsigned class = 0; class < MEMORY_KINDS * N_CLASSES; class ++) {
         pages += class_spare_pages(memory, class);
     }
-    return pages * PAGE_BYTES;
+    return pages * PAGE_BYTES + spans_scattered(&memory->spans);
 }
 
 /* --- Larger blocks ------------------------------------------------------------------------------------------------ */
@@ -535,20 +555,20 @@ static void *medium_alloc(struct memory *memory, size_t size)
         page_purge(memory);
     }
     if (!spans_have_room(&memory->spans, size)) {
-        const bool is_resident = !list_empty(&memory->dead);
-        spans_add(&memory->spans, region_take(memory), size, is_resident);
+        const size_t bytes = spans_length(size, memory->grain_bytes);
+        struct mapping *reused = region_reuse(memory, bytes);
+        spans_add(&memory->spans, reused != NULL ? reused : mapping_new_aligned(bytes, false), size, reused != NULL);
     }
     return spans_alloc(&memory->spans, size);
 }
 
 static void *large_alloc(struct memory *memory, size_t size)
 {
-    size_t bytes = memory_usable(size) + sizeof(struct large);
+    size_t bytes = memory_usable(size) + sizeof(struct mapping);
     /* Free at least as much waiting memory as is allocated now. So the memory of the process never grows far above the
      * memory in use. */
     memory_step(memory, 2 * bytes);
-    struct large *large = map(bytes);
-    large->bytes = bytes;
+    struct mapping *large = mapping_new(bytes);
     list_add(&memory->large, &large->link);
     memory->large_bytes += bytes;
     return large + 1;
@@ -556,10 +576,10 @@ static void *large_alloc(struct memory *memory, size_t size)
 
 static void large_release(struct memory *memory, void *block)
 {
-    struct large *large = (struct large *)block - 1;
+    struct mapping *large = (struct mapping *)block - 1;
     list_remove(&large->link);
     memory->large_bytes -= large->bytes;
-    list_add(&memory->dead_large, &large->link);
+    list_add(&memory->doomed, &large->link);
 }
 
 /* --- All ---------------------------------------------------------------------------------------------------------- */
@@ -595,7 +615,7 @@ static void forget_live(struct memory *memory)
     memset(memory->classes, 0, sizeof memory->classes);
     memory->victim = NULL;
     memory->moves_owed = 0;
-    memory->n_regions = 0;
+    memory->n_pages = 0;
     memory->n_free_pages = 0;
     memory->n_warm_pages = 0;
     memory->large_bytes = 0;
@@ -606,7 +626,7 @@ void memory_discard(struct memory *memory)
     list_join(&memory->dead, &memory->warm);
     list_join(&memory->dead, &memory->open);
     list_join(&memory->dead, &memory->full);
-    list_join(&memory->dead_large, &memory->large);
+    list_join(&memory->doomed, &memory->large);
     spans_discard(&memory->spans, &memory->dead);
     forget_live(memory);
 }
@@ -619,7 +639,7 @@ struct memory *memory_detach(struct memory *memory)
     detached->victim = memory->victim;
     detached->victim_next = memory->victim_next;
     detached->moves_owed = memory->moves_owed;
-    detached->n_regions = memory->n_regions;
+    detached->n_pages = memory->n_pages;
     detached->n_free_pages = memory->n_free_pages;
     detached->n_warm_pages = memory->n_warm_pages;
     detached->large_bytes = memory->large_bytes;
@@ -636,13 +656,7 @@ void memory_absorb(struct memory *memory, struct memory *other)
 {
     memory_discard(other);
     list_join(&memory->dead, &other->dead);
-    list_join(&memory->dead_large, &other->dead_large);
-    if (other->shrinking_bytes > 0) {
-        /* Its beginning is still there: from here on it is a large block like others. */
-        struct large *large = (struct large *)(void *)other->shrinking;
-        large->bytes = other->shrinking_bytes;
-        list_add(&memory->dead_large, &large->link);
-    }
+    list_join(&memory->doomed, &other->doomed);
     free(other);
 }
 
@@ -655,33 +669,27 @@ static bool has_spare_region(const struct memory *memory)
     return link != &memory->dead;
 }
 
-/* Takes the next thing to unmap. False: there is none. */
-static bool shrinking_next(struct memory *memory)
+/* The next thing to unmap. NULL: there is none. */
+static struct mapping *next_doomed(struct memory *memory)
 {
-    if (!list_empty(&memory->dead_large)) {
-        struct large *large = (struct large *)memory->dead_large.next;
-        list_remove(&large->link);
-        memory->shrinking = (uint8_t *)large;
-        memory->shrinking_bytes = large->bytes;
-    } else if (has_spare_region(memory)) {
-        struct region *region = (struct region *)memory->dead.next;
-        UNPOISON(region, REGION_BYTES);
-        list_remove(&region->link);
-        memory->shrinking = (uint8_t *)region;
-        memory->shrinking_bytes = REGION_BYTES;
+    if (list_empty(&memory->doomed)) {
+        if (!has_spare_region(memory)) {
+            return NULL;
+        }
+        struct link *oldest = memory->dead.prev;
+        list_remove(oldest);
+        list_add(&memory->doomed, oldest);
     }
-    return memory->shrinking_bytes > 0;
+    return (struct mapping *)memory->doomed.next;
 }
 
 bool memory_step(struct memory *memory, size_t bytes)
 {
     while (bytes > 0) {
         size_t given = 0;
-        if (memory->shrinking_bytes > 0 || shrinking_next(memory)) {
-            given = (bytes + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
-            given = given < memory->shrinking_bytes ? given : memory->shrinking_bytes;
-            memory->shrinking_bytes -= given;
-            unmap(memory->shrinking + memory->shrinking_bytes, given);
+        struct mapping *doomed = next_doomed(memory);
+        if (doomed != NULL) {
+            given = mapping_shrink(doomed, bytes);
         } else if (memory->n_warm_pages > WARM_PAGES_MAX) {
             page_purge(memory);
             given = PAGE_BYTES;
@@ -724,6 +732,15 @@ size_t memory_used(const struct memory *memory)
 
 size_t memory_bytes(const struct memory *memory)
 {
-    return (memory->n_regions * REGION_PAGES - memory->n_free_pages) * PAGE_BYTES + memory->spans.used_bytes +
-           memory->large_bytes;
+    return (memory->n_pages - memory->n_free_pages) * PAGE_BYTES + memory->spans.used_bytes + memory->large_bytes;
+}
+
+size_t memory_mapped(const struct memory *memory)
+{
+    return memory->n_pages * PAGE_BYTES + memory->spans.mapped_bytes + memory->large_bytes;
+}
+
+size_t memory_limit(const struct memory *memory)
+{
+    return memory->limit_bytes;
 }

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 /* Largest block served from the size classes. */
 #define MEMORY_SMALL_MAX 4096u
@@ -54,10 +55,13 @@ void memory_keep_region(struct memory *memory);
 typedef void memory_move(void *ctx, enum memory_kind kind, void *to, void *from, size_t bytes);
 void memory_tidy(struct memory *memory, memory_move *move, void *ctx);
 
-/* The same for one block, of any kind, that its owner comes across: if it lies in a page with holes, and its class
- * could do with fewer pages, it is moved. Pages become free when this has been done with all their blocks. */
-void memory_gather(struct memory *memory, void *block, size_t size, memory_move *move, void *ctx);
-/* Bytes of the pages that would become free if all blocks were gathered. Takes about a microsecond. */
+/* The same for one block, of any kind, that its owner comes across: if it lies in a page or span with holes, and its
+ * class could do with fewer of those, it is moved. They become free when this has been done with all their blocks.
+ * Returns the cost: 1, and more for moving a medium block. */
+unsigned memory_gather(struct memory *memory, enum memory_kind kind, struct iovec block, memory_move *move, void *ctx);
+/* The bytes of all blocks for which that was ever called. */
+size_t memory_visited(const struct memory *memory);
+/* Bytes of the pages and spans that would become free if all blocks were gathered. Takes about a microsecond. */
 size_t memory_scattered(const struct memory *memory);
 /* Bytes of live blocks, by memory_usable. Takes as long. */
 size_t memory_used(const struct memory *memory);
@@ -65,5 +69,9 @@ size_t memory_used(const struct memory *memory);
 /* Bytes held from the system for live blocks and free space within their pages; what waits for memory_step is not
  * counted. */
 size_t memory_bytes(const struct memory *memory);
+/* The same with all holes that still take address space. */
+size_t memory_mapped(const struct memory *memory);
+/* The process's limit on address space, in bytes, when this memory was made; 0: none. */
+size_t memory_limit(const struct memory *memory);
 
 #endif

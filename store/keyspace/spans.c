@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
 
@@ -12,10 +13,12 @@
 /* So much stays dirty, or this part of the used bytes if that is more. A reused block then costs no page faults. */
 #define DIRTY_BYTES_KEPT ((size_t)4 * 1024 * 1024)
 #define DIRTY_PART_KEPT 16u
+/* Blocks stay in a span if no more than this part of it is free. */
+#define DENSE_PART 32u
 
 /* The lists of free blocks are bit masks here, since the blocks themselves may lose their bytes. */
 struct span {
-    struct link link; /* first: a link is its span */
+    struct mapping mapping;
     uint32_t class, block_bytes;
     uint32_t n_blocks, n_used, n_dirty;
     uint64_t free[WORDS], dirty[WORDS];
@@ -41,6 +44,11 @@ static bool has_bit(const uint64_t *words, uint32_t i)
     return (words[i / 64] >> i % 64 & 1) != 0;
 }
 
+static struct span *span_of(void *block)
+{
+    return (struct span *)(void *)((uint8_t *)block - (uintptr_t)block % SPAN_BYTES);
+}
+
 static uint8_t *block_at(struct span *span, uint32_t i)
 {
     return (uint8_t *)span + HEAD_BYTES + (size_t)i * span->block_bytes;
@@ -52,9 +60,9 @@ static void enlist(struct spans *spans, struct span *span)
     struct link *open = &spans->open[span->class];
 
     if (span->n_used == span->n_blocks) {
-        list_add(&spans->full, &span->link);
+        list_add(&spans->full, &span->mapping.link);
     } else {
-        list_add(span->n_dirty > 0 ? open : open->prev, &span->link);
+        list_add(span->n_dirty > 0 ? open : open->prev, &span->mapping.link);
     }
 }
 
@@ -72,29 +80,40 @@ bool spans_have_room(const struct spans *spans, size_t size)
     return !list_empty(&spans->open[class_of(size)]);
 }
 
-void spans_add(struct spans *spans, void *region, size_t size, bool is_resident)
+size_t spans_length(size_t size, size_t grain_bytes)
 {
-    struct span *span = region;
+    if (grain_bytes == SPAN_BYTES) {
+        return SPAN_BYTES;
+    }
+    const size_t page = getauxval(AT_PAGESZ), block = spans_usable(size);
+    const size_t least = grain_bytes > SPAN_BLOCK_MAX ? grain_bytes : SPAN_BLOCK_MAX;
+    return (HEAD_BYTES + (least + block - 1) / block * block + page - 1) / page * page;
+}
 
-    /* With huge pages, each class in use would take 2 MiB, and holes would be filled again. */
-    (void)madvise(region, SPAN_BYTES, MADV_NOHUGEPAGE);
-    *span = (struct span){.class = class_of(size), .block_bytes = (uint32_t)spans_usable(size)};
-    span->n_blocks = (uint32_t)((SPAN_BYTES - HEAD_BYTES) / span->block_bytes);
+void spans_add(struct spans *spans, struct mapping *mapping, size_t size, bool is_resident)
+{
+    struct span *span = (struct span *)mapping;
+    const size_t bytes = mapping->bytes;
+
+    if (is_resident) { /* with huge pages, each class in use would take 2 MiB, and holes would be filled again */
+        (void)madvise(mapping, bytes, MADV_NOHUGEPAGE);
+    }
+    *span = (struct span){.mapping.bytes = bytes, .class = class_of(size), .block_bytes = (uint32_t)spans_usable(size)};
+    span->n_blocks = (uint32_t)((bytes - HEAD_BYTES) / span->block_bytes);
     span->n_dirty = is_resident ? span->n_blocks : 0;
     for (uint32_t i = 0; i < span->n_blocks; i += 64) {
         span->free[i / 64] = span->n_blocks - i >= 64 ? UINT64_MAX : (UINT64_C(1) << (span->n_blocks - i)) - 1;
         span->dirty[i / 64] = is_resident ? span->free[i / 64] : 0;
     }
-    POISON(block_at(span, 0), SPAN_BYTES - HEAD_BYTES);
+    POISON(block_at(span, 0), bytes - HEAD_BYTES);
     spans->dirty_bytes += (size_t)span->n_dirty * span->block_bytes;
-    spans->n++;
+    spans->mapped_bytes += bytes;
+    spans->classes[span->class].n_free += span->n_blocks;
     enlist(spans, span);
 }
 
-void *spans_alloc(struct spans *spans, size_t size)
+static void *take_block(struct spans *spans, struct span *span)
 {
-    assert(spans_have_room(spans, size));
-    struct span *span = (struct span *)spans->open[class_of(size)].next;
     const bool is_dirty = span->n_dirty > 0;
     const uint64_t *words = is_dirty ? span->dirty : span->free;
     uint32_t word = 0;
@@ -106,21 +125,58 @@ void *spans_alloc(struct spans *spans, size_t size)
     span->free[word] &= ~(UINT64_C(1) << bit);
     span->dirty[word] &= ~(UINT64_C(1) << bit);
     span->n_used++;
+    spans->classes[span->class].n_free--;
     span->n_dirty -= is_dirty;
     spans->used_bytes += span->block_bytes;
     spans->dirty_bytes -= is_dirty ? span->block_bytes : 0;
     if (span->n_used == span->n_blocks || (is_dirty && span->n_dirty == 0)) {
-        list_remove(&span->link);
+        list_remove(&span->mapping.link);
         enlist(spans, span);
     }
     UNPOISON(block_at(span, word * 64 + bit), span->block_bytes);
     return block_at(span, word * 64 + bit);
 }
 
+void *spans_alloc(struct spans *spans, size_t size)
+{
+    const struct link *open = &spans->open[class_of(size)];
+
+    assert(!list_empty(open));
+    return take_block(spans, (struct span *)open->next);
+}
+
+void *spans_alloc_denser(struct spans *spans, void *block)
+{
+    struct span *span = span_of(block);
+    struct span_class *class = &spans->classes[span->class];
+
+    if (class->n_free <= span->n_blocks || span->n_blocks - span->n_used <= span->n_blocks / DENSE_PART) {
+        return NULL;
+    }
+    if (class->target == NULL || class->target->n_used == class->target->n_blocks) {
+        class->target = span;
+    }
+    return class->target != span ? take_block(spans, class->target) : NULL;
+}
+
+size_t spans_scattered(const struct spans *spans)
+{
+    size_t bytes = 0;
+
+    for (unsigned i = 0; spans->mapped_bytes > 0 && i < SPAN_CLASSES; i++) {
+        if (spans->classes[i].n_free > 0) {
+            const struct span *span = (const struct span *)spans->open[i].next;
+            bytes += (spans->classes[i].n_free - 1) / span->n_blocks * span->mapping.bytes;
+        }
+    }
+    return bytes;
+}
+
 void spans_release(struct spans *spans, void *block, struct link *dead)
 {
     const size_t offset = (uintptr_t)block % SPAN_BYTES;
-    struct span *span = (struct span *)(void *)((uint8_t *)block - offset);
+    struct span *span = span_of(block);
+    struct span_class *class = &spans->classes[span->class];
     const uint32_t i = (uint32_t)((offset - HEAD_BYTES) / span->block_bytes);
 
     assert(block == block_at(span, i));
@@ -129,42 +185,48 @@ void spans_release(struct spans *spans, void *block, struct link *dead)
     span->free[i / 64] |= UINT64_C(1) << i % 64;
     span->dirty[i / 64] |= UINT64_C(1) << i % 64;
     span->n_used--;
+    class->n_free++;
     span->n_dirty++;
     spans->used_bytes -= span->block_bytes;
     spans->dirty_bytes += span->block_bytes;
-    list_remove(&span->link);
-    if (span->n_used > 0 || list_empty(&spans->open[span->class])) { /* a class keeps its last one */
+    list_remove(&span->mapping.link);
+    /* A class keeps its last one, unless address space is limited. */
+    if (span->n_used > 0 || (span->mapping.bytes == SPAN_BYTES && list_empty(&spans->open[span->class]))) {
         enlist(spans, span);
         return;
     }
     spans->dirty_bytes -= (size_t)span->n_dirty * span->block_bytes;
-    spans->n--;
-    list_add(dead, &span->link);
+    spans->mapped_bytes -= span->mapping.bytes;
+    class->n_free -= span->n_blocks;
+    class->target = class->target != span ? class->target : NULL;
+    list_add(dead, &span->mapping.link);
 }
 
 void spans_discard(struct spans *spans, struct link *dead)
 {
-    if (spans->n == 0) {
+    if (spans->mapped_bytes == 0) {
         return;
     }
     list_join(dead, &spans->full);
     for (unsigned i = 0; i < SPAN_CLASSES; i++) {
         list_join(dead, &spans->open[i]);
     }
-    spans->used_bytes = spans->dirty_bytes = spans->n = 0;
+    spans->used_bytes = spans->dirty_bytes = spans->mapped_bytes = 0;
+    memset(spans->classes, 0, sizeof spans->classes);
 }
 
 void spans_move(struct spans *to, struct spans *from)
 {
-    assert(to->n == 0);
+    assert(to->mapped_bytes == 0);
     list_join(&to->full, &from->full);
     for (unsigned i = 0; i < SPAN_CLASSES; i++) {
         list_join(&to->open[i], &from->open[i]);
     }
     to->used_bytes = from->used_bytes;
     to->dirty_bytes = from->dirty_bytes;
-    to->n = from->n;
-    from->used_bytes = from->dirty_bytes = from->n = 0;
+    to->mapped_bytes = from->mapped_bytes;
+    memcpy(to->classes, from->classes, sizeof to->classes);
+    spans_init(from);
 }
 
 /* Gives back the pages that lie within the free blocks from `first` up to before `end`. */
@@ -172,7 +234,8 @@ static void purge_run(struct span *span, uint32_t first, uint32_t end)
 {
     const size_t page = getauxval(AT_PAGESZ);
     const size_t from = (HEAD_BYTES + (size_t)first * span->block_bytes + page - 1) / page * page;
-    const size_t to = end == span->n_blocks ? SPAN_BYTES : (HEAD_BYTES + (size_t)end * span->block_bytes) / page * page;
+    const size_t to =
+        end == span->n_blocks ? span->mapping.bytes : (HEAD_BYTES + (size_t)end * span->block_bytes) / page * page;
 
     if (from < to) {
         (void)madvise((uint8_t *)span + from, to - from, MADV_DONTNEED); /* after a failure the memory just stays */
@@ -210,7 +273,7 @@ size_t spans_purge(struct spans *spans)
             const size_t bytes = (size_t)span->n_dirty * span->block_bytes;
             purge_span(span);
             spans->dirty_bytes -= bytes;
-            list_remove(&span->link);
+            list_remove(&span->mapping.link);
             enlist(spans, span);
             return bytes;
         }

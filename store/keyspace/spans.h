@@ -1,37 +1,46 @@
-/* Inside memory.c: blocks above 4 KiB and up to 256 KiB. A span is a region of SPAN_BYTES, aligned to its size, whose
- * blocks are of one size class. Such blocks are never moved. They cover whole pages of the system instead, so free ones
- * are given back where they lie. Maps and unmaps nothing. */
+/* Inside memory.c: blocks above 4 KiB and up to 256 KiB. A span is an aligned mapping of up to SPAN_BYTES, whose
+ * blocks are of one size class. The memory of free blocks is given back where they lie, but their address space only
+ * with the whole span. Maps and unmaps nothing. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SPANS_H
 #define LOCKSTEP_STORE_KEYSPACE_SPANS_H
 
 #include <stddef.h>
 
-#include "store/keyspace/link.h"
+#include "store/keyspace/mapping.h"
 
-#define SPAN_BYTES ((size_t)4 * 1024 * 1024)
+#define SPAN_BYTES MAPPING_ALIGNMENT
 #define SPAN_BLOCK_ABOVE ((size_t)4096)
 #define SPAN_BLOCK_MAX ((size_t)256 * 1024)
 #define SPAN_CLASSES (6u * 32) /* 32 per doubling, so rounding loses at most 3 % */
 
 struct spans {
     /* public, read only */
-    size_t used_bytes;
+    size_t used_bytes, mapped_bytes;
     /* private */
-    size_t dirty_bytes; /* of free blocks that are still resident */
-    size_t n;
+    size_t dirty_bytes;             /* of free blocks that are still resident */
     unsigned next_purged;           /* class */
     struct link open[SPAN_CLASSES]; /* spans with a free block; those with a dirty one come first */
     struct link full;
+    struct span_class {
+        size_t n_free;       /* blocks */
+        struct span *target; /* that spans_alloc_denser fills; may be NULL */
+    } classes[SPAN_CLASSES];
 };
 
 void spans_init(struct spans *spans);
 size_t spans_usable(size_t size);
 
 bool spans_have_room(const struct spans *spans, size_t size);
-/* Takes a region, for blocks of this size. */
-void spans_add(struct spans *spans, void *region, size_t size, bool is_resident);
+/* The bytes to map for a span with blocks of this size. */
+size_t spans_length(size_t size, size_t grain_bytes);
+/* Takes a mapping of that length. */
+void spans_add(struct spans *spans, struct mapping *mapping, size_t size, bool is_resident);
 /* There must be room. */
 void *spans_alloc(struct spans *spans, size_t size);
+/* A new block into which this one should move, so that its span can become free. NULL: it should stay. */
+void *spans_alloc_denser(struct spans *spans, void *block);
+/* The bytes of the spans that would become free. */
+size_t spans_scattered(const struct spans *spans);
 /* A region that is not needed any more goes into the list `dead`, by a link at its beginning. */
 void spans_release(struct spans *spans, void *block, struct link *dead);
 /* The same with all regions. */

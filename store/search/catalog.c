@@ -203,7 +203,11 @@ static void update(struct store *store, struct search_index *index, struct iovec
 {
     if (key == NULL || !search_arrives_in_pieces(store, key) ||
         !search_index_postpone(index, name, search_arrival(store))) {
+        const uint64_t charged = index->content.charged_bytes;
         const uint64_t work = search_index_update(index, name, key, store->time_ms);
+        if (index->content.charged_bytes > charged) { /* an index can't reuse what keys have freed */
+            (void)memory_step(store->memory, 2 * (index->content.charged_bytes - charged));
+        }
         store->work += work;
         index->written_work += store->applying ? work : 0;
     }

@@ -5,6 +5,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/search.h"
 
+struct memory;
 struct script_text;
 
 /* A key of the selected database has changed; `key` NULL: it is gone. May pause in an entry. */
@@ -28,6 +29,10 @@ void search_replace(struct store *store, struct store *loaded);
 
 /* Adds the real memory of indexes: held from the system, and in live blocks. */
 void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes);
+/* The sum of a figure of memory.h over all indexes. */
+uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *));
+/* Continues the store's compaction pass in the indexes, with a budget as for nodes_gather. True: all are done. */
+bool search_gather(struct store *store, unsigned budget);
 /* What the postings of a key of database 0 add to store_charged_memory. */
 uint64_t search_key_bytes(const struct store *store, struct iovec name);
 /* An estimate of what a write adds to the postings, if it brings `bytes` into its keys. */

@@ -250,6 +250,11 @@ static struct cut_large *walked_find(const struct cut *cut, const struct key *ke
     return large;
 }
 
+bool cut_pins(const struct cut *cut, const struct key *key)
+{
+    return is_large(key) && walked_find(cut, key) != NULL;
+}
+
 bool cut_keeps(const struct cut *cut, const struct key *key)
 {
     return is_large(key) && !cut->failed && (walked_find(cut, key) != NULL || is_ahead(cut, key));

@@ -77,6 +77,8 @@ void cut_exclude(struct cut *cut, const struct key *key);
 bool cut_has(const struct cut *cut, uint32_t table_id, const struct key *key);
 /* Must this block stay as it is, and be handed over when the keyspace is done with it? */
 bool cut_keeps(const struct cut *cut, const struct key *key);
+/* Does the cut point to this block of the keyspace, so that it must not move? */
+bool cut_pins(const struct cut *cut, const struct key *key);
 /* Takes a block of which cut_keeps was true. False: it gave up, the block is still the caller's. */
 bool cut_take_block(struct cut *cut, struct key *key, size_t bytes);
 /* Takes the tables of all databases with everything in the store's memory, unless it has done so already: then false.

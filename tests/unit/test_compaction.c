@@ -1,8 +1,13 @@
 /* Memory that deletes have left in sparse pages goes back, and memory of displaced content goes to the load. */
 #include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
+#include "store/address_space.h"
+#include "store/arg.h"
 #include "store/keyspace/state.h"
+#include "store/search.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/suite.h"
 
@@ -137,6 +142,103 @@ START_TEST(writes_and_a_snapshot_go_on_during_a_pass)
 }
 END_TEST
 
+/* Writes about `total` bytes into the keys k<first> and following. `size` 0: all medium sizes. Returns their number. */
+static unsigned write_values(struct store *store, const char *command, unsigned first, size_t size, size_t total)
+{
+    static char value[MIB];
+    char name[16];
+    unsigned n = 0;
+
+    for (size_t at = 0; at < total; n++) {
+        const size_t len = size > 0 ? size : (size_t)(33 + n % 32) << (7 + n / 32 % 4);
+        const struct iovec bytes = {memset(value, 'A' + (int)(n % 8), len), len};
+        const bool is_hash = command[0] == 'H';
+        (void)snprintf(name, sizeof name, "k%u", first + n);
+        struct iovec argv[] = {arg_of(command), arg_of(name), is_hash ? arg_of("v") : bytes, bytes};
+        struct bytes entry = entry_of(1000, argv, 3 + is_hash);
+        store_apply(store, entry.data, entry.len, NULL);
+        bytes_fini(&entry);
+        at += len;
+    }
+    return n;
+}
+
+START_TEST(medium_values_move_but_not_under_a_snapshot)
+{
+    struct store *store = probe_store(PROBE_SEED);
+    struct bytes stream = {0};
+
+    delete_most(store, write_values(store, _i == 0 ? "SET" : "HSET", 0, 100000, 40 * MIB));
+    struct bytes before = snapshot_all(store);
+    struct store_snapshot *snapshot = begin(store);
+    ck_assert_int_eq(step_into(snapshot, 250000, &stream), STORE_SNAPSHOT_MORE);
+    ck_assert_uint_gt(compact(store), 0);
+    (void)write_values(store, "SET", 1000, 100000, 40 * MIB);
+    finish_into(snapshot, 65536, &stream);
+    struct store *cut = load_ok(&stream, PROBE_SEED);
+    expect_intact(cut, &before);
+    bytes_fini(&before);
+    bytes_fini(&stream);
+    store_free(cut);
+    store_free(store);
+}
+END_TEST
+
+static uint64_t address_space(void)
+{
+    char line[100];
+    FILE *file = fopen("/proc/self/statm", "re");
+
+    ck_assert_ptr_nonnull(fgets(line, sizeof line, file));
+    (void)fclose(file);
+    return strtoull(line, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static const struct {
+    const char *command;
+    size_t before, after;
+    bool is_indexed;
+} changes[] = {{"SET", 6144, 2000, false}, {"SET", 2000, 6144, false},  {"SET", 2000, MIB, false},
+               {"SET", 40000, 0, false},   {"HSET", 9000, 3000, false}, {"RPUSH", 3000, 300000, false},
+               {"HSET", 6144, 2000, true}};
+
+/* As in the replay of a log: nothing runs between the entries. A sanitizer's own mappings leave no useful limit. */
+START_TEST(values_change_their_size_within_a_limit_on_address_space)
+{
+    const uint64_t base = address_space(), data = 64 * MIB;
+    struct rlimit limit;
+    char line[32];
+
+    ck_assert_int_eq(getrlimit(RLIMIT_AS, &limit), 0);
+    const struct rlimit lower = {base < 1024 * MIB ? base + data + 44 * MIB : limit.rlim_cur, limit.rlim_max};
+    ck_assert_int_eq(setrlimit(RLIMIT_AS, &lower), 0);
+    struct store *store = probe_store(PROBE_SEED);
+    if (changes[_i].is_indexed) {
+        tell(store, "FT.CREATE i SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1536 DISTANCE_METRIC L2");
+        ck_assert_int_eq(store_search_step(store), STORE_BACKFILL_ENDED);
+    }
+    const unsigned n = write_values(store, changes[_i].command, 0, changes[_i].before, data >> changes[_i].is_indexed);
+    for (unsigned i = 0; i < n; i++) {
+        (void)snprintf(line, sizeof line, "DEL k%llu", i * 7919ull % n);
+        if (i < n / 10 * 9) {
+            tell(store, line);
+        }
+    }
+    if (lower.rlim_cur == limit.rlim_cur) {
+        (void)compact(store);
+    } else {
+        ck_assert_uint_lt(held(store) + store_mapped_holes(store), data / 3);
+    }
+    (void)write_values(store, "SET", n, changes[_i].after, data / 10 * 9);
+    for (unsigned i = 0; i < 1000; i++) {
+        store_search_verify(store);
+    }
+    ck_assert_ptr_null(store_search_take_warning(store));
+    store_free(store);
+    ck_assert_int_eq(setrlimit(RLIMIT_AS, &limit), 0);
+}
+END_TEST
+
 START_TEST(a_snapshot_that_keeps_flushed_keys_counts_as_overhead)
 {
     struct store *store = filled(adds[0], KEYS, 30);
@@ -261,6 +363,9 @@ int main(void)
     tcase_set_timeout(tests, 120);
     tcase_add_loop_test(tests, a_tenth_of_the_collections_takes_little_more_than_a_tenth, 0, n);
     tcase_add_loop_test(tests, writes_and_a_snapshot_go_on_during_a_pass, 0, n);
+    tcase_add_loop_test(tests, medium_values_move_but_not_under_a_snapshot, 0, 2);
+    tcase_add_loop_test(tests, values_change_their_size_within_a_limit_on_address_space, 0,
+                        sizeof changes / sizeof *changes);
     tcase_add_test(tests, a_snapshot_that_keeps_flushed_keys_counts_as_overhead);
     tcase_add_test(tests, such_a_snapshot_is_given_up_when_memory_is_short);
     tcase_add_test(tests, each_retry_may_keep_twice_as_much);

@@ -1,7 +1,9 @@
 #include "store/keyspace/shortage/compaction.h"
 
+#include "store/address_space.h"
 #include "store/keyspace/key.h"
-#include "store/keyspace/state.h"
+#include "store/keyspace/pause.h"
+#include "store/search/hooks.h"
 #include "store/value/value.h"
 
 /* Keys and leaves in one step. */
@@ -12,17 +14,35 @@
 #define GAIN_PART_SHORT 16u
 /* While the used bytes fall by this part from one plan to the next, a pass would move what is about to be deleted. */
 #define SHRINKING_PART 1024u
+/* Under a limit on address space, memory counts as short once holes take this part of it. */
+#define LIMIT_PART 32u
+/* Then a byte of new holes pays for visiting so many bytes, so holes grow by at most this part of the data in a pass.
+ */
+#define VISITS_PER_HOLE 24u
+#define UNPAID_BYTES_MAX ((int64_t)1024 * 1024)
+
+/* Of keys and indexes. */
+static size_t total(const struct store *store, size_t (*measure)(const struct memory *))
+{
+    return measure(store->memory) + search_sum_memory(store, measure);
+}
+
+uint64_t store_mapped_holes(const struct store *store)
+{
+    return total(store, memory_mapped) - total(store, memory_bytes);
+}
 
 void store_plan_compaction(struct store *store, bool is_short)
 {
     struct compaction *c = &store->compaction;
-    const size_t used = memory_used(store->memory), scattered = memory_scattered(store->memory);
+    const size_t used = total(store, memory_used), scattered = total(store, memory_scattered);
     const bool shrinks = used + used / SHRINKING_PART < c->used_bytes;
 
     c->used_bytes = used;
     /* A snapshot shares trees, which a pass must leave alone. What it held is worth another try. */
     c->left_bytes = store->cut != NULL ? 0 : scattered < c->left_bytes ? scattered : c->left_bytes;
-    const size_t gain = scattered - c->left_bytes;
+    const size_t gain = scattered - c->left_bytes, limit = memory_limit(store->memory);
+    is_short = is_short || (limit != 0 && gain > limit / LIMIT_PART);
     if (gain > GAIN_BYTES_MIN && (is_short ? gain > used / GAIN_PART_SHORT : gain > used / GAIN_PART && !shrinks)) {
         c->is_running = true;
     }
@@ -51,7 +71,7 @@ static bool gather_collection(struct store *store, struct key *key, unsigned *bu
                 return false;
             }
         }
-        memory_gather(store->memory, large, sizeof *large, move_large, key);
+        (void)memory_gather(store->memory, MEMORY_FIXED, (struct iovec){large, sizeof *large}, move_large, key);
     }
     c->tree = 0;
     return true;
@@ -74,9 +94,22 @@ static void gather_key(void *ctx, struct key *key)
         return;
     }
     key_view(key, &view);
-    memory_gather(v->store->memory, key, view.bytes, keyspace_move_block, v->store);
+    const bool is_pinned = v->store->cut != NULL && cut_pins(v->store->cut, key);
+    const unsigned cost = is_pinned ? 1
+                                    : memory_gather(v->store->memory, MEMORY_KEY, (struct iovec){key, view.bytes},
+                                                    keyspace_move_block, v->store);
     c->key++;
-    v->budget -= v->budget > 0;
+    v->budget -= cost < v->budget ? cost : v->budget;
+}
+
+static void end_pass(struct store *store)
+{
+    struct compaction *c = &store->compaction;
+    const size_t scattered = total(store, memory_scattered);
+
+    *c = (struct compaction){.used_bytes = c->used_bytes,
+                             .slack_bytes = c->slack_bytes,
+                             .left_bytes = scattered > c->added_bytes ? scattered - c->added_bytes : 0};
 }
 
 bool compaction_step(struct store *store)
@@ -86,7 +119,10 @@ bool compaction_step(struct store *store)
 
     while (c->is_running && v.budget > 0) {
         if (c->database >= store->n_databases) {
-            *c = (struct compaction){.used_bytes = c->used_bytes, .left_bytes = memory_scattered(store->memory)};
+            c->database = DATABASES_ALL; /* a new one waits for the next pass */
+            if (search_gather(store, v.budget)) {
+                end_pass(store);
+            }
             break;
         }
         v.n = 0;
@@ -101,4 +137,52 @@ bool compaction_step(struct store *store)
         }
     }
     return c->is_running;
+}
+
+static int64_t slack_bytes(const struct store *store)
+{
+    return (int64_t)total(store, memory_mapped) - (int64_t)store_charged_memory(store);
+}
+
+static void pay_for_holes(struct store *store, size_t bytes)
+{
+    struct compaction *c = &store->compaction;
+    const size_t goal = total(store, memory_visited) + bytes * VISITS_PER_HOLE;
+
+    c->added_bytes += c->is_running ? bytes : 0;
+    while (nodes_step(&store->nodes, STORE_GIVE_BACK_NODES)) {
+        (void)pause_after(store, PAUSE_EVERY / 4);
+    }
+    /* A pass that was running has missed some of the holes. */
+    for (unsigned passes = c->is_running ? 2 : 1; passes > 0; passes--) {
+        store_plan_compaction(store, false);
+        while (total(store, memory_visited) < goal && compaction_step(store)) {
+            (void)pause_after(store, PAUSE_EVERY);
+        }
+    }
+    pause_give_back(store, bytes * VISITS_PER_HOLE);
+}
+
+__attribute__((noinline)) static void bound_holes(struct store *store)
+{
+    struct compaction *c = &store->compaction;
+    const int64_t added = slack_bytes(store) - c->slack_bytes;
+
+    if (added > UNPAID_BYTES_MAX) {
+        pay_for_holes(store, (size_t)added);
+        c->slack_bytes = slack_bytes(store);
+    } else if (added < 0) {
+        c->slack_bytes += added;
+    }
+}
+
+void compaction_end_entry(struct store *store)
+{
+    (void)memory_step(store->memory, STORE_GIVE_BACK_BYTES);
+    if (store->nodes.dead != NULL) {
+        (void)nodes_step(&store->nodes, STORE_GIVE_BACK_NODES);
+    }
+    if (memory_limit(store->memory) != 0) {
+        bound_holes(store);
+    }
 }

@@ -179,7 +179,7 @@ static void move_node(void *ctx, enum memory_kind kind, void *to, void *from, si
 }
 
 /* True: its children come next. Those of a shared node stay where they are: a snapshot may be reading them. */
-static bool gather_node(struct nodes *nodes, struct node **at)
+static bool gather_node(struct nodes *nodes, struct node **at, unsigned *cost)
 {
     const struct node *node = *at;
 
@@ -187,17 +187,20 @@ static bool gather_node(struct nodes *nodes, struct node **at)
         return false;
     }
     const size_t size = node->level == 0 ? leaf_size_of(node) : inner_size(node->n);
-    memory_gather(nodes->memory, *at, size, move_node, &(struct node_owner){nodes, at});
+    *cost = memory_gather(nodes->memory, MEMORY_FIXED, (struct iovec){*at, size}, move_node,
+                          &(struct node_owner){nodes, at});
     return (*at)->level > 0;
 }
 
 bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget)
 {
     struct node *path[NODE_DEPTH_MAX];
-    unsigned depth = 0;
+    unsigned depth = 0, cost = 0;
 
-    if (gather_node(nodes, root)) {
+    if (gather_node(nodes, root, &cost)) {
         path[depth++] = *root;
+    } else {
+        *budget -= cost < *budget ? cost : *budget;
     }
     while (depth > 0) {
         uint16_t *child = &walk->child[depth - 1];
@@ -212,11 +215,12 @@ bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *wal
             return false;
         }
         struct node **at = &node_children(path[depth - 1])[*child].node;
-        if (gather_node(nodes, at) && depth < NODE_DEPTH_MAX) {
+        cost = 1;
+        if (gather_node(nodes, at, &cost) && depth < NODE_DEPTH_MAX) {
             path[depth++] = *at;
         } else {
             ++*child;
-            --*budget;
+            *budget -= cost < *budget ? cost : *budget;
         }
     }
     *walk = (struct node_walk){0};

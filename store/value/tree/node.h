@@ -74,7 +74,7 @@ struct node_walk {
     uint16_t child[NODE_DEPTH_MAX];
 };
 /* Move the nodes from `*root` down out of sparse pages (memory_gather), but for those that are shared. Each leaf takes
- * one of `*budget`. True: the tree is done, and `walk` is zeros again. */
+ * its cost from `*budget`. True: the tree is done, and `walk` is zeros again. */
 bool nodes_gather(struct nodes *nodes, struct node **root, struct node_walk *walk, unsigned *budget);
 /* Frees up to `budget` dead nodes and their leaves; false when none is left. */
 bool nodes_step(struct nodes *nodes, unsigned budget);

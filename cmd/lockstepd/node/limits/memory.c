@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
 #include "net/server.h"
+#include "store/address_space.h"
 #include "store/search.h"
 #include "store/settings.h"
 
@@ -178,6 +179,25 @@ static void limit_merges(const struct node_memory *m, const struct usage *u, boo
     merging_set_memory(node_merging(m->node), &memory);
 }
 
+/* Lowers a group's limit if holes that compaction has not freed leave too little address space for it. */
+static uint64_t less_holes(const struct node_memory *m, unsigned group, uint64_t limit)
+{
+    const struct config *c = node_config(m->node);
+    uint64_t logical = 0, waste = 0;
+
+    if (!m->budget.counts_mappings || c->maxmemory > c->maxmemory_safe) {
+        return limit;
+    }
+    for (unsigned i = 0; i < node_groups(m->node); i++) {
+        logical += m->groups[i].logical_bytes;
+        waste += m->groups[i].overhead_bytes + m->groups[i].hole_bytes;
+    }
+    const uint64_t room = (memory_budget_most(&m->budget) + memory_budget_fatal(&m->budget)) / 2;
+    const uint64_t fits = memory_budget_group(memory_budget_fitting(room, logical, waste), node_groups(m->node),
+                                              m->groups[group].logical_bytes, logical);
+    return fits < limit ? fits : limit;
+}
+
 static void limit_groups(struct node_memory *m)
 {
     struct config *c = node_config(m->node);
@@ -188,7 +208,7 @@ static void limit_groups(struct node_memory *m)
 
     for (unsigned i = 0; i < node_groups(m->node); i++) {
         const uint64_t share = share_of(m, &usage, i);
-        c->maxmemory_of_group[i] = shares ? share : each;
+        c->maxmemory_of_group[i] = less_holes(m, i, shares ? share : each);
         executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
                                (enum store_policy)c->maxmemory_policy);
         /* A low maxmemory must not cost an index for which the node has room. */
@@ -254,7 +274,9 @@ static void measure(struct node_memory *m, unsigned i)
     }
     store_footprint(group_store(group), &footprint);
     g->logical_bytes = store_charged_memory(group_store(group));
-    g->held_bytes = footprint.bytes;
+    g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
+    const uint64_t used = g->logical_bytes + footprint.overhead_bytes;
+    g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
     if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
         g->overhead_bytes = footprint.overhead_bytes;
     }

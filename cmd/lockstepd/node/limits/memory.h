@@ -27,6 +27,7 @@ struct node_memory {
         uint64_t logical_bytes;  /* store_memory */
         uint64_t held_bytes;     /* store_footprint */
         uint64_t overhead_bytes; /* store_footprint, without garbage */
+        uint64_t hole_bytes;     /* the part of held_bytes that no block uses */
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
     uint64_t refresh_ms;             /* when the budget is read again */

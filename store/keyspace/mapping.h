@@ -1,0 +1,34 @@
+/* Inside memory.c and spans.c: address space from the system. Ends the process when there is no more. */
+#ifndef LOCKSTEP_STORE_KEYSPACE_MAPPING_H
+#define LOCKSTEP_STORE_KEYSPACE_MAPPING_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "store/keyspace/link.h"
+
+#define MAPPING_PAGE_BYTES ((size_t)64 * 1024)
+#define MAPPING_ALIGNMENT (64 * MAPPING_PAGE_BYTES)
+
+/* The first bytes of every mapping. */
+struct mapping {
+    struct link link; /* first: a link is its mapping */
+    size_t bytes;     /* with this header and the gaps */
+    uint64_t gaps;    /* bit mask of unmapped pages, which may belong to somebody else by now */
+};
+
+/* The lower of `ulimit -v` and `ulimit -d`, in bytes; 0: there is none. */
+size_t mapping_limit_bytes(void);
+/* The smallest mapping with which that limit comes before the system's limit on the number of mappings: a power of two
+ * from MAPPING_PAGE_BYTES to MAPPING_ALIGNMENT. */
+size_t mapping_grain_bytes(size_t limit_bytes);
+
+/* `bytes` is a multiple of the system's page size. Give a mapping, for mapping_shrink. */
+struct mapping *mapping_new(size_t bytes);
+struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages);
+/* Unmaps the adjacent pages of a bit mask, which lacks the first page. */
+void mapping_add_gap(struct mapping *mapping, uint64_t pages);
+/* Unmaps up to about `bytes` from the end, and returns how many. With its last byte, the mapping leaves its list. */
+size_t mapping_shrink(struct mapping *mapping, size_t bytes);
+
+#endif
