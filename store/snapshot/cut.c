@@ -22,8 +22,12 @@ struct cut_excluded {
 
 void cut_init(struct cut *cut, struct store *store, size_t side_bytes_max)
 {
-    *cut = (struct cut){
-        .store = store, .memory = store->memory, .revision = store->revision, .side_bytes_max = side_bytes_max};
+    *cut = (struct cut){.store = store,
+                        .memory = store->memory,
+                        .revision = store->revision,
+                        .side_bytes_max = side_bytes_max,
+                        .logical_bytes = store_memory(store),
+                        .mapped_bytes = memory_mapped(store->memory)};
     for (unsigned i = 0; i < store->n_databases; i++) {
         const struct table *table = database_table(store, i);
         if (table->n_segments > 0) {
@@ -77,6 +81,27 @@ void cut_fini(struct cut *cut)
         }
         memory_absorb(cut->store->memory, cut->memory);
     }
+}
+
+uint64_t cut_limit_deleted(struct cut *cut, uint64_t bytes_max)
+{
+    struct store *store = cut->store;
+    const uint64_t logical = store_memory(store);
+
+    if (logical + bytes_max >= cut->logical_bytes) {
+        return 0;
+    }
+    const uint64_t mapped = memory_mapped(store->memory) + (cut->detached ? memory_mapped(cut->memory) : 0);
+    const uint64_t deleted = cut->logical_bytes - logical,
+                   freed = mapped < cut->mapped_bytes ? cut->mapped_bytes - mapped : 0;
+    if (deleted <= freed + bytes_max) {
+        return 0;
+    }
+    struct cut empty = {.store = store, .memory = memory_new(), .detached = true, .failed = true};
+    memcpy(empty.n_keys, cut->n_keys, sizeof empty.n_keys); /* the stream may be complete already */
+    cut_fini(cut);
+    *cut = empty;
+    return deleted - freed;
 }
 
 /* --- What writes do ----------------------------------------------------------------------------------------------- */

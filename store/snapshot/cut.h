@@ -60,6 +60,7 @@ struct cut {
     size_t side_bytes;                    /* of chunks, of blocks in `saved`, and of `excluded` */
     size_t excluded_bytes;                /* the part of side_bytes that is never emitted */
     size_t side_bytes_max;
+    uint64_t logical_bytes, mapped_bytes; /* store_memory and memory_mapped at the cut */
     /* By database: keys emitted or in chunks so far, and the sum of their digests. */
     uint64_t n_keys[DATABASES_ALL], digests[DATABASES_ALL];
 };
@@ -68,6 +69,9 @@ struct cut {
 void cut_init(struct cut *cut, struct store *store, size_t side_bytes_max);
 /* Gives the store's memory what is to be given back to the system. */
 void cut_fini(struct cut *cut);
+/* If the data has shrunk since the cut, and more than `bytes_max` of that are still mapped, the cut fails and frees
+ * them at once. Returns these bytes, or 0. */
+uint64_t cut_limit_deleted(struct cut *cut, uint64_t bytes_max);
 
 /* A write is about to change or remove a key: copies it if that is called for. `digest` is digest_key's. */
 void cut_save(struct cut *cut, const struct key *key, uint64_t digest);

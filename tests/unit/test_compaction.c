@@ -218,6 +218,9 @@ START_TEST(values_change_their_size_within_a_limit_on_address_space)
         ck_assert_int_eq(store_search_step(store), STORE_BACKFILL_ENDED);
     }
     const unsigned n = write_values(store, changes[_i].command, 0, changes[_i].before, data >> changes[_i].is_indexed);
+    struct bytes stream = {0};
+    struct store_snapshot *snapshot = store_snapshot_begin(store, MIB); /* keeps what is deleted */
+    ck_assert_int_eq(step_into(snapshot, 10000, &stream), STORE_SNAPSHOT_MORE);
     for (unsigned i = 0; i < n; i++) {
         (void)snprintf(line, sizeof line, "DEL k%llu", i * 7919ull % n);
         if (i < n / 10 * 9) {
@@ -227,8 +230,11 @@ START_TEST(values_change_their_size_within_a_limit_on_address_space)
     if (lower.rlim_cur == limit.rlim_cur) {
         (void)compact(store);
     } else {
-        ck_assert_uint_lt(held(store) + store_mapped_holes(store), data / 3);
+        ck_assert_uint_lt(held(store) + store_mapped_holes(store), data / 2);
+        ck_assert_int_eq(step_into(snapshot, 10000, &stream), STORE_SNAPSHOT_OVERFLOW);
     }
+    store_snapshot_end(snapshot);
+    bytes_fini(&stream);
     (void)write_values(store, "SET", n, changes[_i].after, data / 10 * 9);
     for (unsigned i = 0; i < 1000; i++) {
         store_search_verify(store);

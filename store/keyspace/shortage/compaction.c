@@ -19,6 +19,8 @@
 /* Then a byte of new holes pays for visiting so many bytes, so holes grow by at most this part of the data in a pass.
  */
 #define VISITS_PER_HOLE 24u
+/* Admission counts deleted data as free, so a snapshot may keep only this part of the limit of it. */
+#define SNAPSHOT_PART 16u
 #define UNPAID_BYTES_MAX ((int64_t)1024 * 1024)
 
 /* Of keys and indexes. */
@@ -161,6 +163,7 @@ static void pay_for_holes(struct store *store, size_t bytes)
         }
     }
     pause_give_back(store, bytes * VISITS_PER_HOLE);
+    c->slack_bytes = slack_bytes(store);
 }
 
 __attribute__((noinline)) static void bound_holes(struct store *store)
@@ -170,9 +173,13 @@ __attribute__((noinline)) static void bound_holes(struct store *store)
 
     if (added > UNPAID_BYTES_MAX) {
         pay_for_holes(store, (size_t)added);
-        c->slack_bytes = slack_bytes(store);
     } else if (added < 0) {
         c->slack_bytes += added;
+    }
+    const uint64_t freed =
+        store->cut != NULL ? cut_limit_deleted(store->cut, memory_limit(store->memory) / SNAPSHOT_PART) : 0;
+    if (freed > 0) {
+        pay_for_holes(store, freed);
     }
 }
 
