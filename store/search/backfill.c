@@ -71,7 +71,9 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
 {
     const struct iovec name = search_record_name(record);
-    return search_index_update(index, name, keyspace_find_in(store, 0, name), store->time_ms);
+    const struct key *key = keyspace_find_in(store, 0, name);
+    const uint64_t work = search_index_strip(index, name, key, store->time_ms);
+    return work > 0 ? work : search_index_update(index, name, key, store->time_ms);
 }
 
 void search_follow_expiry(struct store *store)

@@ -201,6 +201,9 @@ void search_replace(struct store *store, struct store *loaded)
 
 static void update(struct store *store, struct search_index *index, struct iovec name, const struct key *key)
 {
+    for (uint64_t work; key == NULL && store->applying && (work = search_index_strip(index, name, NULL, 0)) > 0;) {
+        (void)pause_after(store, work);
+    }
     if (key == NULL || !search_arrives_in_pieces(store, key) ||
         !search_index_postpone(index, name, search_arrival(store))) {
         const uint64_t charged = index->content.charged_bytes;

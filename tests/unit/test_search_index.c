@@ -219,6 +219,31 @@ START_TEST(expiry_leaves_postings_to_the_backfill_and_to_writes)
 }
 END_TEST
 
+START_TEST(large_document_expires_in_steps_and_may_return_meanwhile)
+{
+    enum { WORDS = 30000 };
+    static char text[WORDS * 7 + 1];
+    const struct iovec write[] = {arg_of("HSET"), arg_of("k0"), arg_of("t"), {text, sizeof text - 1}};
+
+    for (size_t i = 0; i < WORDS; i++) {
+        (void)snprintf(text + 7 * i, 8, "w%05zu ", i);
+    }
+    fill(1);
+    probe_execute(&probe, write, 4);
+    backfill();
+    say(&probe, _i == 0 ? "PEXPIRE k0 5" : "HPEXPIRE k0 5 FIELDS 1 t");
+    keyspace_advance(probe.store, probe.time_ms += 5, 1);
+    ck_assert_int_eq(store_search_step(probe.store), STORE_BACKFILL_BUSY);
+    ck_assert(n_postings() > WORDS / 2 && n_postings() < WORDS);
+    search_catalog_find(probe.store, arg_of("i"))->written_work = 0;
+    probe_execute(&probe, write, 4);
+    ck_assert_uint_eq(n_postings(), _i == 0 ? WORDS : WORDS + 3);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i w00000,w29999 NOCONTENT"), "*2 :1 $k0");
+    say(&probe, "DEL k0");
+    ck_assert_uint_eq(n_postings(), 0);
+}
+END_TEST
+
 START_TEST(deletes_pause_between_documents)
 {
     char names[ARTICLES * 5] = "";
@@ -505,6 +530,7 @@ int main(void)
     tcase_add_test(tcase, budget_stops_scans_but_not_ordered_reads);
     tcase_add_test(tcase, queries_can_pause_and_be_given_up);
     tcase_add_loop_test(tcase, expiry_leaves_postings_to_the_backfill_and_to_writes, 0, 4);
+    tcase_add_loop_test(tcase, large_document_expires_in_steps_and_may_return_meanwhile, 0, 2);
     tcase_add_loop_test(tcase, deletes_pause_between_documents, 0, 2);
     tcase_add_loop_test(tcase, replies_do_not_depend_on_what_is_reclaimed, 0, 16);
     tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 5);

@@ -8,6 +8,7 @@
 #include "store/keyspace/state.h"
 
 #define WORK_POSTING 4096u
+#define STRIPPED_TERMS_MAX 8192u /* at a time: some milliseconds */
 /* Above all deadlines. A postponed record is due at this time plus the id of its move. */
 #define POSTPONED_MS (UINT64_C(1) << 63)
 
@@ -190,12 +191,17 @@ static uint64_t update_terms(struct search_content *c, uint32_t id, const struct
                           : j == new->n_terms ? -1
                                               : term_compare(search_record_term(old, i), search_record_term(new, j));
         const struct iovec term = order < 0 ? search_record_term(old, i) : search_record_term(new, j);
-        if (order != 0 && term_has_posting(term)) {
-            postings_set(&c->nodes, &c->terms, term, id, order > 0);
+        const bool is_stripped = id == c->stripped_id && i >= c->stripped_from && i < c->stripped_to;
+        const bool was_there = order <= 0 && !is_stripped, is_there = order >= 0;
+        if (was_there != is_there && term_has_posting(term)) {
+            postings_set(&c->nodes, &c->terms, term, id, is_there);
             n++;
         }
         i += order <= 0;
         j += order >= 0;
+    }
+    if (id == c->stripped_id) {
+        c->stripped_from = c->stripped_to = 0;
     }
     return n;
 }
@@ -272,6 +278,32 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
     }
     count(index, id, 1);
     return n;
+}
+
+uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
+{
+    struct search_content *c = &index->content;
+    uint32_t id, n = 0;
+
+    if (!search_index_find(index, name, &id) || c->records[id]->n_terms <= STRIPPED_TERMS_MAX ||
+        (c->stripped_from < c->stripped_to && c->stripped_id != id)) {
+        return 0;
+    }
+    const struct search_record *old = c->records[id];
+    const bool stays = key != NULL && search_draft_make(&index->draft, key, time_ms, old);
+    c->stripped_id = id;
+    for (; c->stripped_to < old->n_terms && n < STRIPPED_TERMS_MAX; c->stripped_to++) {
+        const struct iovec term = search_record_term(old, c->stripped_to);
+        if (!stays || !search_record_has(index->draft.record, term)) {
+            postings_set(&c->nodes, &c->terms, term, id, false);
+            n++;
+        } else if (c->stripped_from == c->stripped_to) {
+            c->stripped_from++;
+        } else {
+            break;
+        }
+    }
+    return (uint64_t)n * WORK_POSTING;
 }
 
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)

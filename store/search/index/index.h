@@ -31,6 +31,8 @@ struct search_content {
     uint16_t *slots;                          /* a cache for hidden.h: the slot of the key plus 1, or 0 */
     uint32_t *free_ids;
     uint32_t n_ids, n_free, capacity;
+    /* These terms of one record have lost their postings by search_index_strip. An empty range: none have. */
+    uint32_t stripped_id, stripped_from, stripped_to;
     uint64_t n_documents, n_failed, n_words;
     uint64_t charged_bytes; /* the sum of search_index_charge */
 };
@@ -63,6 +65,9 @@ static inline struct iovec search_index_name(const struct search_index *index)
 /* Makes the index agree with a key that it covers, as that is at this time. `key` NULL: it is gone. `name` may be the
  * record's own. Returns the work, in the units of keyspace_goes_on. */
 uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
+/* Does a part of that in advance, if a large record loses terms. The update must follow before a query or verification.
+ * Returns the work; 0: the update comes next. */
+uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
 /* The index covers this name. */
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
