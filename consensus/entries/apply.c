@@ -80,6 +80,11 @@ static bool apply_one(struct replica *r, const struct wal_entry *entry, struct p
     return true;
 }
 
+uint64_t replica_apply_completed(const struct replica *r)
+{
+    return r->apply.busy ? r->apply.entry.index - 1 : r->apply.index;
+}
+
 void replica_apply_finished(struct replica *r)
 {
     assert(r->apply.busy);

@@ -35,5 +35,7 @@ void replica_apply_stop(struct replica *r);
 /* The content of the state machine was replaced by that of (index, term). Not while busy. */
 void replica_apply_jump(struct replica *r, uint64_t index, uint64_t term);
 void replica_apply_close(struct replica *r);
+/* The last entry that is applied completely. `index` may already name the one that the state machine works on. */
+uint64_t replica_apply_completed(const struct replica *r);
 
 #endif

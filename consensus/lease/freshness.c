@@ -16,7 +16,7 @@ void replica_freshness_settle(struct replica *r)
 {
     struct replica_freshness *f = &r->freshness;
 
-    if (f->next_us != 0 && r->apply.index >= f->next_index) {
+    if (f->next_us != 0 && replica_apply_completed(r) >= f->next_index) {
         f->us = f->next_us > f->us ? f->next_us : f->us;
         f->next_us = 0;
     }

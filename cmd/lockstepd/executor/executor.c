@@ -135,6 +135,9 @@ void exec_content_changed(struct executor *ex)
 
     ownership_applied(ex);
     reclaims_content_changed(ex);
+    if (ex->ownership.is_sharded) {
+        lock_age_update(ex);
+    }
     if (transactions_are_on(ex)) {
         participant_content_changed(ex);
     }

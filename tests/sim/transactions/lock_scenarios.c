@@ -104,6 +104,61 @@ static void cross_locks_follower(struct sim_cluster *first)
     cross_step_finish(&reader, "10");
 }
 
+static void expect_at(struct node *process, const char *lines, const char *reply)
+{
+    struct pipeline p;
+
+    cross_step_start(&p, process, lines);
+    cross_step_finish(&p, reply);
+}
+
+static void cross_locks_stale(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct node *nodes[] = {shard_step_leader(s, SHARD_B), shard_step_follower(s, SHARD_B)};
+    struct pipeline transaction;
+
+    cross_step_expect(s, SHARD_B, "MSET {b}k 1 {B}k 1", "OK");
+    shard_step_run(s, 200 * MS);
+    cross_step_hold_committed(s, &transaction, WRITE_BOTH);
+    cross_step_finish(&transaction, "OK");
+    shard_step_run(s, 300 * MS);
+    for (unsigned i = 0; i < 2; i++) {
+        expect_at(nodes[i], "READMODE stale 250 ; GET {b}k", "TRYAGAIN");
+        expect_at(nodes[i], "READMODE stale 250 ; GET {B}k", "1");
+        expect_at(nodes[i], "READMODE stale 5000 ; GET {b}k", "1");
+    }
+    expect_at(nodes[0], "READMODE stale 250 ; SET {B}k 2 ; GET {b}k", "TRYAGAIN");
+    shard_step_crash(s, nodes[1]);
+    shard_step_run(s, 900 * MS);
+    expect_at(nodes[1], "READMODE stale 1000 ; GET {b}k", "TRYAGAIN");
+    cross_step_release(s);
+}
+
+/* Each cache is flushed once, and again only after it has read a locked key. */
+static void cross_locks_caches(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline transaction, near, routed;
+
+    cross_step_start(&near, shard_step_leader(s, SHARD_B), "HELLO 3 ; CLIENT TRACKING on ; GET {b}k");
+    pipeline_connect(&routed, shard_step_leader(s, SHARD_B), true);
+    cross_step_send(&routed, "HELLO 3 ; CLIENT TRACKING on ; GET {b}k");
+    pipeline_wait(&near);
+    pipeline_wait(&routed);
+    pipeline_expect_push(&near);
+    pipeline_expect_push(&routed);
+    cross_step_hold_committed(s, &transaction, WRITE_BOTH);
+    cross_step_finish(&near, "invalidate nil");
+    cross_step_send(&routed, "GET {B}k");
+    shard_step_run(s, 1100 * MS);
+    cross_step_send(&routed, "READMODE stale 60000 ; GET {b}k");
+    pipeline_expect_push(&routed);
+    cross_step_finish(&routed, "invalidate nil");
+    pipeline_require(&routed, 3, "invalidate nil");
+    release_after(s, 0, &transaction, "OK");
+}
+
 /* The key's deadline passes between the trial and `finish`. */
 static void cross_locks_time(struct sim_cluster *first)
 {
@@ -208,6 +263,8 @@ const struct sim_scenario sim_scenarios_cross_locks[] = {
     {"cross-locks-all-keys", "a scan and a flush meet a prepared batch", 1, 2, cross_locks_all_keys},
     {"cross-locks-move", "a locked slot moves", 1, 2, cross_locks_move},
     {"cross-locks-follower", "a follower with a grant has not applied `prepare`", 3, 6, cross_locks_follower},
+    {"cross-locks-stale", "a slot is locked for longer than the bound of a stale read", 3, 6, cross_locks_stale},
+    {"cross-locks-caches", "clients cache a key whose slot stays locked", 1, 2, cross_locks_caches},
     {"cross-locks-time", "a locked key's deadline passes", 1, 2, cross_locks_time},
     {"cross-locks-memory", "a write wants the memory of a prepared batch", 1, 2, cross_locks_memory},
     {"cross-locks-backup", "a backup is taken between commit and `finish`", 1, 2, cross_locks_backup},

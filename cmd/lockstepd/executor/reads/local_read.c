@@ -56,7 +56,8 @@ static enum verdict judge_stale(struct executor *ex, struct local_read *read)
     const uint64_t fresh_us = replica_fresh_us(ex->replica);
 
     if (read->stale_max_us == 0 || PLANT(PLANT_STALE_UNBOUNDED) ||
-        (fresh_us != 0 && exec_now_us(ex) - fresh_us <= read->stale_max_us)) {
+        (fresh_us != 0 && exec_now_us(ex) - fresh_us <= read->stale_max_us &&
+         !lock_age_exceeds(ex, read->in, read->stale_max_us))) {
         read->counter = &ex->stats.reads_stale;
         return NOW;
     }

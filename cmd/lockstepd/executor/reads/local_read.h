@@ -8,11 +8,13 @@
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_LOCAL_READ_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_LOCAL_READ_H
 
+#include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/reads/pending_keys.h"
 #include "cmd/lockstepd/executor/request.h"
 
 struct local_reads {
     struct pending_keys pending;
+    struct lock_age lock_age;
     uint64_t received; /* the newest entry of another leader */
     unsigned waiters;  /* who wait for changes: executor_await_changes */
     uint64_t asked;    /* the newest entry that the leader was asked for because of them ... */

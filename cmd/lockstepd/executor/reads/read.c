@@ -280,6 +280,11 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_report(request, EXEC_SLOT_LOCKED);
         return;
     }
+    if (request->mode == EXEC_STALE && lock_age_exceeds(ex, in, request->stale_max_us)) {
+        ex->stats.reads_too_stale++;
+        queue_refuse(request, ERROR_TOO_STALE);
+        return;
+    }
     if (indexes_lag(ex, in)) {
         queue_report(request, EXEC_INDEX_LAGS);
         return;

@@ -14,6 +14,7 @@ struct session_part {
     struct session *session;
     struct group *group;
     struct executor *executor; /* of the group */
+    uint64_t flushed_lock;     /* lock_age.number: the client has cached no key of that lock since its last flush */
     bool has_copies;           /* CLIENT TRACKING: the client may keep keys of the group (cut_off.h) */
     /* From READMODE session */
     bool is_unnamed;           /* the client's token does not name the group: reads in it stay linearizable */

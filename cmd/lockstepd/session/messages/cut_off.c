@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/session/messages/cut_off.h"
 
+#include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -10,12 +11,29 @@
 /* A copy of this node that is so many election timeouts old has missed more than a change of leaders. */
 #define TIMEOUTS_MAX 10u
 
+static bool is_long_ago(struct group *group, uint64_t fresh_us)
+{
+    const uint64_t max_us = (uint64_t)TIMEOUTS_MAX * 1000 * replica_election_timeout_ms(group_replica(group));
+
+    return !group_is_retired(group) && fresh_us + max_us < group_now_us(group);
+}
+
+static bool is_cut_off(struct group *group)
+{
+    return is_long_ago(group, replica_fresh_us(group_replica(group)));
+}
+
+/* Returns lock_age.number, or 0 unless slots have been locked for long. */
+static uint64_t find_old_lock(struct group *group)
+{
+    const struct lock_age *age = lock_age_get(group_executor(group));
+
+    return age != NULL && is_long_ago(group, age->fresh_us) ? age->number : 0;
+}
+
 static bool is_old(struct group *group)
 {
-    struct replica *replica = group_replica(group);
-    const uint64_t max_us = (uint64_t)TIMEOUTS_MAX * 1000 * replica_election_timeout_ms(replica);
-
-    return !group_is_retired(group) && replica_fresh_us(replica) + max_us < group_now_us(group);
+    return is_cut_off(group) || find_old_lock(group) != 0;
 }
 
 static bool has_removed_node(struct group *group)
@@ -48,15 +66,16 @@ bool cut_off_for_good(const struct sessions *owner)
     return holds_for_any(owner->node, has_removed_node) || is_outside(owner);
 }
 
-/* Does the client keep keys of a group of which this node hears nothing? */
+/* True if the client may cache keys whose changes this node misses. One flush is enough for a lock, so the client can
+ * go on caching the keys of other slots. */
 static bool has_old_copies(const struct session *s)
 {
-    const struct session_part *part = &s->first;
-
-    while (part != NULL && !(part->has_copies && is_old(part->group))) {
-        part = part->next;
+    for (const struct session_part *part = &s->first; part != NULL; part = part->next) {
+        if (part->has_copies && (is_cut_off(part->group) || find_old_lock(part->group) > part->flushed_lock)) {
+            return true;
+        }
     }
-    return part != NULL;
+    return false;
 }
 
 /* With BCAST, other connections read for the program. So it may keep any key under its prefixes. */
@@ -72,11 +91,19 @@ static bool has_old_prefixes(const struct session *s)
     return has;
 }
 
+static void flush(struct session *s)
+{
+    for (struct session_part *part = &s->first; part != NULL; part = part->next) {
+        part->flushed_lock = find_old_lock(part->group);
+    }
+    tracking_tell_all(s);
+}
+
 static void tell_of_old_copies(struct sessions *owner)
 {
     for (struct session *s = sessions_first(owner); s != NULL; s = sessions_next(s)) {
         if (s->tracking != NULL && (tracking_is_bcast(s) ? has_old_prefixes(s) : has_old_copies(s))) {
-            tracking_tell_all(s);
+            flush(s);
         }
     }
 }

@@ -1,6 +1,7 @@
 /* Clients rely on this node to hear of changes. It may hear of none itself:
  *
  *   it is cut off, or far behind     each second, clients are told to throw their copies away (tracking.h)
+ *   slots stay locked (lock_age.h)   the same, for clients that may cache keys of those slots
  *   it or its shard was removed      the connections of clients that listen or wait are closed
  *
  * Loop thread only. */

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/session/messages/push.h"
 #include "cmd/lockstepd/session/messages/tracking_state.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/prepared.h"
 
 #define FORGET_MAX 2000u /* reads that are forgotten in one turn of the loop, so that other clients need not wait */
 /* When so many names have been compared with a prefix, the clients are told, although the command or transaction goes
@@ -276,8 +277,14 @@ static bool each_read_key(struct session *s, struct store_request in, void (*eac
 void tracking_read_again(struct session *s, const struct store_command *command, const struct iovec *argv,
                          unsigned argc)
 {
-    if (each_read_key(s, (struct store_request){.command = command, .argv = argv, .argc = argc}, take_key)) {
-        s->at->has_copies = true;
+    const struct store_request in = {.command = command, .argv = argv, .argc = argc};
+
+    if (!each_read_key(s, in, take_key)) {
+        return;
+    }
+    s->at->has_copies = true;
+    if (s->at->flushed_lock != 0 && store_request_meets_lock(group_store(s->at->group), &in)) {
+        s->at->flushed_lock = 0; /* a `stale` read may get the old value again */
     }
 }
 

@@ -246,6 +246,7 @@ static bool note_copies(struct session *s, struct group *group)
 
     if (part != NULL) {
         part->has_copies = true;
+        part->flushed_lock = 0;
     }
     return part != NULL;
 }
