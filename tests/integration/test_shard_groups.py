@@ -76,6 +76,11 @@ def clients_wait_for_keys_of_a_further_group_in_another_shard(cluster):
         expect_equal(subscriber.read(), [b"message", b"__keyspace@0__:us:k", b"set"], "the notification")
         expect_equal(list(cache.read()), [b"invalidate", [b"us:k"]], "the invalidation")
         expect_equal(watcher.pipeline([("MULTI",), ("SET", "us:k", 2), ("EXEC",)])[-1], None, "EXEC after a change")
+        expect_equal(watcher.pipeline([("MULTI",), ("SET", "us:new", 1), ("EXEC", "NX", "us:new")])[-1], ["OK"],
+                     "EXEC with a condition")
+        watcher.pipeline([("WATCH", "us:{k}"), ("MULTI",)])
+        error = refusal(lambda: watcher.call("SET", "{k}", 1))
+        expect("different groups" in error, "a write in another group than the watched key: %s", error)
     expect_equal(len(near.call("CLUSTER", "SHARDS")), 1, "the shards that cluster clients are told of")
 
 

@@ -207,10 +207,13 @@ static const char *check_group(struct session *s, const struct command_entry *en
 {
     struct group *group;
 
-    if (entry->stored && session_forwards(s)) {
+    if (!entry->stored) {
+        return NULL;
+    }
+    if ((entry->row->flags & COMMAND_ALL_KEYS) != 0 && session_forwards(s)) {
         return gather_shards_refusal(s, &(struct store_request){.command = entry->row, .argv = argv, .argc = argc});
     }
-    if (!entry->stored || node_groups(s->owner->node) == 1) {
+    if (node_groups(s->owner->node) == 1) {
         return NULL;
     }
     if ((entry->row->flags & COMMAND_ALL_KEYS) != 0) {
@@ -254,14 +257,11 @@ static bool lacks_memory_for(struct session *s, const struct store_command *comm
     struct group *group = multi_group(s);
 
     if (session_forwards(s)) {
-        struct group *home = node_groups(s->owner->node) > 1 ? keys_locate(s, &in).group : NULL;
-        const struct destination to = {home != NULL ? home : group, forward_slot_of(s, &in),
-                                       shards_own(s->owner->shards), 0};
+        const struct destination to = {group, forward_slot_of(s, &in), shards_own(s->owner->shards), 0};
         if (router_shard_of(s->owner->forwarding->router, &to, &in) != to.shard &&
             (limit == 0 || args_bytes(argv, argc) <= limit)) {
             return false;
         }
-        group = to.group;
     }
     return executor_is_full_for(group_executor(group), command, argv, argc);
 }

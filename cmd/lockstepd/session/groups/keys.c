@@ -82,8 +82,7 @@ static bool is_movable(const struct store_command *command)
            ((command->flags & COMMAND_SCRIPT) != 0 || (command->flags & (COMMAND_READ | COMMAND_WRITE)) == 0);
 }
 
-/* multi_group does not tell a transaction without keys from one in the first group, and with shards it knows no keys.
- */
+/* multi_group does not tell a transaction without keys from one in the first group. */
 static struct choice choose_for_exec(struct session *s, const struct client_request *exec)
 {
     struct choice choice = {.group = multi_group(s)};
@@ -102,7 +101,7 @@ static struct choice choose_for_exec(struct session *s, const struct client_requ
         struct group *group =
             keys_locate(s, &(struct store_request){.command = entry->row, .argv = q.argv, .argc = q.argc}).group;
         if (group != NULL) {
-            return (struct choice){.group = session_forwards(s) ? group : multi_group(s)};
+            return (struct choice){.group = multi_group(s)};
         }
         group = keys_channel_group(s, &(struct client_request){.entry = entry, .argv = q.argv, .argc = q.argc});
         choice.group = group != NULL ? group : choice.group;
