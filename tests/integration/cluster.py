@@ -548,6 +548,16 @@ class Node:
         wait_for(lambda: self.status().get("leader"), timeout, "%r to know a leader" % self, check=self.check_alive)
         return self
 
+    def serves_reads(self) -> bool:
+        """A node that has missed a group can't count all keys, so it is asked for each group that it has."""
+        try:
+            return self.once("DBSIZE") >= 0
+        except RespError as error:
+            if "belong to a group" not in str(error):
+                raise
+        return all(self.once("LOCKSTEP", "STATUS", "LINEARIZABLE", "GROUP", group["name"])
+                   for group in self.status()["groups"])
+
     def wait_applied(self, index, timeout=PATIENCE):
         wait_for(lambda: self.status()["applied"] >= index, timeout, "%r to apply index %d" % (self, index),
                  check=self.check_alive)
@@ -643,8 +653,7 @@ class Cluster:
             applied = -1
             while True:
                 try:
-                    wait_for(lambda node=node: node.once("DBSIZE") >= 0, timeout, "%r to answer a read" % node,
-                             check=node.check_alive)
+                    wait_for(node.serves_reads, timeout, "%r to answer a read" % node, check=node.check_alive)
                     break
                 except Timeout:
                     before, applied = applied, node.status()["applied"]

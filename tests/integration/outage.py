@@ -64,7 +64,7 @@ class Outage(ShardedCluster):
 
     def wait_whole(self):
         for node in self.nodes:
-            wait_for(lambda node=node: node.once("DBSIZE") >= 0 and all(one["leader"] for one in node.status()["groups"]),
+            wait_for(lambda node=node: node.serves_reads() and all(one["leader"] for one in node.status()["groups"]),
                      what="%r to reach all groups" % node, check=self.check_alive)
 
     def wait_replicated(self):

@@ -633,7 +633,15 @@ def a_leader_that_lacks_an_added_group_keeps_its_prefixes():
         add_group(cluster, "orders", home="eu")
         give_prefix(cluster, "order:", "orders")
         expect_equal(others[0].call("SET", "order:1", "one"), "OK", "a write to the new group")
+        for node in others:
+            node.kill()
         away.start()
+        wait_for(lambda: away.once("PING"), what="the node to load its data")
+        with away.client() as early:
+            expect_equal(early.pipeline([("MULTI",), ("DBSIZE",)]), ["OK", "QUEUED"], "before it knows of the group")
+            cluster.start()
+            why = str(early.pipeline([("EXEC",)])[0])
+            expect("belong to a group" in why, "a transaction leaves out the keys of orders: %s", why)
 
         def leads():
             leader = leader_of(cluster, "eu")
@@ -644,7 +652,8 @@ def a_leader_that_lacks_an_added_group_keeps_its_prefixes():
         why = str(refusal(away, "LOCKSTEP", "PREFIX", "GIVE", "new:", "orders"))
         expect("does not have the group orders yet" in why, "the operator is told what is missing, not %s", why)
         away.wait_applied(others[0].status()["applied"])
-        for command in (("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",)):
+        for command in (("KEYS", "*"), ("SCAN", 0), ("FLUSHALL",), ("DBSIZE",), ("SWAPDB", 0, 1), ("FUNCTION", "FLUSH"),
+                        ("CLUSTER", "COUNTKEYSINSLOT", 1), ("CLUSTER", "GETKEYSINSLOT", 1, 1)):
             why = str(refusal(away, *command))
             expect("belong to a group" in why, "%s leaves out the keys of orders: %s", command[0], why)
         cluster.stop()

@@ -63,6 +63,8 @@ struct exec_owner {
     /* The slot of the request is not this shard's. Writes the error that names the other one. False: none is known, and
      * the request waits. NULL: the error names no address. */
     bool (*find_shard)(struct exec_session *session, unsigned slot, char error[EXEC_MOVED_BYTES]);
+    /* True if the request is about all keys, and would leave out a group. NULL: never. */
+    bool (*misses_group)(const struct exec_session *session, const struct store_request *request);
     /* With exec_session.reports: send this report to the client's node (remote/calls.h). Borrowed. */
     void (*report)(const struct exec_session *session, struct iovec report);
 };

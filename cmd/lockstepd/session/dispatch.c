@@ -337,9 +337,11 @@ static void reject(struct session *s, const struct client_request *r)
     multi_abort(s);
 }
 
-static const char *all_keys_refusal(const struct session *s, const struct command_entry *entry)
+static inline bool misses_group(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
+                                unsigned argc)
 {
-    return (entry->row->flags & COMMAND_ALL_KEYS) != 0 ? gather_groups_refusal(s, entry->row) : NULL;
+    return (entry->row->flags & COMMAND_ALL_KEYS) != 0 &&
+           gather_misses_group(s, &(struct store_request){.command = entry->row, .argv = argv, .argc = argc});
 }
 
 static void route(struct session *s, const struct client_request *r, struct resp_buffer *out)
@@ -367,7 +369,7 @@ static void route(struct session *s, const struct client_request *r, struct resp
         resp_write_error(out, ERROR_LOADING, sizeof ERROR_LOADING - 1);
         reject(s, r);
     } else if (store_would_refuse(s, entry, r->argv, r->argc, out) || refuses_outside(s, r, out) ||
-               turn_down(s, r, all_keys_refusal(s, entry), out) ||
+               turn_down(s, r, misses_group(s, entry, r->argv, r->argc) ? ERROR_NO_GROUP : NULL, out) ||
                (is_for_own_shard(s, r) && turn_down(s, r, busy_refusal(s, entry, r->argv, r->argc), out))) {
         reject(s, r);
     } else if (r->refusal != NULL) {
@@ -487,7 +489,7 @@ bool dispatch_request(void *data, struct conn *conn, const struct iovec *argv, u
         (!owner->is_sharded || (entry->row->keys[0].use != 0 && (entry->row->flags & COMMAND_GUARD) == 0)) &&
         !replica_is_loading(group_replica(owner->first_group)) && store_command_arity_ok(entry->row, argc) &&
         (!s->first.exec.user.is_restricted || rights_allow(s, entry, argv, argc)) &&
-        !audit_is_always_told(entry->row) && all_keys_refusal(s, entry) == NULL &&
+        !audit_is_always_told(entry->row) && !misses_group(s, entry, argv, argc) &&
         (!busy_is_on(owner->config) || busy_refusal(s, entry, argv, argc) == NULL)) {
         if (sent_scripts_concern(entry->row)) {
             sent_scripts_note(s, &(struct client_request){.entry = entry, .argv = argv, .argc = argc});

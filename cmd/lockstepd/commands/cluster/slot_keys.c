@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -25,6 +26,10 @@ static void finish(struct slot_walk *walk)
 {
     if (walk->names.failed) {
         wait_fail(&walk->wait, walk->names.full ? ERROR_REPLY_TOO_BIG : ERROR_NO_MEMORY);
+        return;
+    }
+    if (additions_hide_keys(walk->wait.session->owner->node)) {
+        wait_fail(&walk->wait, ERROR_NO_GROUP);
         return;
     }
     struct resp_buffer *out = wait_call(&walk->wait).out;
@@ -164,6 +169,8 @@ void run_cluster_countkeysinslot(struct call *call)
         call_not_integer(call);
     } else if (slot < 0 || slot >= KEY_SLOTS) {
         call_error(call, "ERR Invalid slot");
+    } else if (additions_hide_keys(call->session->owner->node)) {
+        call_error(call, ERROR_NO_GROUP);
     } else if (store_is_sharded(store) && store_slots_are_counted(store) &&
                node_groups(call->session->owner->node) == 1) {
         count_start(call, (unsigned)slot);

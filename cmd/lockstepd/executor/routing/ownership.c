@@ -69,6 +69,15 @@ static enum exec_outcome judge_prefixes(const struct executor *ex, const struct 
     return place == EXECUTOR_HERE ? EXEC_FROZEN : place == EXECUTOR_NOWHERE ? EXEC_NO_GROUP : EXEC_OTHER_GROUP;
 }
 
+/* A node that replays its log learns of the group only while the request waits. */
+static bool misses_group(const struct exec_request *request, const struct store_request *in)
+{
+    const struct exec_session *s = request->session;
+
+    return (in->command == NULL || (in->command->flags & COMMAND_ALL_KEYS) != 0) && !request->is_look &&
+           s->owner != NULL && s->owner->misses_group != NULL && s->owner->misses_group(s, in);
+}
+
 enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     const struct exec_session *s = request->session;
@@ -79,7 +88,7 @@ enum exec_outcome ownership_judge(struct executor *ex, struct exec_request *requ
     if (s->has_declined && !PLANT(PLANT_DECLINED_OVERTAKEN)) {
         return s->declined_slot != KEY_SLOTS ? EXEC_OTHER_SHARD : EXEC_OTHER_GROUP;
     }
-    enum exec_outcome outcome = judge_change(ex);
+    enum exec_outcome outcome = misses_group(request, in) ? EXEC_NO_GROUP : judge_change(ex);
     outcome = outcome == EXEC_UNDECIDED ? judge_prefixes(ex, in) : outcome;
     return outcome == EXEC_UNDECIDED ? sharding_judge(ex, request, in) : outcome;
 }

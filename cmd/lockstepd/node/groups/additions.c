@@ -8,6 +8,7 @@
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
+#include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
@@ -146,6 +147,23 @@ bool addition_find(struct node *node, struct addition *a)
         *a = missing[i < n ? i : 0];
     }
     return n > 0;
+}
+
+static void note_missing_cb(void *ctx, const struct routing_row *row)
+{
+    *(bool *)ctx |= row->state == ROUTING_MISSING;
+}
+
+/* After a restore, a prefix may name a group that the whole cluster lacks. Only a current copy can tell that. */
+bool additions_hide_keys(struct node *node)
+{
+    struct group *first = node_first_group(node);
+    bool misses_keys = false;
+
+    if (group_name(first)[0] != '\0' && (!group_is_current(first) || addition_find(node, &(struct addition){0}))) {
+        routing_each(node, note_missing_cb, &misses_keys);
+    }
+    return misses_keys;
 }
 
 bool additions_exist(struct group *first)

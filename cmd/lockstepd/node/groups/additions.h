@@ -33,6 +33,8 @@ struct addition {
 bool addition_find(struct node *node, struct addition *addition);
 /* All groups that it does not have, in the order of the log. Returns their number. */
 unsigned additions_missing(struct node *node, struct addition missing[CONFIG_GROUPS_MAX]);
+/* True if a prefix belongs to a group that this node has missed. Then it can't answer for all keys. */
+bool additions_hide_keys(struct node *node);
 /* Does the first group's content say that groups were added to this cluster? */
 bool additions_exist(struct group *first);
 enum addition_status {

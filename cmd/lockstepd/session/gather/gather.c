@@ -5,7 +5,6 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
-#include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/router/operation.h"
@@ -15,6 +14,7 @@
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "consensus/plant.h"
 #include "store/conversion.h"
+#include "store/libraries.h"
 #include "store/search_shared.h"
 
 static const char flushable[] = "lockstep.flushable";
@@ -62,21 +62,28 @@ bool gather_spans_shards(const struct store_command *command)
            reducer_find(command, arg_of("")) != NULL;
 }
 
-static void note_missing_cb(void *ctx, const struct routing_row *row)
+/* Search checks the groups of each index. A group that lacks a script replies NOSCRIPT, but one that has missed a
+ * change of functions would run the old ones. */
+static bool needs_all_groups(struct store_request one)
 {
-    *(bool *)ctx |= row->state == ROUTING_MISSING;
+    if (one.command == NULL || (one.command->flags & (COMMAND_ALL_KEYS | COMMAND_INTERNAL)) != COMMAND_ALL_KEYS ||
+        (one.command->categories & CATEGORY_SEARCH) != 0) {
+        return false;
+    }
+    return (one.command->flags & COMMAND_SCRIPT) == 0 || store_changes_libraries(one.argv, one.argc);
 }
 
-/* DBSIZE is left out: it is how many probes ask whether a node serves reads. */
-const char *gather_groups_refusal(const struct session *s, const struct store_command *command)
+/* The client's node sends a command to each of its groups, and a transaction only if it has a single one. */
+bool gather_misses_group(const struct session *s, const struct store_request *in)
 {
-    bool misses_keys = false;
+    struct node *node = s->owner->node;
 
-    if (s->remote == NULL && gather_spans_shards(command) && strcmp(command->name, "dbsize") != 0 &&
-        group_name(s->owner->first_group)[0] != '\0' && addition_find(s->owner->node, &(struct addition){0})) {
-        routing_each(s->owner->node, note_missing_cb, &misses_keys);
+    for (unsigned i = 0; i < store_request_count(in) && (s->remote == NULL || in->command == NULL); i++) {
+        if (needs_all_groups(store_request_at(in, i))) {
+            return (in->command == NULL && node_groups(node) > 1) || additions_hide_keys(node);
+        }
     }
-    return misses_keys ? ERROR_NO_GROUP : NULL;
+    return false;
 }
 
 const char *gather_shards_refusal(const struct session *s, const struct store_request *in)
@@ -239,8 +246,11 @@ static bool meets_gift(const struct gather *g)
 {
     struct node *node = g->wait.session->owner->node;
 
+    if (g->has_other_prefixes && count_emptied(g) == 0) { /* one of them may be that of a group unknown here */
+        return true;
+    }
     return g->reduction.lists != LISTS_NO_KEYS &&
-           (g->has_other_prefixes || gifts_version(node) != g->gifts_version ||
+           (gifts_version(node) != g->gifts_version ||
             (g->reduction.lists == LISTS_ANY_KEYS && gifts_are_in_transit(node)));
 }
 
@@ -251,7 +261,11 @@ static void end_round(struct gather *g)
     const bool has_all_slots =
         !r->spans_shards || (!g->has_moved && slot_set_count(&g->covered) == KEY_SLOTS) || PLANT(PLANT_SLOTS_UNCOUNTED);
     const bool is_whole = has_all_slots && !meets_gift(g);
+    const struct store_request in = {.command = g->command, .argv = wait->argv, .argc = wait->argc};
 
+    if (gather_misses_group(wait->session, &in)) { /* this node may have caught up during the round */
+        take_error(g, EXEC_REFUSED, arg_of(ERROR_NO_GROUP));
+    }
     if (g->error.failed || r->excuse.failed) {
         wait_fail(wait, count_emptied(g) > 0 ? ERROR_UNKNOWN : ERROR_NO_MEMORY);
     } else if (g->error.len > 0) {

@@ -14,8 +14,8 @@
 bool gather_spans_groups(const struct session *session, const struct store_command *command);
 /* Does a plain client's command go to all shards in this way? */
 bool gather_spans_shards(const struct store_command *command);
-/* NULL, or a static error: the command would miss the keys of a group that was added while this node was down. */
-const char *gather_groups_refusal(const struct session *s, const struct store_command *command);
+/* True if the request needs all groups, and would miss one that was added while the client's node was down. */
+bool gather_misses_group(const struct session *session, const struct store_request *request);
 /* For a plain client. NULL, or the error for SWAPDB, and for such a command in IDMP, CHECK or a transaction if no
  * coordinator has all keys. */
 const char *gather_shards_refusal(const struct session *session, const struct store_request *command);

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/reads/read_token.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/remote.h"
@@ -45,6 +46,11 @@ static bool find_shard_cb(struct exec_session *exec, unsigned slot, char error[E
     return !strays_keep(part) && redirect_find_shard(part->session, part->group, slot, error);
 }
 
+static bool misses_group_cb(const struct exec_session *exec, const struct store_request *request)
+{
+    return gather_misses_group(((const struct session_part *)exec)->session, request);
+}
+
 static void report_cb(const struct exec_session *exec, struct iovec report)
 {
     const struct session *s = ((const struct session_part *)exec)->session;
@@ -55,7 +61,7 @@ static void report_cb(const struct exec_session *exec, struct iovec report)
 }
 
 static const struct exec_owner owner = {
-    .check_again = check_again_cb, .find_shard = find_shard_cb, .report = report_cb};
+    .check_again = check_again_cb, .find_shard = find_shard_cb, .misses_group = misses_group_cb, .report = report_cb};
 
 /* WATCH has noted a revision. If a later read returned older data, EXEC would not notice the change in between. */
 static enum exec_read_mode as_new_as_watched(const struct session *s, enum exec_read_mode mode)

@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/session/messages/cut_off.h"
 
 #include "cmd/lockstepd/executor/reads/lock_age.h"
+#include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -121,7 +122,7 @@ static void send_away(struct sessions *owner)
 
 void cut_off_tick(struct sessions *owner)
 {
-    if (holds_for_any(owner->node, is_old) && !PLANT(PLANT_COPIES_KEPT)) {
+    if ((holds_for_any(owner->node, is_old) || additions_hide_keys(owner->node)) && !PLANT(PLANT_COPIES_KEPT)) {
         tell_of_old_copies(owner);
     }
     if (cut_off_for_good(owner)) {

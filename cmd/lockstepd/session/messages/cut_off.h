@@ -2,6 +2,7 @@
  *
  *   it is cut off, or far behind     each second, clients are told to throw their copies away (tracking.h)
  *   slots stay locked (lock_age.h)   the same, for clients that may cache keys of those slots
+ *   it has missed a new group        the same, for clients with BCAST
  *   it or its shard was removed      the connections of clients that listen or wait are closed
  *
  * Loop thread only. */
