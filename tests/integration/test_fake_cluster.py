@@ -12,6 +12,8 @@ from harness import expect, expect_equal, test
 from test_cli import lockstep
 from test_hostile_server import HostileServer, bulk
 
+CONFIRM = "LOCKSTEP STATUS LINEARIZABLE"  # in `replies`: an iterator over the errors that precede the status
+
 
 class FakeNode:
     """A member. `fields` replace those of its status, `replies` maps the begin of a command to its reply, to an iterator
@@ -27,6 +29,8 @@ class FakeNode:
 
     def _answer(self, words):
         if words[:2] == ["LOCKSTEP", "STATUS"]:
+            if words[2:] == ["LINEARIZABLE"] and (refusal := next(self.replies.get(CONFIRM, iter(())), None)):
+                return refusal
             members = [{"id": node.id, "voter": True, "address": node.address} for node in self.nodes]
             fields = {name: next(value) if hasattr(value, "__next__") else value for name, value in self.fields.items()}
             return bulk(json.dumps({"id": self.id, "role": "follower", "cluster": "0" * 32, "term": 2, "leader": 1,
@@ -140,6 +144,24 @@ def a_group_that_the_first_node_lacks_is_not_forgotten():
         expect("it does not have this group" in done.stdout, "what is missing: %s", done.stdout)
         done = lockstep("upgrade", "--addr", addr)
         expect("us: feature level 1" in done.stdout, "the group us: %s%s", done.stdout, done.stderr)
+
+
+@test
+def a_leader_that_replays_its_log_removes_no_shard() -> None:
+    """It names no shard yet, and can't confirm its status."""
+    replays = b"-CLUSTERDOWN the log is being replayed\r\n"
+    with tempfile.TemporaryDirectory() as directory:
+        with open(directory + "/position", "w") as file:
+            file.write("shards\n0 5 0 1 0 0\n1 5 16384 1 0 0\n")
+        refusals = iter([replays] * 2)
+        with fake_cluster(({CONFIRM: refusals}, LEADER)) as addr:
+            done = lockstep("feed", "--position", file.name, "--addr", addr)
+        expect_equal(list(refusals), [], "refusals that the feed has not waited for")
+        expect("was removed" in done.stderr, "once the leader confirms it: %s", done.stderr)
+        with fake_cluster(({CONFIRM: itertools.repeat(replays)}, LEADER)) as addr:
+            done = lockstep("autobackup", directory + "/repository", "--once", "--timeout-ms", "500", "--addr", addr)
+        said = done.stdout + done.stderr
+        expect("being replayed" in said, "autobackup takes the first shard for the whole cluster: %s", said)
 
 
 @test

@@ -73,6 +73,7 @@ static void take_from(struct survey *s, const struct seeds *seeds)
 {
     struct census census;
     const bool ok = census_take(&census, seeds, s->timeout_ms) && census.is_complete;
+    const bool is_confirmed = ok && census_confirm(&census, s->timeout_ms); /* or logs would seem to have ended */
 
     s->n = 0;
     s->shards = 0;
@@ -80,10 +81,12 @@ static void take_from(struct survey *s, const struct seeds *seeds)
     for (unsigned i = 0; ok && i < census.n; i++) {
         add_shard(s, &census.shards[i]);
     }
-    if (is_outside(s)) {
-        s->n = 0;
+    if (!is_confirmed && s->error[0] == '\0') {
+        miss(s, "", census.error);
+    } else if (is_confirmed && is_outside(s)) {
         miss(s, "--addr", " is of a shard outside the cluster: give nodes of the first shard");
     }
+    s->n = is_outside(s) ? 0 : s->n;
     census_free(&census);
 }
 

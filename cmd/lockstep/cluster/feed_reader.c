@@ -106,6 +106,11 @@ static json_t *list_get(struct feed_reader *f, const struct cluster_view *view, 
     return own;
 }
 
+static bool expects_shards(const struct feed_reader *f)
+{
+    return f->shards != NULL || f->places.at[0].slots < KEY_SLOTS;
+}
+
 /* Renews f->shards. The first shard is asked first: that of --addr may be removed. `view` is to be freed in any case.
  * False: f->shards is as it was. */
 static bool look(struct feed_reader *f, struct cluster_view *view)
@@ -120,7 +125,9 @@ static bool look(struct feed_reader *f, struct cluster_view *view)
     for (unsigned i = 0; i < f->seeds.n && seeds.n < SEEDS_MAX; i++) {
         seeds.at[seeds.n++] = f->seeds.at[i];
     }
-    if (!cluster_view_get_for(view, &seeds, merge_group, f->timeout_ms, error)) {
+    if (!cluster_view_get_for(view, &seeds, merge_group, f->timeout_ms, error) ||
+        (cluster_view_shard(view) == NULL && (expects_shards(f) || is_outside(view)) &&
+         !cluster_view_confirm_unsharded(view, f->timeout_ms, error))) {
         note_error(f, "%s", error);
         return false;
     }
@@ -307,7 +314,7 @@ static enum feed_outcome connect_next(struct feed_reader *f, unsigned number)
         outcome = connect_shard(f, number, shard_of(f->shards, number));
     } else if (is_new && number == 0) {
         outcome = connect_only(f, &view);
-    } else if (is_new && (f->shards != NULL ? !shard_is(f->shards, "state", "unknown") : view.leader != NULL)) {
+    } else if (is_new && !shard_is(f->shards, "state", "unknown")) {
         outcome = give_up_shard(f, number);
     } else if (is_new) {
         note_error(f, "shard number %u is not known, and the first shard has no leader", number);

@@ -167,7 +167,7 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     for (unsigned i = 0; i < node_groups(owner->node) && i < FACTS_GROUPS_MAX; i++) {
         measure_group(owner, i, facts);
     }
-    facts->is_outside = shards_is_outside(owner->shards) && group_is_current(owner->first_group);
+    facts->is_outside = shards_is_surely_outside(owner->shards);
     facts->launcher = find_launcher();
     facts->speaks_tls = facts->self != NULL && facts->self->port == owner->config->tls_port;
     facts->is_secured = owner->config->tls_cert_file != NULL || owner->config->password[0] != '\0';

@@ -53,7 +53,8 @@ static const char *trouble_of_node(struct node *node, struct group *group)
         return "this node loads its data";
     }
     if (shards_is_outside(node_shards(node))) {
-        return "this node's shard is not part of the cluster";
+        return shards_is_surely_outside(node_shards(node)) ? "this node's shard is not part of the cluster"
+                                                           : "this node has not caught up with its shard";
     }
     return replica_is_removed(group_replica(group)) ? "this node was removed from the cluster" : NULL;
 }

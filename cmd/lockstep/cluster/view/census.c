@@ -117,21 +117,13 @@ static bool list_confirm(struct census *census, unsigned timeout_ms)
 
 bool census_confirm(struct census *census, unsigned timeout_ms)
 {
-    struct node_status status;
-
     if (!census->is_complete) {
         return false;
     }
     if (census->list != NULL) {
         return list_confirm(census, timeout_ms);
     }
-    const struct cluster_node *leader = census->own->view.leader;
-    (void)snprintf(census->error, sizeof census->error, "no leader is known");
-    if (leader == NULL || !node_status_confirm(&leader->member.address, "", timeout_ms, &status, census->error)) {
-        return false;
-    }
-    (void)snprintf(census->error, sizeof census->error, "the cluster has turned out to be sharded: try again");
-    return status.shard[0] == '\0';
+    return cluster_view_confirm_unsharded(&census->own->view, timeout_ms, census->error);
 }
 
 struct census_shard *census_find(const struct census *census, const char *name)

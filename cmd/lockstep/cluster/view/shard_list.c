@@ -21,6 +21,19 @@ bool cluster_view_is_sharded(const struct cluster_view *view)
     return is;
 }
 
+bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned timeout_ms,
+                                    char error[CONNECTION_ERROR_MAX])
+{
+    struct node_status status;
+
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "no leader is known");
+    if (view->leader == NULL || !node_status_confirm(&view->leader->member.address, "", timeout_ms, &status, error)) {
+        return false;
+    }
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "the cluster has turned out to be sharded: try again");
+    return status.shard[0] == '\0';
+}
+
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX])
 {
     struct shard_asker asker = {.timeout_ms = timeout_ms, .error = "!no node answers"};

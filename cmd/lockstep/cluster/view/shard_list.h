@@ -10,6 +10,10 @@
 const char *cluster_view_shard(const struct cluster_view *view);
 /* Also true if no node can name its shard, having restarted while its first group is lost: its other groups tell. */
 bool cluster_view_is_sharded(const struct cluster_view *view);
+/* For a view that names no shard. A leader that replays its log does not know of shards yet, so it must confirm that
+ * there are none. False: `error` says why it does not. */
+bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned timeout_ms,
+                                    char error[CONNECTION_ERROR_MAX]);
 /* Asks these nodes, which are of a shard, and gives the reply to LOCKSTEP SHARD STATUS (json_decref; read it with
  * shard_ask.h). NULL: `error` says why there is none. */
 json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, char error[CONNECTION_ERROR_MAX]);

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/prefix_copy.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "store/search_shared.h"
 
 /* While the prefix is given away its keys can't be used: so it stays if two entries are not committed in this time. */
@@ -506,7 +507,7 @@ static void run_merge(struct call *call)
     if (group_name(owner->first_group)[0] == '\0') {
         call_error(call, "ERR this cluster has no regions, so there is nothing to merge: see `lockstep region name`");
     } else if (owner->is_outside) {
-        call_error(call, ERROR_OUTSIDE);
+        call_error(call, "%s", outside_error(owner));
     } else if (node_is_in_further_shard(owner->node)) {
         refer_to_first_shard(call, node_group_of_key(owner->node, call->argv[3]));
     } else if (owner->is_sharded && !have_level(owner)) {

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/node/merge/endings.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/merge_slots.h"
@@ -170,7 +171,7 @@ static const char *fit_to_shards(const struct sessions *owner, struct addition *
     const uint8_t *shard = shards_uuid(owner->shards);
 
     if (owner->is_outside) {
-        return ERROR_OUTSIDE;
+        return outside_error(owner);
     }
     if (shards_get(owner->shards, 0) == NULL) {
         return NULL;

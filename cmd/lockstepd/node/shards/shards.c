@@ -136,6 +136,23 @@ bool shards_is_outside(const struct shards *shards)
     return shards_is_further(shards);
 }
 
+/* A node that has seen its shard in the list needs no leader to know of the removal. After `region recover`, the list
+ * has the shard under a former uuid, which only the other groups record. */
+bool shards_is_surely_outside(const struct shards *shards)
+{
+    struct group *group = shards_group(shards);
+
+    if (!shards_is_outside(shards) || replica_lacks_content(group_replica(group))) {
+        return false;
+    }
+    if (!store_is_sharded(group_store(group))) {
+        return group_is_current(group);
+    }
+    return shards->standing != STANDING_UNSHARDED ||
+           (!directory_is_stale(shards) &&
+            node_count_groups(shards->node, group_is_current) == node_groups(shards->node));
+}
+
 bool shards_are_on(const struct shards *shards)
 {
     return store_is_sharded(group_store(shards_group(shards))) && !shards_is_outside(shards);
@@ -172,9 +189,10 @@ static enum shard_standing standing_of(const struct shards *shards)
     if (!store_is_sharded(group_store(shards_group(shards)))) {
         return STANDING_UNSHARDED;
     }
-    return shards_is_outside(shards)       ? STANDING_REMOVED
-           : shards->own != SHARD_UNLISTED ? STANDING_INSIDE
-                                           : shards->standing;
+    if (shards_is_outside(shards)) {
+        return shards_is_surely_outside(shards) ? STANDING_REMOVED : shards->standing;
+    }
+    return shards->own != SHARD_UNLISTED ? STANDING_INSIDE : shards->standing;
 }
 
 static void log_standing(struct shards *shards)
@@ -422,6 +440,7 @@ void shards_tick(struct shards *shards)
             directory_log_tick(at);
         }
         rollback_tick(at);
+        log_standing(at); /* the copy may have become current */
         EACH_MODULE(at, tick)
     }
 }

@@ -53,13 +53,9 @@ static bool holds_for_any(struct node *node, bool (*holds)(struct group *group))
     return any;
 }
 
-/* A node that loads its data seems to be outside, too, until it reaches the admission of its shard. */
 static bool is_outside(const struct sessions *owner)
 {
-    struct group *group = owner->first_group;
-
-    return owner->is_outside && !PLANT(PLANT_RETIRED_DEAF) && !replica_lacks_content(group_replica(group)) &&
-           (store_is_sharded(group_store(group)) || group_is_current(group));
+    return owner->is_outside && shards_is_surely_outside(owner->shards) && !PLANT(PLANT_RETIRED_DEAF);
 }
 
 bool cut_off_for_good(const struct sessions *owner)

@@ -9,17 +9,11 @@
 #define WAIT_ELECTIONS 10u
 #define WAIT_MS_MIN 2000u
 
-/* The sessions learn of an applied entry a little later than the shards. */
-static bool is_sure(const struct sessions *owner)
-{
-    return group_is_current(owner->first_group) && shards_is_outside(owner->shards);
-}
-
 /* A node that has seen its shard being removed needs no leader to know that. */
 static bool is_wait_over(struct sessions *owner, uint64_t unused)
 {
     (void)unused;
-    return !owner->is_outside || is_sure(owner) || owner->redirects->way_back.port != 0 ||
+    return !owner->is_outside || shards_is_surely_outside(owner->shards) || owner->redirects->way_back.port != 0 ||
            executor_is_draining(owner->executor) ||
            (!executor_has_leader(owner->executor) && !executor_awaits_leader(owner->executor));
 }
@@ -31,9 +25,9 @@ static uint32_t wait_ms(const struct sessions *owner)
     return ms > WAIT_MS_MIN ? ms : WAIT_MS_MIN;
 }
 
-static const char *error_of(const struct sessions *owner)
+const char *outside_error(const struct sessions *owner)
 {
-    return is_sure(owner) ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN;
+    return shards_is_surely_outside(owner->shards) ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN;
 }
 
 static bool needs_data(const struct command_entry *entry)
@@ -70,7 +64,7 @@ bool outside_takes(struct session *s, struct client_request *request)
 
 const char *outside_refusal(const struct session *s, const struct client_request *request)
 {
-    return s->owner->is_outside && needs_data(request->entry) ? error_of(s->owner) : NULL;
+    return s->owner->is_outside && needs_data(request->entry) ? outside_error(s->owner) : NULL;
 }
 
 bool outside_stops(struct call *call)
@@ -82,7 +76,7 @@ bool outside_stops(struct call *call)
     }
     if (is_wait_over(owner, 0) ||
         !again_later(call, &(struct again){.is_ready = is_wait_over, .ms_max = wait_ms(owner)})) {
-        call_error(call, "%s", error_of(owner));
+        call_error(call, "%s", outside_error(owner));
     }
     return true;
 }

@@ -6,6 +6,10 @@
 
 #include "cmd/lockstepd/session/dispatch.h"
 
+struct sessions;
+
+/* The error of such a node. It says that the shard is outside only if that is certain. */
+const char *outside_error(const struct sessions *sessions);
 /* True: the request waits, and is routed again. */
 bool outside_takes(struct session *session, struct client_request *request);
 /* NULL, or the error for a request that is not taken. */
