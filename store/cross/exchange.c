@@ -3,12 +3,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "store/budgets.h"
 #include "store/entry/format.h"
 #include "store/parts.h"
 #include "store/script/engine.h"
 
-/* A frame is sent as soon as it is longer. */
-#define FRAME_BYTES ((size_t)1024 * 1024)
 #define REPLY_BYTES_MAX SCRIPT_MEMORY_MAX
 
 void exchange_fini(struct exchange *x)
@@ -91,7 +90,7 @@ static void add_to_frame(struct store_scripts *s, unsigned shard, const struct o
     at = entry_store32(at, operation->kind | operation->flags << 8 | operation->operand << 16);
     store_request_write(entry_store32(at, s->request), &operation->request, bytes);
     x->frames[shard].len = len;
-    if (len > FRAME_BYTES) {
+    if (len > store_budgets()->frame_bytes) {
         (void)exchange_flush(s, false);
     }
 }

@@ -5,6 +5,7 @@
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/util/work_limits.h"
 #include "tests/unit/executor_replica.h"
 #include "tests/unit/mem_env.h"
 #include "tests/unit/suite.h"
@@ -174,15 +175,15 @@ END_TEST
 
 START_TEST(entries_in_flight_are_bounded)
 {
-    for (unsigned i = 0; i < 4 * WRITE_ENTRIES_IN_FLIGHT; i++) {
+    for (unsigned i = 0; i < 4 * work_limits()->entries_in_flight; i++) {
         set(BATCH_BYTES);
         mem_env_advance(mem, GATHER_US);
         executor_turn_end(ex);
     }
-    ck_assert_uint_eq(fake.n, WRITE_ENTRIES_IN_FLIGHT);
+    ck_assert_uint_eq(fake.n, work_limits()->entries_in_flight);
     fake_commit(ex);
     executor_turn_end(ex);
-    ck_assert_uint_eq(fake.n, WRITE_ENTRIES_IN_FLIGHT + 1);
+    ck_assert_uint_eq(fake.n, work_limits()->entries_in_flight + 1);
 }
 END_TEST
 

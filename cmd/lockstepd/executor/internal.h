@@ -37,13 +37,15 @@
 #include "cmd/lockstepd/executor/writes/write.h"
 #include "cmd/lockstepd/observe/meter.h"
 #include "cmd/lockstepd/util/spares.h"
+#include "cmd/lockstepd/util/work_limits.h"
 #include "consensus/env.h"
 
 #define EXEC_SMALL_RECORD_BYTES 188u /* come from executor.small_records */
 
 struct executor {
     struct executor_config config;
-    struct replica *replica; /* NULL until executor_attach */
+    struct work_limits limits; /* a copy, to save a call for each request */
+    struct replica *replica;   /* NULL until executor_attach */
     struct queues queues;
     struct route route;
     struct writes writes;

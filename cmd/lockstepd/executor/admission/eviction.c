@@ -11,9 +11,7 @@
 /* The room that is kept: this part of the limit, and no more than ROOM_MAX. */
 #define ROOM_PART 256u
 #define ROOM_MAX ((uint64_t)4 * 1024 * 1024)
-/* Keys that are chosen in one turn of the event loop, or for one write. A choice takes some microseconds. */
-#define VICTIMS_MAX 1000u
-/* If most keys may not go, a choice takes longer: so many keys are looked at, some milliseconds. */
+/* If most keys may not go, choosing victims takes long: so many keys are looked at, some milliseconds. */
 #define LOOKED_AT_MAX 65536u
 /* So many times as much work is done while eviction lags far behind the writes. */
 #define HURRY 8u
@@ -73,7 +71,7 @@ static enum eviction_result make_room(struct executor *ex, uint64_t bytes, unsig
     unsigned looked_at = 0;
 
     for (unsigned i = 0; freed < bytes; i++) {
-        if (i == pace * VICTIMS_MAX || looked_at >= pace * LOOKED_AT_MAX || ex->writes.queue_bytes > queue_max) {
+        if (i == pace * ex->limits.victims || looked_at >= pace * LOOKED_AT_MAX || ex->writes.queue_bytes > queue_max) {
             return EVICTION_PAUSED;
         }
         const bool again = ex->writes.admission.evicting_bytes > 0;

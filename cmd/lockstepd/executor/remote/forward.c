@@ -84,7 +84,7 @@ static inline void choose_frame(struct executor *ex, const struct exec_route *to
 
     if (f->frame_peer != to->node || f->route.term != route.term || f->route.prefixes != route.prefixes ||
         f->route.node_session != route.node_session || f->route.floor != route.floor ||
-        f->frame.len + len > WIRE_FRAME_BYTES) {
+        f->frame.len + len > ex->limits.forward_bytes) {
         send_frame(ex);
     }
     if (f->frame_count == 0) {

@@ -280,7 +280,7 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
     p->item = SIZE_MAX;
     p->is_apart = false;
     p->out->frame_count++;
-    if (p->out->frame.len > WIRE_FRAME_BYTES) {
+    if (p->out->frame.len > ex->limits.forward_bytes) {
         reply_queue_flush(p->out, &ex->config);
     }
 }

@@ -11,7 +11,7 @@
 #include "consensus/env.h"
 #include "net/resp.h"
 
-/* A frame is sent early when it has grown above this size. */
+/* A frame of reported calls is sent early when it has grown above this size. */
 #define WIRE_FRAME_BYTES (1024u * 1024)
 /* A larger reply does not fit into a frame. */
 #define WIRE_REPLY_BYTES_MAX (72u * 1024 * 1024)

@@ -223,7 +223,7 @@ bool coordinator_is_full(const struct executor *ex)
 {
     const struct coordinator *c = &ex->transactions->coordinator;
 
-    return c->batch != NULL && (c->round_trips >= COORDINATOR_ROUND_TRIPS_MAX || exec_now_us(ex) >= c->full_us ||
+    return c->batch != NULL && (c->round_trips >= ex->limits.round_trips || exec_now_us(ex) >= c->full_us ||
                                 c->batch->replies.len >= STORE_STAMPS_BYTES_MAX / 4);
 }
 

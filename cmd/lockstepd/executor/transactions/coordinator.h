@@ -10,11 +10,9 @@
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "net/resp.h"
 
-/* A batch takes no further request after so many round trips. */
-#define COORDINATOR_ROUND_TRIPS_MAX 64u
-/* ... or after this part of an election timeout. So long is a *round* of batches, after which other writes pass the
- * backlog. Each step of a move waits for one round, and all of them must fit into the two election timeouts for which
- * slots stay frozen. */
+/* A batch takes no further request after this part of an election timeout. So long is a *round* of batches, after which
+ * other writes pass the backlog. Each step of a move waits for one round, and all of them must fit into the two
+ * election timeouts for which slots stay frozen. */
 #define COORDINATOR_TIMEOUT_PART 8u
 
 /* What the coordinator knows of one participant of the batch. */

@@ -366,7 +366,7 @@ void writes_propose(struct executor *ex)
     if (!route_awaits_origin(ex)) {
         eviction_look_ahead(ex);
     }
-    while (w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
+    while (w->gather.entries < ex->limits.entries_in_flight && (!list_empty(&w->queue) || open_waits_no_longer(ex))) {
         if (list_empty(&w->queue)) {
             close_open(w);
         }
@@ -378,7 +378,7 @@ void writes_propose(struct executor *ex)
         }
         requeue_if_lagging(ex);
     }
-    if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < WRITE_ENTRIES_IN_FLIGHT && may_close(ex)) {
+    if (w->open != NULL && list_empty(&w->queue) && w->gather.entries < ex->limits.entries_in_flight && may_close(ex)) {
         executor_turn_at(ex, gather_until_us(&w->gather)); /* should nothing else happen until then */
     }
 }

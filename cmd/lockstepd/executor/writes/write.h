@@ -9,9 +9,6 @@
 #include "cmd/lockstepd/executor/work/work.h"
 #include "store/stamps.h"
 
-/* Entries proposed and not applied yet, at most. */
-#define WRITE_ENTRIES_IN_FLIGHT 4u
-
 struct writes {
     struct exec_batch *open;    /* takes further commands; NULL: there is none */
     struct list queue;          /* full batches, oldest first */

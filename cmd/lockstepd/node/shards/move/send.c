@@ -6,13 +6,13 @@
 
 #include "cmd/lockstepd/node/shards/move/call.h"
 #include "cmd/lockstepd/node/shards/move/peers.h"
+#include "cmd/lockstepd/util/work_limits.h"
 #include "consensus/plant.h"
 #include "store/merge_slots.h"
 #include "store/prepared.h"
 
 /* Clients of the target wait while a batch is applied, and their writes for all batches in flight. So more is in flight
  * only while there are more changes to catch up with. */
-#define BATCH_BYTES ((size_t)64 * 1024)
 #define IN_FLIGHT_BYTES_MIN ((uint64_t)256 * 1024)
 #define IN_FLIGHT_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
 /* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
@@ -263,7 +263,7 @@ static bool send_some(struct move_sender *sender, struct store_migration_progres
     struct executor *executor = group_executor(group_of(sender));
     const bool has_room = may_send(sender);
     const size_t half_entry = node_config(shards_node(sender->shards))->entry_bytes_max / 2;
-    const size_t batch_bytes = half_entry < BATCH_BYTES ? half_entry : BATCH_BYTES;
+    const size_t batch_bytes = half_entry < work_limits()->move_bytes ? half_entry : work_limits()->move_bytes;
 
     if (has_room && !executor_uses_store(executor)) {
         store_migration_step(sender->migration, batch_bytes);

@@ -1,0 +1,25 @@
+/* Limits on the server's work that clients must not notice, except in latency. The simulator varies them. Any thread.
+ */
+#ifndef LOCKSTEP_LOCKSTEPD_UTIL_WORK_LIMITS_H
+#define LOCKSTEP_LOCKSTEPD_UTIL_WORK_LIMITS_H
+
+#include <stddef.h>
+
+/* Each is at least 1. */
+struct work_limits {
+    unsigned entries_in_flight; /* proposed and not applied yet */
+    unsigned round_trips;       /* after which the coordinator's batch takes no further request */
+    unsigned victims;     /* keys chosen for eviction in one loop iteration, or for one write; microseconds each */
+    size_t forward_bytes; /* above which a frame of forwarded requests, or of their replies, is sent early */
+    size_t move_bytes;    /* of one batch of a slot move */
+};
+
+#define WORK_LIMITS_DEFAULT                                                                                            \
+    {                                                                                                                  \
+        .entries_in_flight = 4, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20, .move_bytes = 64u << 10 \
+    }
+
+/* Returns the defaults, unless a test links its own definition. */
+const struct work_limits *work_limits(void);
+
+#endif
