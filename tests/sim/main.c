@@ -37,7 +37,7 @@ static const char usage[] =
     "  --shards N       all runs with random faults have N shards, up to 64, and slots move between them. --nodes is\n"
     "                   per shard. With --regions each has two regions and groups. Also for the scenario shards-cost\n"
     "  --losses         with --shards: all runs with random faults lose shards and recover them, not only some\n"
-    "  --transactions   short runs with dense faults, whose only clients use keys of all shards (3, or --shards)\n"
+    "  --transactions   short runs with dense faults, whose clients use keys of all shards (3, or --shards)\n"
     "  --merge          in all runs with random faults, three regions write the keys of merge prefixes. With\n"
     "                   --shards 2 or 3, the balancer moves these keys\n"
     "  --mixed          each seed draws its topology (one group, regions, shards, both, merge prefixes) and its time\n"

@@ -119,7 +119,8 @@ void sim_cluster_init(struct sim_cluster *cluster, const struct sim_options *opt
     cluster->check.clock_ahead_max_ms += options->wild_clocks ? SIM_WILD_AHEAD_MS : 0;
     sim_net_init(&cluster->net, cluster->world, sim_random_fork(&cluster->random, 2 + 1000 * number), &net);
     sim_settings_node(cluster, &config);
-    cluster->world->time_may_lag |= options->plain || options->wild_clocks || config.replica.feature_level_max != 0;
+    cluster->world->time_may_lag |=
+        options->plain || options->wild_clocks || config.replica.feature_level_max == SIM_OLDER_LEVEL;
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         cluster->servers[i] = (struct replica_server){.id = i + 1, .voter = true};
         sim_regions_address(cluster, i, false, cluster->servers[i].address);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/sim_totals.h"
 
 #define PROGRESS_EVERY_S 10
@@ -291,4 +292,8 @@ void sim_pool_print_replay(const struct sim_seeds *seeds, uint64_t seed)
         printf(" --plant %s", seeds->plant);
     }
     printf(" --verbose\n");
+    if (seeds->scenario == NULL) {
+        const struct sim_knobs knobs = sim_knobs_draw(seed);
+        sim_knobs_print(&knobs);
+    }
 }

@@ -8,6 +8,7 @@
 #include "tests/sim/apps/apps.h"
 #include "tests/sim/groups/groups.h"
 #include "tests/sim/merge/merged.h"
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/sites/scenarios.h"
 #include "tests/sim/shards/sharded.h"
 #include "tests/sim/sim_fault.h"
@@ -39,6 +40,7 @@ const char *const sim_tally_names[SIM_TALLIES] = {
     [SIM_TALLY_GROUPS] = "clusters with several groups",
     [SIM_TALLY_GIVEN] = "prefixes given to another group",
     [SIM_TALLY_APPS] = "replies to applications",
+    [SIM_TALLY_VERIFIED] = "writes near a deadline verified",
     [SIM_TALLY_HANDED] = "moves of slots",
     [SIM_TALLY_ABORTED] = "moves of slots aborted",
     [SIM_TALLY_COMPARED] = "keys compared across a move",
@@ -188,6 +190,7 @@ static void run_one_group(const struct sim_options *options, const struct sim_sc
     sim_cluster_finish(cluster);
     apps_check(&apps);
     result->tally[SIM_TALLY_APPS] = apps.replies;
+    result->tally[SIM_TALLY_VERIFIED] = apps.verified;
     result->violated = cluster->world->violated;
     memcpy(result->invariant, cluster->world->invariant, sizeof result->invariant);
     memcpy(result->text, cluster->world->violation, sizeof result->text);
@@ -224,6 +227,7 @@ static void run_one_group(const struct sim_options *options, const struct sim_sc
 void sim_run(const struct sim_options *options, const struct sim_scenario *scenario, bool explain,
              struct sim_run_result *result)
 {
+    sim_knobs = scenario == NULL ? sim_knobs_draw(options->seed) : sim_knobs_default();
     if (sites_scenario_run(options, scenario, explain, result)) {
         return;
     }

@@ -28,6 +28,7 @@ enum sim_tally {
     SIM_TALLY_GROUPS,   /* clusters with several groups (groups/groups.h) */
     SIM_TALLY_GIVEN,    /* prefixes that one group gave to another */
     SIM_TALLY_APPS,     /* replies that applications have checked (apps/apps.h) */
+    SIM_TALLY_VERIFIED, /* writes that apps/backlogs.c has compared with their replies */
     SIM_TALLY_HANDED,   /* moves of slots that reached another shard (shards/sharded.h) */
     SIM_TALLY_ABORTED,  /* ... and that were aborted */
     SIM_TALLY_COMPARED, /* keys that were compared before and after a move */

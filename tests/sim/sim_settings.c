@@ -1,9 +1,7 @@
 #include "tests/sim/sim_settings.h"
 
 #include "store/stamps.h"
-
-/* Some clusters have not been upgraded since version 0.2.0. */
-#define OLDER_LEVEL 7u
+#include "tests/sim/sim_knobs.h"
 
 static uint64_t pick(struct sim_random *random, const uint64_t *values, unsigned n)
 {
@@ -55,6 +53,7 @@ void sim_settings_node(struct sim_cluster *cluster, struct sim_node_config *conf
     config->replica.space_reserve_bytes = 1u << 20;
     config->disk_bytes = SIM_DISK_BYTES;
     config->batch_bytes = plain ? 32u << 10 : (uint32_t)pick(&random, batches, 2);
+    config->batch_bytes = sim_knobs.batch_bytes != 0 ? sim_knobs.batch_bytes : config->batch_bytes;
     config->queue_bytes = !plain && sim_random_chance(&random, 250000) ? 16u << 10 : 1u << 20;
     config->replica.leases_off = !plain && !wild && sim_random_chance(&random, 150000);
     config->replica.grants_off = !plain && sim_random_chance(&random, 200000);
@@ -67,8 +66,9 @@ void sim_settings_node(struct sim_cluster *cluster, struct sim_node_config *conf
     config->audits = !plain && sim_random_chance(&random, 400000);
     config->has_prefix_modes = !plain && sim_random_chance(&random, 200000);
     draw_snapshots(cluster, &config->replica.snapshots);
+    config->replica.feature_level_max = sim_knobs.level;
     if (!plain && sim_random_chance(&random, 150000) && cluster->options.n_shards == 0 && !cluster->options.merge) {
-        config->replica.feature_level_max = OLDER_LEVEL;
+        config->replica.feature_level_max = SIM_OLDER_LEVEL;
     }
     config->lacks_backlog_memory = !plain && sim_random_chance(&random, 400000);
     config->slow_replay_us =

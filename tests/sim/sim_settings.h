@@ -5,6 +5,8 @@
 
 #include "tests/sim/sim_cluster.h"
 
+/* Some clusters have not been upgraded since version 0.2.0. */
+#define SIM_OLDER_LEVEL 7u
 #define SIM_DISK_BYTES (64u << 20)
 #define SIM_TTL_MAX_MS 4000u
 /* A leader with a fast clock lets cluster time run by that clock until it has samples of the other clocks. Then cluster

@@ -13,6 +13,11 @@
 #define FIRST_RELOAD 128u /* entries; the copy is loaded again whenever their number has doubled */
 #define NOT_CHECKED UINT64_MAX
 
+static void changed_cb(void *ctx, const struct store_change *change)
+{
+    ((struct sim_witness *)ctx)->revision += change->event == STORE_EVENT_EXPIRED;
+}
+
 void sim_witness_init(struct sim_witness *witness, struct sim_world *world, uint64_t hash_seed)
 {
     *witness = (struct sim_witness){.world = world, .config = {hash_seed, 100}};
@@ -21,6 +26,8 @@ void sim_witness_init(struct sim_witness *witness, struct sim_world *world, uint
     witness->copy = store_new(&witness->config);
     assert(witness->store != NULL);
     assert(witness->copy != NULL);
+    witness->observer = (struct store_observer){.changed = changed_cb, .ctx = witness};
+    store_observe(witness->store, &witness->observer);
     sim_reply_init(&witness->reply);
 }
 

@@ -33,8 +33,10 @@ struct sim_witness {
     uint64_t index, entries;
     struct store *applying;
     struct sim_reply reply;
-    uint64_t replies;  /* hash of those of the entry so far */
-    uint64_t revision; /* before the command that is being executed */
+    uint64_t replies; /* hash of those of the entry so far */
+    uint64_t
+        revision; /* before the command that is being executed, plus one for each overdue key that it has removed */
+    struct store_observer observer;
 };
 
 void sim_witness_init(struct sim_witness *witness, struct sim_world *world, uint64_t hash_seed);

@@ -13,10 +13,10 @@
 #define DELIVER_US 20000u /* from a node to its client */
 
 extern const struct app app_pipelines, app_blockers, app_channels, app_caches, app_users, app_dialogs, app_memory,
-    app_lifetimes, app_searchers;
+    app_lifetimes, app_searchers, app_backlogs;
 
-static const struct app *const table[] = {&app_pipelines, &app_blockers, &app_channels,  &app_caches,   &app_users,
-                                          &app_dialogs,   &app_memory,   &app_lifetimes, &app_searchers};
+static const struct app *const table[] = {&app_pipelines, &app_blockers, &app_channels,  &app_caches,    &app_users,
+                                          &app_dialogs,   &app_memory,   &app_lifetimes, &app_searchers, &app_backlogs};
 
 static_assert(sizeof table / sizeof table[0] <= APPS_MAX, "each has a place for its state");
 

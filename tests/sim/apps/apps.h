@@ -21,6 +21,7 @@ struct apps {
     uint64_t replies; /* that clients have received */
     /* for applications */
     struct sim_random random;
+    uint64_t verified; /* SIM_TALLY_VERIFIED */
     /* private */
     struct app_client *clients;
     void *states[APPS_MAX]; /* NULL: that application does not run */

@@ -11,7 +11,7 @@
 #include "tests/sim/groups/reply_parser.h"
 #include "tests/sim/sim_command.h"
 
-#define LINE_BYTES 512u
+#define LINE_BYTES 1024u
 
 unsigned app_draw(struct app_client *client, unsigned n)
 {
@@ -21,7 +21,9 @@ unsigned app_draw(struct app_client *client, unsigned n)
 static void think(struct app_client *client)
 {
     sim_world_after(client->apps->world, &client->task,
-                    1 + sim_random_below(&client->random, 2 * client->ops->think_us));
+                    client->pause_us != 0 ? client->pause_us
+                                          : 1 + sim_random_below(&client->random, 2 * client->ops->think_us));
+    client->pause_us = 0;
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */

@@ -41,6 +41,7 @@ struct app_client {
     /* public */
     const struct app_client *follows; /* it connects to the node of this one; NULL: to any */
     unsigned shard;                   /* of its next connection */
+    uint64_t pause_us;                /* before the next round only; 0: drawn from `think_us` */
     /* private */
     const struct app_client_ops *ops;
     struct app_client *next;

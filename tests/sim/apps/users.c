@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "tests/sim/apps/client.h"
+#include "tests/sim/sim_settings.h"
 
 #define CLIENTS 4u
 
@@ -123,7 +124,7 @@ static void visited_cb(struct app_client *c, const struct app_request *request, 
     const struct users *all = c->app;
     const struct user *user = &all->users[request->number];
     const uint64_t ended_us = request->kind == WRITE ? user->restricted_us : user->deleted_us;
-    const bool leader_checks = c->apps->clusters->nodes[0].config.replica.feature_level_max == 0;
+    const bool leader_checks = c->apps->clusters->nodes[0].config.replica.feature_level_max != SIM_OLDER_LEVEL;
 
     if (reply == NULL || reply->values[0].type == SIM_VALUE_ERROR) {
         if (request->kind == LOGIN) {

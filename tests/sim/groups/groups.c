@@ -217,6 +217,7 @@ static void sum_up(const struct groups *g, struct sim_run_result *result)
     result->steps = g->clients.history.steps;
     result->tally[SIM_TALLY_GROUPS] = 1;
     result->tally[SIM_TALLY_APPS] = g->apps.replies;
+    result->tally[SIM_TALLY_VERIFIED] = g->apps.verified;
     for (unsigned i = 0; i < GIVERS; i++) {
         result->tally[SIM_TALLY_GIVEN] += g->givers[i].given;
     }

@@ -5,10 +5,10 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "tests/sim/shards/sharded.h"
 
-enum { WRITERS, READERS, HOARDERS, TRANSACTIONS, SEARCHERS, N_APPS };
+enum { WRITERS, READERS, HOARDERS, TRANSACTIONS, SEARCHERS, BACKLOGS, N_APPS };
 
-static const struct app *const table[N_APPS] = {&app_writers, &app_readers, &app_hoarders, &app_transactions,
-                                                &app_sharded_searchers};
+static const struct app *const table[N_APPS] = {&app_writers,      &app_readers,           &app_hoarders,
+                                                &app_transactions, &app_sharded_searchers, &app_backlogs};
 
 void mix_start(struct sharded *s)
 {
@@ -18,7 +18,7 @@ void mix_start(struct sharded *s)
     *apps = (struct apps){.clusters = s->clusters, .n_groups = s->n_groups, .world = &s->world};
     apps->random = sim_random_fork(&s->world.random, 520);
     for (unsigned i = 0; i < N_APPS; i++) {
-        if (options->transactions  ? i == TRANSACTIONS
+        if (options->transactions  ? i == TRANSACTIONS || i == BACKLOGS
             : options->app != NULL ? i == SEARCHERS
                                    : sim_random_chance(&apps->random, table[i]->share_ppm)) {
             sim_world_log(&s->world, "application %s runs: %s", table[i]->name, table[i]->doc);

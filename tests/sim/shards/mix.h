@@ -6,6 +6,7 @@
  *   hoarders       replies that clients leave unread stay within maxmemory-clients
  *   transactions   requests over keys of all shards are strictly serializable (transactions/clients.c)
  *   searchers      every query returns what a scan finds; this one also runs without shards
+ *   backlogs       replies about things in an expiry backlog are true (apps/backlogs.c); also without shards
  *
  * Owns the applications. Borrows the cluster. */
 #ifndef LOCKSTEP_TESTS_SIM_SHARDS_MIX_H
@@ -15,7 +16,7 @@
 
 struct sharded;
 
-extern const struct app app_writers, app_readers, app_hoarders, app_transactions, app_sharded_searchers;
+extern const struct app app_writers, app_readers, app_hoarders, app_transactions, app_sharded_searchers, app_backlogs;
 
 /* Of the requests of app_transactions. */
 struct mix_counts {

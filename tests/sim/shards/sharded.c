@@ -346,6 +346,7 @@ static void sum_up(const struct sharded *s, struct sim_run_result *result)
     result->tally[SIM_TALLY_ABORTED] = s->owners.aborted;
     result->tally[SIM_TALLY_COMPARED] = s->owners.compared;
     result->tally[SIM_TALLY_APPS] = s->listeners.messages + s->listeners.invalidations;
+    result->tally[SIM_TALLY_VERIFIED] = s->apps.verified;
     result->tally[SIM_TALLY_CROSSED] = s->transactions.crossed;
     result->tally[SIM_TALLY_PREPARED] = s->owners.prepared;
     result->tally[SIM_TALLY_LOST] = s->losses.recovered;

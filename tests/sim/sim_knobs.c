@@ -1,0 +1,81 @@
+#include "tests/sim/sim_knobs.h"
+
+#include <stdio.h>
+
+#include "consensus/members/feature_level.h"
+#include "tests/sim/sim_random.h"
+
+struct sim_knobs sim_knobs;
+
+const struct store_budgets *store_budgets(void)
+{
+    return &sim_knobs.store;
+}
+
+const struct work_limits *work_limits(void)
+{
+    return &sim_knobs.server;
+}
+
+struct sim_knobs sim_knobs_default(void)
+{
+    return (struct sim_knobs){.store = STORE_BUDGETS_DEFAULT, .server = WORK_LIMITS_DEFAULT};
+}
+
+/* Half of the draws keep `usual`, a quarter give `low`, and the others up to `high`. */
+static unsigned vary(struct sim_random *random, size_t usual, unsigned low, unsigned high)
+{
+    const uint64_t draw = sim_random_below(random, 4);
+
+    return (unsigned)(draw < 2 ? usual : draw == 2 ? low : sim_random_range(random, low, high));
+}
+
+static void draw_budgets(struct sim_random *random, struct store_budgets *b)
+{
+    if (sim_random_chance(random, 750000)) { /* together, because one large budget clears any backlog */
+        b->entry_keys = vary(random, 1, 0, 3);
+        b->record_keys = vary(random, 0, 1, 2);
+        b->tick_keys = vary(random, 2, 1, 6);
+    }
+    b->step_fields = vary(random, b->step_fields, 1, 4);
+    b->step_legs = vary(random, b->step_legs, 1, 4);
+    b->backlog_steps = vary(random, b->backlog_steps, 1, 4);
+    b->frame_bytes = vary(random, b->frame_bytes, 1, 400);
+}
+
+static void draw_limits(struct sim_random *random, struct work_limits *l)
+{
+    l->entries_in_flight = vary(random, l->entries_in_flight, 1, 16);
+    l->round_trips = vary(random, l->round_trips, 1, 6);
+    l->victims = vary(random, l->victims, 1, 8);
+    l->forward_bytes = vary(random, l->forward_bytes, 1, 2000);
+    l->move_bytes = vary(random, l->move_bytes, 2048, 16384);
+}
+
+struct sim_knobs sim_knobs_draw(uint64_t seed)
+{
+    struct sim_knobs knobs = sim_knobs_default();
+    struct sim_random random;
+
+    sim_random_init(&random, seed);
+    random = sim_random_fork(&random, 580);
+    if (sim_random_chance(&random, 900000)) {
+        draw_budgets(&random, &knobs.store);
+        draw_limits(&random, &knobs.server);
+        knobs.batch_bytes = sim_random_chance(&random, 500000) ? vary(&random, 0, 256, 4096) : 0;
+    }
+    knobs.level = sim_random_chance(&random, 200000) ? feature_level_max - 1 : 0;
+    return knobs;
+}
+
+void sim_knobs_print(const struct sim_knobs *knobs)
+{
+    const struct store_budgets *b = &knobs->store;
+    const struct work_limits *l = &knobs->server;
+
+    printf("  knobs: entry_keys %u, record_keys %u, tick_keys %u, step_fields %u, step_legs %u, backlog_steps %u, ",
+           b->entry_keys, b->record_keys, b->tick_keys, b->step_fields, b->step_legs, b->backlog_steps);
+    printf("frame_bytes %u, entries_in_flight %u, round_trips %u, victims %u, forward_bytes %zu, move_bytes %zu, ",
+           b->frame_bytes, l->entries_in_flight, l->round_trips, l->victims, l->forward_bytes, l->move_bytes);
+    printf("batch_bytes %u, level %u\n", knobs->batch_bytes, knobs->level);
+}

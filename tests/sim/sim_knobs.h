@@ -1,0 +1,28 @@
+/* Knobs: budgets and limits of work that are constants in production. Each random seed draws its own, often tiny ones,
+ * so that a few keys reach the code for backlogs and full batches. They hold for all nodes and stores of a run: this
+ * module replaces store/budgets.c and cmd/lockstepd/util/work_limits.c. */
+#ifndef LOCKSTEP_TESTS_SIM_SIM_KNOBS_H
+#define LOCKSTEP_TESTS_SIM_SIM_KNOBS_H
+
+#include <stdint.h>
+
+#include "cmd/lockstepd/util/work_limits.h"
+#include "store/budgets.h"
+
+struct sim_knobs {
+    struct store_budgets store;
+    struct work_limits server;
+    unsigned batch_bytes; /* of a log entry; 0: as sim_settings.c draws it */
+    unsigned level;       /* the nodes' highest feature level; 0: likewise */
+};
+
+/* Of the current run. Change them only while no cluster exists. */
+extern struct sim_knobs sim_knobs;
+
+struct sim_knobs sim_knobs_default(void);
+/* Depends on the seed alone, and changes no other draw. */
+struct sim_knobs sim_knobs_draw(uint64_t seed);
+/* One line, to stdout. */
+void sim_knobs_print(const struct sim_knobs *knobs);
+
+#endif
