@@ -22,7 +22,7 @@ foreach(source ${tests})
     if(NOT name MATCHES "^test_(snapshot_file|snapshot_stream|table|ledger_(copies|model|weeks))$")
         target_compile_options(${name} PRIVATE -O0)
     endif()
-    if(name MATCHES "^test_(snapshot_plants|prefix_plants|ledger_weeks)$")
+    if(name MATCHES "^test_(snapshot_plants|prefix_plants|ledger_weeks|expiry_model)$")
         target_link_libraries(${name} PRIVATE lockstep_store_planted)
     endif()
     if(name STREQUAL "test_session_plants") # with a copy of its own of what has the bug

@@ -28,6 +28,7 @@ struct shard {
 static struct {
     struct shard shards[SHARDS];
     uint64_t time_ms, n_batches;
+    unsigned level;
     unsigned n_exchanges;               /* of the last batch */
     unsigned kills_after;               /* so many exchanges; 0: never */
     size_t bytes_max;                   /* of a copy, a reply to a frame, and a shard's effects */
@@ -97,7 +98,7 @@ static void shard_begin(struct shard *shard)
     shard->is_in_trial = true;
     store_batch_init(&shard->effects, cluster.bytes_max);
     store_trial_begin(shard->scripts, &(struct store_trial){.time_ms = cluster.time_ms,
-                                                            .level = STORE_LEVEL_MAX,
+                                                            .level = cluster.level,
                                                             .memory_left = shard->memory_left,
                                                             .memory_max = shard->memory_left,
                                                             .no_memory = "OOM here",
@@ -109,7 +110,7 @@ static void shard_begin(struct shard *shard)
 static struct iovec sealed(struct store_batch *batch)
 {
     struct iovec entry;
-    if (store_batch_seal(batch, cluster.time_ms, STORE_LEVEL_MAX, &entry.iov_base, &entry.iov_len) != STORE_OK) {
+    if (store_batch_seal(batch, cluster.time_ms, cluster.level, &entry.iov_base, &entry.iov_len) != STORE_OK) {
         abort();
     }
     return entry;
@@ -160,6 +161,7 @@ static void cluster_init(void)
 {
     memset(&cluster, 0, sizeof cluster);
     cluster.time_ms = 1700000000000;
+    cluster.level = STORE_LEVEL_MAX;
     cluster.bytes_max = (size_t)8 * 1024 * 1024;
     reply_record_init(&cluster.replies);
     for (unsigned i = 0; i < SHARDS; i++) {
