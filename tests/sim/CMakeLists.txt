@@ -4,14 +4,15 @@ file(GLOB sources CONFIGURE_DEPENDS *.c apps/*.c merge/*.c scenarios/*.c sites/*
 # Simulated processes run the server's sessions and executors. groups/ answers what these ask their node and their
 # connections, and shards/ has their links to other shards. So these files must be linked before the server's own.
 file(GLOB groups_sources CONFIGURE_DEPENDS groups/*.c shards/*.c shards/recovery/*.c transactions/*.c)
-add_library(sim_process OBJECT ${groups_sources} sim_taps.c)
+add_library(sim_process OBJECT ${groups_sources} sim_mismatch.c sim_taps.c)
 target_link_libraries(sim_process PUBLIC lockstep_flags PkgConfig::XXHASH)
 target_link_options(sim_process INTERFACE
     LINKER:--wrap=replica_propose,--wrap=replica_read_start,--wrap=replica_read_local # sim_taps.h
+    LINKER:--wrap=effects_log # sim_mismatch.c
     LINKER:--wrap=file_env_turn # shards/recovery/rebuild.c
     LINKER:--wrap=getrandom,--wrap=log_write) # groups/system.h
 set(program_sources main.c sim_hunt.c sim_plants.c)
-list(FILTER sources EXCLUDE REGEX "/(main|sim_hunt|sim_plants|sim_taps)[.]c$")
+list(FILTER sources EXCLUDE REGEX "/(main|sim_hunt|sim_mismatch|sim_plants|sim_taps)[.]c$")
 # The state machine's snapshots are the server's.
 add_library(sim_parts STATIC ${sources} ${PROJECT_SOURCE_DIR}/cmd/lockstepd/node/groups/fsm_snapshot.c)
 target_link_libraries(sim_parts PUBLIC lockstep_flags PkgConfig::XXHASH)
@@ -51,6 +52,10 @@ add_test(NAME sim_scenarios COMMAND sim --scenario all --seeds 2)
 add_test(NAME sim_deterministic COMMAND sim --seeds 4 --seed 100 --twice)
 add_test(NAME sim_scenario_deterministic COMMAND sim --scenario install-resume --seeds 2 --twice --jobs 1)
 add_test(NAME sim_planted COMMAND sim_planted --plant all --seeds 4)
+foreach(plant unsettled unchecked)
+    add_test(NAME sim_finds_${plant} COMMAND sim_planted --plant trial-${plant} --seeds 1 --random 100 --transactions)
+    set_tests_properties(sim_finds_${plant} PROPERTIES LABELS sim PASS_REGULAR_EXPRESSION "random faults: at seed")
+endforeach()
 set_tests_properties(sim_seeds sim_regions sim_shards sim_shards_regions sim_shards_losses sim_shards_cost sim_wild_clocks
     sim_transactions sim_merge sim_merge_moves sim_merge_shards sim_merge_stores sim_scenarios sim_deterministic
     sim_scenario_deterministic sim_planted PROPERTIES LABELS sim)

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/feed/feed.h"
 #include "consensus/replica/internal.h"
 #include "tests/sim/groups/process.h"
+#include "tests/sim/sim_mismatch.h"
 #include "tests/sim/sim_taps.h"
 
 static struct sim_applied content_of(const struct sim_node *node, uint64_t index)
@@ -32,6 +33,7 @@ static void apply(struct sim_node *node, const struct sim_entry *entry)
     applied.content = content;
     applied.bytes = entry->len;
     if (!node->corrupted) {
+        sim_mismatch_check(node, entry->index);
         sim_check_applied(node->check, node->position, &applied);
         if (node->witness != NULL) {
             sim_witness_apply(node->witness, &applied, entry->data);

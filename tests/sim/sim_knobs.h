@@ -16,7 +16,7 @@ struct sim_knobs {
     unsigned level;       /* the nodes' highest feature level; 0: likewise */
 };
 
-/* Of the current run. Change them only while no cluster exists. */
+/* Of the current run. Change them only before its first node starts. */
 extern struct sim_knobs sim_knobs;
 
 struct sim_knobs sim_knobs_default(void);

@@ -13,6 +13,7 @@
 #include "tests/sim/shards/sharded.h"
 #include "tests/sim/sim_fault.h"
 #include "tests/sim/sim_members.h"
+#include "tests/sim/sim_mismatch.h"
 #include "tests/sim/sim_regions.h"
 #include "tests/sim/sim_spares.h"
 #include "tests/sim/sim_timeouts.h"
@@ -228,6 +229,7 @@ void sim_run(const struct sim_options *options, const struct sim_scenario *scena
              struct sim_run_result *result)
 {
     sim_knobs = scenario == NULL ? sim_knobs_draw(options->seed) : sim_knobs_default();
+    sim_mismatch_reset();
     if (sites_scenario_run(options, scenario, explain, result)) {
         return;
     }

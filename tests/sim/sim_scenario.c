@@ -20,7 +20,7 @@ extern const struct sim_scenario sim_scenarios_crashes[], sim_scenarios_links[],
 #include "tests/sim/transactions/tables.def"
 #undef TABLE
 
-extern const struct sim_scenario_options sim_scenario_options_timeouts[];
+extern const struct sim_scenario_options sim_scenario_options_timeouts[], sim_scenario_options_expiry[];
 
 static const struct sim_scenario *const tables[] = {
     sim_scenarios_crashes,       sim_scenarios_links,          sim_scenarios_leases,         sim_scenarios_clocks,
@@ -53,9 +53,14 @@ const struct sim_scenario *sim_scenario_at(unsigned i)
 
 void sim_scenario_set_options(const struct sim_scenario *scenario, struct sim_cluster *cluster)
 {
-    for (const struct sim_scenario_options *o = sim_scenario_options_timeouts; o->name != NULL; o++) {
-        if (strcmp(o->name, scenario->name) == 0) {
-            o->set(cluster);
+    static const struct sim_scenario_options *const all[] = {sim_scenario_options_timeouts,
+                                                             sim_scenario_options_expiry};
+
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        for (const struct sim_scenario_options *o = all[i]; o->name != NULL; o++) {
+            if (strcmp(o->name, scenario->name) == 0) {
+                o->set(cluster);
+            }
         }
     }
 }

@@ -79,10 +79,18 @@ static const char *shard_ask_cb(void *ctx)
     return cluster.kills_after > 0 && cluster.n_exchanges >= cluster.kills_after ? "ERR killed" : NULL;
 }
 
+/* The trial fails, and the test applies ticks. */
+static bool shard_has_backlog_cb(void *ctx, unsigned database, struct iovec name)
+{
+    (void)ctx, (void)database, (void)name;
+    return true;
+}
+
 static void shard_init(struct shard *shard)
 {
     *shard = (struct shard){.store = store_new(&(struct store_config){.hash_seed = 42}), .memory_left = UINT64_MAX};
-    shard->scripts = store_scripts_new(shard->store, &(struct store_script_host){.ask = shard_ask_cb});
+    shard->scripts = store_scripts_new(
+        shard->store, &(struct store_script_host){.ask = shard_ask_cb, .has_backlog = shard_has_backlog_cb});
     reply_record_init(&shard->reply);
 }
 
@@ -147,6 +155,7 @@ static void shard_end(struct shard *shard, bool commits, bool is_participant)
     if (commits && is_participant) {
         store_step_prepare(&step, &batch);
         shard_apply(shard, &step.request, NULL);
+        (void)store_trial_rehearse(shard->scripts); /* store_mismatches counts a failure */
         store_step_finish(&step, (struct store_batch_id){.term = 2}, batch.id);
         shard_apply(shard, &step.request, NULL);
     } else if (commits) {

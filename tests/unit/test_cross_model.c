@@ -136,6 +136,7 @@ static void run_batch(unsigned n)
     shard_apply(&whole, NULL, NULL);
     for (unsigned i = 0; i < SHARDS; i++) {
         shard_apply(&cluster.shards[i], NULL, NULL);
+        ck_assert_uint_eq(store_mismatches(cluster.shards[i].store), 0);
         checksum += checksum_of(cluster.shards[i].store, true);
     }
     const bool has_same_keys = checksum == checksum_of(whole.store, true);

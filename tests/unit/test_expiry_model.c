@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "store/budgets.h"
+#include "store/overdue.h"
 #include "store/plant.h"
 #include "tests/unit/cross_cluster.h"
 #include "tests/unit/random_commands.h"
@@ -15,7 +16,6 @@
 #define BATCHES 8u /* of a round */
 #define BATCH_MAX 4u
 #define ROWS_MAX 1024u
-#define LEVEL_OVERDUE_GONE 10u
 #define LIBRARY "#!lua\tname=l\nredis.register_function('f',function()end)"
 #define WRAPPER "eval return(redis.pcall(unpack(ARGV))) 0 "
 
@@ -26,7 +26,7 @@ static const struct variant {
     enum way way;
     unsigned level;
 } variants[] = {
-    {SCRIPTED, 9}, {ACROSS, 9}, {PLAIN, STORE_LEVEL_MAX}, {SCRIPTED, STORE_LEVEL_MAX}, {ACROSS, STORE_LEVEL_MAX}};
+    {SCRIPTED, 9}, {ACROSS, 9}, {SCRIPTED, STORE_LEVEL_MAX}, {ACROSS, STORE_LEVEL_MAX}, {PLAIN, STORE_LEVEL_MAX}};
 #define VARIANTS (sizeof variants / sizeof variants[0])
 
 static const char *const more_commands[] = {
@@ -151,17 +151,24 @@ static void run_on_reference(const struct store_request *request)
 
 struct entry_replies {
     enum store_trial_result results[BATCH_MAX];
+    uint32_t checksums[BATCH_MAX], checksum; /* the second: of the record that is being applied */
     struct reply_reader of_trial;
 };
 
 static struct store_reply *entry_reply_cb(void *ctx, unsigned i)
 {
     struct entry_replies *replies = ctx;
+    replies->checksum = replies->checksums[i];
     if (replies->results[i] == STORE_TRIAL_LOGGED) {
         return &cluster.replies.reply;
     }
     reply_play(&replies->of_trial, &cluster.replies.reply);
     return NULL;
+}
+
+static uint32_t entry_checksum_cb(void *ctx)
+{
+    return ((struct entry_replies *)ctx)->checksum;
 }
 
 /* As cluster_try, in one entry of one store. Only a batch with a script has a trial. */
@@ -183,6 +190,7 @@ static unsigned single_try(const struct text_request *requests, unsigned n)
         } else {
             ck_assert_int_eq(store_batch_add_request(&single.effects, &requests[done].request), STORE_OK);
         }
+        replies.checksums[done] = result == STORE_TRIAL_ANSWERED ? store_trial_checksum(single.scripts) : 0;
         if (result == STORE_TRIAL_LATER || result == STORE_TRIAL_FAILED) {
             break;
         }
@@ -191,8 +199,9 @@ static unsigned single_try(const struct text_request *requests, unsigned n)
     store_trial_end(single.scripts);
     if (result != STORE_TRIAL_FAILED) {
         reply_reader_init(&replies.of_trial, single.reply.data, single.reply.len);
-        store_apply(single.store, entry.iov_base, entry.iov_len,
-                    &(struct store_apply_hooks){.ctx = &replies, .begin = entry_reply_cb});
+        store_apply(
+            single.store, entry.iov_base, entry.iov_len,
+            &(struct store_apply_hooks){.ctx = &replies, .begin = entry_reply_cb, .checksum = entry_checksum_cb});
     }
     free(entry.iov_base);
     return result != STORE_TRIAL_FAILED ? done : 0;
@@ -500,11 +509,15 @@ static void name_differing_cb(void *database, struct key *key)
 /* Across shards, a record may keep the other one of two errors, so only retries compare records. */
 static void compare_states(void)
 {
-    uint64_t checksum = 0;
+    uint64_t checksum = 0, mismatches = store_mismatches(reference.store);
     reclaim(&reference);
     for (unsigned i = 0; i < n_subjects; i++) {
         reclaim(&subjects[i]);
+        mismatches += store_mismatches(subjects[i].store);
         checksum += checksum_of(subjects[i].store, way != ACROSS);
+    }
+    if (mismatches > 0) {
+        append_text(difference, sizeof difference, " [effects differ from their trial]");
     }
     if (difference[0] == '\0' && checksum != checksum_of(reference.store, way != ACROSS)) {
         append_text(difference, sizeof difference, "the datasets differ");
@@ -548,7 +561,7 @@ static void run_round(void)
     draw_budgets();
     this_round.has_ledgers = draw(4) > 0;
     this_round.is_all_in_trials =
-        way == ACROSS || cluster.level < LEVEL_OVERDUE_GONE || (way == SCRIPTED && draw(2) == 0);
+        way == ACROSS || cluster.level < STORE_LEVEL_OVERDUE || (way == SCRIPTED && draw(2) == 0);
     for (size_t i = 0; i < sizeof tags / sizeof tags[0]; i++) {
         fill(tags[i], this_round.has_ledgers, this_round.is_all_in_trials);
     }
@@ -595,6 +608,15 @@ START_TEST(a_store_with_a_backlog_behaves_as_one_without)
 }
 END_TEST
 
+START_TEST(a_trial_that_ignores_overdue_parts_is_caught)
+{
+    store_plant = _i % 2 == 0 ? STORE_PLANT_TRIAL_UNSETTLED : STORE_PLANT_TRIAL_UNCHECKED;
+    run_seed((unsigned)_i / 2);
+    ck_assert_str_ne(difference, "");
+    store_plant = STORE_PLANT_NONE;
+}
+END_TEST
+
 int main(void)
 {
     const char *first = getenv("EXPIRY_SEED"), *seeds = getenv("EXPIRY_SEEDS");
@@ -603,6 +625,7 @@ int main(void)
     Suite *suite = suite_create("expiry_model");
     TCase *tests = tcase_create("expiry_model");
     tcase_add_loop_test(tests, a_store_with_a_backlog_behaves_as_one_without, from, from + n);
+    tcase_add_loop_test(tests, a_trial_that_ignores_overdue_parts_is_caught, 0, 2 * (VARIANTS - 1)); /* all but PLAIN */
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

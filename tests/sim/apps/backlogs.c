@@ -10,11 +10,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/overdue.h"
 #include "tests/sim/shards/sharded.h"
 #include "tests/sim/sim_knobs.h"
 
 #define CLIENTS 6u
-#define LEVEL_OVERDUE_GONE 10u
 #define BACKLOG_TICKS_MAX 16u
 #define BACKLOG_KEYS_MAX 48u
 #define EARLY_US_MAX 20000u /* before the deadline, a client begins to poll */
@@ -212,14 +212,14 @@ static void take_use(struct user *u, const struct app_request *request, const st
         u->finding = FOUND_GONE;
     } else if (matches(text, u->thing->alive)) {
         u->finding = FOUND_ALIVE;
-    } else if (u->thing->verify == NULL && level_of(u) < LEVEL_OVERDUE_GONE && !sim_reply_is_error(reply, "")) {
+    } else if (u->thing->verify == NULL && level_of(u) < STORE_LEVEL_OVERDUE && !sim_reply_is_error(reply, "")) {
         u->finding = FOUND_ALIVE; /* some of the holds are released */
     } else {
         sim_world_violation(u->client.apps->world, "overdue is gone", "%s: \"%s\" of %.6f s gets \"%s\" (%.100s)",
                             u->key, u->thing->use, (double)request->sent_us / 1e6, text,
                             sim_reply_bytes(reply, reply->n - 1));
     }
-    if (u->is_overdue && !may_be_evicted(u) && (u->in_script || level_of(u) >= LEVEL_OVERDUE_GONE)) {
+    if (u->is_overdue && !may_be_evicted(u) && (u->in_script || level_of(u) >= STORE_LEVEL_OVERDUE)) {
         require(u, u->finding != FOUND_ALIVE, "overdue is gone", "a key with the same deadline had expired before");
     }
 }

@@ -390,6 +390,9 @@ void sharded_run(const struct sim_options *options, const struct sim_scenario *s
     } else if (scenario == NULL) {
         run_random(s, result);
     } else {
+        for (unsigned i = 0; i < s->n_clusters; i++) {
+            sim_scenario_set_options(scenario, &s->clusters[i]);
+        }
         operator_prepare(s, scenario->name);
         start(s, true);
         scenario->run(&s->clusters[0]);
