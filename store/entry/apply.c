@@ -167,7 +167,8 @@ static void apply_transaction(struct store *store, const uint8_t *at, unsigned l
 }
 
 /* Executes the commands of a record of effects, and returns the checksum of their replies. */
-static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply)
+static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
+                                const struct store_apply_hooks *hooks)
 {
     const struct record_header header = record_header_load(at);
     const bool is_transaction = header.kind == RECORD_TRANSACTION;
@@ -187,7 +188,7 @@ static uint32_t execute_effects(struct store *store, const uint8_t *at, unsigned
             store->has_mismatch = true; /* the idempotency record, which comes last, must know it */
         }
         reply_hash_init(&hash, reply);
-        apply_command(store, at, level, &hash.reply, NULL);
+        apply_command(store, at, level, &hash.reply, hooks);
         checksum = checksum_add(checksum, command, hash.value);
         (void)pause_after(store, KEYSPACE_WORK_KEY);
     }
@@ -203,7 +204,7 @@ __attribute__((noinline)) static bool apply_effects(struct store *store, const u
     if (level < STORE_LEVEL_CHECKSUMS && hooks != NULL && hooks->checksum != NULL) {
         expected = hooks->checksum(hooks->ctx);
     }
-    if (expected != 0 && execute_effects(store, at, level, reply) != expected) {
+    if (expected != 0 && execute_effects(store, at, level, reply, hooks) != expected) {
         store->stats.mismatches++;
         if (hooks != NULL && hooks->mismatched != NULL) {
             hooks->mismatched(hooks->ctx);
