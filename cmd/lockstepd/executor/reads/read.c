@@ -289,6 +289,11 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_report(request, EXEC_INDEX_LAGS);
         return;
     }
+    const enum exec_outcome obstacle = ex->reclaims.is_needed ? reclaims_judge_answer(ex, request, in) : EXEC_UNDECIDED;
+    if (obstacle != EXEC_UNDECIDED) {
+        queue_report(request, obstacle);
+        return;
+    }
     if (ex->ownership.judges && sharding_is_partial(ex, request->session, in)) {
         queue_refuse(request, ERROR_TRYAGAIN);
         return;

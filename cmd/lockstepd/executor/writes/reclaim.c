@@ -147,11 +147,15 @@ enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *reque
         v.needs_trial = batch_needs_trial(request, in);
         /* The script may not have declared the ledger. */
         v.waits = request->has_met_backlog = request->has_met_backlog && has_one_for_trial(&ex->reclaims);
+    } else if (request->overdue_ms != 0) {
+        v.time_ms = request->overdue_ms; /* or holds that keep timing out would starve it */
     } else {
-        v.time_ms = request->overdue_ms =
-            request->overdue_ms != 0 ? request->overdue_ms : store_time_ms(ex->config.store);
+        v.time_ms = request->state == EXEC_RIDER ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }
     store_request_each_key(in, judge_key_cb, &v);
+    if (v.waits && !exec_is_logged(request)) {
+        request->overdue_ms = v.time_ms;
+    }
     return v.waits ? EXEC_BACKLOG : EXEC_UNDECIDED;
 }
 
@@ -161,6 +165,28 @@ bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in)
 
     store_request_each_key(in, judge_key_cb, &v);
     return v.waits;
+}
+
+enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
+{
+    if (read->state == EXEC_RIDER || read->mode != EXEC_LINEARIZABLE || !may_wait(read)) {
+        return EXEC_UNDECIDED;
+    }
+    if (replica_is_leader(ex->replica)) {
+        return reclaims_judge(ex, read, in);
+    }
+    read->asks_leader = reclaims_hold_up_read(ex, in);
+    return read->asks_leader ? EXEC_NOT_LEADER : EXEC_UNDECIDED;
+}
+
+bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider)
+{
+    struct store_request_reader reader = {0};
+    const bool waits = store_request_read(&reader, rider->record->bytes) &&
+                       reclaims_judge(ex, rider, &reader.request) != EXEC_UNDECIDED;
+
+    store_request_reader_fini(&reader);
+    return waits;
 }
 
 bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
@@ -178,9 +204,11 @@ bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
     }
     ex->reclaims.batch_ms = time_ms;
     store_entry_reader_init(&reader, batch->data, batch->len);
-    for (struct exec_request *write = NULL;
-         !waits && store_entry_next(&reader) && (write = batch_next_write(batch, write)) != NULL;) {
-        waits = reclaims_judge(ex, write, &reader.request) != EXEC_UNDECIDED;
+    for (struct list *l = batch->requests.next; !waits && !reader.no_memory && l != &batch->requests; l = l->next) {
+        struct exec_request *request = LIST_OWNER(l, struct exec_request, link);
+        waits = request->state == EXEC_RIDER
+                    ? reclaims_hold_up_rider(ex, request)
+                    : store_entry_next(&reader) && reclaims_judge(ex, request, &reader.request) != EXEC_UNDECIDED;
     }
     store_entry_reader_fini(&reader);
     return waits && ex->reclaims.is_needed;

@@ -11,7 +11,7 @@
 
 struct reclaims {
     /* public, read only */
-    bool is_needed;       /* false: no request has to wait, so the next two functions need not be called */
+    bool is_needed;       /* false: no request has to wait, so the next four functions need not be called */
     struct list ledgers;  /* for which requests wait; the next to get steps is first */
     uint64_t progress_us; /* when steps were last applied, or the first ledger was added */
     /* private */
@@ -24,8 +24,13 @@ struct reclaims {
 enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in);
 /* At any node: true if a linearizable read must go to the leader's reclaims_judge. */
 bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in);
+/* At any node, before a read that has waited is answered: entries may have advanced the time. EXEC_UNDECIDED: go on. */
+enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
+/* A rider can't wait once its entry is proposed, so it is judged by that entry's time. True: it must leave its batch.
+ */
+bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider);
 
-/* For the batch that is proposed next, which it may seal. True: a backlog has become due since one of its writes was
+/* For the batch that is proposed next, which it may seal. True: a backlog has become due since one of its requests was
  * judged, and the batch must be built again (rerun.h). */
 bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch);
 /* As store_script_host.has_backlog. `request` is NULL at a participant. */

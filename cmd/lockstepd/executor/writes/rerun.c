@@ -123,6 +123,9 @@ static void sift(struct exec_batch *batch, const struct store_failure *failure, 
         list_remove(&request->link);
         if (request->state == EXEC_RIDER && would_overtake(request)) {
             queue_report(request, EXEC_BEHIND);
+        } else if (request->state == EXEC_RIDER && batch->executor->reclaims.is_needed &&
+                   reclaims_hold_up_rider(batch->executor, request)) {
+            queue_report(request, EXEC_BACKLOG);
         } else if (request->state == EXEC_RIDER) {
             list_push(&batch->requests, &request->link);
         } else if (reader.no_memory || !store_entry_next(&reader)) {
