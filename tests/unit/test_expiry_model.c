@@ -337,15 +337,17 @@ static void parse(struct text_request *r, const char *text, unsigned database)
     }
 }
 
-/* Any command may meet a hash or a ledger, in any position. A flush may be refused for an overdue hold. */
+/* OBJECT ENCODING describes memory, which holds overdue fields until they are reclaimed.
+ * Any command may meet a hash or a ledger, in any position. A flush or SWAPDB may be refused for an overdue hold. */
 static void draw_command(char *text, bool is_alone, bool is_once)
 {
     const char *pattern;
     do {
         const size_t i = draw(PATTERNS);
         pattern = i < COMMANDS ? commands[i] : more_commands[i - COMMANDS];
-    } while (is_refused(pattern) || (begins(pattern, "ledger") && !this_round.has_ledgers) ||
-             (begins(pattern, "flush") && (this_round.has_ledgers || is_once)) ||
+    } while (is_refused(pattern) || begins(pattern, "object") ||
+             (begins(pattern, "ledger") && !this_round.has_ledgers) ||
+             ((begins(pattern, "flush") || begins(pattern, "swapdb")) && (this_round.has_ledgers || is_once)) ||
              (!is_alone && (row_of(pattern)->flags & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0));
     text[0] = '\0';
     add_pattern(text, pattern);

@@ -138,6 +138,8 @@ static void send_use(struct user *u)
     send_command(u, u->in_multi ? APP_IGNORED : (unsigned)u->stage, u->in_script ? wrapper : guard, u->thing->use);
     if (u->in_multi) {
         app_send(c, u->stage, 0, "EXEC");
+    } else if (u->thing->verify == NULL && app_draw(c, 2) == 0) {
+        send_command(u, APP_IGNORED, "", "DEL @x"); /* the read rides on its entry */
     }
 }
 

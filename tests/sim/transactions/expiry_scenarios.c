@@ -154,7 +154,7 @@ static void mismatch_failover(struct sim_cluster *first)
 
 static void mismatch_across(struct sim_cluster *first)
 {
-    static const char once[] = "MULTI ; IDMP p 1 ; INCR {b}k ; INCRBY {a}k 1 ; EXEC";
+    static const char once[] = "MULTI ; IDMP p 1 ; INCRBY {a}k 1 ; INCR {b}k ; EXEC";
     struct sharded *s = cross_step_begin(first);
 
     /* The participant does not vote, so the batch is aborted and runs again. */
@@ -164,7 +164,7 @@ static void mismatch_across(struct sim_cluster *first)
     shard_step_require(s, store_mismatches(shard_step_leader(s, SHARD_B)->groups[0].node->store) == 1,
                        "the participant has counted the mismatch");
 
-    /* The coordinator's own effects differ, and a participant keeps the idempotency record. */
+    /* The coordinator's own effects differ, and it keeps the idempotency record. */
     sim_mismatch_inject(1);
     cross_step_expect(s, SHARD_C, once, "UNKNOWN");
     cross_step_expect(s, SHARD_C, "MGET {a}k {b}k", "1001 2");
