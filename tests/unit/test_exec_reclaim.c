@@ -97,6 +97,17 @@ START_TEST(a_read_sees_no_overdue_hold)
 }
 END_TEST
 
+/* With a later write, the read is a rider. */
+START_TEST(a_read_sees_no_hold_that_became_overdue_while_it_waited)
+{
+    (void)submit("SET a 1");
+    struct test_request *read = submit("XLEN b");
+    (void)submit(_i == 0 ? "GET a" : "SET a 2");
+    run_until_ended(3);
+    assert_reply(read, ":24");
+}
+END_TEST
+
 START_TEST(a_follower_forwards_such_a_read)
 {
     set_leader(2, 2);
@@ -127,6 +138,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup_holds, teardown);
     tcase_add_loop_test(tcase, a_write_waits_and_a_bystander_does_not, 0, sizeof writes / sizeof writes[0]);
     tcase_add_test(tcase, a_read_sees_no_overdue_hold);
+    tcase_add_loop_test(tcase, a_read_sees_no_hold_that_became_overdue_while_it_waited, 0, 2);
     tcase_add_test(tcase, a_follower_forwards_such_a_read);
     tcase_add_test(tcase, the_wait_ends_if_the_log_takes_no_steps);
     suite_add_tcase(suite, tcase);
