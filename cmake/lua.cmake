@@ -31,6 +31,8 @@ function(lockstep_build_lua target)
     list(FILTER sources EXCLUDE REGEX "/(lua|luac|print)[.]c$")
     lockstep_pinned_library(${target} ${sources})
     target_include_directories(${target} SYSTEM PUBLIC ${lua}/src)
+    # The tag's sources say "2.1devel". Scripts can read cjson._VERSION, so it must be equal on all nodes.
+    target_compile_definitions(${target} PRIVATE "CJSON_VERSION=\"${PIN_lua-cjson_VERSION}\"")
     # The linker's --wrap misses calls that link-time optimisation has resolved.
     target_compile_options(${target} PRIVATE -DLUA_USE_POSIX -ffp-contract=off -fno-lto)
 endfunction()

@@ -13,7 +13,9 @@ set(PIN_lua_SHA256 5a69c124d1aa4b879b4096485f6295981584a4c89432a71e25e95a5d76b12
 set(PIN_lua-cjson_VERSION 2.1.0)
 set(PIN_lua-cjson_URL https://github.com/mpx/lua-cjson/archive/refs/tags/${PIN_lua-cjson_VERSION}.tar.gz)
 set(PIN_lua-cjson_FILES fpconv.[ch] lua_cjson.c strbuf.[ch])
-set(PIN_lua-cjson_SHA256 11f7e18e0918bd8eb872f7ee7766c7ae12f0fd81b7bd0de6bcb6d32b87252834)
+# Of the tag, and of the release's archive, which Debian has. They differ only in CJSON_VERSION, which cmake/lua.cmake sets.
+set(PIN_lua-cjson_SHA256 fcc7f7e0305a6bbecf70b644f9f2dd656ecfb1ac693128210c0bcdb1fe43c936
+    11f7e18e0918bd8eb872f7ee7766c7ae12f0fd81b7bd0de6bcb6d32b87252834)
 
 set(PIN_LuaBitOp_VERSION 1.0.2)
 set(PIN_LuaBitOp_URL https://bitop.luajit.org/download/LuaBitOp-${PIN_LuaBitOp_VERSION}.tar.gz)

@@ -2,7 +2,7 @@
 #
 # The checksum covers the files that the build uses, and only those are kept. It is what `sha256sum FILES | sha256sum`
 # prints in the C locale. A checksum of the archive would refuse equal sources: Debian repacks some releases, and GitHub
-# generates its archives on demand.
+# generates its archives on demand. A pin may list several checksums; the first is that of its URL.
 if(DEFINED ENV{LOCKSTEP_DEPS})
     set(default_sources "$ENV{LOCKSTEP_DEPS}/sources")
 else()
@@ -52,15 +52,16 @@ function(lockstep_sources_unpack name archive origin work)
         file(COPY ${work}/all/${path} DESTINATION ${work}/verified/${folder})
     endforeach()
     string(SHA256 sum "${sums}")
-    if(NOT sum STREQUAL PIN_${name}_SHA256)
+    if(NOT sum IN_LIST PIN_${name}_SHA256)
+        list(JOIN PIN_${name}_SHA256 " or " pinned)
         message(FATAL_ERROR "${origin} is not ${name} ${PIN_${name}_VERSION}: its sources have the checksum ${sum}, "
-            "not ${PIN_${name}_SHA256}. ${advice}")
+            "not ${pinned}. ${advice}")
     endif()
 endfunction()
 
 # Sets RESULT to a directory in the build tree that has the verified sources of the library NAME.
 function(lockstep_sources name result)
-    string(SUBSTRING ${PIN_${name}_SHA256} 0 8 short_sum)
+    string(SUBSTRING "${PIN_${name}_SHA256}" 0 8 short_sum)
     set(directory ${CMAKE_BINARY_DIR}/sources/${name}-${short_sum})
     set(${result} ${directory} PARENT_SCOPE)
     if(EXISTS ${directory})

@@ -91,6 +91,13 @@ class Dependencies(unittest.TestCase):
         self.configure("-DLOCKSTEP_MIRROR=%s/" % self.url)
         self.expect_sources()
 
+    def test_a_pin_may_list_several_checksums(self) -> None:
+        project = self.dir / "CMakeLists.txt"
+        project.write_text(project.read_text().replace("PIN_toy_SHA256", "PIN_toy_SHA256 " + "0" * 64))
+        pack(self.site / "v1.0.tar.gz", SOURCES)
+        self.configure()
+        self.expect_sources()
+
     def test_the_advice_after_a_failed_download_works(self):
         self.configure(error="save it as %s/toy-1.0.tar.gz" % self.local)
         pack(self.local / "toy-1.0.tar.gz", SOURCES)

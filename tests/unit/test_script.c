@@ -30,6 +30,7 @@ static const struct {
     {"return redis.error_reply('thing')", "-ERR thing"},
     {"return redis.sha1hex('')", "$da39a3ee5e6b4b0d3255bfef95601890afd80709"},
     {"return redis.call('TIME')", "*2 $1700000000 $0"},
+    {"return cjson._VERSION", "$2.1.0"},
     {"return cjson.encode({1, 2})", "$[1,2]"},
     {"return cjson.new().encode({{a = {1, {}}}, 'x', {b = 'y'}})", "$[{\"a\":[1,{}]},\"x\",{\"b\":\"y\"}]"},
     {"return bit.band(7, 3)", ":3"},
