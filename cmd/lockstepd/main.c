@@ -193,9 +193,13 @@ static void shutdown_cb(uv_async_t *handle)
 static void shutdown_asked(void *ctx)
 {
     struct program *program = ctx;
-    if (!program->stopping) {
-        (void)uv_async_send(&program->shutdown);
+    if (program->stopping) {
+        return;
     }
+    if (sessions_restarts(program->sessions)) {
+        node_announce_restart(program->node);
+    }
+    (void)uv_async_send(&program->shutdown);
 }
 
 static void spare_check_cb(uv_timer_t *timer)

@@ -96,9 +96,6 @@ def run_in_pieces(cluster, seeds, *words):
             for node in seeds:
                 node.wait_up()  # the run before may have restarted the last one
             return run.returncode, said
-        if "recover" in words:  # it would take a node for lost whose restart lasts more than 5 seconds
-            for node in seeds:
-                wait_for(node.status, what="%r to answer" % node, check=node.check_alive)
 
 
 @test
@@ -299,6 +296,34 @@ def a_recovery_is_interrupted_at_each_step():
         count_everywhere(cluster, total)
         wait_sealed(cluster, [old])
         expect("frozen" in cluster.run("region", "thaw").splitlines()[1], "the state of the lost shares")
+
+
+@test
+def a_repeated_recovery_spares_the_node_that_it_restarted_last() -> None:
+    """No other node has a trace of the recovery any more. The restart hangs while it opens its log file, a FIFO."""
+    with Merged("m:") as cluster:
+        eu, us, asia = cluster.nodes
+        log = Path(cluster.dir, "log")
+        asia.restart(["--logfile", log]).wait_up()
+        cluster.run("region", "move", "us", "eu")  # so that each node restarts only once
+        log.unlink()
+        os.mkfifo(log)
+        us.kill()
+        recover = ("region", "recover", "--yes", "--addr", "%s:%d" % (HOST, eu.port))
+
+        def restarting() -> list[int]:
+            return [member["id"] for member in eu.group("eu")["members"] if member.get("restarting")]
+
+        first = Process([lockstep_path(), *recover], os.path.join(cluster.dir, "recover.log"))
+        wait_for(lambda: "node 3 does not answer" in first.log_text() and restarting() == [3], what="the last restart")
+        first.kill()
+        wait_for(lambda: eu.group("asia")["leader"] == eu.group("asia+")["leader"] == 0, what="the node to be missed")
+        said = offline(*recover, "--wait", 0, code=1)
+        expect("node 3 has begun a restart" in said, "%s", said)
+        with open(log, "rb"):
+            asia.wait_up()
+        wait_for(lambda: not restarting(), what="the end of the restart")
+        expect("Nothing to recover" in offline(*recover), "a group was closed")
 
 
 @test

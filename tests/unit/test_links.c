@@ -94,7 +94,9 @@ static struct group *find_witness_cb(void *ctx, const uint8_t group[16])
 /* Node 1 dials so many `members`. */
 static void setup_node(unsigned servers, bool several_groups, unsigned members)
 {
+    static struct restarts restarts;
     const struct node_links_config lc = {.loop = &loop,
+                                         .restarts = &restarts,
                                          .config = &config,
                                          .links_of = several_groups ? links_of_cb : NULL,
                                          .is_stand_in = is_stand_in,

@@ -184,18 +184,45 @@ START_TEST(a_recovery_that_ends_meanwhile_is_not_begun_again)
 END_TEST
 
 /* An earlier run has restarted node 2, which is the only voter of the group eu. That group is not lost. */
-START_TEST(a_recovery_that_is_half_done_waits_for_a_slow_restart)
+static void restart_voter(void)
 {
-    retire_orders();
-    informed_at = 1;
-    returned_at = STEPS_RESTART_S + 4;
     nodes[1].up = false;
     for (unsigned i = 0; i < NODES; i++) {
         struct node_group *eu = &nodes[i].status.groups[0];
         eu->leader = i == 1 ? 2 : 0;
         eu->members[0].voter = eu->members[2].voter = false;
         (void)snprintf(eu->role, sizeof eu->role, "%s", i == 1 ? "leader" : "learner");
+        eu->members[1].heard = nodes[i].status.groups[1].members[1].heard = false;
     }
+}
+
+enum evidence { HALF_DONE, ANNOUNCED, HEARD, EVIDENCES };
+
+START_TEST(only_the_operator_gives_up_a_node_that_may_be_alive)
+{
+    static const struct seeds seeds;
+    const struct recover_options without = {.seeds = &seeds, .wait_s = 5, .without = {2}, .n_without = 1, .yes = true};
+
+    restart_voter();
+    if (_i == HALF_DONE) {
+        retire_orders();
+        informed_at = 1;
+    }
+    nodes[0].status.groups[1].members[1].restarting = _i == ANNOUNCED;
+    nodes[0].status.groups[1].members[1].heard = _i == HEARD;
+    ck_assert_int_eq(recover(), EXIT_FAILED);
+    ck_assert_str_eq(asked, "");
+    ck_assert_int_eq(region_recover(&without), EXIT_FAILED); /* since each step is refused */
+    ck_assert_str_eq(asked, "RECOVER CLOSE");
+}
+END_TEST
+
+START_TEST(a_recovery_that_is_half_done_waits_for_a_slow_restart)
+{
+    retire_orders();
+    informed_at = 1;
+    returned_at = STEPS_RESTART_S + 4;
+    restart_voter();
     ck_assert_int_eq(recover(), EXIT_FAILED); /* since each step is refused */
     ck_assert_str_eq(asked, "RECOVER RENEW");
 }
@@ -293,6 +320,7 @@ int main(void)
     tcase_add_test(cases, a_node_that_has_just_returned_is_waited_for);
     tcase_add_test(cases, a_recovery_that_ends_meanwhile_is_not_begun_again);
     tcase_add_test(cases, a_recovery_that_is_half_done_waits_for_a_slow_restart);
+    tcase_add_loop_test(cases, only_the_operator_gives_up_a_node_that_may_be_alive, 0, EVIDENCES);
     tcase_add_test(cases, a_copy_that_is_being_loaded_is_waited_for);
     tcase_add_test(cases, a_damaged_copy_of_another_group_is_repaired_first);
     tcase_add_test(cases, the_removal_of_a_region_waits_for_an_election);

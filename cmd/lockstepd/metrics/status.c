@@ -227,13 +227,15 @@ void status_group_members_write(struct resp_buffer *out, struct sample *s, const
 {
     const struct replica_info *info = &g->replica;
 
-    (void)s;
     buffer_printf(out, "[");
     for (unsigned i = 0; i < info->n_servers; i++) {
         const struct replica_server *server = &info->servers[i];
         buffer_printf(out, "%s{\"id\":%" PRIu64 ",\"region\":\"%s\",\"voter\":%s,\"copy\":%u", i > 0 ? "," : "",
                       server->id, region_of(server->address), server->voter ? "true" : "false",
                       copy_of(g->group, info, server->id));
+        if (restarts_has(&s->node.restarts, server->id)) {
+            buffer_printf(out, ",\"restarting\":true");
+        }
         buffer_printf(out, ",\"rtt_us\":%" PRIu64 ",\"heard\":%s}", info->peers[i].rtt_min_us,
                       !group_is_retired(g->group) && is_heard(info, i) ? "true" : "false");
     }

@@ -736,6 +736,13 @@ void node_config_changed(struct node *node)
     node_memory_tell(&node->memory);
 }
 
+void node_announce_restart(struct node *node)
+{
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        node_links_announce_restart(groups_links(node->groups, i));
+    }
+}
+
 enum lost_data node_lost_data(struct node *node, uint64_t member)
 {
     return node_links_lost_data(groups_links(node->groups, 0), member);
@@ -750,6 +757,7 @@ void node_stats(struct node *node, struct node_stats *stats)
     groups_share(node->groups, &stats->followed_us, &stats->followed_us_max);
     stats->refused_by = node_links_refusals(groups_links(node->groups, 0), &why);
     (void)snprintf(stats->refused_why, sizeof stats->refused_why, "%s", why);
+    stats->restarts = *groups_restarts(node->groups);
 }
 
 void node_stats_reset(struct node *node)

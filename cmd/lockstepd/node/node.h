@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/linked.h"
+#include "cmd/lockstepd/node/links/restarts.h"
 #include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/node/node_dir.h"
 #include "cmd/lockstepd/node/start_error.h"
@@ -55,6 +56,8 @@ struct node_sessions {
  * (NULL only if memory is exhausted) must be stopped and freed like a running one. */
 enum start_error node_start(uv_loop_t *loop, struct config *config, const struct node_dir *dir,
                             const struct node_sessions *sessions, struct node **node);
+/* Notify the members that the stop which follows is part of a restart. */
+void node_announce_restart(struct node *node);
 /* Graceful stop: stop listening, finish replies, close the groups. The loop runs empty afterwards. */
 void node_stop(struct node *node);
 void node_free(struct node *node);
@@ -121,6 +124,7 @@ struct node_stats {
     uint64_t followed_us, followed_us_max;
     uint64_t refused_by; /* members that refuse this node's connections, and what one of them says */
     char refused_why[HELLO_REASON_BYTES];
+    struct restarts restarts;
 };
 void node_stats(struct node *node, struct node_stats *stats);
 void node_stats_reset(struct node *node); /* also those of the groups */

@@ -31,3 +31,26 @@ void copy_format_end(const struct node_group *copy, char *text, size_t size)
         (void)strftime(text, size, ", and ends at %Y-%m-%d %H:%M:%S UTC", &tm);
     }
 }
+
+bool copy_any_is_retiring(const struct cluster_view *view)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
+            const struct node_group *said = &node->status.groups[g];
+            if (strcmp(said->role, "retiring") == 0 || copy_is_uninformed(said)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool copy_any_is_retired(const struct cluster_view *view, const struct region_group *group)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        if (node->up && copy_is_retired(node_status_group(&node->status, group->state->name))) {
+            return true;
+        }
+    }
+    return false;
+}

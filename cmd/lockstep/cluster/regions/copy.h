@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_COPY_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_COPY_H
 
-#include "cmd/lockstep/cluster/view/node_groups.h"
+#include "cmd/lockstep/cluster/regions/regions.h"
 
 /* Has the node given up its copy for that of a new group? */
 bool copy_is_retired(const struct node_group *group);
@@ -13,5 +13,9 @@ bool copy_is_uninformed(const struct node_group *group);
 bool copy_is_newer(const struct node_group *a, const struct node_group *b);
 /* ", and ends at ...". A node that has restarted does not know the time before it hears what is committed. */
 void copy_format_end(const struct node_group *copy, char *text, size_t size);
+/* Has a node just begun to retire a copy? In a moment it will say more. */
+bool copy_any_is_retiring(const struct cluster_view *view);
+/* Is the group being replaced already? */
+bool copy_any_is_retired(const struct cluster_view *view, const struct region_group *group);
 
 #endif

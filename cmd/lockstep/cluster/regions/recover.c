@@ -18,11 +18,13 @@
 #include "cmd/files/new_group.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/regions/absence.h"
 #include "cmd/lockstep/cluster/regions/copy.h"
 #include "cmd/lockstep/cluster/regions/ending.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/progress.h"
 
 #define NAMED(r, id) NODE_NAME(id, (r)->options->shard)
 #define POLL_MS 100
@@ -66,32 +68,6 @@ static const struct node_group *answer_of(const struct recovery *r, unsigned i, 
     return r->view.nodes[i].up ? node_status_group(&r->view.nodes[i].status, name) : NULL;
 }
 
-/* Has a node just begun to retire a copy? In a moment it will say more. */
-static bool is_retiring(const struct recovery *r)
-{
-    for (unsigned i = 0; i < r->view.n; i++) {
-        const struct cluster_node *node = &r->view.nodes[i];
-        for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
-            const struct node_group *said = &node->status.groups[g];
-            if (strcmp(said->role, "retiring") == 0 || copy_is_uninformed(said)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* Is the group being replaced already? */
-static bool is_closed_somewhere(const struct recovery *r, const struct region_group *group)
-{
-    for (unsigned i = 0; i < r->view.n; i++) {
-        if (copy_is_retired(answer_of(r, i, group->state->name))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Is it a merge group of whose region no node answers? */
 static bool is_deserted(const struct recovery *r, const struct region_group *group)
 {
@@ -108,12 +84,13 @@ static bool is_awaited(const struct recovery *r, const struct region_group *grou
         const struct node_group *said = answer_of(r, i, group->state->name);
         is_loading = (said != NULL && strcmp(said->role, "loading") == 0);
     }
-    return !is_loading && group->n_voters == 0 && !is_closed_somewhere(r, group) && !is_deserted(r, group);
+    return !is_loading && group->n_voters == 0 && !copy_any_is_retired(&r->view, group) && !is_deserted(r, group);
 }
 
 static bool is_lost(const struct recovery *r, const struct region_group *group)
 {
-    return is_closed_somewhere(r, group) || (!regions_is_served(&r->view, group->state) && !is_awaited(r, group));
+    return copy_any_is_retired(&r->view, group) ||
+           (!regions_is_served(&r->view, group->state) && !is_awaited(r, group));
 }
 
 static bool is_given_up(const struct recovery *r, uint64_t id)
@@ -162,7 +139,7 @@ static bool is_unclear(struct recovery *r)
 {
     for (unsigned g = 0; g < r->regions.n_groups; g++) {
         const struct region_group *group = &r->regions.groups[g];
-        if (!is_lost(r, group) || is_closed_somewhere(r, group)) {
+        if (!is_lost(r, group) || copy_any_is_retired(&r->view, group)) {
             continue;
         }
         if (group->n_voters == 0 && !is_deserted(r, group)) {
@@ -181,28 +158,23 @@ static bool is_unclear(struct recovery *r)
     return false;
 }
 
-/* Do most voters of a group not answer, which nobody has closed? They may be restarting, perhaps for an earlier run. */
-static bool is_silent(const struct recovery *r)
+/* Would the recovery give up a node that may be alive? */
+static bool awaits_node(struct recovery *r)
 {
-    for (unsigned g = 0; g < r->regions.n_groups; g++) {
-        const struct region_group *group = &r->regions.groups[g];
-        if (!is_closed_somewhere(r, group) && !regions_is_served(&r->view, group->state)) {
-            return true;
+    for (const struct region_group *g = r->regions.groups; g < r->regions.groups + r->regions.n_groups; g++) {
+        for (unsigned i = 0; i < r->view.n && is_lost(r, g); i++) {
+            const uint64_t id = r->view.nodes[i].member.id;
+            const char *why =
+                absence_explain(&r->view, id, g->is_served || copy_any_is_retired(&r->view, g) ? NULL : g->state);
+            if (why != NULL && !is_given_up(r, id)) {
+                snprintf(r->text, sizeof r->text,
+                         "node %s %s. If it is lost for good, run this command with --without %s", NAMED(r, id), why,
+                         NAMED(r, id));
+                return true;
+            }
         }
     }
     return false;
-}
-
-/* For silent voters. A run that has chosen a source has closed all lost groups, and may have restarted a slow node. */
-static time_t restart_s(const struct recovery *r)
-{
-    bool restarts = false;
-    for (unsigned i = 0; i < r->view.n && r->options->n_without == 0; i++) {
-        for (unsigned g = 0; r->view.nodes[i].up && g < r->view.nodes[i].status.n_groups; g++) {
-            restarts = restarts || r->view.nodes[i].status.groups[g].successor.source != 0;
-        }
-    }
-    return STEPS_RESTART_S + (restarts ? (time_t)r->options->wait_s : 0);
 }
 
 /* Is a group lost, and has no other one a leader that could record that? An election may be under way. */
@@ -649,7 +621,7 @@ static void give_up(const struct recovery *r, struct lost_group *lost)
 static void choose_fate(struct recovery *r, const struct region_group *group, struct lost_group *lost)
 {
     const struct region *own = ending_living_region(&r->regions, lost->name);
-    const bool has_successor = is_closed_somewhere(r, group) && lost->given_up[0] == '\0';
+    const bool has_successor = copy_any_is_retired(&r->view, group) && lost->given_up[0] == '\0';
     const bool has_others = ending_has_heir(&r->view, &r->regions, lost->name);
 
     if (ending_has_begun(&r->view, lost->name, lost->uuid) || (own == NULL && !has_successor && has_others)) {
@@ -856,20 +828,34 @@ static int run(struct recovery *r)
     return EXIT_OK;
 }
 
+/* Polls until it is clear which groups are lost. False: it has not become clear. */
+static bool survey(struct recovery *r)
+{
+    const time_t begin = time(NULL);
+
+    for (time_t awaited = begin; look(r); pause_ms(POLL_MS)) {
+        const time_t waited_s = time(NULL) - awaited; /* a node that has just returned gets time to settle, too */
+        if (awaits_node(r) && !is_unclear(r) && time(NULL) - begin <= (time_t)r->options->wait_s) {
+            progress_wait("region", r->text);
+            awaited = time(NULL);
+            continue;
+        }
+        if ((absence_lacks_voters(&r->view, &r->regions) && waited_s <= STEPS_RESTART_S) ||
+            ((is_unclear(r) || is_leaderless(r) || copy_any_is_retiring(&r->view)) && waited_s <= SILENCE_S)) {
+            continue;
+        }
+        return r->regions.n > 0 && !is_unclear(r) && !awaits_node(r);
+    }
+    return false;
+}
+
 int region_recover(const struct recover_options *options)
 {
     static struct recovery r; /* too large for the stack */
     int code = EXIT_FAILED;
 
     r = (struct recovery){.options = options};
-    const time_t begin = time(NULL);
-    bool seen = look(&r);
-    while (seen && ((is_silent(&r) && time(NULL) <= begin + restart_s(&r)) ||
-                    ((is_unclear(&r) || is_leaderless(&r) || is_retiring(&r)) && time(NULL) <= begin + SILENCE_S))) {
-        pause_ms(POLL_MS);
-        seen = look(&r);
-    }
-    if (!seen || r.regions.n == 0 || is_unclear(&r)) {
+    if (!survey(&r)) {
         fprintf(stderr, "lockstep region: %s\n", r.text[0] != '\0' ? r.text : "this cluster has no regions");
         cluster_view_free(&r.view);
         return EXIT_FAILED;

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cmd/lockstep/cluster/regions/absence.h"
 #include "cmd/lockstep/cluster/regions/ending.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
@@ -92,7 +93,8 @@ static enum result look_first(void *ctx)
     const struct region_group *own = find_merge_group(r, true);
     const bool is_resumed = own != NULL && has_ended(r, own);
     for (unsigned i = 0; i < r->view.n && is_resumed; i++) {
-        if (!r->view.nodes[i].up && time(NULL) <= r->began + STEPS_RESTART_S) {
+        if (absence_is_restart(&r->view, r->view.nodes[i].member.id) ||
+            (!r->view.nodes[i].up && time(NULL) <= r->began + STEPS_RESTART_S)) {
             snprintf(r->text, sizeof r->text, "node %s does not answer",
                      NODE_NAME(r->view.nodes[i].member.id, r->view.shard));
             return WAITS;

@@ -9,7 +9,7 @@
 /* Of the text of a step, with its NUL. The longest one lists the names of all nodes twice. */
 #define STEPS_TEXT_MAX 3000u
 
-/* A node that does not answer for so long is not just restarting. */
+/* The grace period for a silent node, if there is no evidence that it lives (absence.h). */
 #define STEPS_RESTART_S 5
 
 enum result { WAITS, DONE, REFUSED };

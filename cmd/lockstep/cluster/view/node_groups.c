@@ -34,6 +34,7 @@ static bool members_read(const json_t *array, struct node_group *group)
         member->copy = (unsigned)json_integer_value(json_object_get(object, "copy"));
         (void)number_read(object, "rtt_us", &member->rtt_us);
         member->heard = json_is_true(json_object_get(object, "heard"));
+        member->restarting = json_is_true(json_object_get(object, "restarting"));
         if (!number_read(object, "id", &member->id) ||
             !text_read(object, "region", member->region, sizeof member->region)) {
             return false;

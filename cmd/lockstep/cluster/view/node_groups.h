@@ -35,6 +35,7 @@ struct node_group {
         unsigned copy;   /* of the group on that node, as far as the answering node knows; 0: not known */
         uint64_t rtt_us; /* leader: the shortest round trip to this member of late; 0: not known */
         bool heard;      /* leader: it has heard from this member of late */
+        bool restarting; /* it has announced a restart, and has not connected since */
     } members[NODE_GROUP_MEMBERS_MAX];
     unsigned n_members;
     unsigned copy;      /* of the group on the answering node: 1, 2, ... */

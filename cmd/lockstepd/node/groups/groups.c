@@ -32,6 +32,7 @@ struct place {
 struct groups {
     struct groups_config config;
     struct place places[GROUPS_MAX];
+    struct restarts restarts;
     struct share share;       /* of groups in which this node has no vote ... */
     struct share merge_share; /* ... and of merge groups among them */
     unsigned n;               /* of `places` */
@@ -314,6 +315,7 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .is_stand_in = place->stand_in_dir != NULL,
                                          .is_in_further_shard =
                                              shard_uuid_is_further(group_uuid(groups->places[0].group)),
+                                         .restarts = &groups->restarts,
                                          .shares_port = i > 0,
                                          .links_of = groups->n > 1 ? links_of_cb : NULL,
                                          .find_witness = groups->n > 1 ? find_witness_cb : NULL,
@@ -532,6 +534,11 @@ struct group *groups_at(struct groups *groups, unsigned i)
 {
     assert(i < groups->n);
     return groups->places[i].group;
+}
+
+const struct restarts *groups_restarts(const struct groups *groups)
+{
+    return &groups->restarts;
 }
 
 struct node_links *groups_links(struct groups *groups, unsigned i)

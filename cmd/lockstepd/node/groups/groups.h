@@ -61,6 +61,7 @@ unsigned groups_n(const struct groups *groups);
 /* Number 0 is the first group. */
 struct group *groups_at(struct groups *groups, unsigned i);
 struct node_links *groups_links(struct groups *groups, unsigned i);
+const struct restarts *groups_restarts(const struct groups *groups);
 /* A snapshot of some group is being taken. */
 bool groups_take_snapshot(struct groups *groups);
 

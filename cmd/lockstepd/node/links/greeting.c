@@ -45,7 +45,7 @@ struct hello greeting_own(const struct greeting *g, uint64_t peer)
                           .rho_ppm = config->clock_rate_error_ppm,
                           .feature_level = info.feature_level_max,
                           .port = self.peer_port,
-                          .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS | HELLO_HANDOVER,
+                          .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS | HELLO_HANDOVER | HELLO_RESTART,
                           .sentinel_port = (uint16_t)config->sentinel_port,
                           .redirect_port = (uint16_t)config_redirect_port(config)};
     memcpy(hello.group, group_uuid(g->group), sizeof hello.group);

@@ -40,6 +40,7 @@ struct node_links {
     uint64_t founding_ms; /* this node waits until then for members that may have data that it has lost; 0: no more */
     uint64_t sweep_ms;    /* when strangers are looked at next */
     bool listening;
+    bool announces_restart;
     bool departing;      /* this node or one of `nodes` was removed */
     uint64_t unclear_ms; /* since then this node can't say whether the group was lost; 0: it can, or nobody says so */
     uint64_t unclear_last_ms;                                               /* when somebody last said so */
@@ -283,6 +284,7 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
     } else {
         linked->caller = linked_identity(&hello);
         linked->counts = false;
+        restarts_end(l->config.restarts, hello.id);
     }
     return hello.id;
 }
@@ -317,6 +319,9 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
     if (len == 0) {
         return false;
     }
+    if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
+        return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
+    }
     if (group_is_retired(l->config.group) || !counts(l, peer_id)) {
         return true;
     }
@@ -347,6 +352,15 @@ static bool busy_cb(void *ctx)
     return group_is_busy(((struct node_links *)ctx)->config.group);
 }
 
+static void announce_restart(struct node_links *l, const struct linked *linked)
+{
+    const struct iovec frame = restarts_announcement();
+
+    if (l->announces_restart && l->peers != NULL && (linked->takes & HELLO_RESTART) != 0) {
+        (void)peers_send(l->peers, linked->id, &frame, 1);
+    }
+}
+
 static void state_cb(void *ctx, uint64_t peer_id, bool connected)
 {
     struct node_links *l = ctx;
@@ -359,6 +373,7 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
         linked->lost_data = LOST_DATA_NONE;
         linked->was_heard = true;
         hold_first_vote(l);
+        announce_restart(l, linked);
     }
     (void)snprintf(text, sizeof text, "link to node %llu %s", (unsigned long long)peer_id, connected ? "up" : "down");
     l->config.log(l->config.ctx, 2, text);
@@ -647,6 +662,15 @@ bool node_links_send_waiter(struct node_links *l, uint64_t peer, struct iovec fr
 
     assert(channel < sizeof needs / sizeof needs[0] && needs[channel] != 0);
     return linked != NULL && (linked->takes & needs[channel]) != 0 && node_links_send(l, peer, &frame, 1);
+}
+
+void node_links_announce_restart(struct node_links *l)
+{
+    l->announces_restart = true;
+    for (unsigned i = 0; i < l->nodes.n; i++) {
+        announce_restart(l, &l->nodes.list[i]);
+    }
+    node_links_flush(l);
 }
 
 unsigned node_links_sentinel_port(struct node_links *l, uint64_t peer)

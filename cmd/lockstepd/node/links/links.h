@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/linked.h"
+#include "cmd/lockstepd/node/links/restarts.h"
 #include "net/peer.h"
 
 struct node_links;
@@ -18,6 +19,7 @@ struct node_links_config {
     struct group *group; /* whose frames the links carry */
     bool is_stand_in;    /* `group` is only a stand-in (groups/lost/stand_in.h): no node may link to it */
     bool is_in_further_shard;
+    struct restarts *restarts; /* borrowed until node_links_free */
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
     bool shares_port;                                                  /* another one listens */
@@ -60,6 +62,8 @@ void node_links_tell(struct node_links *links, const void *frame, size_t len);
 /* Send a frame about waiting clients, subscribers or a handover. False: the member is not connected, or its version
  * takes no such frames. */
 bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
+/* Notify the members at once that this node restarts, and also those that are linked later. */
+void node_links_announce_restart(struct node_links *links);
 /* As the member said when it was last linked. 0: it has none, or was not linked since the start. */
 unsigned node_links_sentinel_port(struct node_links *links, uint64_t peer);
 unsigned node_links_redirect_port(struct node_links *links, uint64_t peer);
