@@ -8,14 +8,17 @@
 # node after the other with today's program, under writes and with a killed leader after each step.
 # No acknowledged write may be lost or doubled. It takes some minutes, and CI does not run it.
 # The topologies are plain, regions, shards (slots move in each step) and merge (regions write merge
-# prefixes, and are cut off in each step). The default is all that a release has.
+# prefixes, and are cut off in each step). The default is all that a release has. Digests are compared
+# after each step. From 0.4.0 on, scripts and transactions also use hash fields and ledger holds that
+# expire behind a backlog; once all nodes are new, their replies must match their effects.
 #
 # walk takes three nodes of the last release through an upgrade, three regions, merge prefixes, two
 # shards, a cut, a backup and a restore, under writes. Counters must be exact, and no stock oversold.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
-# release, and data directories, backups and archives that it has written. ./dev test holds today's
-# programs against them. Run it once for each release, and commit the folder. It needs PostgreSQL.
+# release, and data directories, backups, repositories and archives that it has written. ./dev test
+# holds today's programs against them. Run it once for each release, and commit the folder.
+# It needs PostgreSQL.
 #
 # --programs names a directory with the programs of a release, which is then not built.
 

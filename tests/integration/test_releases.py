@@ -1,5 +1,7 @@
 """The promises to users of each release in tests/releases: what it offered is still there, and what it stored opens."""
 
+import functools
+import itertools
 import json
 import os
 import re
@@ -21,6 +23,7 @@ sys.path.insert(0, str(RELEASES))
 import offers  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
+import stored_histories  # noqa: E402
 
 PROGRAMS = os.path.dirname(lockstepd_path())
 
@@ -179,6 +182,63 @@ def releases_stored_merge_prefixes_open():
             cluster.run("check", "--wait", 30)
         with restored(folder / "backup", [2], stored_clusters.REGIONS) as (cluster,):
             expect_answers_at(cluster.nodes, answers["backup"], f"{folder}/backup")
+
+
+@test
+def releases_prepared_transactions_finish() -> None:
+    """Slots stay locked until the first shard is up. Then the transaction ends as it did in the release."""
+    for folder, answers in itertools.chain(each_stored("committed"), each_stored("aborted")):
+        with stored_clusters.shard_nodes(PROGRAMS) as nodes:
+            for name, node in nodes.items():
+                shutil.move(folder / name, node.dir)
+            first, blue = nodes.values()
+            blue.start()
+            wait_for(lambda blue=blue: stored_histories.locked_slots(blue), what="locked slots")
+            first.start().wait_up()
+            expect_answers_at([first, blue], answers["end"], folder)
+            expect_equal(first.call("DEL", *stored_histories.COUNTERS), 2, "a new transaction")
+
+
+@test
+def releases_repositories_restore() -> None:
+    """To each of their points."""
+    for folder, answers in each_stored("repository"):
+        offers.run(PROGRAMS, "lockstep", "verify", folder / "repository")
+        for time_ms, expected in answers.items():
+            with restored(folder / "repository", [1], options=["--to-time", time_ms]) as (cluster,):
+                expect_answers_at(cluster.nodes, expected, f"{folder} at {time_ms}")
+
+
+@test
+def releases_ledger_archives_continue() -> None:
+    """They also give the same statement, and pass the audit. An export is imported."""
+    for folder, answers in each_stored("ledger"):
+        cluster = Cluster(1, flags=stored.SMALL_FILES)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            node = cluster.start()
+            ledger, archive = functools.partial(stored_histories.ledger, PROGRAMS, node), ("--archive", folder / "archive")
+            expect_answers_at([node], answers["end"], folder)
+            expect_equal(ledger(*stored_histories.STATEMENT, *archive), answers["statement"], "the statement")
+            ledger("archive", "books", folder / "archive", "--once")
+            for transfer in ("trimmed", "unarchived"):
+                ledger("find", "books", transfer, "--offline", *archive)
+            ledger("audit", "books", *archive)
+            node.call("LEDGER.DROP", "books", "FORCE")
+            ledger("import", "books", folder / "export.jsonl")
+            expect_answers_at([node], answers["end"], f"{folder}/export.jsonl")
+
+
+@test
+def releases_expiry_replays_to_the_same_digests() -> None:
+    """Scripts met hash fields and ledger holds that were overdue behind a backlog."""
+    for folder, answers in each_stored("expiry"):
+        for time_ms, expected in answers["digests"].items():
+            expect_equal(stored_histories.replay(PROGRAMS, folder / "archive", time_ms), expected, f"{folder} at {time_ms}")
+        cluster = Cluster(1)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            expect_answers(cluster, answers["end"], folder)
 
 
 @test

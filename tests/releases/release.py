@@ -16,11 +16,13 @@ import offers  # noqa: E402
 import rolling  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
+import stored_histories  # noqa: E402
 import walk  # noqa: E402
 from cluster import ROOT  # noqa: E402
 
 # Lines of offers.txt. Merge prefixes and the connector came with shards.
 HAS_GROUPS, HAS_SHARDS = "flag backup --group", "flag restore --shard"
+HAS_HISTORIES = "flag autobackup --once"  # came with transactions across shards, and archives of ledgers
 NEEDS = {"regions": HAS_GROUPS, "shards": HAS_SHARDS, "merge": HAS_SHARDS}
 
 
@@ -52,6 +54,8 @@ def record(commit, prebuilt):
         stored.make(programs, made, HAS_GROUPS in lines)
         if HAS_SHARDS in lines:
             stored_clusters.make(programs, made)
+        if HAS_HISTORIES in lines:
+            stored_histories.make(programs, made)
         folder.mkdir()
         with tarfile.open(folder / "stored.tar.xz", "w:xz") as tar:
             tar.add(made, ".", filter=anonymous)

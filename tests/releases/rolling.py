@@ -2,7 +2,9 @@
 
 import contextlib
 import itertools
+import json
 import os
+import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
@@ -10,12 +12,14 @@ from typing import Any
 from unittest import mock
 
 from cluster import HOST, Cluster, Node, lockstepd_path, wait_for
-from harness import Load, expect_equal
+from expiring import Expiring
+from harness import Load, expect, expect_equal
 from merge import Merged
 from offers import run
 from shards import ShardedCluster, key_in_slots
 
 WRITES_PER_STEP = 300
+JUDGED_ROUNDS = 4  # before the feature level rises, and again afterwards
 REGIONS = ("eu", "us")
 LEVEL_OF_TRANSACTIONS = 9
 PAIR = [key_in_slots(slots, "pair") for slots in (range(4096), range(12288, 16384))]  # always in two shards
@@ -141,6 +145,13 @@ def is_upgraded(node: Node) -> bool:
     return status["feature_level"] == status["feature_level_max"]
 
 
+def compare_digests(programs: str, nodes: list[Node]) -> None:
+    """Of all replicas of each group, at one index. Regions with merge prefixes converge only when the writes end."""
+    done = run(programs, "lockstep", "check", *addr(nodes[0].cluster), "--timeout-ms", 10000, "--json", check=False)
+    found = json.loads(done.stdout or "{}")
+    expect(found.get("equal") and all(group["complete"] for group in found.get("groups", [found])), "the digests: %r", done)
+
+
 def upgrade(old: str, name: str, can_go_back: bool) -> str:
     """Every mix of versions loses a leader to kill -9, and one node goes back before the feature level is raised."""
     new = os.path.dirname(lockstepd_path())
@@ -150,6 +161,14 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             nodes = stack.enter_context(topology.cluster).nodes
         runs = dict.fromkeys(nodes, old)
         loads = [stack.enter_context(load) for load in topology.loads()]
+        all_are_new = threading.Event()
+        has_transactions = nodes[0].status()["feature_level"] >= LEVEL_OF_TRANSACTIONS
+        expiring = [stack.enter_context(Expiring(nodes, all_are_new.is_set))] if has_transactions else []
+
+        def finish_step(kind: str, rounds: int) -> None:
+            for load in expiring:
+                load.wait_rounds(kind, rounds)
+            compare_digests(new, nodes)
 
         def start(node: Node) -> None:
             node.cluster.binary = os.path.join(runs[node], "lockstepd")
@@ -171,15 +190,21 @@ def upgrade(old: str, name: str, can_go_back: bool) -> str:
             start(leader)
             topology.settle()
             topology.check_features()
+            finish_step("rounds", 1)
+        all_are_new.set()
+        finish_step("judged", JUDGED_ROUNDS)
         run(new, "lockstep", "upgrade", *addr(nodes[0].cluster))
         wait_for(lambda: all(map(is_upgraded, nodes)), what="the highest feature level")
         topology.disturb()
         topology.check_features()
         wait_writes(loads)
+        topology.settle()
+        finish_step("judged", JUDGED_ROUNDS)
+        expired = [load.verify() for load in expiring]
         for load in loads:
             load.stop()
         topology.settle()
         for programs in (new, old):  # operators' scripts may still use the old command line
             run(programs, "lockstep", "check", *addr(nodes[0].cluster), *["--wait", 30] * (name == "merge"))
         notes = [[load.verify(node) for load in loads] for node in nodes]
-        return "; ".join(notes[0])
+        return "; ".join(notes[0] + expired)

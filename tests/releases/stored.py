@@ -20,7 +20,7 @@ YEAR_2200_MS = 7258118400000
 CENTURY_MS = 100 * 365 * 86400 * 1000
 SMALL_FILES = ["--wal-segment-size", "1mb", "--max-entry-size", "64kb", "--batch-size", "16kb"]
 
-# Database, writes, reads. @ is the prefix of the keys. A release gets the rows whose commands it has.
+# Database, writes, reads. @ is the prefix of the keys, and ^ a query's @. A release gets the rows whose commands it has.
 ROWS = [
     (0, ["SET @text hello", "APPEND @text ,world", "INCRBY @number -42", "SET @long " + "abc" * 3000],
      ["GET @text", "GET @number", "STRLEN @long", "GETRANGE @long 8000 8010"]),
@@ -50,6 +50,19 @@ ROWS = [
     (0, ["LEDGER.OPEN @holds bank NOFLOOR", "LEDGER.OPEN @holds ann",
          "LEDGER.TRANSFER @holds held bank ann 7 PENDING 31622400"],
      ["XRANGE @holds - + COUNT 1"]),  # the same when the hold has expired
+    (0, ['JSON.SET @json $ {"name":"Zoë","n":1.5,"big":18446744073709551615,"list":[1,null,{"a":true}]}',
+         "JSON.NUMINCRBY @json $.n 0.1", 'JSON.ARRAPPEND @json $.list "x"', "JSON.DEL @json $.list[0]"],
+     ["JSON.GET @json", "JSON.TYPE @json $..*"]),
+    (0, ["BF.RESERVE @bloom 0.1 4 EXPANSION 2", "BF.MADD @bloom " + " ".join(map(str, range(20)))],  # it grows twice
+     ["BF.MEXISTS @bloom " + " ".join(map(str, range(100))), "BF.CARD @bloom", "BF.INFO @bloom FILTERS"]),
+    (0, ["HSET @item:1 title running colour red,white price 80 v AAAABBBB",
+         "FT.CREATE @items PREFIX 1 @item: SCHEMA title TEXT colour TAG price NUMERIC SORTABLE "
+         "v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+         "HSET @item:2 title runs colour black price 120 v BBBBAAAA"],
+     ["FT.SEARCH @items run SORTBY price RETURN 1 title", "FT.SEARCH @items ^colour:{red} NOCONTENT"]),
+    (0, ["FT.CREATE @people ON JSON PREFIX 1 @person: SCHEMA $.name AS name TEXT $.age AS age NUMERIC",
+         'JSON.SET @person:1 $ {"name":"Ann","age":30}', 'JSON.SET @person:2 $ {"name":"Bob","age":40}'],
+     ["FT.SEARCH @people ^name:ann"]),
     (3, ["SET @other database", "MOVE @other 4", "SET @other again"], ["GET @other"]),
     (0, ["ACL SETUSER @user on >secret ~a* +get"], ["ACL DRYRUN @user GET a", "ACL DRYRUN @user GET b"]),
 ]
@@ -70,7 +83,7 @@ def write(node, known, prefixes):
             for prefix in prefixes:
                 for command in writes:
                     ask(node, database, command.replace("@", prefix))
-                reads += [(database, command.replace("@", prefix)) for command in its_reads]
+                reads += [(database, command.replace("@", prefix).replace("^", "@")) for command in its_reads]
     return reads
 
 

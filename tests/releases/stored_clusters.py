@@ -57,7 +57,7 @@ def answers_of(node: Node, reads: Reads) -> list[tuple[int, str, str]]:
     return [(*read, stored.ask(node, *read)) for read in reads]
 
 
-def save_answers(to: Path, **answers: list[tuple[int, str, str]]) -> None:
+def save_answers(to: Path, **answers: Any) -> None:
     (to / "answers.json").write_text(json.dumps(answers), encoding="utf-8")
 
 
@@ -89,13 +89,21 @@ def shard_status(node: Node) -> dict[str, Any]:
     return json.loads(node.once("LOCKSTEP", "SHARD", "STATUS"))
 
 
-def make_shards(programs: str, to: Path) -> None:
+@contextlib.contextmanager
+def two_shards(programs: str) -> Iterator[dict[str, Node]]:
+    """Running, and blue has the slots MOVED."""
     with shard_nodes(programs) as nodes:
         first, blue = nodes.values()
         first.cluster.start()
         blue.start().wait_up()
         run(programs, "lockstep", "shard", "add", "blue", addr(blue)[1], "--yes", *addr(first))
         run(programs, "lockstep", "shard", "move", f"{MOVED[0]}-{MOVED[-1]}", "blue", *addr(first))
+        yield nodes
+
+
+def make_shards(programs: str, to: Path) -> None:
+    with two_shards(programs) as nodes:
+        first = nodes["first"]
         known = {row[0].decode() for row in first.call("COMMAND")}
         tags = ["{" + key_in_slots(slots) + "}" for slots in (STAYING, MOVING, MOVED)]
         ballast = [f"{tags[1]}ballast:{i}" for i in range(100)]  # makes the move last
@@ -165,7 +173,7 @@ def make_connector(programs: str, to: Path) -> None:
         dump = subprocess.run([Path(pg.bin, "pg_dump"), "--inserts", "--no-owner", pg.conninfo], stdout=subprocess.PIPE,
                               text=True, check=True).stdout
         portable = [line for line in dump.splitlines(True) if not line.startswith(("\\", "--", "SET "))]
-        (to / "database.sql").write_text("".join(portable), encoding="utf-8")
+        (to / "database.sql").write_text("SET check_function_bodies = false;\n" + "".join(portable), encoding="utf-8")
         pg.sql("CREATE TABLE users (id int PRIMARY KEY, name text); INSERT INTO users VALUES (7, 'Ann')")
         connect(programs, node, pg, ["from-postgres", "--name", "users", "--table", "users=user:{id}", "--as", "hash"])
         tell(node, ["MSET cart:changed 2 cart:new 2", "DEL cart:deleted", "LEDGER.TRANSFER books new bank ann 20"])
