@@ -1,4 +1,4 @@
-"""Administrative replies are linearizable, or say that they are not (docs/reference/reads.md)."""
+"""Administrative replies with and without a quorum (docs/reference/reads.md)."""
 
 import json
 import socketserver
@@ -6,7 +6,7 @@ import threading
 
 from cluster import HOST, free_ports, release_ports, wait_for
 from harness import cluster_test, expect, expect_equal, expect_error
-from shards import sharded_test
+from shards import key_slot, sharded_test
 from test_cli import lockstep
 from test_shard_operate import shard
 
@@ -20,32 +20,40 @@ def admin_replies_of_a_follower_show_what_was_acknowledged(cluster):
 
 
 @cluster_test(2)
-def admin_replies_without_a_quorum_are_marked_or_refused(cluster):
+def admin_replies_without_a_quorum_are_local_or_marked(cluster):
     node, other = cluster.leader(), cluster.followers()[0]
     wait_for(lambda: node.once("LOCKSTEP", "PREFIX", "LIST") == [[b"", b"", b"open"]], what="confirmed prefixes")
+    local = ("ACL LIST", "ACL USERS", "ACL GETUSER default", "ACL DRYRUN default PING")
+    confirmed = [node.call(*line.split()) for line in local]
     other.kill()
     wait_for(lambda: node.status()["role"] != "leader", what="the leader to step down")
     with node.client() as client:
-        for line in ("ACL LIST", "ACL USERS", "ACL GETUSER default", "ACL DRYRUN default PING", "LOCKSTEP SHARD STATUS",
-                     "LOCKSTEP STATUS LINEARIZABLE"):
-            expect_error(client, "CLUSTERDOWN", *line.split())
+        expect_equal([client.once(*line.split()) for line in local], confirmed, "the replies from the node's own copy")
+        expect_error(client, "CLUSTERDOWN", "LOCKSTEP", "STATUS", "LINEARIZABLE")
         expect_equal([line.split()[-1] for line in client.once("LOCKSTEP", "MEMBER", "LIST")], [b"unconfirmed"] * 2,
                      "the ends of the members' lines")
         expect_equal(client.once("LOCKSTEP", "PREFIX", "LIST"), [[b"", b"", b"unknown"]], "the prefixes")
         expect_equal(client.once("CONFIG", "GET", "maxmemory-policy")[0], b"maxmemory-policy", "an option")
         client.once("READMODE", "stale")
         expect_equal(client.once("ACL", "USERS"), [b"default"], "the node's own copy of the users")
+    run = lockstep("shard", "status", "--json", "--addr", "%s:%d" % (HOST, node.port))
+    expect_equal((run.returncode, json.loads(run.stdout)["state"]), (3, "unknown"), "the status of the shards")
 
 
 @sharded_test([2, 1])
 def admin_replies_before_the_replay_deny_no_shard(cluster):
-    cluster.first.kill_all()
-    node = cluster.first.nodes[0]
+    node, key = cluster.first.leader(), cluster.key_in(cluster.first)
+    other = cluster.first.followers()[0]
+    node.call("SET", key, 1)
+    other.kill()
+    wait_for(lambda: node.status()["leader"] == 0, what="the leader to step down")
+    expect_equal(node.once("CLUSTER", "COUNTKEYSINSLOT", key_slot(key)), 1, "the keys of a slot without a quorum")
+    node.kill()
     node.start()
     wait_for(node.status, what="the node to answer")
     run = lockstep("shard", "status", "--addr", "%s:%d" % (HOST, node.port))
-    expect(run.returncode in (1, 3) and "one shard" not in run.stdout, "without a quorum: %r", run)
-    cluster.first.nodes[1].start()
+    expect(run.returncode == 3 and "one shard" not in run.stdout, "without a quorum: %r", run)
+    other.start()
     shard(node, 0, "remove", "s1", saying="delete their data")
 
 

@@ -91,6 +91,10 @@ static int run_status(struct shard_options *o)
 {
     o->asker.wait_s = 0;
     json_t *status = shard_ask_status(&o->asker);
+    if (status == NULL) { /* no seed has a better answer */
+        o->asker.takes_unknown = true;
+        status = shard_ask_status(&o->asker);
+    }
     const json_t *shards = json_object_get(status, "shards");
     int code = shard_is(status, "state", "unknown") ? EXIT_PARTLY : EXIT_OK;
 

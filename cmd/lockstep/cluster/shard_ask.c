@@ -43,6 +43,13 @@ static json_t *parse(struct shard_asker *asker, const char *data, size_t len)
     if (reply == NULL) {
         (void)snprintf(asker->error, sizeof asker->error, "-ERR the reply to LOCKSTEP SHARD makes no sense");
     }
+    if (!asker->takes_unknown && shard_is(reply, "state", "unknown") &&
+        json_array_size(json_object_get(reply, "shards")) == 0) {
+        (void)snprintf(asker->error, sizeof asker->error,
+                       "-CLUSTERDOWN this node can't confirm whether there are shards: try again, or ask another node");
+        json_decref(reply);
+        return NULL;
+    }
     return reply;
 }
 

@@ -12,6 +12,7 @@ struct shard_asker {
     struct seeds seeds;  /* the one that has answered last is moved to the front */
     uint32_t wait_s;     /* how long to retry; 0: each seed is asked once */
     uint32_t timeout_ms; /* to connect, and for a reply; 0: long enough for a node that waits for the first shard */
+    bool takes_unknown;  /* accept the status of a node that knows no shards, and can't confirm that there are none */
     /* After a failure, as the reply of leader_ask. */
     char error[2 * LEADER_REPLY_MAX];
 };

@@ -201,7 +201,7 @@ void shard_print_status(const json_t *status)
     const json_t *shards = json_object_get(status, "shards");
 
     if (json_array_size(shards) == 0) {
-        puts(shard_is(status, "state", "unknown") ? "The shards are changing: run the command again."
+        puts(shard_is(status, "state", "unknown") ? "This node knows of no further shards, but no leader confirms that."
                                                   : "This cluster has one shard, which holds all keys.");
         return;
     }

@@ -21,8 +21,9 @@ enum confirm_flag {
     CONFIRM_ALL = 1u << 4,       /* all groups but merge groups */
     CONFIRM_LED = 1u << 5,       /* the groups that this node leads: a deposed leader decides nothing */
     /* Besides */
-    CONFIRM_READ = 1u << 6,  /* like a read of keys, it follows earlier requests, and READMODE STALE opts out */
-    CONFIRM_OR_RUN = 1u << 7 /* without a quorum it is not refused: see confirm_has_failed */
+    CONFIRM_READ = 1u << 6,         /* like a read of keys, it follows earlier requests, and READMODE STALE opts out */
+    CONFIRM_OR_RUN = 1u << 7,       /* it is never refused, and waits for no election: see confirm_has_failed */
+    CONFIRM_OR_LEADERLESS = 1u << 8 /* it runs unconfirmed if the wait ends without a leader of the first group */
 };
 
 struct confirm_rule {

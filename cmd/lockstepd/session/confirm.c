@@ -73,13 +73,16 @@ static bool is_needed(const struct barriers *b, const struct sessions *owner, st
     return (b->flags & CONFIRM_UNSHARDED) == 0 || !shards_are_on(owner->shards) || shards_are_behind(owner->shards);
 }
 
-/* A command that can run without a confirmation does not wait for an election. */
+/* A command that is never refused does not wait for an election. */
 static bool may_pass_later(const struct barriers *b, struct group *group)
 {
     const struct executor *executor = group_executor(group);
+    /* The executor's timeout may have passed while the node loaded its snapshot, and could not look for a leader. */
+    const bool is_starting = (b->flags & CONFIRM_READ) != 0 && replica_fresh_us(group_replica(group)) == 0;
 
     return !group_is_retired(group) && !replica_is_loading(group_replica(group)) &&
-           (executor_has_leader(executor) || ((b->flags & CONFIRM_OR_RUN) == 0 && executor_awaits_leader(executor)));
+           (executor_has_leader(executor) ||
+            ((b->flags & CONFIRM_OR_RUN) == 0 && (executor_awaits_leader(executor) || is_starting)));
 }
 
 /* Updates session.confirmation. True: there is nothing to wait for. */
@@ -143,14 +146,42 @@ static bool wait_for(struct session *s, struct client_request *r, const struct b
     return true;
 }
 
+/* A node that loads its data has not looked for a leader yet. */
+static bool is_leaderless(struct group *group)
+{
+    return group_is_retired(group) ||
+           (!replica_is_loading(group_replica(group)) && !executor_has_leader(group_executor(group)));
+}
+
+/* After the wait. NULL: the command runs. */
+static const char *find_refusal(const struct session *s, unsigned flags)
+{
+    struct group *first = s->owner->first_group;
+
+    if ((flags & CONFIRM_OR_RUN) != 0) {
+        return NULL;
+    }
+    if ((flags & CONFIRM_READ) != 0 && store_is_recovering(group_store(first))) {
+        return ERROR_UNCONFIRMED; /* its users may be those of a backup */
+    }
+    if (s->confirmation.unconfirmed != 0) {
+        return (flags & CONFIRM_OR_LEADERLESS) != 0 && is_leaderless(first) ? NULL : ERROR_UNCONFIRMED;
+    }
+    /* The log of a shard outside gets no more changes of the cluster. */
+    return (flags & CONFIRM_READ) != 0 && s->owner->is_outside ? ERROR_OUTSIDE : NULL;
+}
+
 bool confirm_takes(struct session *s, struct client_request *r)
 {
     const unsigned flags = r->entry->is_container ? command_confirm_flags(r->entry, r->argv, r->argc) : 0;
     const bool has_waited = s->confirmation.has_waited;
 
     s->confirmation.has_waited = false;
-    if (flags == 0 || r->refusal != NULL ||
-        ((flags & CONFIRM_READ) != 0 && s->read_mode == EXEC_STALE && s->read_mode_is_chosen)) {
+    if (flags == 0 || r->refusal != NULL) {
+        return false;
+    }
+    if ((flags & CONFIRM_READ) != 0 && s->read_mode == EXEC_STALE && s->read_mode_is_chosen) {
+        s->confirmation.unconfirmed = 0;
         return false;
     }
     if (!has_waited) {
@@ -161,14 +192,7 @@ bool confirm_takes(struct session *s, struct client_request *r)
             return wait_for(s, r, &b);
         }
     }
-    if ((flags & CONFIRM_OR_RUN) == 0 && s->confirmation.unconfirmed != 0) {
-        r->refusal = ERROR_UNCONFIRMED;
-    } else if ((flags & (CONFIRM_READ | CONFIRM_OR_RUN)) == CONFIRM_READ && s->owner->is_outside) {
-        r->refusal = ERROR_OUTSIDE; /* its log gets no more changes of the cluster */
-    } else if ((flags & (CONFIRM_READ | CONFIRM_OR_RUN)) == CONFIRM_READ &&
-               store_is_recovering(group_store(s->owner->first_group))) {
-        r->refusal = ERROR_UNCONFIRMED; /* its users may be those of an old copy */
-    }
+    r->refusal = find_refusal(s, flags);
     return false;
 }
 

@@ -19,7 +19,7 @@ struct confirmation {
 
 /* The last reason for a request to wait. True: it is routed again later. False: it may have got a refusal. */
 bool confirm_takes(struct session *session, struct client_request *request);
-/* For a command with CONFIRM_OR_RUN: may this node's copy of the group be stale? NULL: that of any group. */
+/* For a command that may run unconfirmed: may this node's copy of the group be stale? NULL: that of any group. */
 bool confirm_has_failed(const struct call *call, const struct group *group);
 
 #endif

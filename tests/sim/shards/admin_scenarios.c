@@ -1,10 +1,13 @@
 /* Scenarios of administrative replies. admins.h judges them. */
+#include <string.h>
+
 #include "tests/sim/shards/steps.h"
 
 /* One node of the first shard returns long before the others, with a state from before there were shards. */
 static void shards_admin_replay(struct sim_cluster *first)
 {
     struct sharded *s = shard_step_begin(first);
+    struct pipeline status;
 
     admins_start(s);
     shard_step_run(s, SECOND);
@@ -14,7 +17,8 @@ static void shards_admin_replay(struct sim_cluster *first)
     }
     sim_node_start(&first->nodes[0]);
     shard_step_run(s, 500 * MS);
-    pipeline_expect(&s->processes[0], "LOCKSTEP SHARD STATUS", "CLUSTERDOWN");
+    pipeline_ask(&status, &s->processes[0], false, "LOCKSTEP SHARD STATUS");
+    shard_step_require(s, strstr(status.replies[0], " bytes") != NULL, "a node without a quorum gives a status");
     pipeline_expect(&s->processes[0], "LOCKSTEP SNAPSHOT SHARDS", "CLUSTERDOWN");
     sim_cluster_start_all(first);
     shard_step_run(s, 2 * SECOND);

@@ -10,6 +10,7 @@
 
 #define PAUSE_US 200000u
 #define TIMEOUT_US 2000000u
+#define QUORUM_WAIT_US 1400000u /* a node waits 1.5 s at least, by its own clock */
 #define USERS_MAX 8u
 
 struct admin_facts admins_facts(const struct sharded *s)
@@ -81,6 +82,9 @@ static const char *judge(const struct admin *a, const struct sim_reply *reply)
     }
     if (a->question == ASK_STATUS && reply->values[0].type == SIM_VALUE_BULK) {
         return judge_status(a, &now, sim_reply_bytes(reply, 0));
+    }
+    if (a->sharded->world.now_us - a->asked_us + a->leaderless_us >= QUORUM_WAIT_US) {
+        return NULL;
     }
     /* A shard that has not heard of its retirement shows the users that it still honours. */
     const bool lacks_user = a->question == ASK_USER && reply->values[0].type == SIM_VALUE_NIL;
@@ -173,6 +177,8 @@ static void next_cb(struct sim_task *task)
         rest_cb(a);
         return;
     }
+    a->asked_us = s->world.now_us;
+    a->leaderless_us = executor_leaderless_us(a->process->groups[0].executor);
     sim_world_log(&s->world, "node %u is asked: %s", a->process->groups[0].node->label, line);
     conn_send_line(a->conn, line);
     sim_world_after(&s->world, task, TIMEOUT_US);

@@ -1,6 +1,7 @@
 /* Clients that send administrative commands to any node, above all to those that have just started, and judge the
  * replies by the committed state (sim_witness.h). A reply is an error, says that it is unconfirmed, or shows a state
- * that the cluster had between request and reply. One of them asks for the operator's removals. Borrows the cluster. */
+ * that the cluster had between request and reply. Only a node without a quorum may show its own users. One of them asks
+ * for the operator's removals. Borrows the cluster. */
 #ifndef LOCKSTEP_TESTS_SIM_SHARDS_ADMINS_H
 #define LOCKSTEP_TESTS_SIM_SHARDS_ADMINS_H
 
@@ -28,6 +29,7 @@ struct admin {
     enum admin_question question;
     struct admin_facts before;
     unsigned user;
+    uint64_t asked_us, leaderless_us; /* when it was asked, the node had been without a leader for so long */
 };
 
 struct admins {

@@ -126,18 +126,38 @@ static void walk_start(struct call *call, unsigned slot, bool lists, uint64_t n_
 
 /* --- The counters of a sharded store ------------------------------------------------------------------------------ */
 
-/* This node's copy answers, after the session's earlier requests. */
+/* Of this node's copies. -1: a group has no counters. */
+static int64_t count_keys(struct node *node, unsigned slot)
+{
+    int64_t keys = 0;
+
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        const struct store *store = group_store(node_group(node, i));
+        struct store_slot facts;
+        if (merge_group_is_foreign(node, node_group(node, i))) {
+            continue;
+        }
+        if (!store_is_sharded(store) || !store_slots_are_counted(store)) {
+            return -1;
+        }
+        store_slot(store, slot, &facts);
+        keys += facts.state == STORE_SLOT_OPEN || facts.state == STORE_SLOT_FROZEN ? (int64_t)facts.keys : 0;
+    }
+    return keys;
+}
+
+/* This node's copies answer, after the session's earlier requests. */
 static bool count_cb(struct wait *wait, bool late)
 {
-    const struct store *store = group_store(wait->session->owner->first_group);
-    struct store_slot facts = {.state = STORE_SLOT_AWAY};
+    const int64_t keys = count_keys(wait->session->owner->node, ((struct slot_walk *)wait)->slot);
+    struct call call = wait_call(wait);
 
     (void)late;
-    if (store_is_sharded(store)) {
-        store_slot(store, ((struct slot_walk *)wait)->slot, &facts);
+    if (keys < 0) {
+        call_error(&call, ERROR_UNCONFIRMED);
+    } else {
+        resp_write_integer(call.out, keys);
     }
-    const bool is_own = facts.state == STORE_SLOT_OPEN || facts.state == STORE_SLOT_FROZEN;
-    resp_write_integer(wait_call(wait).out, is_own ? (int64_t)facts.keys : 0);
     return true;
 }
 
@@ -160,19 +180,19 @@ void run_cluster_keyslot(struct call *call)
     resp_write_integer(call->out, store_key_slot(group_store(call->session->owner->first_group), call->argv[2]));
 }
 
+/* Only the first group has passed a read barrier. So several groups are walked, unless there is no quorum for that. */
 void run_cluster_countkeysinslot(struct call *call)
 {
-    const struct store *store = group_store(call->session->owner->first_group);
+    struct node *node = call->session->owner->node;
     int64_t slot;
 
     if (!arg_integer(call->argv[2], &slot)) {
         call_not_integer(call);
     } else if (slot < 0 || slot >= KEY_SLOTS) {
         call_error(call, "ERR Invalid slot");
-    } else if (additions_hide_keys(call->session->owner->node)) {
+    } else if (additions_hide_keys(node)) {
         call_error(call, ERROR_NO_GROUP);
-    } else if (store_is_sharded(store) && store_slots_are_counted(store) &&
-               node_groups(call->session->owner->node) == 1) {
+    } else if ((node_groups(node) == 1 || confirm_has_failed(call, NULL)) && count_keys(node, (unsigned)slot) >= 0) {
         count_start(call, (unsigned)slot);
     } else {
         walk_start(call, (unsigned)slot, false, UINT64_MAX);

@@ -226,7 +226,7 @@ static void answer(struct call *call, bool asks_status, struct reply_reader *rep
     if (reply != NULL) {
         reply_play(reply, &render.reply);
     } else if (asks_status && shards_are_on(call->session->owner->shards)) {
-        balancer_own_status(call->session->owner->balancer, &render.reply); /* its state is "unknown" */
+        balancer_own_status(call->session->owner->balancer, true, &render.reply);
     } else {
         call_error(call, ERROR_CHANGE_LATER, "the first shard has no leader that answers: the command may be repeated");
     }
@@ -324,7 +324,7 @@ void run_lockstep_shard(struct call *call)
     } else if (!are_on && asks_status) {
         struct render render;
         render_init(&render, call->out, call->proto);
-        balancer_own_status(owner->balancer, &render.reply);
+        balancer_own_status(owner->balancer, confirm_has_failed(call, NULL), &render.reply);
     } else if (are_on && (first == NULL || !first->is_led)) {
         answer(call, asks_status, NULL);
     } else if (!are_on && !replica_is_leader(group_replica(owner->first_group))) {

@@ -457,10 +457,10 @@ bool balancer_call(struct balancer *b, const struct iovec *argv, unsigned argc, 
     return shard_call(b->shards, 0, words, 1 + argc, done, ctx);
 }
 
-void balancer_own_status(struct balancer *b, struct store_reply *reply)
+void balancer_own_status(struct balancer *b, bool is_unconfirmed, struct store_reply *reply)
 {
     read_goal(b);
-    status_write(&(struct status_source){.node = b->node, .goal = &b->goal}, reply);
+    status_write(&(struct status_source){.node = b->node, .goal = &b->goal, .is_unconfirmed = is_unconfirmed}, reply);
 }
 
 static void recent_cb(void *ctx, struct reply_reader *reply)
@@ -476,7 +476,7 @@ static void recent_cb(void *ctx, struct reply_reader *reply)
     if (reply != NULL) {
         reply_play(reply, &b->recent.reply);
     } else {
-        balancer_own_status(b, &b->recent.reply);
+        balancer_own_status(b, true, &b->recent.reply);
     }
 }
 

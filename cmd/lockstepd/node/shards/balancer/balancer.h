@@ -25,7 +25,7 @@ struct balancer *balancer_attach(struct node *node);
  * While shards are off, this node must lead. Otherwise as shard_call. */
 bool balancer_call(struct balancer *balancer, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx);
 /* The reply to STATUS from what this node knows: for when shards are off, or the first shard does not answer. */
-void balancer_own_status(struct balancer *balancer, struct store_reply *reply);
+void balancer_own_status(struct balancer *balancer, bool is_unconfirmed, struct store_reply *reply);
 /* For the console, which can't wait: the JSON text of the last reply to STATUS, borrowed until the loop goes on. Empty
  * if there is no recent one, or shards are off. Asks for a newer one. */
 struct iovec balancer_recent_status(struct balancer *balancer);

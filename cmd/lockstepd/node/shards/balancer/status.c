@@ -367,7 +367,8 @@ void status_write(const struct status_source *source, struct store_reply *reply)
 
     resp_buffer_init(out);
     open_object(out);
-    if (source->job == NULL && (shards_are_on(shards) || shards_get(shards, 0) != NULL)) { /* or are being turned on */
+    const bool has_shards = shards_are_on(shards) || shards_get(shards, 0) != NULL; /* or they are being turned on */
+    if (source->is_unconfirmed || (source->job == NULL && has_shards)) {
         put_text(out, "state", "unknown");
         put_text(out, "goal", "");
         put_text(out, "outcome", "");

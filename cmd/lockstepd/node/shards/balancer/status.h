@@ -9,6 +9,7 @@ struct status_source {
     const struct goal *goal;
     const struct job *job; /* of the first group, after a round. NULL: there is only this node's directory */
     uint64_t now_ms;
+    bool is_unconfirmed; /* the directory may be stale */
 };
 
 void status_write(const struct status_source *source, struct store_reply *reply);
