@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/node/groups/lost/renewal.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -112,6 +113,11 @@ void executor_submit(struct executor *executor, struct exec_session *session, st
     fake_add_arguments(fake_take(executor, session, request)->text, argv, argc);
 }
 static bool fake_is_led; /* the leader can be asked */
+const struct lock_age *lock_age_get(const struct executor *executor)
+{
+    (void)executor;
+    return NULL;
+}
 bool executor_has_leader(const struct executor *executor)
 {
     (void)executor;
