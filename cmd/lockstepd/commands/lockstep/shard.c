@@ -57,6 +57,10 @@ static void self(struct call *call)
         call_error(call, ERROR_CHANGE_LATER, "the nodes of this shard are not at feature level 8 yet");
         return;
     }
+    if (shards_is_outside(owner->shards) && store_is_recovering(group_store(owner->first_group))) {
+        call_error(call, ERROR_CHANGE_LATER, "this shard is being recovered, and has not rejoined its cluster yet");
+        return;
+    }
     if (shards_is_outside(owner->shards) && store_is_sharded(group_store(owner->first_group))) {
         call_error(
             call,

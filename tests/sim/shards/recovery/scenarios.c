@@ -43,6 +43,12 @@ static bool is_admitted(struct sharded *s, void *unused)
     return leader != NULL && shards_are_on(leader->shards);
 }
 
+static bool is_led(struct sharded *s, void *unused)
+{
+    (void)unused;
+    return sharded_leader(s, victim(s)) != NULL;
+}
+
 /* Users are those of the living shard, whatever the copy has. */
 static void shards_recover_copies(struct sim_cluster *first)
 {
@@ -60,6 +66,10 @@ static void shards_recover_copies(struct sim_cluster *first)
     shard_step_require(s, strcmp(shard_step_ask(s, lost, "ACL USERS"), "ann default") != 0, "old users are not shown");
     recover(s, LOSS_BACKUP, lost, "old");
     shard_step_expect(s, lost, "ACL USERS", "bob default");
+    losses_inflict(s, lost, LOSS_EMPTY, DELAY_US);
+    (void)sharded_until(s, is_led, NULL, "a new node leads");
+    shard_step_require(s, strstr(shard_step_ask(s, lost, "LOCKSTEP SHARD SELF"), "ERR") == NULL,
+                       "a shard that is being recovered is not called removed");
     recover(s, LOSS_EMPTY, lost, "nil");
     shard_step_expect(s, lost, "ACL USERS", "bob default");
 }
