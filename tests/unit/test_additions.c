@@ -3,6 +3,7 @@
 
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
+#include "cmd/lockstepd/node/groups/routing.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 #include "tests/unit/suite.h"
@@ -50,6 +51,15 @@ bool store_setting_find(const struct store *store, const char *name, struct stor
     return store_setting_at(store, 0, setting) && strcmp(name, setting->name.iov_base) == 0;
 }
 
+bool group_is_current(struct group *group)
+{
+    (void)group;
+    return true;
+}
+void routing_each(struct node *node, void (*each)(void *ctx, const struct routing_row *row), void *ctx)
+{
+    (void)node, (void)each, (void)ctx;
+}
 bool store_prefix_at(const struct store *store, unsigned i, struct store_prefix *row)
 {
     (void)store;

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/node.h"
+#include "store/address_space.h"
 #include "store/search.h"
 #include "store/settings.h"
 #include "tests/unit/fake_group.h"
@@ -63,6 +64,11 @@ struct store *group_store(struct group *group)
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     (void)store, (void)bytes;
+}
+uint64_t store_mapped_holes(const struct store *store)
+{
+    (void)store;
+    return 0;
 }
 uint64_t store_charged_memory(const struct store *store)
 {
