@@ -213,8 +213,9 @@ __attribute__((noinline)) static bool apply_effects(struct store *store, const u
     return expected != 0;
 }
 
-static void apply_record(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
-                         const struct store_apply_hooks *hooks)
+__attribute__((always_inline)) static inline void apply_record(struct store *store, const uint8_t *at, unsigned level,
+                                                               struct store_reply *reply,
+                                                               const struct store_apply_hooks *hooks)
 {
     const bool is_transaction = record_header_load(at).kind == RECORD_TRANSACTION;
     if ((is_transaction || level < STORE_LEVEL_CHECKSUMS) && apply_effects(store, at, level, reply, hooks)) {

@@ -117,8 +117,8 @@ static void judge_key_cb(void *ctx, unsigned database, struct iovec name)
     struct verdict *v = ctx;
     struct executor *ex = v->executor;
     const struct store_backlog backlog = store_ledger_backlog(ex->config.store, database, name, v->time_ms);
-    const struct reclaim *known = v->needs_trial || backlog.is_unknown ? find(&ex->reclaims, database, name) : NULL;
-    const bool is_large = backlog.is_unknown ? v->overdue_max == 0 || known != NULL : backlog.overdue > v->overdue_max;
+    const struct reclaim *known = v->needs_trial ? find(&ex->reclaims, database, name) : NULL;
+    const bool is_large = backlog.is_unknown || backlog.overdue > v->overdue_max;
 
     if (is_large || (known != NULL && known->is_for_trial)) {
         v->waits = true;
