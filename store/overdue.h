@@ -27,6 +27,9 @@ struct store_backlog {
 struct store_backlog store_ledger_backlog(const struct store *store, unsigned database, struct iovec name,
                                           uint64_t time_ms);
 
+/* For store_observer.settled: true if the running entry may have made something overdue that it has not reclaimed. */
+bool store_has_unreported_expiry(const struct store *store);
+
 /* Calls `each` for every key that the request names or watches, with the database that is selected for it. */
 void store_request_each_key(const struct store_request *request,
                             void (*each)(void *ctx, unsigned database, struct iovec name), void *ctx);

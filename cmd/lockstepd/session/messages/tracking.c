@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/session/messages/push.h"
 #include "cmd/lockstepd/session/messages/tracking_state.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/overdue.h"
 #include "store/prepared.h"
 
 #define FORGET_MAX 2000u /* reads that are forgotten in one turn of the loop, so that other clients need not wait */
@@ -411,11 +412,35 @@ static void tell_names(struct trackings *all)
     all->n_names = 0;
 }
 
+/* In a backlog, keys expire before their changes are reported. Nobody can name them in bounded time. */
+static void flush_if_expiry_lags(struct trackings *all, struct group *group)
+{
+    const struct store *store = group_store(group);
+    const bool is_checked = group == all->checked_group && store_time_ms(store) == all->checked_ms;
+
+    all->checked_group = group;
+    all->checked_ms = store_time_ms(store);
+    if (is_checked || !store_has_unreported_expiry(store)) {
+        return;
+    }
+    for (struct list *l = all->all.next; l != &all->all; l = l->next) {
+        struct tracking *t = LIST_OWNER(l, struct tracking, link);
+        bool has_copies = t->scope.mode == TRACKING_BCAST || t->hears_all;
+        for (const struct session_part *part = &t->session->first; part != NULL; part = part->next) {
+            has_copies = has_copies || (part->has_copies && part->group == group);
+        }
+        if (has_copies) {
+            tracking_tell_all(t->session);
+        }
+    }
+}
+
 static void settled_cb(void *ctx, struct group *group)
 {
     struct trackings *all = ctx;
 
     tell_names(all);
+    flush_if_expiry_lags(all, group);
     own_changes_settled(&all->open, group);
 }
 

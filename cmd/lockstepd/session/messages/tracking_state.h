@@ -37,7 +37,9 @@ struct trackings {
     uint64_t n_noloop;        /* ... and with NOLOOP */
     struct list open;         /* see own_changes_add */
     uint64_t n_prefixes;
-    uint64_t n_served; /* reads of SERVED_KEYS */
+    uint64_t n_served;                 /* reads of SERVED_KEYS */
+    const struct group *checked_group; /* whose expiry backlog was checked last ... */
+    uint64_t checked_ms;               /* ... at this cluster time */
 };
 
 #endif
