@@ -426,9 +426,11 @@ static void flush_if_expiry_lags(struct trackings *all, struct group *group)
     for (struct list *l = all->all.next; l != &all->all; l = l->next) {
         struct tracking *t = LIST_OWNER(l, struct tracking, link);
         bool has_copies = t->scope.mode == TRACKING_BCAST || t->hears_all;
-        for (const struct session_part *part = &t->session->first; part != NULL; part = part->next) {
+        const struct session_part *part = &t->session->first;
+        do {
             has_copies = has_copies || (part->has_copies && part->group == group);
-        }
+            part = part->next;
+        } while (part != NULL);
         if (has_copies) {
             tracking_tell_all(t->session);
         }
