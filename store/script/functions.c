@@ -94,8 +94,10 @@ static void own_libraries(struct store_scripts *s)
 void functions_begin(struct store_scripts *s, struct libraries_before *before)
 {
     own_libraries(s);
-    *before = (struct libraries_before){
-        .effects_lost = s->effects_lost, .n_effects = store_batch_count(&s->effects), .effects_bytes = s->effects.len};
+    *before = (struct libraries_before){.effects_lost = s->effects_lost,
+                                        .checksum = s->checksum,
+                                        .n_effects = store_batch_count(&s->effects),
+                                        .effects_bytes = s->effects.len};
     copy_libraries(&before->texts, &s->overlay.store->scripts);
 }
 
@@ -106,6 +108,7 @@ void functions_end(struct store_scripts *s, struct libraries_before *before, boo
         copy_libraries(&s->overlay.store->scripts, &before->texts);
         store_batch_cut(&s->effects, before->n_effects, before->effects_bytes);
         s->effects_lost = before->effects_lost;
+        s->checksum = before->checksum;
     }
     script_texts_fini(&before->texts);
 }

@@ -32,6 +32,7 @@ void functions_flush(struct store_scripts *s, struct store_reply *reply);
 /* Several changes of libraries that take effect together or not at all. */
 struct libraries_before {
     struct script_texts texts;
+    uint32_t checksum;
     bool effects_lost;
     unsigned n_effects;
     size_t effects_bytes;
