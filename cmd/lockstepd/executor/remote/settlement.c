@@ -264,7 +264,7 @@ void settlement_record_ends(struct settlement_entry *e, unsigned record, bool ha
     if (!has_tag(e, record) || e->stamp.tag.number == STORE_TAG_FENCE) {
         return;
     }
-    const struct iovec of_trial = has_mismatch ? (struct iovec){0} : e->stamp.reply;
+    const struct iovec of_trial = {e->stamp.reply.iov_base, has_mismatch ? 0 : e->stamp.reply.iov_len};
     const struct iovec own = {recorded->data, recorded->failed ? 0 : recorded->len};
     keep(e, e->stamp.tag.number + (record - e->stamp.record), e->stamp.kind == STORE_STAMP_PLAIN ? own : of_trial);
     reply_record_clear(recorded);
