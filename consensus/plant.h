@@ -127,6 +127,7 @@ enum plant {
     PLANT_WRITES_STARVE,          /* the next trial goes before the writes that wait */
     PLANT_REFUSAL_SPREADS,        /* one refused request fails its whole batch */
     PLANT_BATCH_OVERTAKES,        /* a batch runs a request whose predecessor it has declined */
+    PLANT_LIFESPANS_IGNORED,      /* a batch commits although its shards have seen no common instant */
     PLANT_NO_VALIDATION,          /* a read over several shards is not validated */
     PLANT_BATCH_UNTRACKED,        /* keys that the coordinator has read are never invalidated */
     PLANT_WAKE_UP_LOST,           /* a stand-in of a blocked client does not check its keys when it registers */

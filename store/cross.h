@@ -57,6 +57,8 @@ struct store_failure {
 const struct store_failure *store_trial_failure(const struct store_scripts *scripts);
 /* Of all keys that the trial has used so far. */
 struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
+/* Gives a trial that has used no key yet a later store_trial.time_ms, and another store_trial.origin_ms. */
+void store_trial_move(struct store_scripts *scripts, uint64_t time_ms, uint64_t origin_ms);
 
 /* --- The coordinator ---------------------------------------------------------------------------------------------- */
 
@@ -81,6 +83,8 @@ struct store_cross_host {
 
 /* Allows STORE_REACH_CLUSTER in this trial. Copies `host`. */
 void store_trial_coordinate(struct store_scripts *scripts, const struct store_cross_host *host);
+/* Before the first request: makes participants of these shards, with an empty frame. False: the trial has failed. */
+bool store_trial_invite(struct store_scripts *scripts, uint64_t shards);
 /* Makes the last exchange, if there are participants. `replies` is the record of all calls of store_trial_run: it has
  * gaps until now, so offsets in it change. False: the trial has failed. */
 bool store_trial_finish(struct store_scripts *scripts, struct reply_record *replies);

@@ -13,8 +13,8 @@
 
 /* Part of the format of frames. */
 struct lifespan {
-    uint64_t from_ms;  /* no absent key has expired later */
-    uint64_t until_ms; /* the first deadline of a live key */
+    uint64_t from_ms;  /* the shard's time: what is absent may have expired up to then */
+    uint64_t until_ms; /* the first deadline of a live key, field or hold */
 };
 #define LIFESPAN_ALWAYS ((struct lifespan){0, UINT64_MAX})
 

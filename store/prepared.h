@@ -52,6 +52,8 @@ void store_step_commit(struct store_batch_step *step, struct store_batch_id id, 
 /* If the prepared batch is below `horizon`, it is applied at its trial's time if it is `committed`, and else discarded.
  * Otherwise nothing changes, nor while the store recovers. Never refused, so it may be repeated, and come late. */
 void store_step_finish(struct store_batch_step *step, struct store_batch_id horizon, struct store_batch_id committed);
+/* From STORE_LEVEL_CHECKSUMS on: the batch's idempotency records keep -UNKNOWN in place of the trial's replies. */
+void store_step_doubt(struct store_batch_step *finish);
 
 /* --- What the owner may ask: of any store, also while an entry is paused ------------------------------------------ */
 
@@ -63,6 +65,8 @@ bool store_may_prepare(const struct store *store, struct store_batch_id id);
 /* At the coordinator. While it recovers (store/recovery.h) these are not final: it must announce no horizon. */
 uint64_t store_batch_era(const struct store *store);
 struct store_batch_id store_committed(const struct store *store, unsigned shard);
+/* True if the coordinator's own effects of that batch, or of a later one, have differed from their trial. */
+bool store_commit_is_doubted(const struct store *store, unsigned shard);
 
 bool store_slot_is_locked(const struct store *store, unsigned slot);
 /* How many of the shard's own slots are. */

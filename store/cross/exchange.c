@@ -191,7 +191,8 @@ static void take_report(struct store_scripts *s, const struct store_frame *frame
                                                .error = r.kind == STORE_FAILURE_REFUSED ? error : NULL});
 }
 
-bool exchange_flush(struct store_scripts *s, bool is_last)
+/* Empty frames are sent only if `to_all`. */
+static bool send_frames(struct store_scripts *s, bool to_all, bool is_last)
 {
     struct exchange *x = &s->cross.exchange;
     struct store_frame frames[STORE_SHARDS_MAX];
@@ -201,7 +202,7 @@ bool exchange_flush(struct store_scripts *s, bool is_last)
     }
     for (uint64_t left = x->participants; left != 0; left &= left - 1) {
         const unsigned shard = (unsigned)__builtin_ctzll(left);
-        if (is_last || x->frames[shard].len > 0) {
+        if (to_all || x->frames[shard].len > 0) {
             frames[n++] =
                 (struct store_frame){.shard = shard, .request = {x->frames[shard].data, x->frames[shard].len}};
             x->frames[shard].len = 0;
@@ -219,6 +220,18 @@ bool exchange_flush(struct store_scripts *s, bool is_last)
         interpreter_ask(s); /* a script that mostly waits makes few steps between which it could be ended */
     }
     return s->ended == NULL;
+}
+
+bool exchange_flush(struct store_scripts *s, bool is_last)
+{
+    return send_frames(s, is_last, is_last);
+}
+
+bool store_trial_invite(struct store_scripts *s, uint64_t shards)
+{
+    assert(s->n_requests == 0);
+    s->cross.exchange.participants = shards;
+    return send_frames(s, true, false);
 }
 
 bool exchange_wait(struct store_scripts *s)

@@ -236,9 +236,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     struct iovec *argv = store->argv;
     const unsigned argv_capacity = store->argv_capacity;
     const struct store_request_reader requests = store->requests;
-    const bool had_mismatch = store->has_mismatch; /* these records are of another trial */
 
-    store->has_mismatch = false;
     store->argv = NULL;
     store->argv_capacity = 0;
     store->requests = (struct store_request_reader){0};
@@ -254,7 +252,6 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     store->argv = argv;
     store->argv_capacity = argv_capacity;
     store->requests = requests;
-    store->has_mismatch = had_mismatch;
 }
 
 /* Are all keys of the record in this group? Only asked in a group with prefixes. */

@@ -4,6 +4,7 @@
 #include "store/budgets.h"
 #include "store/commands/call.h"
 #include "store/keyspace/keys.h"
+#include "store/keyspace/mutation.h"
 #include "store/keyspace/parking.h"
 #include "store/merge/hooks.h"
 #include "store/overdue.h"
@@ -108,6 +109,12 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
     }
     value_open(&hash, key, KEYSPACE_HASH);
     return hash_count(&hash, store->time_ms) == 0;
+}
+
+struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms)
+{
+    const uint64_t due_ms = key != NULL && key_deadline_get(key) > time_ms ? mutation_due_ms(key) : UINT64_MAX;
+    return (struct lifespan){time_ms, due_ms > time_ms ? due_ms : time_ms + 1}; /* overdue parts hide later deadlines */
 }
 
 uint64_t keyspace_ttl_time_ms(const struct store *store)

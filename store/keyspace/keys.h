@@ -23,12 +23,8 @@ static inline struct key *keyspace_find_any(const struct store *store, struct io
     return table_find(&store->table, keyspace_hash(store, name), name.iov_base, name.iov_len);
 }
 
-/* Of what is found at `time_ms`. `key` may be dead, or NULL: then any entry so far may have expired it. */
-static inline struct lifespan keyspace_lifespan(const struct store *store, const struct key *key, uint64_t time_ms)
-{
-    const uint64_t deadline_ms = key != NULL ? key_deadline_get(key) : store->time_ms;
-    return deadline_ms > time_ms ? (struct lifespan){0, deadline_ms} : (struct lifespan){deadline_ms, UINT64_MAX};
-}
+/* Of what is found at `time_ms`, which it includes. `key` may be dead, or NULL. */
+struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms);
 
 /* Remove dead keys that the caller has taken out of the queue of deadlines: one mutation for each, in this order. */
 #define KEYSPACE_EXPIRE_MAX 16u

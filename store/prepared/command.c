@@ -43,10 +43,13 @@ static const char *commit(struct store *store, struct iovec words)
             store->slots->prepared.ids.committed[shard] = id;
         }
     }
+    if (store->has_mismatch) {
+        store->slots->prepared.ids.committed[0] = id;
+    }
     return changed(store);
 }
 
-static const char *finish(struct store *store, struct iovec words)
+static const char *finish(struct store *store, struct iovec words, bool is_doubted)
 {
     const struct store_prepared *batch = store_prepared(store);
     struct {
@@ -60,8 +63,11 @@ static const char *finish(struct store *store, struct iovec words)
     if (batch == NULL || store->slots->is_recovering || store_batch_id_compare(batch->id, outcome.horizon) >= 0) {
         return NULL;
     }
+    const bool had_mismatch = store->has_mismatch; /* the effects are of another trial than this entry's */
+    store->has_mismatch = is_doubted;
     mutation_raise(store, store->revision + 1);
     prepared_end(store, store_batch_id_compare(batch->id, outcome.committed) == 0);
+    store->has_mismatch = had_mismatch;
     return NULL;
 }
 
@@ -76,7 +82,11 @@ static const char *run(const struct store_call *call)
     if (call->argc == 3 && arg_is(call->argv[1], "commit")) {
         return commit(call->store, call->argv[2]);
     }
-    return call->argc == 3 && arg_is(call->argv[1], "finish") ? finish(call->store, call->argv[2]) : prepare(call);
+    const bool is_doubted = call->argc == 4 && call->level >= STORE_LEVEL_CHECKSUMS && arg_is(call->argv[3], "doubted");
+    if ((call->argc == 3 || is_doubted) && arg_is(call->argv[1], "finish")) {
+        return finish(call->store, call->argv[2], is_doubted);
+    }
+    return prepare(call);
 }
 
 void cmd_batch(struct store_call *call)

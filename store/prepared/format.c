@@ -80,6 +80,12 @@ void store_step_finish(struct store_batch_step *step, struct store_batch_id hori
     step_init(step, "finish", horizon, (struct iovec){&committed, sizeof committed});
 }
 
+void store_step_doubt(struct store_batch_step *finish)
+{
+    assert(finish->request.argc == 3);
+    finish->argv[finish->request.argc++] = arg_of("doubted");
+}
+
 static bool batch_is_valid(const struct store_prepared *batch)
 {
     const struct iovec effects = batch->effects;

@@ -115,6 +115,7 @@ void store_prepared_resolve(struct store *store, bool commits)
 {
     if (store_prepared(store) != NULL) {
         store->level = entry_header_load(store_prepared(store)->effects.iov_base).level;
+        store->has_mismatch = false;
         prepared_end(store, commits && !STORE_PLANT(STORE_PLANT_CUT_IGNORES_LOCK));
         if (store->merge != NULL) {
             merge_record_end(store);
@@ -145,4 +146,11 @@ struct store_batch_id store_committed(const struct store *store, unsigned shard)
 {
     assert(shard < STORE_SHARDS_MAX);
     return store->slots != NULL ? store->slots->prepared.ids.committed[shard] : (struct store_batch_id){0};
+}
+
+bool store_commit_is_doubted(const struct store *store, unsigned shard)
+{
+    const struct store_batch_id id = store_committed(store, shard);
+
+    return id.term != 0 && store_batch_id_compare(id, store_committed(store, 0)) <= 0;
 }

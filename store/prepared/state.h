@@ -8,7 +8,8 @@
 struct batch_ids {
     uint64_t era;
     struct store_batch_id last; /* that this shard has prepared */
-    /* The coordinator has one for each participant. A participant has only its own, as of its last `finish`. */
+    /* The coordinator has one for each participant, and as its own the last batch with a mismatch. A participant has
+     * only its own, as of its last `finish`. */
     struct store_batch_id committed[STORE_SHARDS_MAX];
 };
 

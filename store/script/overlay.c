@@ -199,6 +199,13 @@ static void copy_cells(struct overlay *o, struct iovec name)
     }
 }
 
+static void note_lifespan(struct overlay *o, const struct key *key)
+{
+    if (key != NULL && key_has_deadline(key)) {
+        o->lifespan = lifespan_overlap(o->lifespan, keyspace_lifespan(key, o->store->time_ms));
+    }
+}
+
 /* From now on the overlay's selected database alone tells whether there is such a key. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
@@ -210,9 +217,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
                                 ? table_find(table, touched->hash - database, name.iov_base, name.iov_len)
                                 : NULL;
     o->hidden[database] += key != NULL;
-    if (is_new) {
-        o->lifespan = lifespan_overlap(o->lifespan, keyspace_lifespan(o->beneath, key, o->store->time_ms));
-    }
+    note_lifespan(o, key);
     if (key != NULL && is_alive(o, key)) {
         if (key_type(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
@@ -375,6 +380,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         return;
     }
     o->changes++;
+    note_lifespan(o, change->key);
     if (change->event == STORE_EVENT_PUBLISH || change->event == STORE_EVENT_SPUBLISH) {
         return; /* an effect without a key */
     }
@@ -572,7 +578,6 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
     o->settle = NULL;
-    o->lifespan = LIFESPAN_ALWAYS;
     o->store->origin_ms = 0;
     o->changes = 0;
     o->copied = 0;
@@ -599,6 +604,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
     /* An earlier trial may have come to nothing, and the cluster's time gone on from before it. */
     o->store->time_ms = store_time_ms(o->beneath);
     keyspace_advance(o->store, time_ms, 0);
+    o->lifespan = keyspace_lifespan(NULL, o->store->time_ms);
     /* The entry will end old fills before its commands run. */
     const struct tokens *tokens = &o->beneath->tokens;
     o->fills_ended = tokens->forget_ms <= o->store->time_ms;

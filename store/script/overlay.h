@@ -37,7 +37,7 @@ struct overlay {
     uint64_t copied;          /* bytes of store_memory that came from beneath */
     uint64_t shared;          /* ... of them in large collections and blank pages, which take no memory here */
     bool ahead;               /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
-    struct lifespan lifespan; /* of the keys that were looked up beneath */
+    struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
     /* Called before a key of the selected database is used in which steps are due (store/overdue.h). `key` is borrowed

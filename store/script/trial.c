@@ -545,6 +545,14 @@ enum store_trial_result store_trial_measure(struct store_scripts *s, const struc
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
+static void begin_overlay(struct store_scripts *s)
+{
+    overlay_begin(&s->overlay, s->trial.time_ms, s->trial.level);
+    s->overlay.settle = effects_settle_cb;
+    s->overlay.settle_ctx = s;
+    s->overlay.store->origin_ms = s->trial.origin_ms != store_time_ms(s->overlay.store) ? s->trial.origin_ms : 0;
+}
+
 void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
 {
     s->trial = *trial;
@@ -559,10 +567,17 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
     if (trial->data != NULL) {
         ahead_begin(&s->ahead, (const uint8_t *)trial->data + ENTRY_HEADER_BYTES, trial->len - ENTRY_HEADER_BYTES);
     }
-    overlay_begin(&s->overlay, trial->time_ms, trial->level);
-    s->overlay.settle = effects_settle_cb;
-    s->overlay.settle_ctx = s;
-    s->overlay.store->origin_ms = trial->origin_ms != store_time_ms(s->overlay.store) ? trial->origin_ms : 0;
+    begin_overlay(s);
+}
+
+void store_trial_move(struct store_scripts *s, uint64_t time_ms, uint64_t origin_ms)
+{
+    assert(s->overlay.n_names == 0);
+    assert(time_ms >= s->trial.time_ms);
+    s->trial.time_ms = time_ms;
+    s->trial.origin_ms = origin_ms;
+    overlay_end(&s->overlay);
+    begin_overlay(s);
 }
 
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc)

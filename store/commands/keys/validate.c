@@ -42,7 +42,7 @@ void cmd_validate(struct store_call *call)
         const struct store_watch watch = {keys[i], entry_load64(revisions + i * sizeof(uint64_t)),
                                           call->store->selected};
         const struct key *key = keyspace_find_any(call->store, keys[i]);
-        span = lifespan_overlap(span, keyspace_lifespan(call->store, key, time_ms));
+        span = lifespan_overlap(span, keyspace_lifespan(key, time_ms));
         /* A field that has become overdue has not changed the revision yet. */
         is_valid = !(key != NULL && overdue_in_key(key, time_ms)) &&
                    watch_is_unchanged(call->store, &watch, call->level) &&

@@ -146,6 +146,14 @@ static void cross_one_time(struct sim_cluster *first)
         s, SHARD_A, "EVAL return`redis.call('pexpiretime',KEYS[1])-redis.call('pexpiretime',KEYS[2]) 2 {a}k {b}k", "0");
     expect_with_late_frame(s, "MULTI ; MSETEX 2 {a}k 1 {b}k 1 PX 1 ; EXISTS {a}k {b}k ; EXEC", "1 2");
 
+    /* This TTL is over by the participant's time. */
+    cross_step_expect(s, SHARD_A, "MSET {a}k 1 {b}k 1", "OK");
+    expect_with_late_frame(s, "MULTI ; MSETEX 2 {a}k 1 {b}k 1 PX 20 ; PTTL {a}k ; PTTL {b}k ; EXEC", "1 20 20");
+
+    cross_step_expect(s, SHARD_A, "MULTI ; HSETEX {a}h PX 50 FIELDS 1 f 1 ; HSETEX {b}h PX 50 FIELDS 1 f 1 ; EXEC",
+                      "1 1");
+    expect_with_late_frame(s, "MULTI ; INCR {a}m ; HLEN {a}h ; HLEN {b}h ; EXEC", "1 0 0");
+
     cross_step_expect(s, SHARD_A, "MSETEX 2 {a}k 1 {b}k 1 PX 50", "1");
     expect_with_late_frame(s, "MULTI ; INCR {a}n ; EXISTS {a}k {b}k ; EXEC", "1 0");
 
@@ -157,6 +165,32 @@ static void cross_one_time(struct sim_cluster *first)
     cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "0");
 }
 
+/* A pair of keys expires in each millisecond, so no batch finds a common instant by chance. The script gives the number
+ * of pairs of which it finds only one key, and whether some pairs are gone and some are left. */
+static void cross_one_time_busy(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+
+    cross_step_expect(s, SHARD_A,
+                      "EVAL for`i=1,1500`do`redis.call('SET','{a}'..i,1,'PX',100+i)end`"
+                      "redis.call('SET',KEYS[2],redis.call('PEXPIRETIME','{a}1')-1)return`1 2 {a}k {b}k",
+                      "1");
+    cross_step_expect(s, SHARD_B,
+                      "EVAL local`at=redis.call('GET',KEYS[1])"
+                      "for`i=1,1500`do`redis.call('SET','{b}'..i,1,'PXAT',at+i)end`return`1 1 {b}k",
+                      "1");
+    shard_step_run(s, 200 * MS);
+    for (unsigned i = 0; i < 5; i++) {
+        const uint64_t aborts = stats_of(s, SHARD_A).cross_aborts;
+        cross_step_expect(s, SHARD_A,
+                          "EVAL local`a,b={},{}for`i=1,1500`do`a[i],b[i]='{a}'..i,'{b}'..i`end`"
+                          "a,b=redis.call('EXISTS',unpack(a)),redis.call('EXISTS',unpack(b))"
+                          "return{a-b,a>0`and`a<1500} 2 {a}k {b}k",
+                          "0 1");
+        shard_step_require(s, stats_of(s, SHARD_A).cross_aborts <= aborts + 1, "the second run has one time");
+    }
+}
+
 const struct sim_scenario sim_scenarios_cross_batches[] = {
     {"cross-cost", "entries and round trips of single transactions, and of 50 producers", 1, 2, cross_cost},
     {"cross-declined-in-flight", "a script needs another shard while its pipeline still arrives", 3, 6,
@@ -164,5 +198,6 @@ const struct sim_scenario sim_scenarios_cross_batches[] = {
     {"cross-unnamed-shard-silent", "requests need a silent shard of which they name no key", 1, 2,
      cross_unnamed_shard_silent},
     {"cross-one-time", "keys of two shards get one deadline, and no read finds only one of them", 1, 2, cross_one_time},
+    {"cross-one-time-busy", "a script reads keys of two shards that expire all the time", 1, 2, cross_one_time_busy},
     {0},
 };

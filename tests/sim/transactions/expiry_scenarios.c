@@ -169,6 +169,15 @@ static void mismatch_across(struct sim_cluster *first)
     cross_step_expect(s, SHARD_C, once, "UNKNOWN");
     cross_step_expect(s, SHARD_C, "MGET {a}k {b}k", "1001 2");
     cross_step_expect(s, SHARD_C, once, "UNKNOWN");
+
+    /* The same while a participant keeps the record. Later batches keep their replies. */
+    sim_mismatch_inject(1);
+    for (unsigned i = 0; i < 2; i++) {
+        cross_step_expect(s, SHARD_C, "MULTI ; IDMP p 2 ; INCR {b}k ; INCRBY {a}k 1 ; EXEC", "UNKNOWN");
+    }
+    for (unsigned i = 0; i < 2; i++) {
+        cross_step_expect(s, SHARD_C, "MULTI ; IDMP p 3 ; INCR {b}k ; INCRBY {a}k 1 ; EXEC", "OK 4 2002");
+    }
 }
 
 const struct sim_scenario sim_scenarios_cross_expiry[] = {

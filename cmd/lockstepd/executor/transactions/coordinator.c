@@ -24,9 +24,17 @@ static bool find_horizon(const struct executor *ex, struct store_batch_id *horiz
     return (replica_is_leader(ex->replica) || PLANT(PLANT_HORIZON_BEFORE_BARRIER)) && horizon->term != c->doubtful_term;
 }
 
+/* Every frame brings its receiver the outcome of its last committed batch. */
+static struct txn_head head_for(const struct executor *ex, unsigned shard, enum txn_kind kind)
+{
+    return (struct txn_head){.kind = (uint8_t)kind,
+                             .is_doubted = store_commit_is_doubted(ex->config.store, shard),
+                             .committed = store_committed(ex->config.store, shard)};
+}
+
 static void tell(struct executor *ex, unsigned shard, uint64_t node, enum txn_kind kind)
 {
-    struct txn_head head = {.kind = (uint8_t)kind, .committed = store_committed(ex->config.store, shard)};
+    struct txn_head head = head_for(ex, shard, kind);
 
     if (find_horizon(ex, &head.id)) {
         (void)txn_send(ex, shard, node, head, (struct txn_body){0});
@@ -124,15 +132,14 @@ static void send_frame(struct executor *ex, const struct store_frame *frame, boo
         c->participants |= bit;
     }
     const struct transaction_links *links = &ex->transactions->links;
-    const bool has_times = part->frames == 0 && links->level(links->ctx, frame->shard) >= STORE_LEVEL_LIFESPANS;
+    const bool has_times = part->frames <= 1 && links->level(links->ctx, frame->shard) >= STORE_LEVEL_LIFESPANS;
     const struct txn_body body = {
         .times.clock = {ex->scripts.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
         .bytes = frame->request};
-    const struct txn_head head = {.kind = is_last ? TXN_PREPARE : TXN_RUN,
-                                  .has_times = has_times,
-                                  .number = part->frames,
-                                  .id = c->id,
-                                  .committed = store_committed(ex->config.store, frame->shard)};
+    struct txn_head head = head_for(ex, frame->shard, is_last ? TXN_PREPARE : TXN_RUN);
+    head.has_times = has_times;
+    head.number = part->frames;
+    head.id = c->id;
     part->bytes += frame->request.iov_len;
     part->deadline_us = txn_deadline_us(ex, is_last ? part->bytes : frame->request.iov_len);
     c->awaited |= bit;
@@ -207,7 +214,6 @@ bool coordinator_begin(struct executor *ex)
     assert(c->batch == NULL);
     assert(c->participants == 0);
     c->voted = c->failed = 0;
-    c->time.voted = LIFESPAN_ALWAYS;
     c->round_trips = c->requests = 0;
     store_trial_coordinate(ex->scripts.engine, &(struct store_cross_host){.owner = owner_cb,
                                                                           .shards = shards_cb,
@@ -216,6 +222,7 @@ bool coordinator_begin(struct executor *ex)
                                                                           .copy_bytes_max = ex->config.entry_bytes_max,
                                                                           .no_memory = ERROR_OOM,
                                                                           .no_space = ERROR_NOSPACE});
+    one_time_begin(ex, &c->time);
     return true;
 }
 
@@ -237,7 +244,7 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
     } else if (c->voted != c->participants) {
         obstacles_add_silent(ex, c->participants & ~c->voted);
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
-    } else if (c->participants != 0 && !one_time_accepts(ex, &c->time)) {
+    } else if (c->participants != 0 && !one_time_accepts(ex, &c->time, c->participants)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
     } else if (c->participants != 0) {
         store_step_commit(&step, c->id, c->participants);
@@ -261,7 +268,7 @@ static void take_answer(struct executor *ex, unsigned shard, const struct txn_he
     } else if (head->number == part->frames) {
         union txn_times times;
         if (txn_take_times(head, &body, &times)) {
-            c->time.voted = lifespan_overlap(c->time.voted, times.lifespan);
+            c->time.answered = lifespan_overlap(c->time.answered, times.lifespan);
         }
         resp_buffer_clear(&part->reply);
         resp_buffer_append(&part->reply, body.iov_base, body.iov_len);

@@ -41,7 +41,8 @@ struct coordinator {
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
-/* After store_trial_begin. False: this node is no coordinator, and the next two must not be called. */
+/* After store_trial_begin. False: this node is no coordinator, and the next two must not be called. Otherwise the trial
+ * may have failed already (one_time.h). */
 bool coordinator_begin(struct executor *ex);
 /* Should the trial take no further request? */
 bool coordinator_is_full(const struct executor *ex);

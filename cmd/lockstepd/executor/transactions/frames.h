@@ -26,9 +26,9 @@ enum txn_kind {
 
 struct txn_head {
     uint8_t channel, kind;
-    uint8_t has_times; /* 1: the body begins with a union txn_times */
-    uint8_t unused;
-    uint32_t number; /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
+    uint8_t has_times;  /* 1: the body begins with a union txn_times */
+    uint8_t is_doubted; /* 1: store_commit_is_doubted of `committed` */
+    uint32_t number;    /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
     struct store_batch_id id;
     struct store_batch_id committed; /* from the coordinator: the receiver's last committed batch */
 };
@@ -40,8 +40,8 @@ struct txn_clock {
 
 /* From STORE_LEVEL_LIFESPANS on (one_time.h). */
 union txn_times {
-    struct txn_clock clock;   /* in frame 0 */
-    struct lifespan lifespan; /* in a vote */
+    struct txn_clock clock;   /* in frames 0 and 1 */
+    struct lifespan lifespan; /* in a reply or vote */
 };
 
 static inline bool txn_is_from_coordinator(const struct txn_head *head)

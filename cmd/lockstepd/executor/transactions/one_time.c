@@ -1,24 +1,68 @@
 #include "cmd/lockstepd/executor/transactions/one_time.h"
 
 #include "cmd/lockstepd/executor/transactions/state.h"
+#include "consensus/plant.h"
 
-/* Each retry outlives the key that caused it. But a batch may read so many keys that one expires during every trial. */
-#define RETRIES_MAX 8u
-
-bool one_time_accepts(struct executor *ex, struct one_time *state)
+/* Waits until the shard's own cluster time has reached `time_ms`, so that no other shard's clock expires a key early.
+ * A clock that takes more than an election timeout for that leaves the trial earlier, and its lifespan shows it. */
+static bool move_trial(struct executor *ex, uint64_t time_ms, uint64_t origin_ms)
 {
-    const struct lifespan span = lifespan_overlap(state->voted, store_trial_lifespan(ex->scripts.engine));
-    const uint64_t time_ms = ex->scripts.time_ms;
-    const bool is_late = state->awaited_ms != 0 && time_ms > state->awaited_ms + ex->config.election_timeout_ms;
+    struct scripts *s = &ex->scripts;
+    const uint64_t end_us = txn_deadline_us(ex, 0);
+    uint64_t now_ms;
 
-    if (!lifespan_is_empty(span) || state->retries == RETRIES_MAX || (is_late && state->retries > 0)) {
-        *state = (struct one_time){.voted = LIFESPAN_ALWAYS};
-        return true;
+    while ((now_ms = replica_cluster_time(ex->replica)) < time_ms && exec_now_us(ex) < end_us) {
+        executor_turn_at(ex, exec_now_us(ex) + (time_ms - now_ms) * 1000);
+        if (!scripts_wait(ex)) {
+            return false;
+        }
     }
-    state->awaited_ms = state->awaited_ms != 0 ? state->awaited_ms : span.from_ms;
-    state->retries += time_ms >= state->awaited_ms;
-    return false;
+    time_ms = now_ms < time_ms ? now_ms : time_ms;
+    s->time_ms = time_ms > s->time_ms ? time_ms : s->time_ms;
+    store_trial_move(s->engine, s->time_ms, origin_ms);
+    return true;
 }
+
+/* --- The coordinator ---------------------------------------------------------------------------------------------- */
+
+static bool may_cross_shards(const struct exec_batch *batch)
+{
+    bool may = false;
+
+    for (struct list *l = batch->requests.next; l != &batch->requests && !may; l = l->next) {
+        may = LIST_OWNER(l, struct exec_request, link)->reach != EXEC_REACH_SLOT;
+    }
+    return may;
+}
+
+void one_time_begin(struct executor *ex, struct one_time *state)
+{
+    struct scripts *s = &ex->scripts;
+
+    state->answered = LIFESPAN_ALWAYS;
+    for (uint64_t left = state->to_invite; left != 0; left &= left - 1) {
+        state->to_invite &= obstacles_is_silent(ex, txn_first(left)) ? ~txn_bit(txn_first(left)) : UINT64_MAX;
+    }
+    if (state->to_invite == 0 || !may_cross_shards(s->batch)) {
+        return;
+    }
+    if (!store_trial_invite(s->engine, state->to_invite)) {
+        scripts_fail(ex, store_trial_failure(s->engine));
+    } else if (move_trial(ex, state->answered.from_ms, 0) && reclaims_hold_up_batch(ex, s->batch)) {
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
+    }
+}
+
+bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants)
+{
+    const struct lifespan span = lifespan_overlap(state->answered, store_trial_lifespan(ex->scripts.engine));
+    const bool accepts = !lifespan_is_empty(span) || PLANT(PLANT_LIFESPANS_IGNORED);
+
+    state->to_invite = accepts ? 0 : participants;
+    return accepts;
+}
+
+/* --- A participant ------------------------------------------------------------------------------------------------ */
 
 uint64_t one_time_origin_ms(struct executor *ex, struct txn_clock clock)
 {
@@ -39,4 +83,9 @@ uint64_t one_time_trial_ms(const struct executor *ex, uint64_t origin_ms, uint64
         return now_ms;
     }
     return origin_ms > applied_ms ? origin_ms : applied_ms;
+}
+
+bool one_time_follow(struct executor *ex, uint64_t origin_ms)
+{
+    return move_trial(ex, origin_ms, origin_ms);
 }

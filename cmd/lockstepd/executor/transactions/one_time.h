@@ -1,7 +1,9 @@
 /* Inside the executor: one time for a batch across shards (docs/internals/TRANSACTIONS.md, Time).
  *
- * The first frame brings a participant the time of the coordinator's trial, from which it counts TTLs. Its vote brings
- * back the lifespan of what it has found (store/lifespan.h). Neither changes a shard's cluster time. */
+ * The first frame brings a participant the time of the coordinator's trial, from which it counts TTLs. Its answers
+ * bring back the lifespan of what it has found (store/lifespan.h). If the lifespans don't overlap, the batch runs
+ * again, and the coordinator first *invites* those participants. An open trial stops a shard's log, so all trials can
+ * then move to the latest of their times. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_TIME_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_ONE_TIME_H
 
@@ -11,18 +13,25 @@ struct executor;
 
 /* The coordinator's state. */
 struct one_time {
-    struct lifespan voted; /* the overlap of the votes for this batch */
-    unsigned retries;      /* since a batch was last accepted, without those before ... */
-    uint64_t awaited_ms;   /* ... the coordinator's time had reached the first empty overlap. 0: there was none */
+    struct lifespan answered; /* the overlap of the answers for this batch */
+    uint64_t to_invite;       /* a set of shards: the participants of the batches that have found no common instant */
 };
 
-/* At the coordinator, after all votes. False: the batch has seen no single instant, and must run again. */
-bool one_time_accepts(struct executor *ex, struct one_time *state);
+/* --- The coordinator, on the scripts' stack ----------------------------------------------------------------------- */
 
-/* At a participant, when the first frame arrives: the time from which its TTLs count. 0: its own, since the clocks of
- * the two shards differ by more than an election timeout. */
+/* Before the first request. Afterwards the trial may have failed (scripts_fail). */
+void one_time_begin(struct executor *ex, struct one_time *state);
+/* After all votes. False: the batch has seen no single instant, and must run again. */
+bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants);
+
+/* --- A participant ------------------------------------------------------------------------------------------------ */
+
+/* When a frame arrives: the time from which TTLs count. 0: the shard's own, since the clocks of the two shards differ
+ * by more than an election timeout. */
 uint64_t one_time_origin_ms(struct executor *ex, struct txn_clock clock);
 /* The time of its trial: as near to the origin as its own log and its cluster time `now_ms` allow. */
 uint64_t one_time_trial_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms);
+/* On the scripts' stack, after an invitation: moves the trial to the origin. False: it was given up meanwhile. */
+bool one_time_follow(struct executor *ex, uint64_t origin_ms);
 
 #endif

@@ -29,10 +29,8 @@ static void notify(struct executor *ex, uint64_t node, enum txn_kind kind, struc
 static void answer(struct executor *ex, enum txn_kind kind)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct txn_head head = {.kind = (uint8_t)kind,
-                                  .has_times = kind == TXN_VOTE && p->origin_ms != 0,
-                                  .number = p->head.number,
-                                  .id = p->head.id};
+    const struct txn_head head = {
+        .kind = (uint8_t)kind, .has_times = p->origin_ms != 0, .number = p->head.number, .id = p->head.id};
 
     (void)txn_send(ex, 0, p->node, head,
                    (struct txn_body){.times.lifespan = p->lifespan, .bytes = {p->reply.data, p->reply.len}});
@@ -56,11 +54,15 @@ static bool run_frames(struct executor *ex, struct store_batch *effects)
 
     do {
         const bool is_last = p->head.kind == TXN_PREPARE;
+        if (p->head.number == 1 && p->began_empty && !one_time_follow(ex, p->origin_ms)) {
+            return false;
+        }
         reply_record_clear(&p->reply);
         p->reply.max = TXN_BODY_BYTES_MAX;
         const bool has_run = store_trial_serve(ex->scripts.engine, (struct iovec){p->frame.data, p->frame.len}, is_last,
                                                effects, &p->reply);
         resp_buffer_clear(&p->frame);
+        p->lifespan = store_trial_lifespan(ex->scripts.engine);
         if (ex->scripts.gives_up || p->reply.failed) {
             return false;
         }
@@ -102,7 +104,6 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
         store_may_prepare(ex->config.store, p->head.id) && run_frames(ex, &effects) && add_prepare(ex, &effects, entry);
     store_batch_fini(&effects);
     if (prepares) {
-        p->lifespan = store_trial_lifespan(ex->scripts.engine);
         set_state(p, PARTICIPANT_PREPARING);
     }
     if (prepares && PLANT(PLANT_VOTE_EARLY)) {
@@ -205,13 +206,16 @@ static void take_frame(struct executor *ex, uint64_t node, const struct txn_head
     const bool has_times = txn_take_times(head, &body, &times);
 
     if (p->state == PARTICIPANT_IDLE && is_first && may_take_part(ex)) {
-        p->origin_ms = has_times ? one_time_origin_ms(ex, times.clock) : 0;
+        p->began_empty = body.iov_len == 0;
         set_state(p, PARTICIPANT_INVITED);
     } else if (p->state == PARTICIPANT_WAITING && is_next) {
         set_state(p, PARTICIPANT_RUNNING);
     } else {
         notify(ex, node, TXN_DROPPED, head->id);
         return;
+    }
+    if (head->number == 0 || (head->number == 1 && p->began_empty)) {
+        p->origin_ms = has_times ? one_time_origin_ms(ex, times.clock) : 0;
     }
     p->node = node;
     p->head = *head;
@@ -233,6 +237,7 @@ void participant_receive(struct executor *ex, uint64_t node, const struct txn_he
     if (store_batch_id_compare(head->id, p->horizon) > 0) {
         p->horizon = head->id;
         p->committed = head->committed;
+        p->is_doubted = head->is_doubted != 0;
     }
     if (order > 0) {
         drop(ex);
@@ -307,11 +312,15 @@ void participant_content_changed(struct executor *ex)
     }
 }
 
-static void log_finish(struct executor *ex, struct store_batch_id horizon, struct store_batch_id committed)
+static void log_finish(struct executor *ex, struct store_batch_id horizon)
 {
+    const struct participant *p = &ex->transactions->participant;
     struct store_batch_step step;
 
-    store_step_finish(&step, horizon, committed);
+    store_step_finish(&step, horizon, p->committed);
+    if (p->is_doubted && replica_feature_level(ex->replica) >= STORE_LEVEL_CHECKSUMS) {
+        store_step_doubt(&step);
+    }
     (void)executor_command(ex, step.request.argv, step.request.argc, EXECUTOR_DROP);
 }
 
@@ -322,12 +331,12 @@ static void resolve(struct executor *ex, struct store_batch_id id)
 
     if (store_batch_id_compare(id, p->horizon) < 0) {
         if (txn_repeat_is_due(ex, &p->finish_us)) {
-            log_finish(ex, p->horizon, p->committed);
+            log_finish(ex, p->horizon);
         }
     } else if (txn_repeat_is_due(ex, &p->ask_us) && !PLANT(PLANT_OUTCOME_ONCE)) {
         notify(ex, txn_leader(ex, 0), TXN_ASK, id);
         if (PLANT(PLANT_HORIZON_IGNORED) || (PLANT(PLANT_ABORT_ALONE) && exec_now_us(ex) >= p->deadline_us)) {
-            log_finish(ex, (struct store_batch_id){id.era, id.term, id.number + 1}, p->committed);
+            log_finish(ex, (struct store_batch_id){id.era, id.term, id.number + 1});
         }
     }
 }

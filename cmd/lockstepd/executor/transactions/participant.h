@@ -31,7 +31,8 @@ struct participant {
     struct txn_head head;     /* of the last frame that was accepted; ids only rise */
     uint64_t frame_us;        /* when it arrived */
     uint64_t origin_ms;       /* one_time_origin_ms of the batch */
-    struct lifespan lifespan; /* of its trial, after the last frame */
+    bool began_empty;         /* frame 0 was an invitation, so frame 1 brings the time (one_time.h) */
+    struct lifespan lifespan; /* of its trial, as of the last frame that has run */
     struct resp_buffer frame;
     struct reply_record reply;
     struct exec_batch *batch; /* NULL: there is none. One that is being proposed outlives a dropped trial */
@@ -41,6 +42,7 @@ struct participant {
     uint64_t dropped_index; /* what was applied when the last trial was dropped */
     /* Finishing */
     struct store_batch_id horizon, committed; /* the highest horizon that has arrived, with its outcome */
+    bool is_doubted;                          /* as in txn_head */
     struct store_batch_id prepared;           /* as of the last entry */
     uint64_t ask_us, finish_us;
     bool holds_merges; /* participant_takes_merges has last returned false */

@@ -227,8 +227,10 @@ static bool takes_more(const struct executor *ex, const struct store_batch *effe
 {
     const struct scripts *s = &ex->scripts;
 
-    return !s->gives_up && store_batch_bytes(effects) <= ex->config.entry_bytes_max &&
-           (s->batch->run_max == 0 || s->n_run < s->batch->run_max) && !(coordinates && coordinator_is_full(ex));
+    return !s->gives_up && s->failure.kind == STORE_FAILURE_NONE &&
+           store_batch_bytes(effects) <= ex->config.entry_bytes_max &&
+           (s->batch->run_max == 0 || s->n_run < s->batch->run_max) &&
+           !(coordinates && s->n_run > 0 && coordinator_is_full(ex));
 }
 
 /* False: the trial has failed. */
