@@ -55,34 +55,59 @@ static bool restore_one(struct store_scripts *s, struct rdb_reader *reader, bool
     return ok;
 }
 
-void functions_restore(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply)
+struct restore {
+    struct rdb_reader reader;
+    bool flushes, replaces;
+    bool keeps; /* false: the changes are undone in any case */
+};
+
+/* All libraries or none. False: the error is given. */
+static bool restore_all(struct store_scripts *s, struct restore r, struct reply_record *reply)
 {
     struct libraries_before before;
-    struct rdb_reader reader = {0};
-    const bool flushes = argc > 3 && arg_is(argv[3], "flush");
-    const bool replaces = argc > 3 && arg_is(argv[3], "replace");
+    bool ok = true;
+    functions_begin(s, &before);
+    if (r.flushes) {
+        functions_flush(s, NULL);
+    }
+    while (ok && r.reader.left > 0) {
+        ok = restore_one(s, &r.reader, r.replaces, reply);
+    }
+    functions_end(s, &before, ok && r.keeps);
+    return ok;
+}
+
+/* Other shards can't undo their parts, so they get none of a restore that fails. */
+static bool may_share(struct store_scripts *s, struct restore r, struct reply_record *reply)
+{
+    if (s->reach != STORE_REACH_CLUSTER) {
+        return true;
+    }
+    r.keeps = false;
+    s->reach = STORE_REACH_SHARD;
+    const bool ok = restore_all(s, r, reply);
+    s->reach = STORE_REACH_CLUSTER;
+    return ok;
+}
+
+void functions_restore(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct reply_record *reply)
+{
+    struct restore r = {.flushes = argc > 3 && arg_is(argv[3], "flush"),
+                        .replaces = argc > 3 && arg_is(argv[3], "replace"),
+                        .keeps = true};
     if (argc > 4) {
         functions_reply_arity(argv[1], reply);
         return;
     }
-    if (argc > 3 && !flushes && !replaces && !arg_is(argv[3], "append")) {
+    if (argc > 3 && !r.flushes && !r.replaces && !arg_is(argv[3], "append")) {
         eval_reply_error(reply, "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
         return;
     }
-    if (!rdb_payload_open(&reader, argv[2])) {
+    if (!rdb_payload_open(&r.reader, argv[2])) {
         eval_reply_error(reply, "ERR DUMP payload version or checksum are wrong");
         return;
     }
-    functions_begin(s, &before);
-    if (flushes) {
-        functions_flush(s, NULL);
-    }
-    bool ok = true;
-    while (ok && reader.left > 0) {
-        ok = restore_one(s, &reader, replaces, reply);
-    }
-    functions_end(s, &before, ok);
-    if (ok) {
+    if (may_share(s, r, reply) && restore_all(s, r, reply)) {
         reply->reply.ops->status(&reply->reply, "OK");
     }
 }

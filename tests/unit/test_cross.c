@@ -206,6 +206,30 @@ START_TEST(a_transaction_changes_the_scripts_of_all_shards)
 }
 END_TEST
 
+/* The dump has the libraries x and y, and the restore fails at the one that exists. */
+START_TEST(a_failed_restore_changes_no_shard)
+{
+    struct reply_element dump;
+    struct store_stats stats;
+    char payload[512];
+    RUN("function load #!lua\tname=x\nredis.register_function('f',function()end) ; "
+        "function load #!lua\tname=y\nredis.register_function('g',function()end) ;");
+    RUN("function dump");
+    reply_next(&(struct reply_reader){cluster.replies.data, cluster.replies.len}, &dump);
+    ck_assert_uint_le(dump.text.iov_len, sizeof payload);
+    const struct iovec word = {memcpy(payload, dump.text.iov_base, dump.text.iov_len), dump.text.iov_len};
+    RUN(_i == 0 ? "function delete x ;" : _i == 1 ? "function delete y ;" : "function flush ;");
+    (void)request_parse(requests, "function restore payload ;", 0);
+    requests[0].words[2] = word;
+    ck_assert_uint_eq(cluster_try(requests, 1), 1);
+    ck_assert_ptr_nonnull(strstr(show(&cluster.replies), _i < 2 ? "already exists" : "+OK"));
+    for (unsigned i = 0; i < SHARDS; i++) {
+        store_stats(cluster.shards[i].store, &stats);
+        ck_assert_uint_eq(stats.libraries, _i < 2 ? 1 : 2);
+    }
+}
+END_TEST
+
 static const struct {
     const char *request;
     enum store_failure_kind kind;
@@ -248,6 +272,7 @@ int main(void)
     tcase_add_test(tests, a_renamed_lock_stays_a_lock);
     tcase_add_test(tests, a_script_transfers_in_the_ledgers_of_two_shards);
     tcase_add_test(tests, a_transaction_changes_the_scripts_of_all_shards);
+    tcase_add_loop_test(tests, a_failed_restore_changes_no_shard, 0, 3);
     tcase_add_loop_test(tests, a_script_at_another_shard_uses_only_its_open_slots, 0,
                         sizeof confined / sizeof confined[0]);
     suite_add_tcase(suite, tests);
