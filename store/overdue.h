@@ -1,8 +1,8 @@
 /* Hash fields, holds and refusals whose deadlines have passed, and which the bounded expiry of entries has not reached
  * (docs/internals/EXPIRY.md). A *step* is a command that does nothing but end some of them in one key.
  *
- * This header is for the owner, who logs steps for ledgers: a read can't release a hold, and a write must not hold up
- * the group while it releases a million. Called from the store's thread, also while an entry is paused. */
+ * This header is for the owner, who logs steps: a read can't take one, and a write must not hold up
+ * the group while it releases a million holds. Called from the store's thread, also while an entry is paused. */
 #ifndef LOCKSTEP_STORE_OVERDUE_H
 #define LOCKSTEP_STORE_OVERDUE_H
 
@@ -12,20 +12,23 @@
 #define STORE_LEVEL_OVERDUE 10u
 
 #define STORE_STEP_WORDS_MAX 7u
-/* A step of a ledger, at any feature level. It borrows `argv` and `name`. */
-struct store_request store_ledger_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name);
+/* A step of a hash, which ends all its overdue fields, or of a ledger. At any feature level. Borrows `argv` and `name`.
+ */
+struct store_request store_overdue_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name,
+                                        bool is_hash);
 
 /* False is certain. Takes a few instructions. */
 bool store_may_have_ledgers(const struct store *store);
 
-/* The work that is due in a ledger. All zeros for other keys, and for ledgers whose slots or prefixes are not open. */
+/* The work that is due in a ledger or hash. All zeros for other keys, and if the slot or prefix is not open. */
 struct store_backlog {
-    uint64_t overdue; /* holds and refusals */
+    uint64_t overdue; /* holds and refusals; 1 for any number of fields */
     bool trims;       /* retention has work, too */
-    bool is_unknown;  /* a paused entry is changing the ledger */
+    bool is_unknown;  /* a paused entry is changing the key */
+    bool is_hash;
 };
-struct store_backlog store_ledger_backlog(const struct store *store, unsigned database, struct iovec name,
-                                          uint64_t time_ms);
+struct store_backlog store_key_backlog(const struct store *store, unsigned database, struct iovec name,
+                                       uint64_t time_ms);
 
 /* For store_observer.settled: true if the running entry may have made something overdue that it has not reclaimed. */
 bool store_has_unreported_expiry(const struct store *store);

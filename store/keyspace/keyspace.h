@@ -60,6 +60,8 @@ uint64_t keyspace_size(const struct store *store);
 uint64_t keyspace_size_live(struct store *store);
 /* Ledgers that hold money, in this database; STORE_DATABASES: in all. No command may remove them. */
 uint64_t keyspace_protected(const struct store *store, unsigned database);
+/* True if there is one, leaving out those that only overdue holds protect. Takes time for each overdue key. Pauses. */
+bool keyspace_is_protected(struct store *store, unsigned database);
 
 enum keyspace_type key_type(const struct key *key);
 const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: "string" */

@@ -6,6 +6,7 @@
 #include "store/keyspace/digest/pieces.h"
 #include "store/keyspace/state.h"
 #include "store/migration/send.h"
+#include "store/overdue.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
@@ -248,7 +249,10 @@ void mutation_end_removed(struct mutation *m, enum store_event event)
     if (event != STORE_EVENT_EXPIRED && event != STORE_EVENT_EVICTED) { /* then the new value is needed all the more */
         end_fill(m->store, m->old);
     }
-    removals_add(&m->store->removals, m->store->selected, key_name(m->old), m->revision);
+    /* A client that has watched an overdue key found it absent, and must not see its reclaiming as a change. */
+    const bool is_backdated = event == STORE_EVENT_EXPIRED && m->store->level >= STORE_LEVEL_OVERDUE;
+    removals_add(&m->store->removals, m->store->selected, key_name(m->old),
+                 is_backdated ? m->old_revision + 1 : m->revision);
     if (m->store->observers != NULL && !marker_hides(m->store, m->old)) {
         tell_all(m->store, &(struct store_change){.event = event,
                                                   .database = m->store->selected,

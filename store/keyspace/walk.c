@@ -3,6 +3,7 @@
 #include "store/keyspace/pause.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/slots/table.h"
+#include "store/value/ledger/ledger.h"
 
 struct live_walk {
     const struct store *store;
@@ -39,6 +40,7 @@ uint64_t keyspace_size(const struct store *store)
 
 struct overdue_count {
     struct store *store;
+    bool (*counts)(struct store *store, const struct key *key);
     bool is_beneath;
     uint64_t n;
 };
@@ -48,14 +50,15 @@ static bool count_overdue_cb(void *ctx, struct key *key)
     struct overdue_count *count = ctx;
     struct store *store = count->store;
     const bool may_be_foreign = store->hidden_keys > 0 || count->is_beneath;
-    count->n += (keyspace_is_dead(store, key) || keyspace_is_emptied(store, key)) &&
-                !(may_be_foreign && slots_hide(store, key_name(key))) && !(count->is_beneath && is_hidden(store, key));
+    count->n += count->counts(store, key) && !(may_be_foreign && slots_hide(store, key_name(key))) &&
+                !(count->is_beneath && is_hidden(store, key));
     return pause_after(store, KEYSPACE_WORK_KEY);
 }
 
-uint64_t keyspace_size_live(struct store *store)
+/* Among the keys of the selected database in which anything is due. */
+static uint64_t count_overdue(struct store *store, bool (*counts)(struct store *store, const struct key *key))
 {
-    struct overdue_count count = {.store = store};
+    struct overdue_count count = {.store = store, .counts = counts};
     uint64_t n_beneath;
     deadlines_each_due(&store->deadlines, store->time_ms, count_overdue_cb, &count);
     count.is_beneath = table_beneath(store, &n_beneath) != NULL;
@@ -64,7 +67,36 @@ uint64_t keyspace_size_live(struct store *store)
         const struct deadlines deadlines = *store->beneath->deadlines(store->beneath->ctx);
         deadlines_each_due(&deadlines, store->time_ms, count_overdue_cb, &count);
     }
-    return keyspace_size(store) - count.n;
+    return count.n;
+}
+
+static bool is_gone(struct store *store, const struct key *key)
+{
+    return keyspace_is_dead(store, key) || keyspace_is_emptied(store, key);
+}
+
+uint64_t keyspace_size_live(struct store *store)
+{
+    const uint64_t n_gone = count_overdue(store, is_gone);
+    return keyspace_size(store) - n_gone;
+}
+
+bool keyspace_is_protected(struct store *store, unsigned database)
+{
+    const unsigned selected = store->selected;
+    bool is_protected = false;
+    if (store->level < STORE_LEVEL_OVERDUE) {
+        return keyspace_protected(store, database) > 0;
+    }
+    for (unsigned i = 0; i < STORE_DATABASES && !is_protected; i++) {
+        const uint64_t n = database == i || database == STORE_DATABASES ? keyspace_protected(store, i) : 0;
+        if (n > 0) {
+            database_select(store, i);
+            is_protected = n > count_overdue(store, ledger_protection_is_over);
+        }
+    }
+    database_select(store, selected);
+    return is_protected;
 }
 
 static void each_live(void *ctx, struct key *key)

@@ -11,23 +11,18 @@
 /* In every release, a write to a hash or ledger begins with one step (collection_change). The commands below change
  * nothing after that, so nodes of older versions can apply them. */
 
-static struct store_request request_of(const struct iovec *argv, unsigned argc, unsigned database)
+struct store_request store_overdue_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name,
+                                        bool is_hash)
 {
-    const struct store_command *command = store_command_find(argv[0].iov_base, argv[0].iov_len);
-    return (struct store_request){.command = command, .argv = argv, .argc = argc, .database = database};
-}
-
-struct store_request store_ledger_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name)
-{
-    const struct iovec words[] = {arg_of("xtrim"), name, arg_of("minid"), arg_of("0")};
-    return request_of(memcpy(argv, words, sizeof words), sizeof words / sizeof words[0], database);
-}
-
-struct store_request overdue_hash_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name)
-{
-    const struct iovec words[STORE_STEP_WORDS_MAX] = {arg_of("hpexpireat"), name,        arg_of("0"), arg_of("gt"),
-                                                      arg_of("fields"),     arg_of("1"), arg_of("x")};
-    return request_of(memcpy(argv, words, sizeof words), STORE_STEP_WORDS_MAX, database);
+    const struct iovec of_ledger[] = {arg_of("xtrim"), name, arg_of("minid"), arg_of("0")};
+    const struct iovec of_hash[STORE_STEP_WORDS_MAX] = {arg_of("hpexpireat"), name,        arg_of("0"), arg_of("gt"),
+                                                        arg_of("fields"),     arg_of("1"), arg_of("x")};
+    const size_t bytes = is_hash ? sizeof of_hash : sizeof of_ledger;
+    memcpy(argv, is_hash ? of_hash : of_ledger, bytes);
+    return (struct store_request){.command = store_command_find(argv[0].iov_base, argv[0].iov_len),
+                                  .argv = argv,
+                                  .argc = (unsigned)(bytes / sizeof *argv),
+                                  .database = database};
 }
 
 static bool has_only_ledger_steps(const struct store_request *request)
@@ -60,14 +55,19 @@ static bool is_open(const struct store *store, struct iovec name)
            (!store_prefix_of_key(store, name, &row) || row.state == STORE_PREFIX_OPEN);
 }
 
-struct store_backlog store_ledger_backlog(const struct store *store, unsigned database, struct iovec name,
-                                          uint64_t time_ms)
+struct store_backlog store_key_backlog(const struct store *store, unsigned database, struct iovec name,
+                                       uint64_t time_ms)
 {
     const struct key *key = keyspace_find_in(store, database, name);
-    if (key == NULL || key_type(key) != KEYSPACE_LEDGER || !is_open(store, name)) {
+    const bool is_hash = key != NULL && key_type(key) == KEYSPACE_HASH;
+    if (key == NULL || (!is_hash && key_type(key) != KEYSPACE_LEDGER) || !is_open(store, name)) {
         return (struct store_backlog){0};
     }
-    return keyspace_is_changing(store, key) ? (struct store_backlog){.is_unknown = true} : ledger_backlog(key, time_ms);
+    if (keyspace_is_changing(store, key)) {
+        return (struct store_backlog){.is_unknown = true, .is_hash = is_hash};
+    }
+    return is_hash ? (struct store_backlog){.overdue = overdue_in_key(key, time_ms), .is_hash = true}
+                   : ledger_backlog(key, time_ms);
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */

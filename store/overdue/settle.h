@@ -16,8 +16,6 @@ static inline bool overdue_is_possible(const struct store *store)
 
 /* True if fields, holds or refusals of the key are overdue at this time. */
 bool overdue_in_key(const struct key *key, uint64_t time_ms);
-/* As store_ledger_step, for a hash. It ends all overdue fields. */
-struct store_request overdue_hash_step(struct iovec argv[STORE_STEP_WORDS_MAX], unsigned database, struct iovec name);
 /* Settles the keys that the request names or watches, unless it consists of steps. Pauses. */
 void overdue_settle(struct store *store, const struct store_request *request);
 

@@ -100,8 +100,7 @@ void effects_settle_cb(void *ctx, const struct key *key, struct iovec name)
     const struct store *store = s->overlay.store;
     const bool is_as_beneath = !keyspace_is_tried(store, key);
     struct iovec argv[STORE_STEP_WORDS_MAX];
-    const struct store_request step = key_type(key) == KEYSPACE_LEDGER ? store_ledger_step(argv, store->selected, name)
-                                                                       : overdue_hash_step(argv, store->selected, name);
+    const struct store_request step = store_overdue_step(argv, store->selected, name, key_type(key) == KEYSPACE_HASH);
     if (STORE_PLANT(STORE_PLANT_TRIAL_UNSETTLED) || STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
         return;
     }

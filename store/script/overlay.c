@@ -291,12 +291,18 @@ bool overlay_step(struct overlay *o, const struct store_request *step, struct st
     return o->store->revision != revision;
 }
 
+/* OBJECT REVISION gets the revision beneath, since a trial can't know that of a step. */
+static bool shows_layout(const struct touching *t)
+{
+    return (t->command->flags & COMMAND_INSPECTS) != 0 && !arg_is(t->words->argv[1], "revision");
+}
+
 static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct touching *t = ctx;
     struct overlay *o = t->overlay;
     touch(t, name);
-    settle(o, name, o->reads);
+    settle(o, name, o->reads && !shows_layout(t));
     if ((use & KEY_ACCESS) != 0 && o->beneath->recency.kind != RECENCY_NONE) { /* reads are not in the log */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
@@ -397,6 +403,7 @@ static void changed_cb(void *ctx, const struct store_change *change)
         for (unsigned i = 0; i < STORE_DATABASES; i++) {
             const unsigned database = o->origins[i];
             o->flushed[database] = o->flushed[database] || o->flushes_all || o->store->selected == i;
+            o->store->protected_beneath[i] = o->flushed[database] ? 0 : o->store->protected_beneath[i];
         }
         for (size_t i = 0; i < o->names_capacity; i++) {
             o->names[i].changed = o->names[i].changed || o->flushed[o->names[i].database];
@@ -448,7 +455,7 @@ static void unshare_flushed(struct overlay *o, const struct store_queued *words)
         words->argc == 1 || (words->argc == 2 && (arg_is(words->argv[1], "sync") || arg_is(words->argv[1], "async")));
     const bool all = arg_is(words->argv[0], "flushall");
     if (!o->shares || !valid || (!all && !arg_is(words->argv[0], "flushdb")) ||
-        keyspace_protected(o->store, all ? STORE_DATABASES : words->database) > 0) { /* the flush will be refused */
+        keyspace_is_protected(o->store, all ? STORE_DATABASES : words->database)) { /* the flush will be refused */
         return;
     }
     o->copying = true;

@@ -54,13 +54,13 @@ const char *snapshot_removals_decode(const uint8_t *from, struct removals *remov
     if (removals->since != since || to[0] != 0) {
         return "removals don't belong together";
     }
-    uint64_t later = revision + 1;
+    uint64_t later = (revision + 1) << REMOVAL_TAG_BITS;
     for (unsigned i = 0; i < from[1]; i++) {
         to[i] = entry_load64(from + SNAPSHOT_RECORD_HEADER_BYTES + i * sizeof *to);
-        if (to[i] >> REMOVAL_TAG_BITS == 0 || to[i] >> REMOVAL_TAG_BITS >= later) {
+        if (to[i] >> REMOVAL_TAG_BITS == 0 || to[i] >= later) {
             return "removals are not in order";
         }
-        later = to[i] >> REMOVAL_TAG_BITS;
+        later = to[i];
     }
     return NULL;
 }

@@ -1,6 +1,7 @@
 /* Requests for a ledger with a backlog wait until the leader has worked it off, in bounded entries. Others don't. */
 #include "cmd/lockstepd/executor/internal.h"
 #include "store/budgets.h"
+#include "store/keyspace/state.h"
 #include "store/overdue.h"
 #include "tests/unit/executor_fixture.h"
 #include "tests/unit/suite.h"
@@ -47,7 +48,7 @@ static void setup_holds(void)
 
 static uint64_t overdue(void)
 {
-    return store_ledger_backlog(store, 0, (struct iovec){"b", 1}, 1000000).overdue;
+    return store_key_backlog(store, 0, (struct iovec){"b", 1}, 1000000).overdue;
 }
 
 static void run_until_ended(unsigned n)
@@ -85,6 +86,19 @@ START_TEST(a_write_waits_and_a_bystander_does_not)
 }
 END_TEST
 
+/* While the entry is paused, the size of the backlog is unknown. */
+START_TEST(a_write_waits_for_a_ledger_that_a_paused_entry_changes)
+{
+    apply("SET a 1");
+    store->changing = keyspace_find(store, (struct iovec){"b", 1});
+    struct test_request *write = submit("LEDGER.POST b p9");
+    ck_assert_int_eq(write->request.state, EXEC_PARKED);
+    store->changing = NULL;
+    run_until_ended(1);
+    assert_reply(write, "-NOTPENDING");
+}
+END_TEST
+
 START_TEST(a_read_sees_no_overdue_hold)
 {
     apply("SET a 1");
@@ -108,6 +122,32 @@ START_TEST(a_read_sees_no_hold_that_became_overdue_while_it_waited)
 }
 END_TEST
 
+/* The hash is due after the holds. With a later write, the read is a rider. */
+START_TEST(a_revision_is_that_of_a_settled_hash)
+{
+    const struct iovec name = {"h", 1};
+    char reply[32];
+
+    apply_long_ago("HSET h g 1");
+    apply_long_ago("HSETEX h PX 2000 FIELDS 1 f 1");
+    const uint64_t before = store_watch_revision(store, name);
+    if (_i == 0) {
+        apply("SET a 1");
+        ck_assert(read_local("HLEN h"));
+        ck_assert(!read_local("OBJECT REVISION h"));
+    } else {
+        (void)submit("SET a 1");
+    }
+    struct test_request *read = submit("OBJECT REVISION h");
+    (void)submit("SET a 2");
+    run_until_ended(_i == 0 ? 2 : 3);
+    ck_assert_uint_gt(store_watch_revision(store, name), before);
+    (void)snprintf(reply, sizeof reply, ":%u", (unsigned)store_watch_revision(store, name));
+    assert_reply(read, reply);
+    ck_assert_uint_gt(overdue(), 0);
+}
+END_TEST
+
 START_TEST(a_follower_forwards_such_a_read)
 {
     set_leader(2, 2);
@@ -126,7 +166,7 @@ START_TEST(the_wait_ends_if_the_log_takes_no_steps)
     turn();
     mem_env_advance(mem, (uint64_t)FORWARD_TIMEOUT_MS * 1000);
     turn();
-    assert_reply(read, "-TRYAGAIN the ledger has overdue holds");
+    assert_reply(read, "-TRYAGAIN the key has overdue holds");
 }
 END_TEST
 
@@ -137,8 +177,10 @@ int main(void)
 
     tcase_add_checked_fixture(tcase, setup_holds, teardown);
     tcase_add_loop_test(tcase, a_write_waits_and_a_bystander_does_not, 0, sizeof writes / sizeof writes[0]);
+    tcase_add_test(tcase, a_write_waits_for_a_ledger_that_a_paused_entry_changes);
     tcase_add_test(tcase, a_read_sees_no_overdue_hold);
     tcase_add_loop_test(tcase, a_read_sees_no_hold_that_became_overdue_while_it_waited, 0, 2);
+    tcase_add_loop_test(tcase, a_revision_is_that_of_a_settled_hash, 0, 2);
     tcase_add_test(tcase, a_follower_forwards_such_a_read);
     tcase_add_test(tcase, the_wait_ends_if_the_log_takes_no_steps);
     suite_add_tcase(suite, tcase);

@@ -337,17 +337,17 @@ static void parse(struct text_request *r, const char *text, unsigned database)
     }
 }
 
-/* OBJECT ENCODING describes memory, which holds overdue fields until they are reclaimed.
- * Any command may meet a hash or a ledger, in any position. A flush or SWAPDB may be refused for an overdue hold. */
+/* Any command may meet a hash or a ledger, in any position. Below level 10, a flush or SWAPDB may be refused for an
+ * overdue hold. */
 static void draw_command(char *text, bool is_alone, bool is_once)
 {
     const char *pattern;
     do {
         const size_t i = draw(PATTERNS);
         pattern = i < COMMANDS ? commands[i] : more_commands[i - COMMANDS];
-    } while (is_refused(pattern) || begins(pattern, "object") ||
-             (begins(pattern, "ledger") && !this_round.has_ledgers) ||
-             ((begins(pattern, "flush") || begins(pattern, "swapdb")) && (this_round.has_ledgers || is_once)) ||
+    } while (is_refused(pattern) || (begins(pattern, "ledger") && !this_round.has_ledgers) ||
+             ((begins(pattern, "flush") || begins(pattern, "swapdb")) &&
+              ((this_round.has_ledgers && cluster.level < STORE_LEVEL_OVERDUE) || is_once)) ||
              (!is_alone && (row_of(pattern)->flags & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0));
     text[0] = '\0';
     add_pattern(text, pattern);
@@ -546,12 +546,15 @@ static void draw_budgets(void)
     budgets.frame_bytes = draw(4) == 0 ? draw(200) : 1u << 20;
 }
 
-/* Before the key is overdue: a later WATCH may fail without a change. */
-static void watch_a_key(void)
+/* In a backlog the executor has the key settled first, as a record does. */
+static void watch_a_key(bool has_backlog)
 {
     this_round.watched[0] = '\0';
-    add_symbol(this_round.watched, "hbk"[draw(3)]);
+    add_symbol(this_round.watched, "hbkk"[draw(4)]);
     const struct iovec key = arg_of(this_round.watched);
+    if (has_backlog) {
+        run_on_both(this_round.watched, "lockstep.revision K ;", 0);
+    }
     this_round.reference_watch = (struct store_watch){key, store_watch_revision(reference.store, key), 0};
     this_round.watch = (struct store_watch){key, store_watch_revision(owner_of(this_round.watched)->store, key), 0};
     this_round.has_flushed = false;
@@ -568,9 +571,12 @@ static void run_round(void)
         fill(tags[i], this_round.has_ledgers, this_round.is_all_in_trials);
     }
     payloads[0].len = (size_t)snprintf(payloads[0].bytes, sizeof payloads[0].bytes, "%" PRIu64 "-0", cluster.time_ms);
-    watch_a_key();
+    watch_a_key(false);
     cluster.time_ms += draw(4) == 0 ? 600000 : 100 + draw(2000); /* a refusal lasts ten minutes */
     reclaim(&reference);
+    if (cluster.level >= STORE_LEVEL_OVERDUE && draw(3) == 0) {
+        watch_a_key(true);
+    }
     for (unsigned i = 0; i < BATCHES && difference[0] == '\0'; i++) {
         run_batch(1 + draw(BATCH_MAX));
     }

@@ -1,5 +1,7 @@
 /* Keys, fields, holds and refusals that are overdue, behind a backlog of other keys: in reads, writes and trials. */
 #include "store/entry/format.h"
+#include "store/keyspace/keys.h"
+#include "store/keyspace/watch/watch.h"
 #include "store/once.h"
 #include "store/overdue.h"
 #include "tests/unit/script_probe.h"
@@ -25,7 +27,7 @@ static void make_backlog(unsigned level)
         probe_ask(&probe, line);
     }
     probe_advance(&probe, 600000);
-    ck_assert_uint_eq(store_ledger_backlog(probe.store, 0, (struct iovec){"b", 1}, probe.time_ms).overdue, HOLDS + 1);
+    ck_assert_uint_eq(store_key_backlog(probe.store, 0, (struct iovec){"b", 1}, probe.time_ms).overdue, HOLDS + 1);
 }
 
 static void reclaim_all(void)
@@ -65,6 +67,65 @@ START_TEST(what_is_overdue_is_gone)
 }
 END_TEST
 
+START_TEST(reclaiming_does_not_change_a_watched_key)
+{
+    const struct iovec dead = {"dead999", 7}, dying = {"dying", 5};
+    make_backlog(STORE_LEVEL_OVERDUE);
+    probe_ask(&probe, "SET dying 1 PX 5");
+    const struct store_watch watches[] = {{dead, store_watch_revision(probe.store, dead), 0},
+                                          {dying, store_watch_revision(probe.store, dying), 0}};
+    ck_assert_ptr_nonnull(keyspace_find_any(probe.store, dead));
+    probe_advance(&probe, 5);
+    reclaim_all();
+    ck_assert(watch_is_unchanged(probe.store, &watches[0], probe.level));
+    ck_assert(!watch_is_unchanged(probe.store, &watches[1], probe.level));
+    probe_ask(&probe, "SET dead999 1 PX 5");
+    probe_advance(&probe, 5);
+    ck_assert(!watch_is_unchanged(probe.store, &watches[0], probe.level));
+}
+END_TEST
+
+START_TEST(a_script_sees_the_layout_of_a_settled_hash)
+{
+    char seen[64];
+    make_backlog(STORE_LEVEL_OVERDUE);
+    ck_assert_int_eq(eval("return redis.call('object', 'revision', 'half')")[0], ':');
+    (void)snprintf(seen, sizeof seen, "%s", eval("return redis.call('memory', 'usage', 'half')"));
+    reclaim_all();
+    ck_assert_str_eq(seen, probe_ask(&probe, "MEMORY USAGE half"));
+}
+END_TEST
+
+/* What the ledger has beside an overdue hold, and whether that protects it. */
+static const struct probe_row protections[] = {
+    {"LEDGER.TRANSFER l refused b a 5", "+OK"},
+    {"LEDGER.TRANSFER l paid a b 5", "-INUSE"},
+    {"LEDGER.TRANSFER l live a b 5 PENDING 900", "-INUSE"},
+    {"LEDGER.CONSUMER CREATE l c", "-INUSE"},
+    {"LEDGER.CONFIG l KEEP 900", "-INUSE"},
+};
+#define PROTECTIONS (sizeof protections / sizeof protections[0])
+static const char *const clearings[] = {"'flushall'", "'flushdb'", "'swapdb', 0, 1"};
+
+START_TEST(an_overdue_hold_does_not_refuse_a_flush)
+{
+    const struct probe_row *row = &protections[(unsigned)_i % PROTECTIONS];
+    const char *clearing = clearings[(unsigned)_i / PROTECTIONS];
+    char line[128];
+    probe_script(&probe, "LEDGER.OPEN l a NOFLOOR; LEDGER.OPEN l b; LEDGER.TRANSFER l hold a b 1 PENDING 1");
+    probe_ask(&probe, row->script);
+    for (unsigned i = 0; i < BACKLOG; i++) {
+        (void)snprintf(line, sizeof line, "SET dead%u 1 PX 1", i);
+        probe_ask(&probe, line);
+    }
+    probe_advance(&probe, 2000);
+    ck_assert_uint_eq(store_key_backlog(probe.store, 0, (struct iovec){"l", 1}, probe.time_ms).overdue, 1);
+    (void)snprintf(line, sizeof line, "redis.pcall(%s) return redis.pcall(%s)", clearing, clearing);
+    ck_assert_int_eq(strncmp(eval(line), row->reply, strlen(row->reply)), 0);
+    ck_assert_uint_eq(store_mismatches(probe.store), 0);
+}
+END_TEST
+
 START_TEST(older_entries_keep_their_meaning)
 {
     make_backlog(9);
@@ -78,8 +139,7 @@ START_TEST(a_step_takes_one_step)
 {
     make_backlog((unsigned)_i);
     ck_assert_str_eq(probe_ask(&probe, "XTRIM b MINID 0"), ":0");
-    ck_assert_uint_eq(store_ledger_backlog(probe.store, 0, (struct iovec){"b", 1}, probe.time_ms).overdue,
-                      HOLDS + 1 - 16);
+    ck_assert_uint_eq(store_key_backlog(probe.store, 0, (struct iovec){"b", 1}, probe.time_ms).overdue, HOLDS + 1 - 16);
 }
 END_TEST
 
@@ -145,6 +205,9 @@ int main(void)
 
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, what_is_overdue_is_gone, 0, sizeof rows / sizeof rows[0]);
+    tcase_add_test(tcase, reclaiming_does_not_change_a_watched_key);
+    tcase_add_test(tcase, a_script_sees_the_layout_of_a_settled_hash);
+    tcase_add_loop_test(tcase, an_overdue_hold_does_not_refuse_a_flush, 0, 3 * PROTECTIONS);
     tcase_add_test(tcase, older_entries_keep_their_meaning);
     tcase_add_loop_test(tcase, a_step_takes_one_step, 7, STORE_LEVEL_MAX + 1);
     tcase_add_loop_test(tcase, the_log_does_what_the_script_was_told, 7, STORE_LEVEL_MAX + 1);

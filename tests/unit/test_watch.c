@@ -55,8 +55,10 @@ START_TEST(no_removal_is_missed_and_few_are_made_up)
     for (uint64_t revision = 1; revision < 200000; revision++) {
         /* Some names are removed again and again, as locks are. */
         const uint64_t i = draw(&random, 4) == 0 ? draw(&random, 8) : draw(&random, NAMES);
-        removals_add(&removals, 0, name_of(name, i), revision);
-        last[i] = revision;
+        /* Expired keys count as removed earlier. */
+        const uint64_t at = revision - (_i % 2 == 1 ? draw(&random, revision < 50000 ? revision : 50000) : 0);
+        removals_add(&removals, 0, name_of(name, i), at);
+        last[i] = at > last[i] ? at : last[i];
         const uint64_t other = draw(&random, NAMES), seen = revision - draw(&random, revision < 4000 ? revision : 4000);
         const bool removed = removals_after(&removals, 0, name_of(name, other), seen);
         ck_assert_msg(removed || last[other] <= seen, "removal of %s at %llu", name, (unsigned long long)last[other]);

@@ -71,7 +71,7 @@ void executor_turn_end(struct executor *ex)
         route_settle(ex);
         reads_answer(ex);
         reads_confirm(ex);
-        if (!list_empty(&ex->reclaims.ledgers)) {
+        if (!list_empty(&ex->reclaims.keys)) {
             reclaims_turn(ex);
         }
         if (transactions_are_on(ex)) {
@@ -241,7 +241,7 @@ struct executor *executor_new(const struct executor_config *config)
     sharding_init(&ex->sharding);
     ownership_update(ex, 0);
     list_init(&ex->reads.sessions);
-    list_init(&ex->reclaims.ledgers);
+    list_init(&ex->reclaims.keys);
     list_init(&ex->proxies.holding);
     stops_init(ex);
     recovery_init(ex);

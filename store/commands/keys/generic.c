@@ -179,7 +179,7 @@ void cmd_swapdb(struct store_call *call)
     } else if (!is_int(call->argv[1]) || !is_int(call->argv[2])) {
         reply_error(call, "ERR invalid %s DB index", is_int(call->argv[1]) ? "second" : "first");
     } else if (read_database(call, call->argv[1], &a) && read_database(call, call->argv[2], &b)) {
-        if (keyspace_protected(call->store, a) + keyspace_protected(call->store, b) > 0) {
+        if (keyspace_is_protected(call->store, a) || keyspace_is_protected(call->store, b)) {
             reply_protected(call);
             return;
         }
@@ -216,7 +216,7 @@ static bool may_flush(struct store_call *call, unsigned database)
         reply_error(call, STORE_PREFIX_BUSY);
         return false;
     }
-    if (keyspace_protected(call->store, database) > 0) {
+    if (keyspace_is_protected(call->store, database)) {
         reply_protected(call);
         return false;
     }

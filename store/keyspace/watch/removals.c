@@ -63,21 +63,25 @@ void removals_prefetch(const struct removals *r, unsigned database, struct iovec
     }
 }
 
-/* The newest removal takes the first place. The one that leaves is the older one of the same key, or else the last. */
+/* The newest removal has the first place. The one that leaves is the older one of the same key, or else the oldest. */
 void removals_add(struct removals *r, unsigned database, struct iovec name, uint64_t revision)
 {
     if (r->buckets == NULL) {
         return;
     }
-    const uint64_t hash = hash_of(database, name);
+    const uint64_t hash = hash_of(database, name), removal = revision << REMOVAL_TAG_BITS | (hash & TAG_MASK);
     uint64_t *removals = bucket_of(r, hash)->removals;
-    unsigned leaves = 0;
-    assert(revision > removals[0] >> REMOVAL_TAG_BITS);
-    while (leaves < REMOVALS_PER_BUCKET - 1 && removals[leaves] != 0 && ((removals[leaves] ^ hash) & TAG_MASK) != 0) {
-        leaves++;
+    unsigned at = 0;
+    while (at < REMOVALS_PER_BUCKET - 1 && removals[at] != 0 && ((removals[at] ^ hash) & TAG_MASK) != 0) {
+        at++;
     }
-    memmove(removals + 1, removals, leaves * sizeof *removals);
-    removals[0] = revision << REMOVAL_TAG_BITS | (hash & TAG_MASK);
+    if (removals[at] >= removal) {
+        return;
+    }
+    for (; at > 0 && removals[at - 1] < removal; at--) {
+        removals[at] = removals[at - 1];
+    }
+    removals[at] = removal;
 }
 
 void removals_add_all(struct removals *r, uint64_t revision)

@@ -35,7 +35,8 @@ void removals_begin(struct removals *removals, uint64_t revision);
 void removals_fini(struct removals *removals);
 /* `to` gets a copy, to be ended with removals_fini. False: out of memory. */
 bool removals_copy(const struct removals *removals, struct removals *to);
-/* A key of a database is removed. Does nothing before removals_begin. */
+/* A key of a database counts as removed at `revision`, which need not be the newest. Does nothing before
+ * removals_begin. */
 void removals_add(struct removals *removals, unsigned database, struct iovec name, uint64_t revision);
 /* Fetch ahead what removals_add will touch. */
 void removals_prefetch(const struct removals *r, unsigned database, struct iovec name);

@@ -39,6 +39,50 @@ bool ledger_holds_money(const struct value *ledger)
            ledger_count(ledger, ELEMENT_CONSUMER) + ((ledger_flags(ledger) & PROTECTING_FLAGS) != 0);
 }
 
+static bool has_balance(struct store *store, const struct value *ledger)
+{
+    struct ledger_account account = {.balance = 0};
+    struct place place;
+    for (bool more = ledger_first(ledger, ELEMENT_ACCOUNT, &place); more && account.balance == 0;
+         more = place_next(&place) && place_is(&place, ELEMENT_ACCOUNT)) {
+        account_take(place.element, &account);
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    return account.balance != 0;
+}
+
+/* Finds the first ELEMENT_DUE after this time, or what follows them. */
+static void find_later(const struct value *ledger, uint64_t time_ms, struct place *later)
+{
+    uint8_t label[8];
+    (void)stream_number_write(label, time_ms + 1, sizeof label);
+    (void)ledger_find(ledger, ELEMENT_DUE, (struct iovec){label, sizeof label}, later);
+}
+
+static bool has_live_hold(struct store *store, const struct value *ledger)
+{
+    struct record record = {.state = STATE_REFUSED};
+    struct place place;
+    find_later(ledger, store_time_ms(store), &place);
+    for (bool more = place_is(&place, ELEMENT_DUE); more && record.state != STATE_PENDING;
+         more = place_next(&place) && place_is(&place, ELEMENT_DUE)) {
+        record_of_due(ledger, place.element, &record);
+        (void)keyspace_goes_on(store, KEYSPACE_WORK_KEY);
+    }
+    return record.state == STATE_PENDING;
+}
+
+bool ledger_protection_is_over(struct store *store, const struct key *key)
+{
+    struct value ledger;
+    if (!value_is_protected(key)) {
+        return false;
+    }
+    value_open(&ledger, key, KEYSPACE_LEDGER);
+    return (ledger_flags(&ledger) & PROTECTING_FLAGS) == 0 && ledger_count(&ledger, ELEMENT_CONSUMER) == 0 &&
+           !has_balance(store, &ledger) && !has_live_hold(store, &ledger);
+}
+
 /* --- Time --------------------------------------------------------------------------------------------------------- */
 
 /* The deadline of the head during an import. It comes first, and suspends all others. */
@@ -84,14 +128,12 @@ struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms)
     struct ledger_head head;
     struct value ledger;
     struct place later;
-    uint8_t label[8];
     if (value_next_deadline(key) > time_ms) {
         return (struct store_backlog){0};
     }
     value_open(&ledger, key, KEYSPACE_LEDGER);
     ledger_head_read(&ledger, &head);
-    (void)stream_number_write(label, time_ms + 1, sizeof label);
-    (void)ledger_find(&ledger, ELEMENT_DUE, (struct iovec){label, sizeof label}, &later);
+    find_later(&ledger, time_ms, &later);
     const uint64_t end = later.element.iov_base != NULL ? place_rank(&later) : ledger.count;
     return (struct store_backlog){.overdue = end - ledger_rank(&ledger, ELEMENT_DUE),
                                   .trims = head.flags != 0 && head.due_ms <= time_ms};

@@ -72,6 +72,8 @@ static inline bool ledger_in_range(unsigned flags, int128 amount)
 
 /* True if an account has a balance or a reserve. Costs the same for any number of accounts. */
 bool ledger_holds_money(const struct value *ledger);
+/* True if the key is a ledger that nothing protects but holds which are overdue at the store's time. Pauses. */
+bool ledger_protection_is_over(struct store *store, const struct key *key);
 /* The work that is due in the ledger of this key. */
 struct store_backlog ledger_backlog(const struct key *key, uint64_t time_ms);
 

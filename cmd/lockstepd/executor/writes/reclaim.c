@@ -9,8 +9,8 @@
 #include "store/overdue.h"
 #include "store/prepared.h"
 
-/* Requests for further ledgers are judged again when one of these is done. */
-#define LEDGERS_MAX 64u
+/* Requests for further keys are judged again when one of these is done. */
+#define KEYS_MAX 64u
 /* Steps that the log has refused are submitted again after this part of an election timeout. */
 #define BACKOFF_PART 8u
 
@@ -39,15 +39,14 @@ void reclaims_content_changed(struct executor *ex)
     const struct store *store = ex->config.store;
 
     all->batch_ms = 0;
-    all->is_needed =
-        store_may_have_ledgers(store) && (all->n_ledgers > 0 || store_next_deadline_ms(store) <= store_time_ms(store));
+    all->is_needed = all->n_keys > 0 || store_next_deadline_ms(store) <= store_time_ms(store);
 }
 
-/* --- The ledgers -------------------------------------------------------------------------------------------------- */
+/* --- The keys ----------------------------------------------------------------------------------------------------- */
 
 static struct reclaim *find(const struct reclaims *all, unsigned database, struct iovec name)
 {
-    for (struct list *l = all->ledgers.next; l != &all->ledgers; l = l->next) {
+    for (struct list *l = all->keys.next; l != &all->keys; l = l->next) {
         struct reclaim *r = LIST_OWNER(l, struct reclaim, link);
         if (r->database == database && arg_equal(r->name, name)) {
             return r;
@@ -60,25 +59,25 @@ static bool has_one_for_trial(const struct reclaims *all)
 {
     bool has = false;
 
-    for (struct list *l = all->ledgers.next; l != &all->ledgers && !has; l = l->next) {
+    for (struct list *l = all->keys.next; l != &all->keys && !has; l = l->next) {
         has = LIST_OWNER(l, struct reclaim, link)->is_for_trial;
     }
     return has;
 }
 
-/* NULL: there is no room. A ledger keeps its first time, so that later requests can't prolong the wait. */
+/* NULL: there is no room. A key keeps its first time, so that later requests can't prolong the wait. */
 static struct reclaim *find_or_add(struct executor *ex, unsigned database, struct iovec name, uint64_t time_ms)
 {
     struct reclaims *all = &ex->reclaims;
     struct reclaim *r = find(all, database, name);
 
-    if (r != NULL || all->n_ledgers == LEDGERS_MAX || (r = malloc(sizeof *r + name.iov_len)) == NULL) {
+    if (r != NULL || all->n_keys == KEYS_MAX || (r = malloc(sizeof *r + name.iov_len)) == NULL) {
         return r;
     }
     *r = (struct reclaim){.time_ms = time_ms, .database = database, .name = {r + 1, name.iov_len}};
     memcpy(r->name.iov_base, name.iov_base, name.iov_len);
-    list_push(&all->ledgers, &r->link);
-    if (all->n_ledgers++ == 0) {
+    list_push(&all->keys, &r->link);
+    if (all->n_keys++ == 0) {
         all->progress_us = exec_now_us(ex);
     }
     all->is_needed = true;
@@ -90,13 +89,13 @@ static void forget(struct reclaims *all, struct reclaim *r)
 {
     assert(r->steps == 0);
     list_remove(&r->link);
-    all->n_ledgers--;
+    all->n_keys--;
     free(r);
 }
 
 void reclaims_fini(struct executor *ex)
 {
-    for (struct list *l = ex->reclaims.ledgers.next, *next; l != &ex->reclaims.ledgers; l = next) {
+    for (struct list *l = ex->reclaims.keys.next, *next; l != &ex->reclaims.keys; l = next) {
         next = l->next;
         forget(&ex->reclaims, LIST_OWNER(l, struct reclaim, link));
     }
@@ -108,7 +107,7 @@ struct verdict {
     struct executor *executor;
     uint64_t time_ms;
     uint64_t overdue_max;
-    bool needs_trial, adds_ledgers;
+    bool needs_trial, adds_keys, inspects;
     bool waits;
 };
 
@@ -116,16 +115,30 @@ static void judge_key_cb(void *ctx, unsigned database, struct iovec name)
 {
     struct verdict *v = ctx;
     struct executor *ex = v->executor;
-    const struct store_backlog backlog = store_ledger_backlog(ex->config.store, database, name, v->time_ms);
+    const struct store_backlog backlog = store_key_backlog(ex->config.store, database, name, v->time_ms);
     const struct reclaim *known = v->needs_trial ? find(&ex->reclaims, database, name) : NULL;
     const bool is_large = backlog.is_unknown || backlog.overdue > v->overdue_max;
 
-    if (is_large || (known != NULL && known->is_for_trial)) {
+    if ((is_large && (!backlog.is_hash || v->inspects)) || (known != NULL && known->is_for_trial)) {
         v->waits = true;
-        if (v->adds_ledgers) {
+        if (v->adds_keys) {
             (void)find_or_add(ex, database, name, v->time_ms);
         }
     }
+}
+
+static bool inspects(const struct store_command *command)
+{
+    return command != NULL && (command->flags & COMMAND_INSPECTS) != 0;
+}
+
+static bool judge_keys(struct verdict *v, const struct store_request *in)
+{
+    v->inspects = v->overdue_max == 0 && inspects(in->command);
+    if (v->inspects || store_may_have_ledgers(v->executor->config.store)) {
+        store_request_each_key(in, judge_key_cb, v);
+    }
+    return v->waits;
 }
 
 /* Commands of nodes can't be parked. */
@@ -136,7 +149,7 @@ static bool may_wait(const struct exec_request *request)
 
 enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
-    struct verdict v = {.executor = ex, .adds_ledgers = true};
+    struct verdict v = {.executor = ex, .adds_keys = true};
 
     if (!may_wait(request)) {
         return EXEC_UNDECIDED;
@@ -152,8 +165,7 @@ enum exec_outcome reclaims_judge(struct executor *ex, struct exec_request *reque
     } else {
         v.time_ms = request->state == EXEC_RIDER ? entry_time_ms(ex) : store_time_ms(ex->config.store);
     }
-    store_request_each_key(in, judge_key_cb, &v);
-    if (v.waits && !exec_is_logged(request)) {
+    if (judge_keys(&v, in) && !exec_is_logged(request)) {
         request->overdue_ms = v.time_ms;
     }
     return v.waits ? EXEC_BACKLOG : EXEC_UNDECIDED;
@@ -163,8 +175,7 @@ bool reclaims_hold_up_read(struct executor *ex, const struct store_request *in)
 {
     struct verdict v = {.executor = ex, .time_ms = store_time_ms(ex->config.store)};
 
-    store_request_each_key(in, judge_key_cb, &v);
-    return v.waits;
+    return judge_keys(&v, in);
 }
 
 enum exec_outcome reclaims_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
@@ -189,16 +200,24 @@ bool reclaims_hold_up_rider(struct executor *ex, struct exec_request *rider)
     return waits;
 }
 
+static bool may_have_to_wait(const struct executor *ex, const struct exec_batch *batch)
+{
+    bool may = store_may_have_ledgers(ex->config.store);
+
+    for (struct list *l = batch->requests.next; l != &batch->requests && !may; l = l->next) {
+        may = inspects(LIST_OWNER(l, struct exec_request, link)->command);
+    }
+    return may;
+}
+
 bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch)
 {
     struct store_entry_reader reader;
     bool waits = false;
 
-    if (!store_may_have_ledgers(ex->config.store)) {
-        return false;
-    }
-    const uint64_t time_ms = replica_cluster_time(ex->replica);
-    if (store_next_deadline_ms(ex->config.store) > time_ms ||
+    const uint64_t due_ms = store_next_deadline_ms(ex->config.store);
+    const uint64_t time_ms = due_ms != UINT64_MAX ? replica_cluster_time(ex->replica) : 0;
+    if (due_ms > time_ms || !may_have_to_wait(ex, batch) ||
         !batch_seal(batch, time_ms, replica_feature_level(ex->replica))) {
         return false;
     }
@@ -246,16 +265,16 @@ static void steps_end_cb(struct exec_request *request)
     } else {
         r->retry_us = exec_now_us(ex) + (uint64_t)ex->config.election_timeout_ms * 1000 / BACKOFF_PART;
     }
-    list_move(&ex->reclaims.ledgers, &r->link);
+    list_move(&ex->reclaims.keys, &r->link);
     executor_turn_again(ex);
 }
 
 /* Submits up to `wanted` steps, as far as the budget and the size of an entry allow. */
-static void submit_steps(struct executor *ex, struct reclaim *r, uint64_t wanted)
+static void submit_steps(struct executor *ex, struct reclaim *r, uint64_t wanted, bool is_hash)
 {
     static const struct exec_request_ops ops = {.begin = steps_begin_cb, .end = steps_end_cb};
     struct iovec argv[STORE_STEP_WORDS_MAX];
-    const struct store_request step = store_ledger_step(argv, r->database, r->name);
+    const struct store_request step = store_overdue_step(argv, r->database, r->name, is_hash);
     const uint64_t fitting = 1 + ex->config.entry_bytes_max / 4 / store_request_bytes(&step);
     unsigned n = store_budgets()->backlog_steps - ex->reclaims.steps;
 
@@ -282,10 +301,10 @@ static void advance(struct executor *ex, struct reclaim *r)
 {
     const struct store *store = ex->config.store;
     const uint64_t applied_ms = store_time_ms(store);
-    const struct store_backlog backlog = store_ledger_backlog(store, r->database, r->name, r->time_ms);
+    const struct store_backlog backlog = store_key_backlog(store, r->database, r->name, r->time_ms);
     /* A backlog of retention is always due at the time of the last step. */
     const bool trims =
-        r->is_for_trial && (backlog.trims || store_ledger_backlog(store, r->database, r->name, applied_ms).trims);
+        r->is_for_trial && (backlog.trims || store_key_backlog(store, r->database, r->name, applied_ms).trims);
 
     if (!replica_is_leader(ex->replica) || ex->draining || (!backlog.is_unknown && backlog.overdue == 0 && !trims)) {
         forget(&ex->reclaims, r);
@@ -293,13 +312,14 @@ static void advance(struct executor *ex, struct reclaim *r)
     } else if (exec_now_us(ex) < r->retry_us) {
         executor_turn_at(ex, r->retry_us);
     } else {
-        submit_steps(ex, r, trims ? UINT64_MAX : backlog.overdue); /* a hold with many legs takes a whole step */
+        /* A hold with many legs takes a whole step. */
+        submit_steps(ex, r, trims ? UINT64_MAX : backlog.overdue, backlog.is_hash);
     }
 }
 
 void reclaims_turn(struct executor *ex)
 {
-    for (struct list *l = ex->reclaims.ledgers.next, *next; l != &ex->reclaims.ledgers; l = next) {
+    for (struct list *l = ex->reclaims.keys.next, *next; l != &ex->reclaims.keys; l = next) {
         struct reclaim *r = LIST_OWNER(l, struct reclaim, link);
         next = l->next;
         if (r->steps == 0) {

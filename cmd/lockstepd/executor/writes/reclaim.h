@@ -1,7 +1,8 @@
-/* Inside the executor: the leader logs steps (store/overdue.h) for ledgers that requests need before expiry has reached
+/* Inside the executor: the leader logs steps (store/overdue.h) for keys that requests need before expiry has reached
  * them. Each entry gets a bounded number, and meanwhile only these requests wait, as EXEC_BACKLOG:
  *
- *   a linearizable read   for any overdue hold or refusal, since a release writes to the journal
+ *   a linearizable read   for any overdue hold or refusal, since a release writes to the journal; and with
+ *                         COMMAND_INSPECTS for any overdue field
  *   a write               if it would have to take more than store_budgets.backlog_steps for them
  *   a request in a trial  the same, but the steps of retention count, too */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_RECLAIM_H
@@ -12,10 +13,10 @@
 struct reclaims {
     /* public, read only */
     bool is_needed;       /* false: no request has to wait, so the next four functions need not be called */
-    struct list ledgers;  /* for which requests wait; the next to get steps is first */
-    uint64_t progress_us; /* when steps were last applied, or the first ledger was added */
+    struct list keys;     /* for which requests wait; the next to get steps is first */
+    uint64_t progress_us; /* when steps were last applied, or the first key was added */
     /* private */
-    unsigned n_ledgers;
+    unsigned n_keys;
     unsigned steps;    /* that are submitted */
     uint64_t batch_ms; /* cluster time of the batch that was checked last; 0: an entry was applied since */
 };
@@ -37,7 +38,7 @@ bool reclaims_hold_up_batch(struct executor *ex, struct exec_batch *batch);
 bool reclaims_take_backlog(struct executor *ex, const struct exec_request *request, unsigned database,
                            struct iovec name);
 
-/* In each loop iteration while there are ledgers, before proposing. */
+/* In each loop iteration while there are keys, before proposing. */
 void reclaims_turn(struct executor *ex);
 /* An entry was applied, or a snapshot installed. */
 void reclaims_content_changed(struct executor *ex);
