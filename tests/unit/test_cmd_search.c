@@ -25,6 +25,13 @@ static const struct {
     {"shoes", "2", "*3 :2 $p1 $p2"},
     {"run", "2", "*2 :1 $p1"},
     {"the ärmel!", "2", "*2 :1 $p2"},
+    {"@t:(IT) @n:[0 10]", "2", "*1 :0"},
+    {"@t:\"it\" @n:[0 10]", "1", "*1 :0"},
+    {"-@t:(IT) @n:[0 10]", "2", "*1 :0"},
+    {"-(@t:(IT) | @n:[0 0])", "2", "*1 :0"},
+    {"@t:(IT) | @n:[0 0]", "2", "*2 :1 $p2"},
+    {"@t:the ärmel", "2", "*2 :1 $p2"},
+    {"@t:(the ärmel) AND @n:[0 0]", "2", "*2 :1 $p2"},
     {"@t|u:run*", "2", "*3 :2 $p1 $p2"},
     {"@t:run* | (@u:run*) => { $weight: 5.0 }", "2", "*3 :2 $p2 $p1"},
     {"*ing *eath*", "2", "*2 :1 $p1"},
@@ -131,6 +138,11 @@ static const struct {
     {"user-$p", "-Syntax error"},
     {"$p-bob", "-Syntax error"},
     {"%user-1%", "-Syntax error"},
+    {"@t:(user\\_-\\_1)", "-Syntax error at offset 9: this `-` is ambiguous"},
+    {"user(1)-bob", "-Syntax error at offset 7: this `-` is ambiguous"},
+    {"users'-bob", "-Syntax error"},
+    {"\"user\\_-\\_1\"", "*2 :1 $user-1"},
+    {"user\\_-\\_(bob|1*)", "*2 :1 $user-a"},
 };
 
 START_TEST(hyphen_inside_a_word_never_negates)

@@ -60,6 +60,19 @@ static void push(struct parser *p, enum operation operation)
     }
 }
 
+/* For `@field:(...)` with only stop words, which no index has. Leaving the filter out would widen the result, and a
+ * caller may delete that. So the filter lets no document pass, whether it is negated or not. */
+static struct clause *undecidable_filter(const struct parser *p)
+{
+    struct query *q = p->scanner.query;
+    bool is_negated = false;
+
+    for (unsigned i = 0; i < p->depth; i++) {
+        is_negated = is_negated != (p->stack[i].operation == OPERATION_NOT);
+    }
+    return is_negated ? clause_all(q) : clause_not(q, clause_all(q));
+}
+
 /* Applies the pending operators that have at least this precedence. */
 static void reduce(struct parser *p, unsigned precedence)
 {
@@ -71,6 +84,8 @@ static void reduce(struct parser *p, unsigned precedence)
             p->operand = clause_not(q, p->operand);
         } else if (top->operation != OPERATION_FIELD) {
             p->operand = clause_join(q, top->operation == OPERATION_OR ? CLAUSE_OR : CLAUSE_AND, top->left, p->operand);
+        } else if (p->operand == NULL && !p->is_word) {
+            p->operand = undecidable_filter(p);
         }
     }
 }
@@ -155,6 +170,7 @@ static bool parse_operator(struct parser *p)
     if (s->query->knn != NULL) {
         scanner_fail(s, "nothing may follow KNN");
     }
+    scanner_refuse_dash(s);
     const enum operation operation = scanner_take(s, "|")          ? OPERATION_OR
                                      : p->is_word && is_at_word(s) ? OPERATION_WORDS
                                                                    : OPERATION_AND;

@@ -1,5 +1,6 @@
 #include "store/search/query/scanner.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "store/commands/number.h"
@@ -119,6 +120,22 @@ size_t scanner_negative_bytes(const struct scanner *s)
         at = is_one_of(s, digits, DIGITS) ? skip_all(s, digits, DIGITS) : at;
     }
     return skip_word(s, at) == at ? (size_t)(at - s->at) : 0;
+}
+
+void scanner_refuse_dash(struct scanner *s)
+{
+    assert(s->at > s->begin);
+    if (!is_one_of(s, s->at, "-") || scanner_negative_bytes(s) > 0) {
+        return;
+    }
+    const char *next = s->at + 1;
+    while (next < s->end && analyzer_is_space(*next)) {
+        next++;
+    }
+    const bool is_apart = analyzer_is_space(s->at[-1]) || is_one_of(s, s->at - 1, ",}]");
+    if (skip_word(s, next) > next && (!is_apart || next > s->at + 1)) {
+        scanner_fail(s, "this `-` is ambiguous: write `a -b` to negate, or put the text in quotes");
+    }
 }
 
 struct iovec scanner_parameter(struct scanner *s)

@@ -30,6 +30,8 @@ struct iovec scanner_word(struct scanner *scanner);
 struct iovec scanner_compound(struct scanner *scanner);
 /* The length of the negative number that comes next, or 0. Does not skip whitespace. */
 size_t scanner_negative_bytes(const struct scanner *scanner);
+/* After an operand: fails at a hyphen that may be part of a text, as in `a - b` or `a(1)-b`, instead of a negation. */
+void scanner_refuse_dash(struct scanner *scanner);
 /* After `$`: the value of the parameter. */
 struct iovec scanner_parameter(struct scanner *scanner);
 /* True if a quoted string comes next. */
