@@ -84,6 +84,33 @@ def a_complete_archive_needs_no_answer_at_its_end():
 
 
 @test
+def an_archive_with_once_takes_its_end_from_a_confirmed_leader():
+    """A leader that was deposed, or has just been elected, reports an old commit index. A relay stands for the node."""
+    with ShardedCluster([1]) as cluster:
+        node, refusals = cluster.first.nodes[0], [b"-CLUSTERDOWN not confirmed\r\n"]
+        archive_once(cluster, addr(cluster.first))
+        old = node.status()
+        for i in range(3):
+            node.call("SET", "k%d" % i, "x" * 2**20)  # each needs a request of its own
+        acknowledged = node.status()["commit"]
+
+        def answer(words):
+            if words[:2] != ["LOCKSTEP", "STATUS"]:
+                piece = node.call(*words)
+                return b"$%d\r\n%s\r\n" % (len(piece), piece)
+            if words[2:] and refusals:
+                return refusals.pop()
+            status = node.status() if words[2:] else old
+            status["members"][0]["address"] = "%s:%d" % (HOST, relay.port)
+            return bulk(json.dumps(status))
+
+        with HostileServer(answer) as relay:
+            text = archive_once(cluster, "%s:%d" % (HOST, relay.port))
+        index = int(text.split("archived up to entry")[1].split()[0])
+        expect(index >= acknowledged, "entry %d was acknowledged, and the archive said %r", acknowledged, text)
+
+
+@test
 def the_entries_of_an_archive_show_a_second_shard():
     """It comes after the last status that the archive gets."""
     with ShardedCluster([1]) as cluster:

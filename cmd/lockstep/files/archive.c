@@ -292,6 +292,21 @@ static bool node_is_ours(const struct archive *a, const struct node_status *stat
     return strcmp(uuid, status->cluster) == 0;
 }
 
+/* A leader that was deposed, or has just been elected, may not know of all commits. False: `error` says why. */
+static bool goal_find(struct archive *a, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
+{
+    struct node_status leader;
+
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "no leader is known");
+    if (view->leader != NULL &&
+        node_status_confirm(&view->leader->member.address, a->group, a->timeout_ms, &leader, error) &&
+        node_status_choose(&leader, a->group)) {
+        a->goal = leader.commit;
+        a->is_sharded = a->is_sharded || leader.shard[0] != '\0';
+    }
+    return a->goal != 0;
+}
+
 /* Connects to the next suitable node, followers first. */
 static bool connect_next(struct archive *a)
 {
@@ -312,15 +327,14 @@ static bool connect_next(struct archive *a)
     a->node++;
     a->n_nodes = view.n;
     a->is_sharded = a->is_sharded || cluster_view_shard(&view) != NULL;
-    if (a->once && a->goal == 0 && view.leader != NULL) {
-        a->goal = view.leader->status.commit;
+    if (a->once && a->goal == 0 && !goal_find(a, &view, error)) {
+        cluster_view_free(&view);
+        return fail(a, "can't tell which writes were acknowledged: %s", error);
     }
     a->address = node->member.address;
     a->id = node->member.id;
     snprintf(error, sizeof error, "%s", node->error);
-    if (a->once && a->goal == 0) {
-        snprintf(error, sizeof error, "no leader is known");
-    } else if (node->up && !node_is_ours(a, &node->status)) {
+    if (node->up && !node_is_ours(a, &node->status)) {
         snprintf(error, sizeof error, "it is of another cluster than the archive");
     } else if (node->up) {
         a->connection = connection_open(&a->address, a->timeout_ms, true, error);
