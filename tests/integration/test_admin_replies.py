@@ -23,7 +23,7 @@ def admin_replies_of_a_follower_show_what_was_acknowledged(cluster):
 def admin_replies_without_a_quorum_are_local_or_marked(cluster):
     node, other = cluster.leader(), cluster.followers()[0]
     wait_for(lambda: node.once("LOCKSTEP", "PREFIX", "LIST") == [[b"", b"", b"open"]], what="confirmed prefixes")
-    local = ("ACL LIST", "ACL USERS", "ACL GETUSER default", "ACL DRYRUN default PING")
+    local = ("ACL LIST", "ACL USERS", "ACL GETUSER default", "ACL DRYRUN default PING", "LOCKSTEP SNAPSHOT SHARDS")
     confirmed = [node.call(*line.split()) for line in local]
     other.kill()
     wait_for(lambda: node.status()["role"] != "leader", what="the leader to step down")
@@ -37,7 +37,16 @@ def admin_replies_without_a_quorum_are_local_or_marked(cluster):
         client.once("READMODE", "stale")
         expect_equal(client.once("ACL", "USERS"), [b"default"], "the node's own copy of the users")
     run = lockstep("shard", "status", "--json", "--addr", "%s:%d" % (HOST, node.port))
-    expect_equal((run.returncode, json.loads(run.stdout)["state"]), (3, "unknown"), "the status of the shards")
+    expect_equal((run.returncode, json.loads(run.stdout)["state"]), (0, "unknown"), "the status of the shards")
+
+
+@cluster_test(2, regions=("eu", "us"))
+def admin_replies_about_the_own_shard_need_only_the_first_group(cluster):
+    node, other = cluster.nodes
+    words = wait_for(lambda: node.once("LOCKSTEP", "SHARD", "SELF"), what="the groups to have leaders")
+    other.kill()
+    wait_for(lambda: not all(group["leader"] for group in node.status()["groups"]), what="a group to lose its leader")
+    expect_equal(node.once("LOCKSTEP", "SHARD", "SELF"), words, "the reply without the second region")
 
 
 @sharded_test([2, 1])
@@ -55,6 +64,22 @@ def admin_replies_before_the_replay_deny_no_shard(cluster):
     expect(run.returncode == 3 and "one shard" not in run.stdout, "without a quorum: %r", run)
     other.start()
     shard(node, 0, "remove", "s1", saying="delete their data")
+
+
+@sharded_test([2])
+def admin_replies_from_a_snapshot_alone_deny_no_shard(cluster):
+    """The second shard is in the log after the snapshot, and a node without a quorum can't replay that."""
+    node, other = cluster.first.leader(), cluster.first.followers()[0]
+    node.call("LOCKSTEP", "SNAPSHOT", "TAKE")
+    cluster.add_shard()
+    other.kill()
+    node.kill()
+    node.start()
+    wait_for(lambda: node.status()["applied"] > 0, what="the node to load its snapshot")
+    with node.client() as client:
+        expect_error(client, "CLUSTERDOWN", "LOCKSTEP", "SNAPSHOT", "SHARDS")
+    run = lockstep("shard", "status", "--addr", "%s:%d" % (HOST, node.port))
+    expect(run.returncode == 3 and "one shard" not in run.stdout, "without a quorum: %r", run)
 
 
 @sharded_test([1, 1])

@@ -165,6 +165,15 @@ def a_leader_that_replays_its_log_removes_no_shard() -> None:
 
 
 @test
+def a_backup_asks_further_seeds_if_the_first_knows_no_shards() -> None:
+    """The first one may be cut off, with a copy from before the second shard."""
+    ask, shards = "LOCKSTEP SNAPSHOT SHARDS", b"*1\r\n*4\r\n:0\r\n" + bulk("first") + bulk("") + b":0\r\n"
+    with tempfile.TemporaryDirectory() as place, fake_cluster(({ask: b"*0\r\n"}, {}), ({ask: shards}, {})) as addr:
+        done = lockstep("backup", place + "/to", "--exactly", "--addr", addr)
+    expect("of a sharded cluster" in done.stderr, "the backup says: %s", done.stderr)
+
+
+@test
 def a_backup_waits_for_a_node_that_has_just_joined():
     """Such a node has the data a moment before it knows the users, and refuses until then."""
     loading = b"-LOADING Redis is loading the dataset in memory\r\n"

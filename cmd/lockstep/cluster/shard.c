@@ -96,7 +96,9 @@ static int run_status(struct shard_options *o)
         status = shard_ask_status(&o->asker);
     }
     const json_t *shards = json_object_get(status, "shards");
-    int code = shard_is(status, "state", "unknown") ? EXIT_PARTLY : EXIT_OK;
+    /* A node's own copy suffices to say that no further shard exists which could be down. */
+    const bool has_one_shard = json_array_size(shards) == 0 && json_is_true(json_object_get(status, "replayed"));
+    int code = shard_is(status, "state", "unknown") && !has_one_shard ? EXIT_PARTLY : EXIT_OK;
 
     if (status == NULL) {
         return shard_fail(&o->asker);

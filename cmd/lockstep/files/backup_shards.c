@@ -76,7 +76,7 @@ static bool slots_read(struct reply_cursor *cursor, struct slot_set *slots)
 /* --- The leaders -------------------------------------------------------------------------------------------------- */
 
 /* Asks the seeds in turn. Gives the connection whose reply `cursor` is in, behind the number of shards; NULL: no seed
- * has answered, or they are of a version without shards. */
+ * names a shard. One that knows none may lag, or be cut off, so the others are asked too. */
 static struct connection *ask_for_shards(const struct seeds *seeds, const char *group, unsigned timeout_ms,
                                          struct reply_cursor *cursor, int64_t *n)
 {
@@ -91,7 +91,7 @@ static struct connection *ask_for_shards(const struct seeds *seeds, const char *
         if (c != NULL && connection_send(c, group_words(words, 3, group), words, NULL) &&
             connection_read(c, &data, &len)) {
             reply_begin(cursor, data, len);
-            if (reply_read(cursor, &item) && item.type == '*') {
+            if (reply_read(cursor, &item) && item.type == '*' && item.integer > 0) {
                 *n = item.integer;
                 return c;
             }

@@ -49,7 +49,8 @@ static void self(struct call *call)
     char uuid[UUID_TEXT_BYTES], layout[ADMIN_LAYOUT_BYTES];
     const unsigned n = members_get(owner->node, &info, members);
 
-    if (confirm_has_failed(call, NULL) || n == 0) {
+    /* A shard that joins or leaves the cluster needs all its groups. The members are those of the first group. */
+    if (confirm_has_failed(call, shards_is_outside(owner->shards) ? NULL : owner->first_group) || n == 0) {
         call_error(call, ERROR_CHANGE_LATER, "the nodes of this shard have no leader yet");
         return;
     }

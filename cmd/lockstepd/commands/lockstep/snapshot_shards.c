@@ -35,6 +35,7 @@ static void write_leader(struct resp_buffer *out, const struct shard *shard)
     resp_write_integer(out, leader != NULL ? leader->port : 0);
 }
 
+/* Without a leader, the reply is this node's copy. A backup asks again when a leader has confirmed its snapshot. */
 void run_lockstep_snapshot_shards(struct call *call)
 {
     const struct shards *shards = shards_of(call->session->owner->shards, call->group);
@@ -47,6 +48,10 @@ void run_lockstep_snapshot_shards(struct call *call)
     }
     for (unsigned i = 0; i < end; i++) {
         n += shards_get(shards, i) != NULL;
+    }
+    if (n == 0 && confirm_has_failed(call, NULL) && group_awaits_replay(call->session->owner->first_group)) {
+        call_error(call, ERROR_UNCONFIRMED); /* its log may add a shard */
+        return;
     }
     resp_write_array(call->out, n);
     for (unsigned i = 0; i < end; i++) {

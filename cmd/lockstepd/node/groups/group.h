@@ -144,4 +144,13 @@ uint64_t group_term(const struct group *group);
 /* The cluster gets its first region (node/naming/naming.h). */
 void group_take_name(struct group *group, const char *name);
 
+/* True if the log has unapplied entries that are committed, or that this node may have applied before it restarted. */
+static inline bool group_awaits_replay(struct group *group)
+{
+    struct replica_info info;
+
+    replica_info(group_replica(group), &info);
+    return info.applied < (replica_fresh_us(group_replica(group)) == 0 ? info.last : info.commit);
+}
+
 #endif

@@ -373,6 +373,7 @@ void status_write(const struct status_source *source, struct store_reply *reply)
         put_text(out, "goal", "");
         put_text(out, "outcome", "");
         put_text(out, "message", "shard " SHARD_FIRST_NAME " has no leader that answers");
+        put_flag(out, "replayed", !group_awaits_replay(node_first_group(source->node)));
     } else {
         put_text(out, "state", !is_active ? "idle" : is_paused ? "paused" : "working");
         put_text(out, "goal", is_active ? goal_name(goal->kind) : "");
