@@ -5,8 +5,8 @@ import json
 
 import browser
 from cluster import HOST, free_ports, release_ports, wait_for
-from harness import expect, expect_equal
-from shards import sharded_test
+from harness import expect, expect_equal, expect_error
+from shards import key_slot, sharded_test
 from test_backup import run
 from test_cluster_health import wait_warning
 from test_health import metrics
@@ -42,6 +42,9 @@ def status_shows_crossing_requests_and_locked_slots(cluster):
     first.kill()
     silent.resume()
     wait_warning(blue, "slots-locked", "1 slot of shard blue")
+    with blue.client() as client:
+        client.once("READMODE", "stale", 200)
+        expect_error(client, "TRYAGAIN", "CLUSTER", "COUNTKEYSINSLOT", key_slot(c))
     text = run("status", "--addr", address(blue), code=3)
     expect(all(part in text for part in ("crossed shards", "Locked slots in shard blue: 1, waiting")), "%s", text)
     told = json.loads(run("status", "--json", "--addr", address(blue), code=3))["sharding"]

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
+#include "store/prepared.h"
 
 #define STEP_KEYS "1000"
 
@@ -146,6 +147,12 @@ static int64_t count_keys(struct node *node, unsigned slot)
     return keys;
 }
 
+/* The counters of a locked slot lack the effects of a transaction that may have been acknowledged. */
+static bool is_locked(struct node *node, unsigned slot)
+{
+    return store_slot_is_locked(group_store(node_first_group(node)), slot);
+}
+
 /* This node's copies answer, after the session's earlier requests. */
 static bool count_cb(struct wait *wait, bool late)
 {
@@ -192,7 +199,8 @@ void run_cluster_countkeysinslot(struct call *call)
         call_error(call, "ERR Invalid slot");
     } else if (additions_hide_keys(node)) {
         call_error(call, ERROR_NO_GROUP);
-    } else if ((node_groups(node) == 1 || confirm_has_failed(call, NULL)) && count_keys(node, (unsigned)slot) >= 0) {
+    } else if ((node_groups(node) == 1 || confirm_has_failed(call, NULL)) && !is_locked(node, (unsigned)slot) &&
+               count_keys(node, (unsigned)slot) >= 0) {
         count_start(call, (unsigned)slot);
     } else {
         walk_start(call, (unsigned)slot, false, UINT64_MAX);
