@@ -160,6 +160,16 @@ static void parse_suffixes(struct parser *p)
     }
 }
 
+static bool is_in_filter(const struct parser *p)
+{
+    bool is_in = false;
+
+    for (unsigned i = 1; i < p->depth; i++) {
+        is_in = is_in || (p->stack[i - 1].operation == OPERATION_FIELD && p->stack[i].operation == OPERATION_GROUP);
+    }
+    return is_in;
+}
+
 /* False: the query ends here. */
 static bool parse_operator(struct parser *p)
 {
@@ -170,7 +180,7 @@ static bool parse_operator(struct parser *p)
     if (s->query->knn != NULL) {
         scanner_fail(s, "nothing may follow KNN");
     }
-    scanner_refuse_dash(s);
+    scanner_refuse_dash(s, is_in_filter(p));
     const enum operation operation = scanner_take(s, "|")          ? OPERATION_OR
                                      : p->is_word && is_at_word(s) ? OPERATION_WORDS
                                                                    : OPERATION_AND;

@@ -122,7 +122,7 @@ size_t scanner_negative_bytes(const struct scanner *s)
     return skip_word(s, at) == at ? (size_t)(at - s->at) : 0;
 }
 
-void scanner_refuse_dash(struct scanner *s)
+void scanner_refuse_dash(struct scanner *s, bool is_in_filter)
 {
     assert(s->at > s->begin);
     if (!is_one_of(s, s->at, "-") || scanner_negative_bytes(s) > 0) {
@@ -133,7 +133,9 @@ void scanner_refuse_dash(struct scanner *s)
         next++;
     }
     const bool is_apart = analyzer_is_space(s->at[-1]) || is_one_of(s, s->at - 1, ",}]");
-    if (skip_word(s, next) > next && (!is_apart || next > s->at + 1)) {
+    const bool is_ambiguous =
+        is_in_filter ? !is_apart || next > s->at + 1 : !is_apart && !is_one_of(s, s->at - 1, ")\"");
+    if (skip_word(s, next) > next && is_ambiguous) {
         scanner_fail(s, "this `-` is ambiguous: write `a -b` to negate, or put the text in quotes");
     }
 }

@@ -30,8 +30,9 @@ struct iovec scanner_word(struct scanner *scanner);
 struct iovec scanner_compound(struct scanner *scanner);
 /* The length of the negative number that comes next, or 0. Does not skip whitespace. */
 size_t scanner_negative_bytes(const struct scanner *scanner);
-/* After an operand: fails at a hyphen that may be part of a text, as in `a - b` or `a(1)-b`, instead of a negation. */
-void scanner_refuse_dash(struct scanner *scanner);
+/* After an operand: fails at a hyphen that may be part of a text instead of a negation, as in `a'-b`. In the
+ * parentheses of a field, where programs put values, that also holds for `a - b` and `a(1)-b`. */
+void scanner_refuse_dash(struct scanner *scanner, bool is_in_filter);
 /* After `$`: the value of the parameter. */
 struct iovec scanner_parameter(struct scanner *scanner);
 /* True if a quoted string comes next. */
