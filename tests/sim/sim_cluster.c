@@ -304,6 +304,9 @@ void sim_cluster_restart_later(struct sim_cluster *cluster, unsigned node, uint6
 /* After the end of the faults, until the last request to a slow disk has ended. */
 #define LATE_ERRORS_US 2000000u
 
+/* For a healthy node to send its snapshot to all others: half of the time that a healed cluster has to converge. */
+#define SHIP_ALL_S 10u
+
 void sim_cluster_end_faults(struct sim_cluster *cluster)
 {
     sim_world_log(cluster->world, "healing");
@@ -332,10 +335,43 @@ void sim_cluster_end_faults(struct sim_cluster *cluster)
     }
 }
 
+static uint64_t largest_snapshot_bytes(const struct sim_cluster *cluster)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        struct replica_info info;
+
+        if (cluster->nodes[i].state == SIM_NODE_UP) {
+            replica_info(cluster->nodes[i].replica, &info);
+            bytes = info.snapshot.file_bytes > bytes ? info.snapshot.file_bytes : bytes;
+        }
+    }
+    return bytes;
+}
+
+void sim_cluster_fit_ship_rate(struct sim_cluster *cluster)
+{
+    const uint64_t rate = largest_snapshot_bytes(cluster) * (cluster->n_nodes - 1) / SHIP_ALL_S;
+
+    for (unsigned i = 0; i < cluster->n_nodes && !cluster->options.plain; i++) {
+        struct sim_node *node = &cluster->nodes[i];
+        struct replica_snapshot_config *config = &node->config.replica.snapshots;
+
+        if (config->ship_rate != 0 && config->ship_rate < rate) {
+            config->ship_rate = rate;
+            if (node->state == SIM_NODE_UP) {
+                replica_snapshot_configure(node->replica, config);
+            }
+        }
+    }
+}
+
 void sim_cluster_heal(struct sim_cluster *cluster)
 {
     sim_cluster_end_faults(cluster);
     sim_cluster_start_all(cluster);
+    sim_cluster_fit_ship_rate(cluster);
     /* An error of the disk from before may reach a node only now. It stops itself then, and is started again. */
     for (unsigned i = 0; i < cluster->n_nodes; i++) {
         sim_cluster_restart_later(cluster, i, LATE_ERRORS_US);

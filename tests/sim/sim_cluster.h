@@ -89,6 +89,8 @@ void sim_cluster_isolate(struct sim_cluster *cluster, unsigned node, bool in, bo
 void sim_cluster_restart_later(struct sim_cluster *cluster, unsigned node, uint64_t delay_us);
 /* End all faults, but leave nodes down that are. */
 void sim_cluster_end_faults(struct sim_cluster *cluster);
+/* After that, once the nodes are up: raise a drawn transfer rate that is too low for the snapshots that exist now. */
+void sim_cluster_fit_ship_rate(struct sim_cluster *cluster);
 /* The same, and start what is down. Nodes with damaged disks may refuse. */
 void sim_cluster_heal(struct sim_cluster *cluster);
 /* Wait until no snapshot is under way, and look at how much log each node keeps. */

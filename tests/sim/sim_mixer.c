@@ -9,6 +9,11 @@
 #include "store/eviction.h"
 #include "tests/sim/groups/process.h"
 #include "tests/sim/sim_command.h"
+#include "tests/sim/sim_knobs.h"
+
+/* The load must fit the knobs. So a connection's unanswered commands fill the entries that may be in flight at most
+ * this many times, and another client's write waits for about as many commits. */
+#define WINDOW_COMMITS 8u
 
 static const char prefix[] = SIM_MIXER_PREFIX;
 
@@ -242,6 +247,19 @@ static unsigned choose_node(struct sim_mixer *mixer)
     return node;
 }
 
+static bool window_is_full(const struct sim_mixer *mixer, unsigned node)
+{
+    const size_t batch_bytes = mixer->workload->nodes[node].config.batch_bytes;
+    size_t bytes = 0;
+
+    for (const struct sim_request *request = mixer->drivers[node].first; request != NULL; request = request->next) {
+        for (unsigned i = 0; i < request->argc; i++) {
+            bytes += request->argv[i].iov_len;
+        }
+    }
+    return bytes >= batch_bytes * sim_knobs.server.entries_in_flight * WINDOW_COMMITS;
+}
+
 static void next_cb(struct sim_task *task)
 {
     struct sim_mixer *mixer = task->data;
@@ -249,7 +267,7 @@ static void next_cb(struct sim_task *task)
     const unsigned node = choose_node(mixer);
 
     remove_done(mixer, false);
-    if (!workload->stopped && workload->nodes[node].state == SIM_NODE_UP) {
+    if (!workload->stopped && workload->nodes[node].state == SIM_NODE_UP && !window_is_full(mixer, node)) {
         if (sim_random_chance(&mixer->random, 30000)) {
             send_eviction(mixer, node);
         } else {

@@ -24,7 +24,7 @@ void sim_mixer_init(struct sim_mixer *mixer, const struct sim_workload *workload
                     struct sim_random random);
 /* The nodes must be down for good. */
 void sim_mixer_fini(struct sim_mixer *mixer);
-/* Send commands from now on, one each `pause_us` on average. */
+/* Send commands from now on, one each `pause_us` on average, except while a node owes too many replies. */
 void sim_mixer_start(struct sim_mixer *mixer, uint64_t pause_us);
 /* One of its commands. All keys begin with `tag`. */
 void sim_mixer_draw(struct sim_random *random, const char *tag, char line[SIM_MIXER_LINE_BYTES]);

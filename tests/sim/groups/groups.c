@@ -120,6 +120,9 @@ static void finish(struct groups *g)
         sim_cluster_end_faults(&g->clusters[i]);
     }
     sim_cluster_start_all(first);
+    for (unsigned i = 0; i < g->n_groups; i++) {
+        sim_cluster_fit_ship_rate(&g->clusters[i]);
+    }
     first->recovery_us = g->world.now_us;
     clients_start(&g->clients);
     sim_cluster_expect(first, have_written_since, g, WRITE_AGAIN_US, "liveness",

@@ -195,6 +195,9 @@ static void heal(struct merged *m)
     for (unsigned k = 0; k < m->n_clusters; k += MERGED_GROUPS) {
         sim_cluster_start_all(&m->clusters[k]);
     }
+    for (unsigned k = 0; k < m->n_clusters; k++) {
+        sim_cluster_fit_ship_rate(&m->clusters[k]);
+    }
 }
 
 void merge_finish(struct merged *m)
