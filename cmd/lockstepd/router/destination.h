@@ -10,7 +10,7 @@ struct destination {
     struct group *group; /* this node's group of that name */
     unsigned slot;       /* as store_request_slot gives it. The request follows its slot. With STORE_NO_SLOT ... */
     unsigned shard;      /* ... it goes to this shard ... */
-    uint64_t since;      /* ... and to no later one with the same number: shards_since. 0: to any */
+    uint64_t identity;   /* ... and to no later one with the same number: shards_identity. 0: to any */
 };
 
 /* Where some keys belong. Starts with the first two members, and else zeros. */

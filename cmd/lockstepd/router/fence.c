@@ -38,7 +38,7 @@ static struct routed *add_fence(const struct upstream *u, uint64_t sent)
     }
     fence->queue = q;
     fence->input = write->input;
-    fence->input.to = (struct destination){write->input.to.group, STORE_NO_SLOT, u->peer.shard, u->since};
+    fence->input.to = (struct destination){write->input.to.group, STORE_NO_SLOT, u->peer.shard, u->identity};
     fence->input.flags = ROUTER_NEEDS_SESSION;
     fence->input.head.kind = FORWARD_RECORD;
     fence->input.head.tag.number = STORE_TAG_FENCE;
@@ -149,7 +149,7 @@ void fence_replied(struct routed *fence, struct iovec reply)
     struct router *router = fence->queue->router;
     struct settlement_report report;
 
-    if (shards_since(router->shards, fence->input.to.shard) != fence->input.to.since) {
+    if (shards_identity(router->shards, fence->input.to.shard) != fence->input.to.identity) {
         routed_finish(fence, EXEC_REFUSED, NULL);
     } else if (settlement_report_read(&report, reply)) {
         router->last_fenced =

@@ -91,7 +91,7 @@ struct upstream {
     struct tunnel *tunnel;
     struct shard_peer peer;
     struct group *group;  /* of the last request */
-    uint64_t since;       /* shards_since, when it was opened */
+    uint64_t identity;    /* shards_identity, when it was opened */
     struct store_tag tag; /* of the last write */
     uint8_t protocol;
     struct resp_bounds legacy;

@@ -261,7 +261,7 @@ static const char *resolve(struct routed *r)
         return error;
     }
     error = router->maps != NULL ? reach_resolve(r) : ERROR_NO_MEMORY;
-    return to->since != 0 && to->since != shards_since(router->shards, to->shard) ? ERROR_SHARD_DOWN : error;
+    return to->identity != 0 && to->identity != shards_identity(router->shards, to->shard) ? ERROR_SHARD_DOWN : error;
 }
 
 static uint64_t version_of(const struct routed *r)

@@ -317,7 +317,7 @@ struct upstream *upstream_open(struct router_queue *q, struct group *group, stru
     tunnel->ops = &ops;
     tunnel->owner = u;
     *u = (struct upstream){.queue = q, .tunnel = tunnel, .peer = peer, .group = group, .tag = tag};
-    u->since = shards_since(router->shards, peer.shard);
+    u->identity = shards_identity(router->shards, peer.shard);
     u->protocol = (uint8_t)(shards_is_legacy(router->shards, peer) ? 0 : FORWARD_PROTOCOL);
     u->reports = u->protocol != 0 && q->ops->describe != NULL && !router_is_self(router, peer);
     list_init(&u->lane.sent);

@@ -3,6 +3,7 @@
 #include "cmd/lockstepd/executor/executor.h"
 #include "cmd/lockstepd/executor/remote/settlement.h"
 #include "cmd/lockstepd/executor/routing/seal.h"
+#include "cmd/lockstepd/router/internal.h"
 #include "cmd/lockstepd/router/operation.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
@@ -19,21 +20,28 @@ static unsigned place_of(const struct sharded *s, const struct node *process)
     return (unsigned)(process - s->processes);
 }
 
+static void find_serving(struct plain *c)
+{
+    struct sharded *s = c->s;
+
+    c->serving = NULL;
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        c->serving = s->processes[i].sessions->forwarding->remotes.n > 0 ? &s->processes[i] : c->serving;
+    }
+    shard_step_require(s, c->serving != NULL, "a node of the source serves the client");
+    c->serving = c->serving != NULL ? c->serving : s->processes;
+}
+
 /* No other plain client may be connected. Its first command is `line`. */
 static void client_open(struct plain *c, struct sharded *s, const char *line)
 {
     shard_step_run(s, 100 * MS);
     c->s = s;
     c->own = shard_step_follower(s, TARGET);
-    c->serving = NULL;
     pipeline_connect(&c->p, c->own, false);
     pipeline_send(&c->p, line);
     pipeline_wait(&c->p);
-    for (unsigned i = 0; i < s->n_nodes; i++) {
-        c->serving = s->processes[i].sessions->forwarding->remotes.n > 0 ? &s->processes[i] : c->serving;
-    }
-    shard_step_require(s, c->serving != NULL, "a node of the source serves the client");
-    c->serving = c->serving != NULL ? c->serving : s->processes;
+    find_serving(c);
 }
 
 static void hold_replies(struct plain *c)
@@ -300,6 +308,31 @@ static void shards_tunnel_replaced(struct sim_cluster *first)
     pipeline_require(&p, 1, "SKIPPED");
     pipeline_require(&p, 2, "UNKNOWN");
     shard_step_expect(s, SOURCE, "GET {m}n", "2");
+}
+
+/* A node of SOURCE avoids itself, as after it had no leader, and so has a tunnel to its own shard. That tunnel is lost
+ * when the last further shard is removed, because the list of shards ends. The first write has been executed by then,
+ * and the second has not arrived. */
+static void shards_tunnel_unsharded(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct plain c = {.s = s, .own = shard_step_follower(s, SOURCE)};
+    struct router *router = c.own->sessions->forwarding->router;
+
+    pipeline_connect(&c.p, c.own, false);
+    choice_avoid(router, node_first_group(c.own), router_self(router));
+    send_all(&c, LINES("INCR {s}n"));
+    find_serving(&c);
+    hold_replies(&c);
+    send_all(&c, LINES("INCR {s}n"));
+    hold_requests(&c);
+    send_all(&c, LINES("INCR {s}n", "GET {s}n"));
+    process_pause(c.own, 5 * SECOND);
+    shard_step_expect(s, SOURCE, "LOCKSTEP SHARD REMOVE shard1", "OK");
+    (void)sharded_until(s, is_retired, NULL, "the shard is retired");
+    shard_step_require(s, process_is_paused(c.own) && c.p.n_replies == 1, "the writes are still in flight");
+    finish(&c, LINES("1", "2", "3", "3"));
+    shard_step_expect(s, SOURCE, "GET {s}n", "3");
 }
 
 /* Nodes whose clocks are far ahead have lost so many tunnels that all of this client's count as fenced. */
@@ -700,6 +733,8 @@ const struct sim_scenario sim_scenarios_shard_tunnels[] = {
      shards_tunnel_unlinked},
     {"shards-tunnel-replaced", "a shard's number is given out again before a lost write is settled", 3, 3,
      shards_tunnel_replaced},
+    {"shards-tunnel-unsharded", "the last further shard is removed while writes are in a tunnel to the first", 3, 3,
+     shards_tunnel_unsharded},
     {"shards-tunnel-faults", "links and followers fail under load, and no outcome is unknown", 3, 3,
      shards_tunnel_faults},
     {"shards-tunnel-unknown", "a write with -UNKNOWN reaches the leader late", 3, 3, shards_tunnel_unknown},

@@ -38,6 +38,14 @@ uint64_t shards_since(const struct shards *shards, unsigned number)
     return shards_get(shards, number) != NULL ? shards->directory->list.rows[number].since : 0;
 }
 
+uint64_t shards_identity(const struct shards *shards, unsigned number)
+{
+    const uint64_t since = shards_since(shards, number);
+    const bool is_own_first = number == 0 && !shards_is_further(shards) && (shards->own == 0 || since == 0);
+
+    return is_own_first ? UINT64_MAX : since;
+}
+
 static void note_change(struct shards *shards)
 {
     shards->has_changed = true;

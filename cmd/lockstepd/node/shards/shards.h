@@ -67,6 +67,8 @@ unsigned shards_own(const struct shards *shards);
 const struct shard *shards_get(const struct shards *shards, unsigned number);
 /* Tells the shard from earlier and later ones with its number. 0: there is no such shard. */
 uint64_t shards_since(const struct shards *shards, unsigned number);
+/* The same, except at the first shard's own nodes: for them it stays one shard when shards are turned off or on. */
+uint64_t shards_identity(const struct shards *shards, unsigned number);
 /* The owner of a slot with the highest epoch that this node has heard of; a hint. `epoch` may be NULL. */
 unsigned shards_owner(const struct shards *shards, unsigned slot, uint64_t *epoch);
 /* All slots from this one to below the result have the same owner, epoch and state in the store. */
