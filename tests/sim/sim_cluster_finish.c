@@ -2,11 +2,15 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/sim_settings.h"
 
 /* Generous bounds: they catch a cluster that is stuck. Recovery times are measured elsewhere. */
 #define WRITE_AGAIN_US 15000000u
 #define CONVERGE_US 20000000u
+/* A tick takes one commit, which is 100 ms between regions. So the backlog that tiny budgets have left must fit into
+ * this many ticks. */
+#define BACKLOG_TICKS 20u
 
 static bool wrote_since(struct sim_cluster *cluster, void *since_us)
 {
@@ -89,6 +93,14 @@ static void describe_state(struct sim_cluster *cluster)
     }
 }
 
+static void fit_ticks_to_backlog(const struct sim_cluster *cluster)
+{
+    if (!cluster->options.plain) {
+        const uint64_t keys = store_keys_with_deadline(cluster->witness.store);
+        sim_knobs_raise_ticks(cluster->check.highest_applied, (unsigned)((keys + BACKLOG_TICKS - 1) / BACKLOG_TICKS));
+    }
+}
+
 void sim_cluster_finish(struct sim_cluster *cluster)
 {
     struct sim_workload *workload = &cluster->workload;
@@ -107,6 +119,7 @@ void sim_cluster_finish(struct sim_cluster *cluster)
         cluster->recovery_us = workload->last_write_us - healed_us;
         sim_workload_stop(workload);
         sim_cluster_expect(cluster, is_idle, NULL, 5000000, "liveness", "all calls end");
+        fit_ticks_to_backlog(cluster);
     }
     healed_us = cluster->world->now_us;
     sim_cluster_expect(cluster, sim_cluster_is_converged, NULL, CONVERGE_US, "convergence",

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/feed/feed.h"
 #include "consensus/replica/internal.h"
 #include "tests/sim/groups/process.h"
+#include "tests/sim/sim_knobs.h"
 #include "tests/sim/sim_mismatch.h"
 #include "tests/sim/sim_taps.h"
 
@@ -25,6 +26,7 @@ static void apply(struct sim_node *node, const struct sim_entry *entry)
     const uint64_t content = XXH3_64bits(entry->data, entry->len) | 1;
 
     feed_follow(node->group->feed);
+    sim_knobs_set_index(entry->index);
     /* The executor never pauses: see process_configure. */
     const bool done = executor_apply(node->group->executor, entry->index, entry->data, entry->len, own);
     assert(done);
@@ -39,6 +41,7 @@ static void apply(struct sim_node *node, const struct sim_entry *entry)
             sim_witness_apply(node->witness, &applied, entry->data);
         }
     }
+    sim_knobs_set_index(0);
     sim_world_trace(node->world, 20, entry->index, applied.digest);
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/sim_knobs.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "consensus/members/feature_level.h"
@@ -7,9 +8,30 @@
 
 struct sim_knobs sim_knobs;
 
+static uint64_t applying_index;
+
 const struct store_budgets *store_budgets(void)
 {
-    return &sim_knobs.store;
+    static struct store_budgets raised;
+
+    if (sim_knobs.raised_tick_keys <= sim_knobs.store.tick_keys || applying_index <= sim_knobs.raised_after) {
+        return &sim_knobs.store;
+    }
+    raised = sim_knobs.store;
+    raised.tick_keys = sim_knobs.raised_tick_keys;
+    return &raised;
+}
+
+void sim_knobs_raise_ticks(uint64_t index, unsigned tick_keys)
+{
+    assert(sim_knobs.raised_tick_keys == 0);
+    sim_knobs.raised_after = index;
+    sim_knobs.raised_tick_keys = tick_keys;
+}
+
+void sim_knobs_set_index(uint64_t index)
+{
+    applying_index = index;
 }
 
 const struct work_limits *work_limits(void)

@@ -14,6 +14,9 @@ struct sim_knobs {
     struct work_limits server;
     unsigned batch_bytes; /* of a log entry; 0: as sim_settings.c draws it */
     unsigned level;       /* the nodes' highest feature level; 0: likewise */
+    /* private */
+    uint64_t raised_after; /* the index of sim_knobs_raise_ticks */
+    unsigned raised_tick_keys;
 };
 
 /* Of the current run. Change them only before its first node starts. */
@@ -22,6 +25,11 @@ extern struct sim_knobs sim_knobs;
 struct sim_knobs sim_knobs_default(void);
 /* Depends on the seed alone, and changes no other draw. */
 struct sim_knobs sim_knobs_draw(uint64_t seed);
+/* For a run with one log: ticks after `index`, which no store has applied yet, may expire at least `tick_keys` keys.
+ * Earlier entries keep their meaning when a node replays them. */
+void sim_knobs_raise_ticks(uint64_t index, unsigned tick_keys);
+/* Stores apply the entry with this index from now on; 0: none. */
+void sim_knobs_set_index(uint64_t index);
 /* One line, to stdout. */
 void sim_knobs_print(const struct sim_knobs *knobs);
 
