@@ -12,13 +12,13 @@
 #include "store/prepared.h"
 
 /* Clients of the target wait while a batch is applied, and their writes for all batches in flight. So more is in flight
- * only while there are more changes to catch up with. */
-#define IN_FLIGHT_BYTES_MIN ((uint64_t)256 * 1024)
-#define IN_FLIGHT_BYTES_MAX ((uint64_t)2 * 1024 * 1024)
+ * only while there are more changes to catch up with. A batch is work_limits.move_bytes here. */
+#define IN_FLIGHT_BATCHES_MIN 4u
+#define IN_FLIGHT_BATCHES_MAX 32u
 /* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
 #define PACED_BACKLOG_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
 /* What may be left to send, and to apply, when the slots are frozen. */
-#define FREEZE_BYTES_MAX ((uint64_t)256 * 1024)
+#define FREEZE_BATCHES_MAX 4u
 /* Writers to the slots are slowed above this backlog, or when the changes after the walk take so long to send. Then
  * they are held for most of each period. */
 #define BACKLOG_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
@@ -253,8 +253,9 @@ static bool may_send(const struct move_sender *sender)
             return false;
         }
     }
-    return sender->bytes_in_flight < IN_FLIGHT_BYTES_MIN ||
-           (sender->bytes_in_flight < progress.backlog_bytes && sender->bytes_in_flight < IN_FLIGHT_BYTES_MAX);
+    const uint64_t batches = sender->bytes_in_flight / work_limits()->move_bytes;
+    return batches < IN_FLIGHT_BATCHES_MIN ||
+           (sender->bytes_in_flight < progress.backlog_bytes && batches < IN_FLIGHT_BATCHES_MAX);
 }
 
 /* One step of the migration. True: all keys and changes so far have been sent. */
@@ -299,7 +300,7 @@ static bool walk(struct move_sender *sender)
                       (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
     hold_writers(sender, lags && now_us % SLOW_PERIOD_US < SLOW_HELD_US);
     return sender->step == MOVE_WALKING && progress.has_walked &&
-           progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BYTES_MAX;
+           progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BATCHES_MAX * work_limits()->move_bytes;
 }
 
 /* --- Other regions ------------------------------------------------------------------------------------------------ */
