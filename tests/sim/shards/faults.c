@@ -225,7 +225,7 @@ uint64_t faults_run_many(struct sharded *s, uint64_t duration_us)
 {
     struct sim_faults *inner = calloc(s->n_clusters, sizeof *inner);
     struct faults f = {.s = s, .random = sim_random_fork(&s->world.random, 503)};
-    const uint64_t queue_bytes_max = s->network.queue_bytes_max;
+    const uint64_t queue_bytes_max = s->network.queue_bytes_max, inner_bytes_max = s->clusters[0].net.queue_bytes_max;
     const bool is_dense = s->clusters[0].options.transactions;
 
     assert(inner != NULL);
@@ -263,6 +263,7 @@ uint64_t faults_run_many(struct sharded *s, uint64_t duration_us)
     s->network.queue_bytes_max = queue_bytes_max; /* a removal must be able to end */
     for (unsigned i = 0; i < s->n_clusters; i++) {
         sim_faults_stop(&inner[i]);
+        s->clusters[i].net.queue_bytes_max = inner_bytes_max; /* the replies of hoarders must fit */
         set_maxmemory(&s->clusters[i], 0);
         f.inflicted += inner[i].inflicted;
     }
