@@ -81,15 +81,14 @@ static void follow_slots(const struct owners_shard *shard, const struct store *s
 static void follow_arrival(const struct owners_shard *shard, struct store *store)
 {
     struct sharded *s = shard->sharded;
+    const unsigned i = shard->group * s->n_shards + shard->source;
+    const struct owners_shard *source = &s->owners.shards[i];
 
-    for (unsigned i = shard->group * s->n_shards; i < (shard->group + 1) * s->n_shards; i++) {
-        const struct owners_shard *source = &s->owners.shards[i];
-        if (source->stage == STORE_MOVE_GIVEN && source->epoch == shard->epoch &&
-            store_move(sharded_store(s, i))->target == shard->number) {
-            s->owners.opened++;
-            s->owners.compared += source->leaving.n;
-            contents_compare(&source->leaving, store, &s->world);
-        }
+    if (source->stage == STORE_MOVE_GIVEN && source->epoch == shard->epoch &&
+        store_move(sharded_store(s, i))->target == shard->number) {
+        s->owners.opened++;
+        s->owners.compared += source->leaving.n;
+        contents_compare(&source->leaving, store, &s->world);
     }
 }
 
@@ -115,7 +114,8 @@ static void follow_move(struct owners_shard *shard, struct store *store)
     const struct store_move *move = store_move(store);
     struct sharded *s = shard->sharded;
 
-    if (move->stage == shard->stage && (move->stage == STORE_MOVE_NONE || move->epoch == shard->epoch)) {
+    if (move->stage == shard->stage &&
+        (move->stage == STORE_MOVE_NONE || (move->source == shard->source && move->epoch == shard->epoch))) {
         return;
     }
     if (shard->stage == STORE_MOVE_READY) {
@@ -131,6 +131,7 @@ static void follow_move(struct owners_shard *shard, struct store *store)
         sim_world_log(&s->world, "shard %u: move %" PRIu64 " has ended", shard->number, shard->epoch);
         return;
     }
+    shard->source = move->source;
     shard->epoch = move->epoch;
     sim_world_log(&s->world, "shard %u: move %" PRIu64 " of %u slots from %u to %u is %s", shard->number, move->epoch,
                   slot_set_count(&move->slots), move->source, move->target, stage_names[move->stage]);

@@ -24,6 +24,7 @@ struct owners_shard {
     struct store_observer observer;
     uint64_t digest; /* store_slots_digest */
     enum store_move_stage stage;
+    unsigned source; /* two sources may choose the same epoch */
     uint64_t epoch;
     bool is_prepared;
     struct slot_set locks;
