@@ -129,7 +129,7 @@ static void jump_clock(struct sim_faults *faults, struct sim_fault *fault)
     faults->wall_jumps++;
     cluster->world->time_may_lag = true;
     cluster->nodes[fault->node].clock.wall_off_ms = jumps_ms[sim_random_below(&faults->random, 7)];
-    sim_world_log(cluster->world, "node %u: wall clock wrong by %" PRId64 " ms", fault->node + 1,
+    sim_world_log(cluster->world, "node %u: wall clock wrong by %" PRId64 " ms", cluster->nodes[fault->node].label,
                   cluster->nodes[fault->node].clock.wall_off_ms);
 }
 
