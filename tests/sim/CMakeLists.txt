@@ -8,6 +8,7 @@ add_library(sim_process OBJECT ${groups_sources} sim_mismatch.c sim_taps.c)
 target_link_libraries(sim_process PUBLIC lockstep_flags PkgConfig::XXHASH)
 target_link_options(sim_process INTERFACE
     LINKER:--wrap=replica_propose,--wrap=replica_read_start,--wrap=replica_read_local # sim_taps.h
+    LINKER:--wrap=replica_time_receive # sim_taps.h
     LINKER:--wrap=effects_log # sim_mismatch.c
     LINKER:--wrap=file_env_turn # shards/recovery/rebuild.c
     LINKER:--wrap=getrandom,--wrap=log_write) # groups/system.h

@@ -140,6 +140,22 @@ void sim_check_leads(struct sim_check *check, uint64_t id, uint64_t term)
 /* Behind the slowest wall clock: the way of an echo between regions. */
 #define LAG_MS_MAX 150
 
+/* Some leader may have gone on from the highest stamp so far, with a fast clock and slewing. */
+static void advance_bound(struct sim_check *check)
+{
+    check->bound_us += (check->world->now_us - check->bound_at_us) * 26 / 25;
+    check->bound_at_us = check->world->now_us;
+}
+
+void sim_check_first_stamp(struct sim_check *check, uint64_t time_ms, uint64_t echo_us)
+{
+    advance_bound(check);
+    if (time_ms * 1000 > check->bound_us) {
+        const uint64_t step_us = time_ms * 1000 - check->bound_us;
+        check->bound_us += step_us <= echo_us && step_us <= LAG_MS_MAX * UINT64_C(1000) ? step_us : 0;
+    }
+}
+
 void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, bool fresh)
 {
     const uint64_t true_ms = SIM_EPOCH_MS + check->world->now_us / 1000;
@@ -159,9 +175,7 @@ void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, b
         sim_world_violation(check->world, "cluster time", "node %u stamps a cluster time that lags by %" PRId64 " ms",
                             node + 1, -ahead);
     }
-    /* Some leader may have gone on from the highest stamp so far, with a fast clock and slewing. */
-    check->bound_us += (check->world->now_us - check->bound_at_us) * 26 / 25;
-    check->bound_at_us = check->world->now_us;
+    advance_bound(check);
     if (fresh) {
         check->bound_us = time_ms * 1000 > check->bound_us ? time_ms * 1000 : check->bound_us;
     } else if (time_ms * 1000 > check->bound_us + 5000) {

@@ -59,6 +59,9 @@ void sim_check_leads(struct sim_check *check, uint64_t id, uint64_t term);
  * faster than real time by more than the slew; unless the node has seen no entry with a time since it started
  * (`fresh`). */
 void sim_check_stamp(struct sim_check *check, unsigned node, uint64_t time_ms, bool fresh);
+/* Before that, for the first entry of a term. A new leader can't tell a skew from the delay of its last echo, so its
+ * time may step by that much (docs/internals/PROOFS.md, Cluster time). */
+void sim_check_first_stamp(struct sim_check *check, uint64_t time_ms, uint64_t echo_us);
 /* A node answers a request, and takes everything up to `index` into account. When the request came, everything up to
  * `floor` had been acknowledged. */
 void sim_check_reply(struct sim_check *check, unsigned node, uint64_t index, uint64_t floor, bool read,

@@ -105,7 +105,9 @@ struct sim_node {
     unsigned n_calls; /* proposals and reads that the replica has (sim_taps.h) */
     bool checks_read;
     uint64_t applied_index;
-    bool saw_time; /* it has seen or made a new entry with a time since its start */
+    bool saw_time;         /* it has seen or made a new entry with a time since its start */
+    uint64_t echo_us;      /* from its last echo that a leader answered with the time, until that answer */
+    uint64_t stamped_term; /* of its last proposal */
     struct sim_progress progress;
     unsigned info_countdown;
     bool in_event;

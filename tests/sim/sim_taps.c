@@ -18,6 +18,8 @@ enum replica_status tap_read_start(struct replica *replica,
                                    struct replica_read *read) __asm__("__wrap_replica_read_start");
 bool real_read_local(struct replica *replica, uint64_t *received) __asm__("__real_replica_read_local");
 bool tap_read_local(struct replica *replica, uint64_t *received) __asm__("__wrap_replica_read_local");
+void real_time_receive(struct replica *replica, const struct message_time *time) __asm__("__real_replica_time_receive");
+void tap_time_receive(struct replica *replica, const struct message_time *time) __asm__("__wrap_replica_time_receive");
 
 /* A proposal or a read of the executor, and the one that the replica has in its place. */
 struct sim_tapped {
@@ -74,9 +76,22 @@ enum replica_status tap_propose(struct replica *replica, void *data, size_t len,
         sim_world_violation(node->check->world, "cluster time", "node %u proposes at %" PRIu64 " an entry of %" PRIu64,
                             node->position + 1, clock_ms, time_ms);
     }
+    if (node->stamped_term != replica_term(replica)) {
+        node->stamped_term = replica_term(replica);
+        sim_check_first_stamp(node->check, clock_ms, node->echo_us);
+    }
     sim_check_stamp(node->check, node->position, clock_ms, !node->saw_time);
     node->saw_time = true;
     return status;
+}
+
+void tap_time_receive(struct replica *replica, const struct message_time *time)
+{
+    struct sim_node *node = replica->config.ctx;
+    const uint64_t now_us = replica_now_us(replica);
+
+    node->echo_us = time->instant <= now_us ? now_us - time->instant : node->echo_us;
+    real_time_receive(replica, time);
 }
 
 struct proposal *sim_taps_applies(struct proposal *proposal, uint64_t index)

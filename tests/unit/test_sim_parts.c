@@ -627,6 +627,18 @@ START_TEST(stamp_that_steps_is_found)
 }
 END_TEST
 
+START_TEST(new_leader_steps_by_its_echo_at_most)
+{
+    sim_check_stamp(&check, 0, UINT64_C(1700000000000), true);
+    sim_check_first_stamp(&check, UINT64_C(1700000000010), 13000);
+    sim_check_stamp(&check, 1, UINT64_C(1700000000010), false);
+    ck_assert(!world.violated);
+    sim_check_first_stamp(&check, UINT64_C(1700000000024), 13000);
+    sim_check_stamp(&check, 2, UINT64_C(1700000000024), false);
+    violated("cluster time");
+}
+END_TEST
+
 /* --- History ----------------------------------------------------------------------------------------------------- */
 
 static struct sim_history history;
@@ -790,7 +802,8 @@ int main(void)
         two_leaders_of_a_term_are_found,        different_entries_at_an_index_are_found,
         different_content_at_an_index_is_found, read_from_before_an_acknowledged_write_is_found,
         commit_that_goes_back_is_found,         stamp_ahead_of_all_clocks_is_found,
-        stamp_behind_all_clocks_is_found,       stamp_that_steps_is_found};
+        stamp_behind_all_clocks_is_found,       stamp_that_steps_is_found,
+        new_leader_steps_by_its_echo_at_most};
     const TTest *const history_tests[] = {
         histories_of_keys_are_checked_apart, failed_writes_have_no_effect_and_unknown_ones_may,
         key_that_expires_early_is_found,     key_that_comes_back_to_life_is_found,
