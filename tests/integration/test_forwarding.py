@@ -90,6 +90,9 @@ def replies_beyond_the_bound_are_lost_in_order():
         with leader.client() as client:
             client.call("SET", "small", "s")
         follower = cluster.followers()[0]
+        cluster.flags[cluster.flags.index("64mb")] = "256mb"  # or the follower disconnects a client that reads slowly
+        follower.restart().wait_up()
+        cluster.wait_converged()
         with follower.client(timeout=PATIENCE) as client:
             reads = [client.encode("GETEX", "big:%d" % (i % KEYS), "PERSIST") for i in range(requests)]
             client.socket.sendall(b"".join(reads))
