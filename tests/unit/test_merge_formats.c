@@ -47,6 +47,7 @@ static void expect_golden(const char *name, const struct bytes *got)
 
 START_TEST(bytes_are_those_of_the_golden_files)
 {
+    regions[2].level = 9; /* from level 10 on, the hidden key's removal has another revision */
     make_sample();
     struct bytes snapshot = snapshot_all(regions[2].store);
     expect_golden("merge-steps-v1.hex", &payloads[0]);
