@@ -30,8 +30,9 @@ struct store_backlog {
 struct store_backlog store_key_backlog(const struct store *store, unsigned database, struct iovec name,
                                        uint64_t time_ms);
 
-/* For store_observer.settled: true if the running entry may have made something overdue that it has not reclaimed. */
-bool store_has_unreported_expiry(const struct store *store);
+/* For store_observer.settled: names the keys in which the running entry may have made something overdue that it has not
+ * reclaimed. False: the backlog is too long for that, and any key may be such a one. */
+bool store_each_unreported_expiry(const struct store *store, void (*each)(void *ctx, struct iovec name), void *ctx);
 
 /* Calls `each` for every key that the request names or watches, with the database that is selected for it. */
 void store_request_each_key(const struct store_request *request,

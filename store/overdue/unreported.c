@@ -1,34 +1,48 @@
 /* Observers hear of an expiry when it is reclaimed, but reads see it at once. */
 #include "store/overdue/settle.h"
 
-/* A longer backlog is not searched, and counts as having such a key. */
-#define KEYS_MAX 256u
+/* A longer backlog is not searched, since each entry would do that again. */
+#define KEYS_MAX 16384u
 
 struct search {
     const struct store *store;
     unsigned n_keys;
-    bool found;
+    void (*each)(void *ctx, struct iovec name);
+    void *ctx;
 };
 
-static bool search_cb(void *ctx, struct key *key)
+static bool count_cb(void *ctx, struct key *key)
 {
     struct search *search = ctx;
-    const struct store *store = search->store;
-    const uint64_t deadline_ms = key_deadline_ms(key);
-    search->found =
-        ++search->n_keys > KEYS_MAX ||
-        (deadline_ms > store->before.time_ms && (deadline_ms <= store->time_ms || overdue_in_key(key, store->time_ms)));
-    return !search->found;
+    (void)key;
+    return ++search->n_keys <= KEYS_MAX;
 }
 
-bool store_has_unreported_expiry(const struct store *store)
+static bool report_cb(void *ctx, struct key *key)
 {
-    struct search search = {.store = store};
-    if (!store->applying || store->time_ms <= store->before.time_ms) {
-        return false;
+    const struct search *search = ctx;
+    const struct store *store = search->store;
+    const uint64_t deadline_ms = key_deadline_ms(key);
+    if (deadline_ms > store->before.time_ms && (deadline_ms <= store->time_ms || overdue_in_key(key, store->time_ms))) {
+        search->each(search->ctx, key_name(key));
     }
-    for (unsigned i = 0; i < store->n_databases && i < STORE_DATABASES && !search.found; i++) {
-        deadlines_each_due(database_deadlines(store, i), store->time_ms, search_cb, &search);
+    return true;
+}
+
+static void each_due(struct search *search, bool (*each)(void *ctx, struct key *key))
+{
+    const struct store *store = search->store;
+    for (unsigned i = 0; i < store->n_databases && i < STORE_DATABASES && search->n_keys <= KEYS_MAX; i++) {
+        deadlines_each_due(database_deadlines(store, i), store->time_ms, each, search);
     }
-    return search.found;
+}
+
+bool store_each_unreported_expiry(const struct store *store, void (*each)(void *ctx, struct iovec name), void *ctx)
+{
+    struct search search = {.store = store, .each = each, .ctx = ctx};
+    if (store->applying && store->time_ms > store->before.time_ms) {
+        each_due(&search, count_cb);
+        each_due(&search, report_cb);
+    }
+    return search.n_keys <= KEYS_MAX;
 }

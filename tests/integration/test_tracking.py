@@ -473,6 +473,21 @@ def messages_can_go_to_another_connection():
 
 
 @test
+def keys_that_expire_together_flush_no_cache():
+    """More keys have one deadline than an entry reclaims. The last of them is invalidated by name."""
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        copies = Copies(node)
+        node.call("SET", "stays", 1)
+        copies.get(b"stays")
+        node.call("EVAL", "for i = 1000, 9999 do redis.call('SET', 'k' .. i, 1, 'PX', 1000) end", 0)
+        if copies.get(b"k9999") is not None:
+            copies.hear(b"k9999")
+        expect_equal((copies.flushes, copies.kept.get(b"stays")), (0, b"1"), "flushes, and the other copy")
+        copies.client.close()
+
+
+@test
 def the_oldest_keys_are_forgotten():
     """tracking-table-max-keys: their readers are told that they have changed."""
     with Cluster(1) as cluster:

@@ -412,40 +412,6 @@ static void tell_names(struct trackings *all)
     all->n_names = 0;
 }
 
-/* In a backlog, keys expire before their changes are reported. Nobody can name them in bounded time. */
-static void flush_if_expiry_lags(struct trackings *all, struct group *group)
-{
-    const struct store *store = group_store(group);
-    const bool is_checked = group == all->checked_group && store_time_ms(store) == all->checked_ms;
-
-    all->checked_group = group;
-    all->checked_ms = store_time_ms(store);
-    if (is_checked || !store_has_unreported_expiry(store)) {
-        return;
-    }
-    for (struct list *l = all->all.next; l != &all->all; l = l->next) {
-        struct tracking *t = LIST_OWNER(l, struct tracking, link);
-        bool has_copies = t->scope.mode == TRACKING_BCAST || t->hears_all;
-        const struct session_part *part = &t->session->first;
-        do {
-            has_copies = has_copies || (part->has_copies && part->group == group);
-            part = part->next;
-        } while (part != NULL);
-        if (has_copies) {
-            tracking_tell_all(t->session);
-        }
-    }
-}
-
-static void settled_cb(void *ctx, struct group *group)
-{
-    struct trackings *all = ctx;
-
-    tell_names(all);
-    flush_if_expiry_lags(all, group);
-    own_changes_settled(&all->open, group);
-}
-
 /* Afterwards the client keeps nothing. */
 static void tell_all(struct trackings *all, struct tracking *t)
 {
@@ -541,6 +507,51 @@ static void changed_cb(void *ctx, struct group *group, const struct store_change
             trackings_tell_all(ctx);
         }
     }
+}
+
+static void flush_copies_of(struct trackings *all, const struct group *group)
+{
+    for (struct list *l = all->all.next; l != &all->all; l = l->next) {
+        struct tracking *t = LIST_OWNER(l, struct tracking, link);
+        bool has_copies = t->scope.mode == TRACKING_BCAST || t->hears_all;
+        const struct session_part *part = &t->session->first;
+        do {
+            has_copies = has_copies || (part->has_copies && part->group == group);
+            part = part->next;
+        } while (part != NULL);
+        if (has_copies) {
+            tell_all(all, t);
+        }
+    }
+}
+
+static void expired_cb(void *ctx, struct iovec name)
+{
+    struct trackings *all = ctx;
+
+    changed(all, all->checked_group, name);
+}
+
+/* In a backlog, keys expire before the store reports their changes. */
+static void tell_unreported_expiry(struct trackings *all, struct group *group)
+{
+    const struct store *store = group_store(group);
+    const bool is_checked = group == all->checked_group && store_time_ms(store) == all->checked_ms;
+
+    all->checked_group = group;
+    all->checked_ms = store_time_ms(store);
+    if (!is_checked && !store_each_unreported_expiry(store, expired_cb, all)) {
+        flush_copies_of(all, group);
+    }
+}
+
+static void settled_cb(void *ctx, struct group *group)
+{
+    struct trackings *all = ctx;
+
+    tell_unreported_expiry(all, group);
+    tell_names(all);
+    own_changes_settled(&all->open, group);
 }
 
 /* --- Begin and end ------------------------------------------------------------------------------------------------ */
