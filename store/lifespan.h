@@ -18,6 +18,12 @@ struct lifespan {
 };
 #define LIFESPAN_ALWAYS ((struct lifespan){0, UINT64_MAX})
 
+/* Includes `time_ms`. A deadline that has passed hides the later ones, so the next may come at once. */
+static inline struct lifespan lifespan_until(uint64_t time_ms, uint64_t deadline_ms)
+{
+    return (struct lifespan){time_ms, deadline_ms > time_ms ? deadline_ms : time_ms + 1};
+}
+
 static inline struct lifespan lifespan_overlap(struct lifespan a, struct lifespan b)
 {
     return (struct lifespan){a.from_ms > b.from_ms ? a.from_ms : b.from_ms,

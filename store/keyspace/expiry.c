@@ -113,8 +113,7 @@ bool keyspace_is_emptied(const struct store *store, const struct key *key)
 
 struct lifespan keyspace_lifespan(const struct key *key, uint64_t time_ms)
 {
-    const uint64_t due_ms = key != NULL && key_deadline_get(key) > time_ms ? mutation_due_ms(key) : UINT64_MAX;
-    return (struct lifespan){time_ms, due_ms > time_ms ? due_ms : time_ms + 1}; /* overdue parts hide later deadlines */
+    return lifespan_until(time_ms, key != NULL && key_deadline_get(key) > time_ms ? mutation_due_ms(key) : UINT64_MAX);
 }
 
 uint64_t keyspace_ttl_time_ms(const struct store *store)

@@ -171,12 +171,13 @@ static const char *check_user(const struct store_scripts *s, const struct iovec 
 }
 
 /* TIME stands still while a script runs, as do deadlines. */
-static bool run_time(const struct store_scripts *s, const struct iovec *argv, unsigned argc, struct store_reply *reply)
+static bool run_time(struct store_scripts *s, const struct iovec *argv, unsigned argc, struct store_reply *reply)
 {
     char text[32];
     if (argc != 1 || !arg_is(argv[0], "time")) {
         return false;
     }
+    s->has_read_time = true;
     reply->ops->aggregate(reply, STORE_ARRAY, 2);
     int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(s->trial.time_ms / 1000));
     reply->ops->bulk(reply, text, (size_t)len);

@@ -56,6 +56,7 @@ struct store_scripts {
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */
+    bool has_read_time;                  /* ... or TIME */
     struct script_sum sums[SCRIPT_SUMS]; /* of texts that were evaluated */
     /* The interpreter. */
     lua_State *lua;         /* NULL: made for the next script */

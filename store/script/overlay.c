@@ -199,6 +199,11 @@ static void copy_cells(struct overlay *o, struct iovec name)
     }
 }
 
+void overlay_depends_on(struct overlay *o, uint64_t deadline_ms)
+{
+    o->lifespan = lifespan_overlap(o->lifespan, lifespan_until(o->store->time_ms, deadline_ms));
+}
+
 static void note_lifespan(struct overlay *o, const struct key *key)
 {
     if (key != NULL && key_has_deadline(key)) {
@@ -515,6 +520,9 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
         command = touch_guards(o, command, &behind);
     }
     o->reads = (command->flags & (COMMAND_WRITE | COMMAND_LOGGED)) == 0;
+    if ((command->flags & COMMAND_ALL_KEYS) != 0) {
+        overlay_depends_on(o, store_next_deadline_ms(o->beneath));
+    }
     o->flushes_all = arg_is(words->argv[0], "flushall");
     const unsigned n_databases = command_databases(command, behind.argv, behind.argc, databases);
     for (unsigned i = 0; i < n_databases; i++) {

@@ -84,6 +84,8 @@ bool overlay_step(struct overlay *overlay, const struct store_request *step, str
 void overlay_touch_guard(struct overlay *overlay, const struct guard *guard);
 /* Is the key as it was when the client watched it at this revision? */
 bool overlay_is_unchanged(struct overlay *overlay, const struct store_watch *watch, unsigned level);
+/* What the trial has seen changes at this time, so `lifespan` ends then, or right after the trial's time. */
+void overlay_depends_on(struct overlay *overlay, uint64_t deadline_ms);
 /* key_value_bytes, or 0 if there is no such key. Copies no long value. */
 uint64_t overlay_value_bytes(struct overlay *overlay, unsigned database, struct iovec name);
 /* Bytes that the overlay holds of what came from beneath, about. */

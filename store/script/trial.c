@@ -463,6 +463,9 @@ static enum store_trial_result end_across(struct store_scripts *s, struct store_
                                           const struct reply_record *replies)
 {
     const char *error = NULL;
+    if (s->has_read_time) {
+        overlay_depends_on(&s->overlay, 0);
+    }
     const bool is_logged = error_of_run(s, replies) == NULL && add_effects(s, to, &error) == STORE_OK && error == NULL;
     if (!is_logged) {
         trial_fail(s, s->ended != NULL ? STORE_FAILURE_REFUSED : STORE_FAILURE_LATER);
@@ -492,7 +495,7 @@ static enum store_trial_result run_next(struct store_scripts *s, const struct st
         return STORE_TRIAL_LATER;
     }
     effects_clear(s);
-    s->has_written = false;
+    s->has_written = s->has_read_time = false;
     replies->max = begin + REPLY_BYTES_MAX;
     run_request(s, request, replies);
     replies->max = 0;
@@ -600,9 +603,12 @@ uint64_t store_trial_growth(const struct store_scripts *s)
     return bytes > s->overlay.copied ? bytes - s->overlay.copied : 0;
 }
 
+/* A TTL that is over by the participant's time ends 1 ms after it (keyspace_deadline_after), and so is too long. */
 struct lifespan store_trial_lifespan(const struct store_scripts *s)
 {
-    return s->overlay.lifespan;
+    const struct lifespan span = s->overlay.lifespan;
+    const bool is_late = s->trial.origin_ms != 0 && s->trial.origin_ms < span.from_ms;
+    return is_late && span.until_ms == span.from_ms + 1 ? (struct lifespan){span.from_ms, span.from_ms} : span;
 }
 
 void store_trial_end(struct store_scripts *s)

@@ -157,6 +157,9 @@ static void cross_one_time(struct sim_cluster *first)
     cross_step_expect(s, SHARD_A, "MSETEX 2 {a}k 1 {b}k 1 PX 50", "1");
     expect_with_late_frame(s, "MULTI ; INCR {a}n ; EXISTS {a}k {b}k ; EXEC", "1 0");
 
+    cross_step_expect(s, SHARD_A, "MSET {b}k 1", "OK");
+    expect_with_late_frame(s, "MULTI ; PEXPIRE {b}k 20 ; PTTL {b}k ; GET {a}none ; EXEC", "1 20 nil");
+
     /* A validated read, while one shard has not logged the expiry yet. */
     cross_step_expect(s, SHARD_A, "MSETEX 2 {b}k 1 {c}k 1 PX 200", "1");
     cross_step_expect(s, SHARD_A, "EXISTS {b}k {c}k", "2");
@@ -188,6 +191,12 @@ static void cross_one_time_busy(struct sim_cluster *first)
                           "return{a-b,a>0`and`a<1500} 2 {a}k {b}k",
                           "0 1");
         shard_step_require(s, stats_of(s, SHARD_A).cross_aborts <= aborts + 1, "the second run has one time");
+        cross_step_expect(s, SHARD_A, "EVAL return#redis.call('KEYS','{[ab]}[0-9]*')%2 2 {a}k {b}k", "0");
+        cross_step_expect(s, SHARD_A,
+                          "EVAL local`t,at=redis.call('TIME'),redis.call('GET',KEYS[2])"
+                          "local`i=t[1]*1000+t[2]/1000-at`"
+                          "return{redis.call('EXISTS','{b}'..i),redis.call('EXISTS','{b}'..i+1)} 2 {a}k {b}k",
+                          "0 1");
     }
 }
 
