@@ -45,13 +45,21 @@ struct overdue_count {
     uint64_t n;
 };
 
+/* Time stands still for keys on their way to another shard or group. Replicas differ in whether they are due. */
+static bool may_be_parked(const struct overdue_count *count, const struct key *key)
+{
+    const struct store *store = count->store;
+    const struct slots *slots = slots_of(store);
+    return (slots != NULL && slots_state_of(slots, key_name(key)) != STORE_SLOT_OPEN) ||
+           marker_hides(count->is_beneath ? store->beneath->store : store, key);
+}
+
 static bool count_overdue_cb(void *ctx, struct key *key)
 {
     struct overdue_count *count = ctx;
     struct store *store = count->store;
-    const bool may_be_foreign = store->hidden_keys > 0 || count->is_beneath;
-    count->n += count->counts(store, key) && !(may_be_foreign && slots_hide(store, key_name(key))) &&
-                !(count->is_beneath && is_hidden(store, key));
+    count->n +=
+        count->counts(store, key) && !may_be_parked(count, key) && !(count->is_beneath && is_hidden(store, key));
     return pause_after(store, KEYSPACE_WORK_KEY);
 }
 

@@ -4,7 +4,9 @@
 #include "store/eviction.h"
 #include "store/export.h"
 #include "store/growth.h"
+#include "store/keyspace/keyspace.h"
 #include "store/slots.h"
+#include "store/slots/table.h"
 #include "tests/unit/snapshot_probe.h"
 #include "tests/unit/store_probe.h"
 #include "store/prefixes.h"
@@ -223,6 +225,22 @@ START_TEST(later_tables_keep_the_revision_at_which_a_prefix_came)
     ck_assert_uint_eq(row.revision, 20);
     ck_assert_str_eq(probe_ask(&p, "lockstep.prefix follow 29 0 '' '' eu a: ''"), OUTDATED);
     check_snapshot(p.store);
+    probe_fini(&p);
+}
+END_TEST
+
+/* A replica that has loaded a snapshot has parked no key yet. */
+START_TEST(a_count_does_not_depend_on_parking)
+{
+    struct probe p;
+
+    probe_init(&p);
+    probe_script(&p, "set a 1 px 10; set b 1; " FROZEN "dbsize");
+    probe_advance(&p, 15);
+    const uint64_t while_parked = keyspace_size_live(p.store);
+    slots_unpark(p.store);
+    ck_assert_uint_eq(store_next_deadline_ms(p.store), PROBE_START_MS + 10);
+    ck_assert_uint_eq(keyspace_size_live(p.store), while_parked);
     probe_fini(&p);
 }
 END_TEST
@@ -466,6 +484,7 @@ int main(void)
     TCase *tests = tcase_create("slot_table");
     tcase_add_loop_test(tests, a_command_is_executed_or_changes_nothing, 0, sizeof rows / sizeof rows[0]);
     tcase_add_test(tests, later_tables_keep_the_revision_at_which_a_prefix_came);
+    tcase_add_test(tests, a_count_does_not_depend_on_parking);
     tcase_add_test(tests, time_stands_still_for_frozen_keys_until_the_deadline);
     tcase_add_test(tests, observers_hear_of_states_and_not_of_hidden_keys);
     tcase_add_loop_test(tests, keys_of_slots_that_are_not_open_are_no_victims, 0, 2);
