@@ -68,74 +68,76 @@ enum plant {
     PLANT_STALE_USER,            /* a leader executes a request that was checked by older rules of its user */
     PLANT_READ_GIVEN_SLOT,       /* a read is answered from a state in which its slot is not open */
     PLANT_LATE_COPY, /* a leader compares neither the floor of a forwarded write nor the slots that it was judged by */
-    PLANT_READY_REDIRECTS,        /* a target that is ready redirects requests instead of holding them */
-    PLANT_DECLINED_OVERTAKEN,     /* a later request of a forwarded connection is executed after one got -MOVED */
-    PLANT_SESSION_READ_SHARDED,   /* a `session` read is answered by a lagging copy of a sharded group */
-    PLANT_MOVE_ORPHANED,          /* a new leader does not abort the move that its predecessor was sending */
-    PLANT_MOVE_GIVE_UNREADY,      /* slots are given before the target is ready */
-    PLANT_MOVE_OPEN_ABORTED,      /* the target opens the slots although the source has aborted the move */
-    PLANT_MOVE_FORGOTTEN,         /* the source forgets the outcome of a move before the target has confirmed it */
-    PLANT_MOVE_CLOCKS_UNCHECKED,  /* slots move although the clocks of the shards differ */
-    PLANT_FORWARD_RESENT,         /* a write whose tunnel was lost is sent again */
-    PLANT_TUNNEL_UNFENCED,        /* a leader logs writes of a tunnel whose fence it has applied */
-    PLANT_FENCE_UNAWAITED,        /* the same while the fence is proposed, and not applied yet */
-    PLANT_OUTCOME_FORGOTTEN,      /* a write counts as not executed although its outcome may be forgotten */
-    PLANT_IDLE_TRY_ANSWERS,       /* a blocked client gets the reply of a try that has found nothing */
-    PLANT_SETTLED_OUT_OF_ORDER,   /* a request of a lost tunnel is sent again although a later write was executed */
-    PLANT_SLOTS_UNCOUNTED,        /* a command over all keys is answered although a slot was missed */
-    PLANT_TRACKING_UNTOLD,        /* a client keeps its copies although invalidations may be lost */
-    PLANT_COORDINATED_OVERTAKEN,  /* with `pipeline-order slot`, a request overtakes one at the coordinator */
-    PLANT_SPAN_KEPT,              /* a request with several slots stays with its shard after one of them has left */
-    PLANT_RELAY_GAP,              /* messages of another shard are delivered after a gap */
-    PLANT_EPOCHS_UNCOMPARED,      /* the owner that a node has heard of last counts, whatever its epoch is */
-    PLANT_REFUSAL_UNHEARD,        /* a node does not learn the owner of a slot from a refusal */
-    PLANT_ROLLBACK_UNNOTICED,     /* a shard with old directories goes on serving slots that it has given away */
-    PLANT_CUT_UNHELD,             /* a backup takes a shard's snapshot although its log has grown since the hold */
-    PLANT_CUT_OWNS_READY,         /* a target's snapshot claims slots that are only ready */
-    PLANT_OWNERS_OF_FIRST_GROUP,  /* requests of all groups go to the shard that has the first group's slot */
-    PLANT_RETIRE_EARLY,           /* a shard is retired as soon as its first group is empty */
-    PLANT_PREFIX_GIVEN_ALONE,     /* the first shard gives a prefix away without waiting for the other shards */
-    PLANT_PREFIX_GROUP_KEPT,      /* a forwarded request is sent to its old group again after its prefix was given */
-    PLANT_SUBSCRIBER_SKIPS,       /* subscribers stay although their node has installed a snapshot */
-    PLANT_REPLY_OVERTAKES,        /* a reply of a follower overtakes an acknowledged message */
-    PLANT_COPIES_KEPT,            /* a node that is cut off invalidates nothing */
-    PLANT_SESSION_UNCHECKED,      /* a session read ignores the session's revision */
-    PLANT_STALE_UNBOUNDED,        /* a stale read ignores its bound */
-    PLANT_CHANGE_UNCONFIRMED,     /* a change of users gets OK although a shard lacks it */
-    PLANT_FEED_RESTORED,          /* a feed position from before a restore is moved to the present */
-    PLANT_ADMIN_UNCONFIRMED,      /* an administrative reply comes from a copy that may not be current */
-    PLANT_RETIRED_DENIES,         /* a retired node answers "not executed" for a write that it has forwarded */
-    PLANT_UNKNOWN_OVERTAKES,      /* a forwarded write with -UNKNOWN may take effect after later ones */
-    PLANT_DOLLAR_RESENT,          /* a blocked XREAD is sent again with $ in place of the id that $ stood for */
-    PLANT_RETIRED_DEAF,           /* a retired node keeps its subscribers and tracking clients */
-    PLANT_RETIRED_PUBLISHES,      /* a shard that is being removed logs messages after its last slot has left */
-    PLANT_RETIRED_UNSEALED,       /* subscribers stay although the last messages of a retired shard may be lost */
-    PLANT_REMOTE_UNCOUNTED,       /* replies for clients of other shards don't count against maxmemory-clients */
-    PLANT_TIME_STALLS,            /* cluster time does not count an outage, and jumps when a restarted node leads */
-    PLANT_TIME_FOLLOWS_SLOWEST,   /* of two wall clocks the lower counts, however wrong it is */
-    PLANT_OUTAGES_ADD_UP,         /* a spare replaces a member after several short outages */
-    PLANT_REPLACED_EARLY,         /* a member is removed before its replacement has the data */
-    PLANT_TRIAL_UNDRAINED,        /* a participant begins its trial before its log is applied */
-    PLANT_WRITE_IN_TRIAL,         /* a participant proposes writes during its trial */
-    PLANT_VOTE_EARLY,             /* a participant votes before it has applied its prepare */
-    PLANT_ABORT_ALONE,            /* a prepared participant aborts after a timeout */
-    PLANT_HORIZON_IGNORED,        /* a participant finishes a batch that is not below the horizon */
-    PLANT_HORIZON_EARLY,          /* the horizon passes a batch whose commit is not applied */
-    PLANT_HORIZON_BEFORE_BARRIER, /* a new coordinator sends a horizon before it has applied its log */
-    PLANT_OUTCOME_ONCE,           /* a prepared participant never asks for the outcome */
-    PLANT_FRAME_UNCHECKED,        /* a participant runs frames that are not consecutive */
-    PLANT_TRIALS_MIXED,           /* the coordinator takes replies of different trials */
-    PLANT_WRITES_STARVE,          /* the next trial goes before the writes that wait */
-    PLANT_REFUSAL_SPREADS,        /* one refused request fails its whole batch */
-    PLANT_BATCH_OVERTAKES,        /* a batch runs a request whose predecessor it has declined */
-    PLANT_LIFESPANS_IGNORED,      /* a batch commits although its shards have seen no common instant */
-    PLANT_NO_VALIDATION,          /* a read over several shards is not validated */
-    PLANT_BATCH_UNTRACKED,        /* keys that the coordinator has read are never invalidated */
-    PLANT_WAKE_UP_LOST,           /* a stand-in of a blocked client does not check its keys when it registers */
-    PLANT_TURN_KEPT,              /* a stand-in that was called leaves without calling the next waiter */
-    PLANT_CONVERTED_UNDRAINED,    /* a prefix is given to the merge groups without its last changes */
-    PLANT_CONVERTED_UNMERGED,     /* ... or before all regions have merged its keys */
-    PLANT_TOKEN_WITHOUT_UUID      /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
+    PLANT_READY_REDIRECTS,          /* a target that is ready redirects requests instead of holding them */
+    PLANT_DECLINED_OVERTAKEN,       /* a later request of a forwarded connection is executed after one got -MOVED */
+    PLANT_SESSION_READ_SHARDED,     /* a `session` read is answered by a lagging copy of a sharded group */
+    PLANT_MOVE_ORPHANED,            /* a new leader does not abort the move that its predecessor was sending */
+    PLANT_MOVE_GIVE_UNREADY,        /* slots are given before the target is ready */
+    PLANT_MOVE_OPEN_ABORTED,        /* the target opens the slots although the source has aborted the move */
+    PLANT_MOVE_FORGOTTEN,           /* the source forgets the outcome of a move before the target has confirmed it */
+    PLANT_MOVE_CLOCKS_UNCHECKED,    /* slots move although the clocks of the shards differ */
+    PLANT_FORWARD_RESENT,           /* a write whose tunnel was lost is sent again */
+    PLANT_TUNNEL_UNFENCED,          /* a leader logs writes of a tunnel whose fence it has applied */
+    PLANT_FENCE_UNAWAITED,          /* the same while the fence is proposed, and not applied yet */
+    PLANT_OUTCOME_FORGOTTEN,        /* a write counts as not executed although its outcome may be forgotten */
+    PLANT_IDLE_TRY_ANSWERS,         /* a blocked client gets the reply of a try that has found nothing */
+    PLANT_SETTLED_OUT_OF_ORDER,     /* a request of a lost tunnel is sent again although a later write was executed */
+    PLANT_SLOTS_UNCOUNTED,          /* a command over all keys is answered although a slot was missed */
+    PLANT_TRACKING_UNTOLD,          /* a client keeps its copies although invalidations may be lost */
+    PLANT_COORDINATED_OVERTAKEN,    /* with `pipeline-order slot`, a request overtakes one at the coordinator */
+    PLANT_SPAN_KEPT,                /* a request with several slots stays with its shard after one of them has left */
+    PLANT_RELAY_GAP,                /* messages of another shard are delivered after a gap */
+    PLANT_EPOCHS_UNCOMPARED,        /* the owner that a node has heard of last counts, whatever its epoch is */
+    PLANT_REFUSAL_UNHEARD,          /* a node does not learn the owner of a slot from a refusal */
+    PLANT_ROLLBACK_UNNOTICED,       /* a shard with old directories goes on serving slots that it has given away */
+    PLANT_UNCONFIRMED_SERVES,       /* a further shard serves after a start, before another one has confirmed it */
+    PLANT_FIRST_LEADER_UNPERMITTED, /* a node that waits for `lockstep init` votes for another empty one */
+    PLANT_CUT_UNHELD,               /* a backup takes a shard's snapshot although its log has grown since the hold */
+    PLANT_CUT_OWNS_READY,           /* a target's snapshot claims slots that are only ready */
+    PLANT_OWNERS_OF_FIRST_GROUP,    /* requests of all groups go to the shard that has the first group's slot */
+    PLANT_RETIRE_EARLY,             /* a shard is retired as soon as its first group is empty */
+    PLANT_PREFIX_GIVEN_ALONE,       /* the first shard gives a prefix away without waiting for the other shards */
+    PLANT_PREFIX_GROUP_KEPT,        /* a forwarded request is sent to its old group again after its prefix was given */
+    PLANT_SUBSCRIBER_SKIPS,         /* subscribers stay although their node has installed a snapshot */
+    PLANT_REPLY_OVERTAKES,          /* a reply of a follower overtakes an acknowledged message */
+    PLANT_COPIES_KEPT,              /* a node that is cut off invalidates nothing */
+    PLANT_SESSION_UNCHECKED,        /* a session read ignores the session's revision */
+    PLANT_STALE_UNBOUNDED,          /* a stale read ignores its bound */
+    PLANT_CHANGE_UNCONFIRMED,       /* a change of users gets OK although a shard lacks it */
+    PLANT_FEED_RESTORED,            /* a feed position from before a restore is moved to the present */
+    PLANT_ADMIN_UNCONFIRMED,        /* an administrative reply comes from a copy that may not be current */
+    PLANT_RETIRED_DENIES,           /* a retired node answers "not executed" for a write that it has forwarded */
+    PLANT_UNKNOWN_OVERTAKES,        /* a forwarded write with -UNKNOWN may take effect after later ones */
+    PLANT_DOLLAR_RESENT,            /* a blocked XREAD is sent again with $ in place of the id that $ stood for */
+    PLANT_RETIRED_DEAF,             /* a retired node keeps its subscribers and tracking clients */
+    PLANT_RETIRED_PUBLISHES,        /* a shard that is being removed logs messages after its last slot has left */
+    PLANT_RETIRED_UNSEALED,         /* subscribers stay although the last messages of a retired shard may be lost */
+    PLANT_REMOTE_UNCOUNTED,         /* replies for clients of other shards don't count against maxmemory-clients */
+    PLANT_TIME_STALLS,              /* cluster time does not count an outage, and jumps when a restarted node leads */
+    PLANT_TIME_FOLLOWS_SLOWEST,     /* of two wall clocks the lower counts, however wrong it is */
+    PLANT_OUTAGES_ADD_UP,           /* a spare replaces a member after several short outages */
+    PLANT_REPLACED_EARLY,           /* a member is removed before its replacement has the data */
+    PLANT_TRIAL_UNDRAINED,          /* a participant begins its trial before its log is applied */
+    PLANT_WRITE_IN_TRIAL,           /* a participant proposes writes during its trial */
+    PLANT_VOTE_EARLY,               /* a participant votes before it has applied its prepare */
+    PLANT_ABORT_ALONE,              /* a prepared participant aborts after a timeout */
+    PLANT_HORIZON_IGNORED,          /* a participant finishes a batch that is not below the horizon */
+    PLANT_HORIZON_EARLY,            /* the horizon passes a batch whose commit is not applied */
+    PLANT_HORIZON_BEFORE_BARRIER,   /* a new coordinator sends a horizon before it has applied its log */
+    PLANT_OUTCOME_ONCE,             /* a prepared participant never asks for the outcome */
+    PLANT_FRAME_UNCHECKED,          /* a participant runs frames that are not consecutive */
+    PLANT_TRIALS_MIXED,             /* the coordinator takes replies of different trials */
+    PLANT_WRITES_STARVE,            /* the next trial goes before the writes that wait */
+    PLANT_REFUSAL_SPREADS,          /* one refused request fails its whole batch */
+    PLANT_BATCH_OVERTAKES,          /* a batch runs a request whose predecessor it has declined */
+    PLANT_LIFESPANS_IGNORED,        /* a batch commits although its shards have seen no common instant */
+    PLANT_NO_VALIDATION,            /* a read over several shards is not validated */
+    PLANT_BATCH_UNTRACKED,          /* keys that the coordinator has read are never invalidated */
+    PLANT_WAKE_UP_LOST,             /* a stand-in of a blocked client does not check its keys when it registers */
+    PLANT_TURN_KEPT,                /* a stand-in that was called leaves without calling the next waiter */
+    PLANT_CONVERTED_UNDRAINED,      /* a prefix is given to the merge groups without its last changes */
+    PLANT_CONVERTED_UNMERGED,       /* ... or before all regions have merged its keys */
+    PLANT_TOKEN_WITHOUT_UUID        /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 
 #ifdef LOCKSTEP_PLANT

@@ -178,11 +178,20 @@ struct replica_snapshot_config {
     uint32_t slice_bytes; /* of content written per loop turn, default 64 KiB */
 };
 
+/* What an empty replica may do in elections (members/founding.h). */
+enum replica_founding {
+    REPLICA_FOUNDS,  /* it stands and votes */
+    REPLICA_FOLLOWS, /* it votes only for a candidate that has data */
+    REPLICA_ABSTAINS /* it does neither: it may have lost entries and votes that others remember */
+};
+
 struct replica_config {
     uint64_t id;         /* of this node, not 0 */
     uint8_t cluster[16]; /* cluster uuid; the data directory of another cluster is refused */
     /* With an empty data directory this node starts without a configuration, and waits until a leader adds it. */
     bool join;
+    enum replica_founding founding;
+    bool founds_implicitly; /* no operator has to permit that: recorded in the history, if this node draws its id */
     /* The initial configuration, for an empty data directory: the same on all nodes, in the same order. */
     const struct replica_server *servers;
     unsigned n_servers;
@@ -393,10 +402,6 @@ bool replica_feature_level_may_be(const struct replica *replica, uint32_t level)
  * so that clients' commands can be passed on. */
 void replica_told_removed(struct replica *replica, uint64_t by);
 bool replica_is_removed(const struct replica *replica);
-/* Another member may have data of this group that this node has lost: it says so, or was not heard yet. If this node's
- * log holds nothing but the first configuration, it neither stands nor votes while that is so (`on`). Otherwise nodes
- * that have lost their data would begin the group anew, beside a member that has everything. */
-void replica_hold_first_vote(struct replica *replica, bool on);
 #define REPLICA_REMOVED_GRACE_MS 30000u
 
 /* Snapshots */

@@ -26,6 +26,7 @@ struct subcommand {
 };
 
 int command_dev(int argc, char **argv);
+int command_init(int argc, char **argv);
 int command_status(int argc, char **argv);
 int command_top(int argc, char **argv);
 int command_support(int argc, char **argv);

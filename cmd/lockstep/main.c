@@ -7,6 +7,7 @@
 #include "cmd/lockstep/terminal.h"
 
 static const struct subcommand subcommands[] = {
+    {"init", command_init, "found a new cluster"},
     {"status", command_status, "show all nodes of a cluster"},
     {"top", command_top, "show the load of all nodes"},
     {"cli", command_cli, "send commands to a node"},

@@ -22,6 +22,7 @@
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/lost/renewal.h"
 #include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/node/founding/twin.h"
 #include "cmd/lockstepd/node/join.h"
 #include "cmd/lockstepd/node/leave.h"
 #include "cmd/lockstepd/node/node.h"
@@ -34,7 +35,7 @@
 
 /* How long a node with an empty data directory tries to reach the member that --join names. */
 #define JOIN_PATIENCE_S 30u
-#define SPARE_CHECK_MS 250u
+#define IDENTITY_CHECK_MS 250u
 
 struct program {
     uv_loop_t loop;
@@ -48,9 +49,11 @@ struct program {
     struct sentinel *sentinel;
     uv_signal_t signals[3];
     uv_async_t shutdown;
-    uv_timer_t spare_check;
+    uv_timer_t identity_check;
     struct leave leave;
     bool becomes_spare;
+    struct config_member claimant; /* who has shown that it must */
+    bool is_twin;
     bool stopping;
     bool restarts; /* the process begins anew when the node has stopped */
 };
@@ -202,25 +205,30 @@ static void shutdown_asked(void *ctx)
     (void)uv_async_send(&program->shutdown);
 }
 
-static void spare_check_cb(uv_timer_t *timer)
+static void identity_check_cb(uv_timer_t *timer)
 {
     struct program *program = timer->data;
-    if (!program->stopping && spare_is_due(program->node)) {
+    if (program->stopping) {
+        return;
+    }
+    if (node_is_twin(program->node)) {
+        program->is_twin = true;
+        program_stop(program);
+    } else if (program->config.n_members > 0 && spare_is_due(program->node, uv_now(&program->loop))) {
         log_write(program->log, LOG_LEVEL_WARNING, 0,
                   "this node has no data, and the cluster refuses its id: starting again as a spare");
         program->becomes_spare = true;
+        program->claimant = node_founding(program->node)->claimant;
         program_stop(program);
     }
 }
 
-static void watch_refusals(struct program *program)
+static void watch_identity(struct program *program)
 {
-    if (program->config.spare != NULL && program->config.n_members > 0) {
-        (void)uv_timer_init(&program->loop, &program->spare_check);
-        program->spare_check.data = program;
-        (void)uv_timer_start(&program->spare_check, spare_check_cb, SPARE_CHECK_MS, SPARE_CHECK_MS);
-        uv_unref((uv_handle_t *)&program->spare_check);
-    }
+    (void)uv_timer_init(&program->loop, &program->identity_check);
+    program->identity_check.data = program;
+    (void)uv_timer_start(&program->identity_check, identity_check_cb, IDENTITY_CHECK_MS, IDENTITY_CHECK_MS);
+    uv_unref((uv_handle_t *)&program->identity_check);
 }
 
 static int watch_signals(struct program *program)
@@ -330,7 +338,7 @@ static int run(struct program *program)
     }
     if (status == START_OK) {
         log_write(program->log, LOG_LEVEL_INFO, replica_term(group_replica(node_first_group(program->node))), "ready");
-        watch_refusals(program);
+        watch_identity(program);
     }
     if (program->config.audit != NULL) {
         audit_file_attach(program->config.audit, &program->loop);
@@ -360,10 +368,10 @@ static int run_on_loop(struct program *program)
     (void)uv_run(&program->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close(&program->loop);
     if (program->becomes_spare) {
-        program->restarts = spare_become(program->dir);
+        program->restarts = spare_become(program->dir, &program->claimant);
         code = program->restarts ? code : cannot_create("dir", program->config.dir, errno);
     }
-    return code;
+    return program->is_twin ? EXIT_CONFIG : code;
 }
 
 /* Opens the data directory, joins a cluster if the configuration says so, and reserves open files. Returns 0 or an exit
@@ -387,7 +395,8 @@ static int prepare(struct program *program)
     if (status != START_OK) {
         return exit_code(status);
     }
-    if (!join_prepare(&program->config, program->dir, JOIN_PATIENCE_S, error)) {
+    if (twin_is_marked(node_dir_group(program->dir, 0), error) ||
+        !join_prepare(&program->config, program->dir, JOIN_PATIENCE_S, error)) {
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;
     }

@@ -2,15 +2,13 @@
 
 #include <xxhash.h>
 
+#include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
 
 /* Followers whose link to the leader broke stagger their candidacies: the k-th stands after T + k * T/STEPS. */
 #define STEPS 10u
 /* A voter whose disk is full waits so many election timeouts longer than others do. */
 #define YIELD_TIMEOUTS 2u
-
-/* Index of the initial configuration. */
-#define FIRST_CONFIGURATION 1u
 
 /* A learner gives up a silent leader after so many election timeouts. */
 #define TOUCH_TIMEOUTS 2u
@@ -36,17 +34,6 @@ void replica_election_refresh(struct replica *r)
             e->first[e->n_first++] = s->id;
         }
     }
-}
-
-void replica_hold_first_vote(struct replica *r, bool on)
-{
-    r->election.first_vote_held = on;
-}
-
-/* The first leader of a group begins with a barrier, so a node that has ever followed one has a longer log. */
-bool replica_election_waits_for_data(const struct replica *r)
-{
-    return r->election.first_vote_held && wal_last(r->log.wal) <= FIRST_CONFIGURATION && !PLANT(PLANT_FOUND_ANEW);
 }
 
 /* How long this node waits for a leader before it stands. The voters stand one after the other, those at home first,
@@ -254,7 +241,7 @@ static void timer_cb(struct env_timer *timer)
         r->env->ops->timer_set(r->env, &r->election.timer, r->election.gives_way_until_us);
         return;
     }
-    if (replica_election_waits_for_data(r)) {
+    if (replica_founding_is_held(r)) {
         r->env->ops->timer_set(r->env, &r->election.timer, now_us + replica_timeout_us(r) / STEPS);
         return;
     }

@@ -24,7 +24,6 @@ struct replica_election {
     bool abroad;                 /* this node is not in the home region */
     uint64_t gives_way_until_us; /* another node is about to be elected: don't stand before this instant. 0: none
                                   * has asked since a leader was heard */
-    bool first_vote_held;        /* replica_hold_first_vote */
     bool out_of_touch;           /* learner: it has not heard of a leader for a while */
 };
 
@@ -52,8 +51,6 @@ void replica_election_guard(struct replica *r, uint64_t until_us);
 /* This node led, and gave grants that end at `until_us`. It counted itself in its lease, so until then it must neither
  * help to elect anybody, nor stand. */
 void replica_election_deposed(struct replica *r, uint64_t until_us);
-/* Does this node take no part in elections, since another member may have the data that this one has lost? */
-bool replica_election_waits_for_data(const struct replica *r);
 /* This node would vote for another one, which has asked before it stands. */
 void replica_election_gives_way(struct replica *r);
 /* The link to the leader broke. */

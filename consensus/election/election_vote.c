@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "consensus/integrity/fence.h"
+#include "consensus/members/founding.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/election/election.h"
 
@@ -69,7 +70,7 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
     struct raft_message message = {.type = RAFT_REQUEST_VOTE, .server_id = peer->id, .server_address = peer->address};
 
     if (m->vote.candidate != peer->id || m->vote.last_term > m->term || replica_is_removed(r) ||
-        replica_now_us(r) < r->election.no_vote_until_us || replica_election_waits_for_data(r)) {
+        replica_now_us(r) < r->election.no_vote_until_us || !replica_founding_permits_vote(r, m->vote.last_index)) {
         return;
     }
     message.request_vote = (struct raft_request_vote){.version = 2,
@@ -89,7 +90,7 @@ void replica_vote_result_receive(struct replica *r, struct replica_peer *peer, c
 
     /* The core reads its state as candidate before it looks at its role. A higher term in a refusal is learnt from the
      * next AppendEntries or vote request instead. */
-    if (r->core.role != CORE_CANDIDATE || replica_election_waits_for_data(r)) {
+    if (r->core.role != CORE_CANDIDATE || replica_founding_is_held(r)) {
         return;
     }
     /* A granted pre-vote can't be for a later term than the one asked for; the core only asserts it. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "consensus/members/change.h"
+#include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
 
 /* T lasts at least so many writes to disk. */
@@ -67,14 +68,14 @@ void replica_timeouts_proposed(const struct replica *r, struct configuration_set
     }
 }
 
-/* Propose the present configuration again, so that leases can count on those who store it. If that is refused, the next
- * event tries again. */
+/* Propose the present configuration again, so that leases can count on those who store it, or to draw a history id. If
+ * that is refused, the next event tries again. */
 static void propose_own(struct replica *r)
 {
     const struct configuration_settings settings = replica_own_settings(r);
     const char *why;
 
-    if (replica_timeouts_promised_from(r) == UINT64_MAX) {
+    if (replica_timeouts_promised_from(r) == UINT64_MAX || replica_history_is_due(r)) {
         (void)!replica_change_submit(r, r->members.servers, r->members.n, &settings, &why);
     }
 }

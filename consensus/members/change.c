@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "consensus/members/change.h"
+#include "consensus/members/founding.h"
 #include "consensus/replica/internal.h"
 
 /* A learner this close to the end of the log may become a voter. It also has to hold the entry that added it: a node
@@ -187,6 +188,7 @@ enum replica_status replica_change_submit(struct replica *r, const struct replic
         return REPLICA_BUSY;
     }
     replica_timeouts_proposed(r, &proposed);
+    replica_history_proposed(r, &proposed);
     const enum replica_status encoded = replica_configuration_encode(servers, n, &proposed, &data, &len);
     if (encoded != REPLICA_OK) {
         *why = encoded == REPLICA_CONFIG ? "the address is in use by another member" : "out of memory";

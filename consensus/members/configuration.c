@@ -44,13 +44,26 @@ struct wire_replacement {
     char address[256];
 };
 static_assert(CONFIGURATION_SETTINGS_BYTES_TIMEOUT + sizeof(struct wire_replacement) ==
+                  CONFIGURATION_SETTINGS_BYTES_REPLACEMENT,
+              "entry format");
+
+/* Follows in version 5, which is written from HISTORY_FEATURE_LEVEL on. */
+struct wire_history {
+    uint64_t id, parent, index;
+    uint32_t founders, is_implicit;
+};
+static_assert(CONFIGURATION_SETTINGS_BYTES_REPLACEMENT + sizeof(struct wire_history) ==
                   CONFIGURATION_SETTINGS_BYTES_MAX,
               "entry format");
 
 static const char settings_magic[8] = "SETTINGS";
-static const size_t settings_version_bytes[] = {0, CONFIGURATION_SETTINGS_BYTES, CONFIGURATION_SETTINGS_BYTES_HOME,
-                                                CONFIGURATION_SETTINGS_BYTES_TIMEOUT, CONFIGURATION_SETTINGS_BYTES_MAX};
-#define SETTINGS_VERSION_MAX 4u
+static const size_t settings_version_bytes[] = {0,
+                                                CONFIGURATION_SETTINGS_BYTES,
+                                                CONFIGURATION_SETTINGS_BYTES_HOME,
+                                                CONFIGURATION_SETTINGS_BYTES_TIMEOUT,
+                                                CONFIGURATION_SETTINGS_BYTES_REPLACEMENT,
+                                                CONFIGURATION_SETTINGS_BYTES_MAX};
+#define SETTINGS_VERSION_MAX 5u
 
 uint32_t configuration_promise_ms(const struct configuration_settings *s)
 {
@@ -63,8 +76,9 @@ uint32_t configuration_lease_ms(const struct configuration_settings *s)
                                                                                       : s->election_timeout_ms;
 }
 
-void configuration_begin(struct configuration_settings *s)
+void configuration_begin(struct configuration_settings *s, uint64_t index)
 {
+    s->history = history_fork(&s->history, index);
     s->former_timeout_ms = 0;
     s->promised_from = 0;
     s->replacement = (struct replacement){0};
@@ -78,6 +92,9 @@ bool configuration_timeouts_are_valid(uint32_t election_timeout_ms, uint32_t hea
 
 static uint32_t settings_version(const struct configuration_settings *s)
 {
+    if (s->history.id != 0 || s->history.parent != 0) {
+        return 5;
+    }
     if (s->replacement.stage != REPLACEMENT_NONE) {
         return 4;
     }
@@ -108,6 +125,13 @@ static void replacement_encode(const struct replacement *r, uint8_t *out)
     memcpy(out, &w, sizeof w);
 }
 
+static void history_encode(const struct group_history *h, uint8_t *out)
+{
+    const struct wire_history w = {h->id, h->parent, h->index, h->founders, h->is_implicit};
+
+    memcpy(out, &w, sizeof w);
+}
+
 static void settings_encode(const struct configuration_settings *s, uint8_t *out)
 {
     const uint32_t version = settings_version(s);
@@ -129,6 +153,9 @@ static void settings_encode(const struct configuration_settings *s, uint8_t *out
     }
     if (version >= 4) {
         replacement_encode(&s->replacement, out + CONFIGURATION_SETTINGS_BYTES_TIMEOUT);
+    }
+    if (version >= 5) {
+        history_encode(&s->history, out + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT);
     }
 }
 
@@ -163,10 +190,14 @@ static bool change_decode(const uint8_t *data, const struct wire_settings *setti
             configuration_timeouts_are_valid(change->former_timeout_ms, settings->heartbeat_ms));
 }
 
-static bool replacement_decode(const uint8_t *data, struct replacement *r)
+static bool replacement_decode(const uint8_t *data, bool may_be_none, struct replacement *r)
 {
+    static const uint8_t zeros[sizeof(struct wire_replacement)];
     struct wire_replacement w;
 
+    if (may_be_none && memcmp(data, zeros, sizeof w) == 0) {
+        return true;
+    }
     memcpy(&w, data, sizeof w);
     if (w.stage == REPLACEMENT_NONE || w.stage > REPLACEMENT_CANCELLED || w.votes > 1 || w.old_id == 0 ||
         w.address[sizeof w.address - 1] != '\0') {
@@ -176,6 +207,15 @@ static bool replacement_decode(const uint8_t *data, struct replacement *r)
         .stage = (enum replacement_stage)w.stage, .votes = w.votes == 1, .old_id = w.old_id, .new_id = w.new_id};
     memcpy(r->address, w.address, sizeof r->address);
     return true;
+}
+
+static bool history_decode(const uint8_t *data, struct group_history *h)
+{
+    struct wire_history w;
+
+    memcpy(&w, data, sizeof w);
+    *h = (struct group_history){w.id, w.parent, w.index, w.founders, w.is_implicit == 1};
+    return (w.id != 0 || w.parent != 0) && w.is_implicit <= 1;
 }
 
 /* The `len` bytes behind the servers. False: malformed. */
@@ -208,7 +248,11 @@ static bool settings_decode(const uint8_t *data, size_t len, struct configuratio
                                                 .feature_level = w.feature_level,
                                                 .next_id = w.next_id,
                                                 .placement = placement};
-    return w.version < 4 || replacement_decode(data + CONFIGURATION_SETTINGS_BYTES_TIMEOUT, &settings->replacement);
+    if (w.version >= 4 &&
+        !replacement_decode(data + CONFIGURATION_SETTINGS_BYTES_TIMEOUT, w.version >= 5, &settings->replacement)) {
+        return false;
+    }
+    return w.version < 5 || history_decode(data + CONFIGURATION_SETTINGS_BYTES_REPLACEMENT, &settings->history);
 }
 
 /* Bytes of one server at `at`; 0: malformed. */

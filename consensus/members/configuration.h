@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "consensus/members/history.h"
 #include "consensus/members/region.h"
 
 /* A configuration entry, as it is in the log. */
@@ -40,6 +41,7 @@ struct configuration_settings {
     uint64_t next_id;       /* lowest id that no server has ever had */
     struct placement placement;
     struct replacement replacement;
+    struct group_history history;
 };
 
 /* Bounds of the election timeout. A heartbeat is at most a third of it. */
@@ -49,19 +51,21 @@ struct configuration_settings {
 #define CONFIGURATION_FEATURE_LEVEL 1u
 /* The first level at which an election timeout can be changed. */
 #define TIMEOUT_FEATURE_LEVEL 4u
-/* What the settings take behind the servers: without a home, with one, as leaders write them from level 4 on, and with
- * a replacement. */
+/* What the settings take behind the servers: without a home, with one, as leaders write them from level 4 on, with
+ * a replacement, and with a history. */
 #define CONFIGURATION_SETTINGS_BYTES 40u
 #define CONFIGURATION_SETTINGS_BYTES_HOME 64u
 #define CONFIGURATION_SETTINGS_BYTES_TIMEOUT 80u
-#define CONFIGURATION_SETTINGS_BYTES_MAX 360u
+#define CONFIGURATION_SETTINGS_BYTES_REPLACEMENT 360u
+#define CONFIGURATION_SETTINGS_BYTES_MAX 392u
 
 /* While an election timeout is being changed, promises last for the longer of its two values, and leases for the
  * shorter. */
 uint32_t configuration_promise_ms(const struct configuration_settings *settings);
 uint32_t configuration_lease_ms(const struct configuration_settings *settings);
-/* The settings are for a new group: nobody has promised anything by them, and no member is being replaced. */
-void configuration_begin(struct configuration_settings *settings);
+/* The settings are for a new group, which begins with the old one's data after entry `index`: its history is a fork,
+ * nobody has promised anything by them, and no member is being replaced. */
+void configuration_begin(struct configuration_settings *settings, uint64_t index);
 bool configuration_timeouts_are_valid(uint32_t election_timeout_ms, uint32_t heartbeat_ms);
 
 /* Check a whole entry; fills in the settings. False: malformed. `servers_max` bounds the number of servers and

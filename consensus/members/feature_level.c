@@ -14,5 +14,6 @@
  *   8  node sessions: writes are numbered, and entries have stamps; a leader compares the user of each request
  *   9  an empty XREADGROUP marks its consumer as seen; deleting a bounded counter destroys rebalanced units; a shard
  *      that is being removed stops logging messages; ledgers have retention, limits and 128-bit amounts
- *  10  a record first ends what is overdue in its keys; effects have a checksum; a batch across shards has one time */
+ *  10  a record first ends what is overdue in its keys; effects have a checksum; a batch across shards has one time;
+ *      a group has a history id */
 const uint32_t feature_level_max = 10;

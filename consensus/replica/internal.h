@@ -51,8 +51,9 @@
 struct replica {
     struct env *env;
     struct replica_config config;
-    bool started; /* the log is open, and the core runs */
-    bool dead;    /* stopped for good, by an error or by replica_close */
+    bool started;       /* the log is open, and the core runs */
+    bool start_is_held; /* the core would lead at once, and may not found the group yet (members/founding.h) */
+    bool dead;          /* stopped for good, by an error or by replica_close */
     bool settling, settle_again;
 
     /* consensus/replica/: what drives the core */

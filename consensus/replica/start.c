@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/members/founding.h"
 #include "consensus/members/region.h"
 #include "consensus/replica/core_step.h"
 #include "consensus/replica/open.h"
@@ -164,6 +165,10 @@ static void start_with(struct replica *r, const struct log_entries *log)
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata;
 
+    r->start_is_held = sole_voter && replica_founding_is_held(r);
+    if (r->start_is_held) {
+        return;
+    }
     keep_promises(r, sole_voter, log);
     if (!replica_votes_start(r, log->n > 0 || has_snapshot, sole_voter)) {
         return;

@@ -10,7 +10,7 @@ enum replica_status replica_recover(struct replica *r, const char **error);
 /* Write entry 1 of a new directory: the initial configuration, the same bytes on all members. The core starts when it
  * is durable. */
 enum replica_status replica_bootstrap(struct replica *r, const char **error);
-/* Start the core. */
+/* Start the core, unless it would found a group that it may not found yet (members/founding.h). */
 void replica_start(struct replica *r);
 
 #endif

@@ -85,6 +85,7 @@ struct sim_node {
     bool corrupted;            /* ... and its content was changed as well (scenarios/corrupt.h) */
     bool damaged;              /* durable data was damaged: from now on the node may do both */
     uint64_t turn_us_max;      /* a loop turn ends up to this long after the first event in it */
+    uint64_t refused_by;       /* a member that knows an earlier disk of this node; 0: none */
     /* set by the cluster and the process */
     struct sim_witness *witness;
     struct process_group *group;

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/links/links.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "cmd/lockstepd/observe/figures.h"
+#include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 
 static const uint8_t uuid[16] = {0xab, 1, 2, 3};
@@ -20,7 +21,7 @@ static struct known_nodes *known;
 static unsigned level;
 static unsigned received;  /* frames that reached the replica */
 static uint64_t supporter; /* the node whose feature level the replica was told last, 0: none */
-static bool holds_first_vote;
+static struct group_history history;
 static uint64_t told_removed_by; /* the member that the replica was told of last, 0: none */
 static enum { IN_USE, RETIRED, RETIRED_FOR_GOOD } state;
 static uint64_t leader;
@@ -110,7 +111,6 @@ void replica_info(struct replica *replica, struct replica_info *info)
     (void)replica;
     *info = (struct replica_info){
         .id = 1, .n_servers = n_servers, .next_id = 5, .configuration_committed = true, .feature_level_max = level};
-    info->role = config.spare != NULL ? REPLICA_DOWN : REPLICA_FOLLOWER;
     for (unsigned i = 0; i < n_servers; i++) {
         info->servers[i].id = i + 1;
     }
@@ -159,10 +159,15 @@ bool replica_is_removed(const struct replica *replica)
     (void)replica;
     return false;
 }
-void replica_hold_first_vote(struct replica *replica, bool on)
+bool replica_is_empty(const struct replica *replica)
 {
     (void)replica;
-    holds_first_vote = on;
+    return history.id == 0;
+}
+const struct group_history *group_history(const struct group *group)
+{
+    (void)group;
+    return &history;
 }
 void replica_told_removed(struct replica *replica, uint64_t by)
 {

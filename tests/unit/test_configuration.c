@@ -294,7 +294,7 @@ END_TEST
 
 START_TEST(a_replacement_has_the_bytes_of_the_golden_file_and_is_checked)
 {
-    uint8_t golden[CONFIGURATION_SETTINGS_BYTES_MAX - CONFIGURATION_SETTINGS_BYTES_TIMEOUT] = {0};
+    uint8_t golden[CONFIGURATION_SETTINGS_BYTES_REPLACEMENT - CONFIGURATION_SETTINGS_BYTES_TIMEOUT] = {0};
     struct configuration_settings in = with_timeout("", 0, 0), out;
 
     in.replacement = (struct replacement){REPLACEMENT_RUNNING, true, 3, 16, "h:2,h:1"};
@@ -305,7 +305,7 @@ START_TEST(a_replacement_has_the_bytes_of_the_golden_file_and_is_checked)
     ck_assert(configuration_check(s.bytes, s.len, SERVERS, REPLICA_ADDRESS_MAX, &out));
     ck_assert_uint_eq(out.replacement.new_id, 16);
     ck_assert_str_eq(out.replacement.address, "h:2,h:1");
-    configuration_begin(&out); /* a restored cluster must not continue it */
+    configuration_begin(&out, 7); /* a restored cluster must not continue it */
     ck_assert_int_eq(out.replacement.stage, REPLACEMENT_NONE);
     expect_refused_with(&s, at, 0); /* stage */
     expect_refused_with(&s, at, 4);

@@ -29,6 +29,8 @@
 static uv_loop_t loop;
 static struct node_links *links;
 static bool is_stand_in;
+static struct founding founding;
+static uint64_t twin_of; /* the witness; 0: none */
 
 static uint64_t told_by; /* the node whose figures came last */
 
@@ -91,12 +93,20 @@ static struct group *find_witness_cb(void *ctx, const uint8_t group[16])
     return group[0] == 0xee ? (struct group *)known : NULL; /* any will do */
 }
 
+static void twin_cb(void *ctx, const struct twin_witness *witness)
+{
+    (void)ctx;
+    twin_of = witness->id;
+}
+
 /* Node 1 dials so many `members`. */
 static void setup_node(unsigned servers, bool several_groups, unsigned members)
 {
     static struct restarts restarts;
     const struct node_links_config lc = {.loop = &loop,
                                          .restarts = &restarts,
+                                         .founding = &founding,
+                                         .twin = twin_cb,
                                          .config = &config,
                                          .links_of = several_groups ? links_of_cb : NULL,
                                          .is_stand_in = is_stand_in,
@@ -132,6 +142,9 @@ static void setup_node(unsigned servers, bool several_groups, unsigned members)
     third = bound_socket(&config.members[0].peer_port);
     config.members[1].peer_port = config.members[0].peer_port;
     ck_assert_int_eq(listen(third, 8), 0);
+    history = (struct group_history){0};
+    twin_of = 0;
+    founding_init(&founding, &config, true, uv_now(&loop));
     links = node_links_new(&lc, &error);
     ck_assert_msg(error == NULL, "%s", error);
     ck_assert_int_eq(close(reserved), 0);
@@ -457,21 +470,21 @@ END_TEST
 /* Node 3 has the data of a cluster, and the others may all have lost theirs. */
 START_TEST(a_node_without_its_data_waits_for_the_one_that_has_them)
 {
-    ck_assert(holds_first_vote); /* nobody was heard yet */
+    ck_assert_uint_eq(node_links_founding(links).is_silent, 3);
     refuse(answer_the_call(), "its data directory is not the one it had: ...");
-    ck_assert(holds_first_vote);
+    ck_assert_uint_eq(node_links_founding(links).objects, 3);
+    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
     ck_assert_int_eq(node_links_lost_data(links, 3), LOST_DATA_HERE);
     ck_assert_int_eq(node_links_lost_data(links, 2), LOST_DATA_NONE);
 }
 END_TEST
 
-/* Node 3 was replaced, and its successor answers before the replica has started. */
-START_TEST(a_node_that_rejoins_heeds_an_early_refusal)
+/* Node 3 was replaced, and its successor answers. */
+START_TEST(an_empty_node_heeds_the_successor_of_a_founder)
 {
-    config.spare = (char[]){"127.0.0.1:7379"};
     refuse(answer_the_call(), HELLO_OTHER_NODE);
-    config.spare = NULL;
-    ck_assert(holds_first_vote);
+    ck_assert_uint_eq(node_links_founding(links).objects, 3);
+    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
 }
 END_TEST
 
@@ -708,7 +721,7 @@ int main(void)
     tcase_add_test(cases, a_member_is_noted_when_it_answers_at_its_address);
     tcase_add_test(cases, a_process_that_refuses_this_node_is_not_noted);
     tcase_add_test(cases, a_node_without_its_data_waits_for_the_one_that_has_them);
-    tcase_add_test(cases, a_node_that_rejoins_heeds_an_early_refusal);
+    tcase_add_test(cases, an_empty_node_heeds_the_successor_of_a_founder);
     tcase_add_test(cases, a_member_that_answers_without_its_data_is_noted);
     tcase_add_test(cases, frames_of_a_member_count_when_its_disk_is_known);
     tcase_add_test(cases, frames_go_to_members_that_take_them);

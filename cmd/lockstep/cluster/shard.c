@@ -10,6 +10,7 @@
 #include "cmd/lockstep/cluster/shard_follow.h"
 #include "cmd/lockstep/cluster/shard_print.h"
 #include "cmd/lockstep/cluster/shard_retired.h"
+#include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/terminal.h"
@@ -36,6 +37,9 @@ static const char usage_text[] =
     "  recover NAME        rebuild a shard that has lost its majority for good. Stop\n"
     "                      its nodes, run this on the host of one, and start them as\n"
     "                      it says. WRITES THAT THE COPY LACKS ARE LOST\n"
+    "  confirm             let the shard of --addr serve after a restart, although it\n"
+    "                      reaches no other shard. If it was recovered elsewhere\n"
+    "                      meanwhile, THE WRITES THAT IT THEN TAKES ARE LOST\n"
     "\n"
     "Commands, transactions and scripts on `port` are atomic across shards. The cluster\n"
     "moves slots by itself while it serves clients, and goes on if this command ends.\n"
@@ -259,12 +263,28 @@ static void advise_groups(const struct seeds *cluster, const struct seeds *newco
     }
 }
 
+static bool waits_for_init(const struct address *node, const char *text)
+{
+    struct node_status status;
+    char error[CONNECTION_ERROR_MAX];
+
+    if (!node_status_fetch(node, STATUS_TIMEOUT_MS, &status, error) || strcmp(status.role, "waiting") != 0) {
+        return false;
+    }
+    fprintf(stderr, "lockstep shard: the new shard is not founded yet. First run: lockstep init %s--addr %s\n",
+            options_tls_given(), text);
+    return true;
+}
+
 static int run_add(struct shard_options *o)
 {
     struct shard_asker newcomer = {.seeds.n = 1, .wait_s = o->asker.wait_s};
 
     if (!option_address("HOST:PORT", o->operands[1], &newcomer.seeds.at[0])) {
         return EXIT_USAGE;
+    }
+    if (waits_for_init(&newcomer.seeds.at[0], o->operands[1])) {
+        return EXIT_FAILED;
     }
     json_t *self = shard_ask(&newcomer, (const char *[]){"SELF"}, 1);
     const int code = self != NULL ? add_shard(o, &newcomer.seeds, self) : shard_fail(&newcomer);
@@ -334,6 +354,22 @@ static int run_stop(struct shard_options *o)
     return EXIT_OK;
 }
 
+static int run_confirm(struct shard_options *o)
+{
+    static const char *const words[] = {"LOCKSTEP", "SHARD", "CONFIRM"};
+    char reply[LEADER_REPLY_MAX];
+
+    for (unsigned i = 0; i < o->asker.seeds.n; i++) {
+        if (leader_ask(&o->asker.seeds.at[i], STATUS_TIMEOUT_MS, 3, words, reply)) {
+            puts("The shard is confirmed, until all its nodes have stopped again.");
+            return EXIT_OK;
+        }
+        fprintf(stderr, "lockstep shard: %s:%u: %s\n", o->asker.seeds.at[i].host, o->asker.seeds.at[i].port,
+                leader_reason(reply));
+    }
+    return EXIT_FAILED;
+}
+
 static int run_recover(struct shard_options *o)
 {
     struct shard_recover_options *r = &o->recovery;
@@ -361,6 +397,7 @@ static const struct action {
     {"move", "SLOTS NAME [--detach]", 2, 2, DETACH, run_move},
     {"remove", "NAME... [--detach]", 1, NAMES_MAX, DETACH, run_remove},
     {"stop", "", 0, 0, 0, run_stop},
+    {"confirm", "", 0, 0, 0, run_confirm},
     {"recover", "NAME --from PATH|--empty --to DATADIR --id N [--nodes LIST] [--dry-run] [--yes] [--json]", 1, 1,
      RECOVERY | DRY_RUN | YES | JSON, run_recover},
 };

@@ -181,6 +181,14 @@ static json_t *configuration_json(const void *data, size_t len)
         json_object_set_new(object, "survives", json_string(s.placement.survives_region ? "region" : "node"));
         json_object_set_new(object, "reads_everywhere", json_boolean(s.placement.reads_everywhere));
     }
+    if (s.history.id != 0 || s.history.parent != 0) {
+        char id[HISTORY_TEXT_BYTES], parent[HISTORY_TEXT_BYTES];
+        history_id_format(s.history.id, id);
+        history_id_format(s.history.parent, parent);
+        json_object_set_new(
+            object, "history",
+            json_pack("{s:s, s:s, s:I}", "id", id, "parent", parent, "index", (json_int_t)s.history.index));
+    }
     return object;
 }
 
@@ -202,6 +210,12 @@ static void configuration_print(const void *data, size_t len)
     if (s.placement.home[0] != '\0') {
         printf("  home %s, survives %s, reads everywhere: %s\n", s.placement.home,
                s.placement.survives_region ? "region" : "node", s.placement.reads_everywhere ? "yes" : "no");
+    }
+    if (s.history.id != 0) {
+        printf("  history %016" PRIx64 "\n", s.history.id);
+    }
+    if (s.history.parent != 0) {
+        printf("  forked from history %016" PRIx64 " after entry %" PRIu64 "\n", s.history.parent, s.history.index);
     }
 }
 

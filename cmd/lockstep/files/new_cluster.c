@@ -143,7 +143,7 @@ void new_cluster_settings(struct new_cluster *c, const struct content *content)
         (void)configuration_check(meta->configuration, meta->configuration_len, REPLICA_SERVERS_MAX,
                                   REPLICA_ADDRESS_MAX, &c->settings);
     }
-    configuration_begin(&c->settings);
+    configuration_begin(&c->settings, meta->index);
     if (c->election_timeout_ms != 0) {
         c->settings.election_timeout_ms = c->election_timeout_ms;
         c->settings.heartbeat_ms = c->election_timeout_ms / 10; /* as for a cluster without `heartbeat-ms` */

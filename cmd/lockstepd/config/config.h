@@ -86,6 +86,7 @@ struct config {
     char *spare;                        /* this node's address, at which it takes a member's place; NULL: it does not */
     struct config_member spare_address; /* the same, parsed by config_finish */
     uint32_t spare_after_s;
+    bool wait_for_init;
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;              /* config_finish replaces 0 by a tenth of the election timeout */
     uint32_t clock_rate_error_ppm;      /* parts per million */

@@ -78,6 +78,9 @@ static const struct config_option options[] = {
     {"member", CONFIG_MEMBER, FIELD(members), 0, 0, "", CONFIG_FIXED,
      "A node of a new cluster: ID HOST:PORT[:PEERPORT] [REGION]. Give one line for each node, and the same lines on "
      "all nodes. With regions, each region gets a group of its own, which the other regions follow."},
+    {"wait-for-init", CONFIG_BOOL, FIELD(wait_for_init), 0, 0, "no", CONFIG_FIXED,
+     "yes: with an empty directory this node founds no cluster, but waits for lockstep init, or for a leader. So nodes "
+     "that have lost their disks can't begin a second, empty cluster. Recommended for every node."},
     {"join", CONFIG_TEXT, FIELD(join), 0, 200, "", CONFIG_FIXED,
      "Join a running cluster: HOST:PORT of any of its nodes. Start with an empty directory, then run lockstep member "
      "add."},

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "net/http/http_keys.h"
 #include "net/http/http_server.h"
@@ -51,6 +52,9 @@ static const char *trouble_of_node(struct node *node, struct group *group)
 {
     if (replica_is_loading(group_replica(group))) {
         return "this node loads its data";
+    }
+    if (confirmation_is_overdue(node_shards(node))) {
+        return "no other shard has confirmed this node's shard";
     }
     if (shards_is_outside(node_shards(node))) {
         return shards_is_surely_outside(node_shards(node)) ? "this node's shard is not part of the cluster"

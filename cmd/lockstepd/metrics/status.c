@@ -160,6 +160,40 @@ void status_replacement_write(struct resp_buffer *out, struct sample *s, const s
     }
 }
 
+void status_founding_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    const struct config *config = s->owner->config;
+    char text[FOUNDING_TEXT_BYTES];
+    const enum founding_stage stage = node_founding_stage(s->owner->node, text);
+
+    if (node_founding(s->owner->node)->has_data || group_is_joined(g->group)) {
+        return;
+    }
+    buffer_printf(out, "{\"stage\":\"%s\",\"why\":", founding_stage_name(stage));
+    json_text(out, text);
+    buffer_printf(out, ",\"founders\":[");
+    for (unsigned i = 0; i < config->n_members; i++) {
+        buffer_printf(out, "%s{\"id\":%" PRIu64 ",\"address\":", i > 0 ? "," : "", config->members[i].id);
+        json_address(out, config->members[i].host, config->members[i].port);
+        buffer_printf(out, "}");
+    }
+    buffer_printf(out, "]}");
+}
+
+void status_history_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    const struct group_history *history = group_history(g->group);
+    char id[HISTORY_TEXT_BYTES], parent[HISTORY_TEXT_BYTES];
+
+    (void)s;
+    history_id_format(history->id, id);
+    history_id_format(history->parent, parent);
+    if (history->id != 0) {
+        buffer_printf(out, "{\"id\":\"%s\",\"parent\":\"%s\",\"index\":%" PRIu64 ",\"implicit\":%s}", id, parent,
+                      history->index, history->is_implicit ? "true" : "false");
+    }
+}
+
 void status_handover_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
 {
     (void)g;

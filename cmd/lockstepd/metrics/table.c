@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -17,6 +18,7 @@
 #include "cmd/lockstepd/metrics/status.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/move/move.h"
 #include "cmd/lockstepd/observe/figures.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -235,6 +237,24 @@ static const char *group_role(const struct group_sample *g)
            : group_is_retired(g->group)                                          ? "retiring"
            : g->is_loading                                                       ? "loading"
                                                                                  : replica_role_name(g->replica.role);
+}
+
+static const char *node_role(const struct sample *s, const struct group_sample *g)
+{
+    const char *role = members_own_role(&g->replica, &s->node);
+
+    if (g->is_loading && !g->loading.replaying) {
+        return "loading";
+    }
+    return founding_needs_init(node_founding(s->owner->node)) && strcmp(role, "refused") != 0 ? "waiting" : role;
+}
+
+/* The nodes of `lockstep dev` have no configuration to which the option could be added. */
+static bool lacks_wait_for_init(const struct config *config)
+{
+    const char *launcher = getenv("LOCKSTEP_LAUNCHER");
+
+    return !config->wait_for_init && config->join == NULL && (launcher == NULL || strcmp(launcher, "dev") != 0);
 }
 
 /* --- The rows ----------------------------------------------------------------------------------------------------- */

@@ -748,6 +748,21 @@ enum lost_data node_lost_data(struct node *node, uint64_t member)
     return node_links_lost_data(groups_links(node->groups, 0), member);
 }
 
+struct founding *node_founding(struct node *node)
+{
+    return groups_founding(node->groups);
+}
+
+enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES])
+{
+    return groups_founding_stage(node->groups, text);
+}
+
+bool node_is_twin(const struct node *node)
+{
+    return groups_are_twin(node->groups);
+}
+
 void node_stats(struct node *node, struct node_stats *stats)
 {
     const char *why;

@@ -7,6 +7,7 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/founding/founding.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/links/linked.h"
@@ -115,6 +116,11 @@ void node_config_changed(struct node *node);
 
 /* Which end of this node's link to `member` has lost its data? */
 enum lost_data node_lost_data(struct node *node, uint64_t member);
+
+struct founding *node_founding(struct node *node);
+/* As groups_founding_stage and groups_are_twin. */
+enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES]);
+bool node_is_twin(const struct node *node);
 
 struct node_stats {
     uint64_t start_ms; /* uv_now scale */

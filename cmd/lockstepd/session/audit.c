@@ -176,6 +176,7 @@ static const struct {
     {"lockstep|log", "backup", NULL},        {"client|kill", "clients", NULL},
     {"client|pause", "clients", NULL},       {"monitor", "clients", NULL},
     {"shutdown", "shutdown", NULL},          {"lockstep|frozen", "cluster", "list"},
+    {"lockstep|init", "cluster", NULL},
 };
 
 /* The event of a change; NULL: the command is none. */

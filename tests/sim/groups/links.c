@@ -122,6 +122,11 @@ unsigned node_links_refusals(const struct node_links *links, const char **why)
     return 0;
 }
 
+struct founding_links node_links_founding(const struct node_links *links)
+{
+    return (struct founding_links){.objects = links->node->refused_by};
+}
+
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member)
 {
     (void)links, (void)member;

@@ -120,8 +120,8 @@ static void member_empty(struct sim_cluster *cluster)
     sim_node_crash(&cluster->nodes[lost]);
     sim_node_crash(&cluster->nodes[leader]);
     sim_disk_wipe(&cluster->nodes[lost].disk);
+    cluster->nodes[lost].refused_by = leader + 1;
     sim_node_start(&cluster->nodes[lost]);
-    replica_hold_first_vote(cluster->nodes[lost].replica, true);
     sim_node_start(&cluster->nodes[behind]);
     sim_cluster_run(cluster, 3 * SECOND);
     step_require(cluster, step_info(cluster, behind).leader == 0 && step_info(cluster, lost).leader == 0,

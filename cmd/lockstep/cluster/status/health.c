@@ -31,12 +31,22 @@ static void node_check(const struct cluster_view *view, const struct cluster_nod
 {
     const struct node_name_text name = node_name_format(node->member.id, view->shard);
     const struct node_status *status = &node->status;
+    char address[ADDRESS_TEXT_MAX];
 
     if (!node->up) {
         add(problems, "node %s: %s", name.text, node->error);
     } else if (strcmp(status->role, "refused") == 0) {
         add(problems, "node %s is refused by %" PRIu64 " other node%s: %s", name.text, status->refused_by,
             status->refused_by == 1 ? "" : "s", status->refused_why);
+    } else if (status->founding.stage[0] != '\0' && strcmp(status->founding.stage, "electing") != 0) {
+        add(problems, "node %s: %s", name.text, status->founding.why);
+    } else if (status->is_unconfirmed) {
+        address_format(address, &node->member.address);
+        add(problems,
+            "node %s serves no clients: no other shard has confirmed its shard since it started. Start the first "
+            "shard, or repair the network. If you are sure that this shard was not recovered elsewhere, run: lockstep "
+            "shard confirm %s--addr %s",
+            name.text, options_tls_given(), address);
     } else if (view->leader != NULL && !takes_part(status->role)) {
         add(problems, "node %s does not follow the leader: %s", name.text, status->role);
     } else if (view->leader != NULL && strcmp(status->shard, view->shard) != 0) {

@@ -150,10 +150,22 @@ static void notes_print(const struct cluster_view *view, bool is_own)
         handover_print(&view->nodes[i], view->shard);
     }
     spares_print(&speaker->status.spares, view->shard);
-    if (is_own && view->n == 1 && speaker->status.n_members == 0) {
+    if (is_own && view->n == 1 && speaker->status.n_members == 0 && speaker->status.founding.stage[0] == '\0') {
         printf("This node waits to be added to a cluster:\n    lockstep member %s--addr ANY-MEMBER add %" PRIu64
                " %s\n",
                options_tls_given(), speaker->member.id, seed);
+    }
+}
+
+static void founding_advice_print(const struct census *census)
+{
+    for (struct census_cursor at = {0}; census_next(census, &at);) {
+        if (at.node->up && at.node->status.founding.lacks_option && at.view->leader != NULL &&
+            (at.view->n > 1 || census->list != NULL)) {
+            text_print("note: add `wait-for-init yes` to the configuration of every node. Without it, nodes that lose "
+                       "their disks can found a second, empty cluster");
+            return;
+        }
     }
 }
 
@@ -173,5 +185,6 @@ void status_report_print(const struct status_report *report)
         shard_print_status(census->list);
         crossing_print(census);
     }
+    founding_advice_print(census);
     warnings_print(report->warnings);
 }

@@ -30,7 +30,7 @@ static const char usage_text[] =
     "Columns:\n"
     "  role     leader, follower, learner (has no vote), candidate, loading (reads its data\n"
     "           after a start, and has no vote yet), removed, refused (the others do not let\n"
-    "           it in) or down\n"
+    "           it in), waiting (for `lockstep init`) or down\n"
     "  term     Raft term; it grows with every election\n"
     "  applied  last log entry that the node has applied to its data\n"
     "  lag      entries that the leader has committed and the node has not applied\n"

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "cmd/lockstep/cluster/view/node_history.h"
+
 static bool text_read(const json_t *object, const char *field, char *text, size_t size)
 {
     const char *value = json_string_value(json_object_get(object, field));
@@ -91,6 +93,7 @@ static bool group_read(const json_t *object, struct node_group *group)
     if (!number_read(object, "age_ms", &group->age_ms)) {
         group->age_ms = UINT64_MAX;
     }
+    group->history = node_history_read(object);
     lineage_read(object, group);
     return members_read(json_object_get(object, "members"), group);
 }

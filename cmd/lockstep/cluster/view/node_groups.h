@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "consensus/members/history.h"
+
 #define NODE_GROUPS_MAX 16u
 #define NODE_GROUP_MEMBERS_MAX 15u
 #define NODE_GROUP_NAME_MAX 17u   /* of a group or region, with the NUL */
@@ -27,7 +29,8 @@ struct node_group {
     uint64_t election_timeout_ms;        /* 0: an older version, which does not say */
     uint64_t election_timeout_next_ms;   /* what it is being changed to, else the same */
     char cluster[NODE_GROUP_UUID_BYTES]; /* uuid of the group */
-    uint64_t age_ms;                     /* of this node's copy, at most; UINT64_MAX: not known */
+    struct group_history history;
+    uint64_t age_ms; /* of this node's copy, at most; UINT64_MAX: not known */
     struct group_member {
         uint64_t id;
         char region[NODE_GROUP_NAME_MAX];

@@ -102,7 +102,10 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(cross, "locked_s", &status->locked_s);
     node_merge_read(json_object_get(root, "merge"), &status->merge);
     node_spares_read(root, &status->spares);
+    status->history = node_history_read(root);
+    node_founding_read(root, &status->founding);
     handover_read(json_object_get(root, "handover"), &status->handover);
+    status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
     status->change_pending = json_is_true(json_object_get(root, "change_pending"));
     return get_u64(root, "id", &status->id) && get_u64(root, "term", &status->term) &&
            get_u64(root, "leader", &status->leader) && get_u64(root, "commit", &status->commit) &&

@@ -8,6 +8,7 @@
 
 #include "cmd/lockstep/client/connection.h"
 #include "cmd/lockstep/cluster/view/node_groups.h"
+#include "cmd/lockstep/cluster/view/node_history.h"
 #include "cmd/lockstep/cluster/view/node_merge.h"
 #include "cmd/lockstep/cluster/view/node_name.h"
 #include "cmd/lockstep/cluster/view/node_spares.h"
@@ -59,10 +60,13 @@ struct node_status {
     unsigned n_groups;
     struct node_merge merge;
     struct node_spares spares;
+    struct group_history history; /* of the only or first group; its `founders` are not sent */
+    struct node_founding founding;
     char prefix_read_modes[NODE_STATUS_WHY_MAX];            /* option of this node; a long text is cut */
     uint64_t election_timeout_ms, election_timeout_next_ms; /* of the only or first group, as in node_groups.h */
     struct node_handover handover;                          /* the last one */
     char shard[NODE_SHARD_BYTES]; /* "": the cluster has only one, or this one is not admitted */
+    bool is_unconfirmed;          /* its shard waits for another one to confirm it */
     uint64_t routed, crossing;    /* requests of plain clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
     char version[32];

@@ -9,6 +9,8 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/balancer/balancer.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/check.h"
 #include "cmd/lockstepd/util/json.h"
@@ -60,6 +62,10 @@ static void self(struct call *call)
     }
     if (shards_is_outside(owner->shards) && store_is_recovering(group_store(owner->first_group))) {
         call_error(call, ERROR_CHANGE_LATER, "this shard is being recovered, and has not rejoined its cluster yet");
+        return;
+    }
+    if (confirmation_is_awaited(owner->shards) && store_is_sharded(group_store(owner->first_group))) {
+        call_error(call, ERROR_SHARD_UNCONFIRMED);
         return;
     }
     if (shards_is_outside(owner->shards) && store_is_sharded(group_store(owner->first_group))) {
@@ -306,6 +312,19 @@ static const char *merge_obstacle(struct node *node)
     return NULL;
 }
 
+static void confirm_shard(struct call *call)
+{
+    struct sessions *owner = call->session->owner;
+
+    if (!confirmation_is_awaited(owner->shards)) {
+        call_error(call, "ERR this node does not wait for a confirmation of its shard: see `lockstep status`");
+        return;
+    }
+    node_log(owner->node, LOG_LEVEL_WARNING, "an operator has confirmed this shard");
+    confirmation_give(owner->shards);
+    resp_write_status(call->out, "OK");
+}
+
 void run_lockstep_shard(struct call *call)
 {
     struct sessions *owner = call->session->owner;
@@ -316,12 +335,14 @@ void run_lockstep_shard(struct call *call)
         self(call);
     } else if (arg_is(call->argv[2], "check")) {
         check(call);
+    } else if (call->argc == 3 && arg_is(call->argv[2], "confirm")) {
+        confirm_shard(call);
     } else if (call->argc - 2 > BALANCER_WORDS_MAX) {
         call_syntax_error(call);
     } else if (arg_is(call->argv[2], "add") && merge_obstacle(owner->node) != NULL) {
         call_error(call, "%s", merge_obstacle(owner->node));
     } else if (shards_is_outside(owner->shards)) {
-        call_error(call, ERROR_OUTSIDE);
+        call_error(call, "%s", confirmation_is_awaited(owner->shards) ? outside_error(owner) : ERROR_OUTSIDE);
     } else if (call->argc == 3 && arg_is(call->argv[2], "list")) {
         list(call);
     } else if (arg_is(call->argv[2], "replace")) {

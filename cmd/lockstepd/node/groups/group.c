@@ -12,10 +12,12 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
+#include "cmd/lockstepd/node/groups/history_file.h"
 #include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/node/groups/share.h"
 #include "consensus/env/uv.h"
+#include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 #include "store/settings.h"
 #include "store/stamps.h"
@@ -32,6 +34,7 @@ struct group {
     struct group_config config;
     char name[CONFIG_REGION_MAX + 1];
     struct identity identity;
+    struct group_history history;
     struct env *env;
     struct store *store;
     struct feed *feed;
@@ -502,6 +505,8 @@ static struct replica_config replica_config_of(struct group *group)
     const struct group_settings *s = &group->config.settings;
     struct replica_config rc = {.id = group->config.identity.id,
                                 .join = !group->identity.bootstraps,
+                                .founding = group->config.founding,
+                                .founds_implicitly = group->config.founds_implicitly,
                                 .election_timeout_ms = s->election_timeout_ms,
                                 .heartbeat_ms = s->heartbeat_ms,
                                 .rho_ppm = s->clock_rate_error_ppm,
@@ -583,10 +588,18 @@ static enum start_error open_retired(struct group *group)
     return START_OK;
 }
 
+static enum start_error open_history(struct group *group)
+{
+    if (!replica_is_empty(group->replica)) { /* else the file is left over from data that is gone */
+        group->history = history_file_read(group->config.dir);
+    }
+    return START_OK;
+}
+
 enum start_error group_open(const struct group_config *config, struct group **out)
 {
     static enum start_error (*const steps[])(struct group *) = {
-        open_env, open_identity, open_failures, open_executor, open_replica, open_known, open_retired};
+        open_env, open_identity, open_failures, open_executor, open_replica, open_known, open_history, open_retired};
     struct group *group = calloc(1, sizeof *group);
     enum start_error error = START_OK;
 
@@ -677,10 +690,24 @@ bool group_receive(struct group *group, uint64_t from, uint64_t connection, cons
     return is_good;
 }
 
+static void follow_history(struct group *group)
+{
+    const struct group_history *committed = replica_history(group->replica);
+
+    if (committed->id != 0 && committed->id != group->history.id) {
+        group->history = *committed;
+        group_log(group, LOG_LEVEL_INFO, "the group's history is %016llx", (unsigned long long)committed->id);
+        if (!history_file_write(group->config.dir, committed)) {
+            group_log(group, LOG_LEVEL_WARNING, "can't write %s/history: %s", group->config.dir, strerror(errno));
+        }
+    }
+}
+
 void group_turn_end(struct group *group)
 {
     const struct work_piece piece = begin_work(group);
 
+    follow_history(group);
     look_at_settings(group);
     if (!executor_uses_store(group->executor)) {
         feed_follow(group->feed);
@@ -853,6 +880,11 @@ const char *group_name(const struct group *group)
 const uint8_t *group_uuid(const struct group *group)
 {
     return group->identity.cluster;
+}
+
+const struct group_history *group_history(const struct group *group)
+{
+    return &group->history;
 }
 
 bool group_is_joined(const struct group *group)

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/groups/identity.h"
 #include "cmd/lockstepd/node/links/known_nodes.h"
 #include "cmd/lockstepd/node/start_error.h"
+#include "consensus/members/history.h"
 #include "consensus/replica.h"
 #include "store/store.h"
 
@@ -73,7 +74,9 @@ struct group_config {
      * files. */
     bool gives_up;
     struct identity_config identity;
-    struct config_member self; /* this node, and where it listens */
+    enum replica_founding founding; /* until replica_set_founding */
+    bool founds_implicitly;         /* with an empty folder, this node does not wait for `lockstep init` */
+    struct config_member self;      /* this node, and where it listens */
     struct group_settings settings;
     struct group_hooks hooks;
 };
@@ -137,6 +140,8 @@ struct feed *group_feed(struct group *group);
 const char *group_dir(const struct group *group);     /* its folder */
 const char *group_name(const struct group *group);    /* "": the cluster has no regions */
 const uint8_t *group_uuid(const struct group *group); /* 16 bytes */
+/* Its id is 0 until this node knows it to be committed, and below HISTORY_FEATURE_LEVEL. */
+const struct group_history *group_history(const struct group *group);
 /* This node did not begin the group, but learns from a leader who the members are. */
 bool group_is_joined(const struct group *group);
 /* 0 until the replica is open, and for NULL. */

@@ -15,6 +15,7 @@
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/spare/answer.h"
 #include "cmd/lockstepd/util/uuid.h"
+#include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
 #include "store/merge.h"
 
@@ -33,6 +34,10 @@ struct groups {
     struct groups_config config;
     struct place places[GROUPS_MAX];
     struct restarts restarts;
+    struct founding founding;
+    bool is_founded; /* no group is empty */
+    bool is_twin;
+    char founding_logged[FOUNDING_TEXT_BYTES];
     struct share share;       /* of groups in which this node has no vote ... */
     struct share merge_share; /* ... and of merge groups among them */
     unsigned n;               /* of `places` */
@@ -155,6 +160,70 @@ static enum executor_place find_key_cb(void *ctx, struct iovec key)
     return c->find_key(c->ctx, place->group, key);
 }
 
+/* --- Founding ----------------------------------------------------------------------------------------------------- */
+
+/* A damaged or retired copy had data. */
+static bool is_empty(const struct place *place)
+{
+    return place->stand_in_dir == NULL && !group_is_retired(place->group) &&
+           replica_is_empty(group_replica(place->group));
+}
+
+static void note_data(struct groups *groups)
+{
+    unsigned n_empty = 0;
+
+    for (unsigned i = 0; i < groups->n; i++) {
+        n_empty += is_empty(&groups->places[i]);
+    }
+    groups->founding.has_data = n_empty < groups->n;
+    groups->is_founded = n_empty == 0;
+}
+
+static void follow_founding(struct groups *groups)
+{
+    note_data(groups);
+    for (unsigned i = 0; i < groups->n; i++) {
+        const struct place *place = &groups->places[i];
+        if (is_empty(place)) {
+            const struct founding_links seen = node_links_founding(place->links);
+            const enum founding_stage stage = founding_stage(&groups->founding, &seen, uv_now(groups->config.loop));
+            replica_set_founding(group_replica(place->group), founding_rule(stage));
+        }
+    }
+}
+
+enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUNDING_TEXT_BYTES])
+{
+    const uint64_t now_ms = uv_now(groups->config.loop);
+    enum founding_stage earliest = FOUNDING_OVER;
+
+    text[0] = '\0';
+    for (unsigned i = 0; i < groups->n; i++) {
+        if (is_empty(&groups->places[i])) {
+            const struct founding_links seen = node_links_founding(groups->places[i].links);
+            const enum founding_stage stage = founding_stage(&groups->founding, &seen, now_ms);
+            if (stage < earliest) {
+                earliest = stage;
+                founding_explain(&groups->founding, &seen, now_ms, text);
+            }
+        }
+    }
+    return earliest;
+}
+
+/* Only the stages that need an operator. */
+static void log_founding(struct groups *groups)
+{
+    char text[FOUNDING_TEXT_BYTES];
+    const enum founding_stage stage = groups_founding_stage(groups, text);
+
+    if (stage != FOUNDING_LISTENING && stage < FOUNDING_ELECTING && strcmp(text, groups->founding_logged) != 0) {
+        log_write(groups->config.log, LOG_LEVEL_WARNING, 0, text);
+        memcpy(groups->founding_logged, text, sizeof text);
+    }
+}
+
 /* --- Opening ------------------------------------------------------------------------------------------------------ */
 
 static void damaged_closed_cb(void *ctx)
@@ -209,6 +278,8 @@ static enum start_error open_group(struct groups *groups, unsigned i)
                                            .n_members = c->n_members,
                                            .joined = i < c->n_joined ? c->joined[i].uuid : NULL,
                                            .shard_of = c->shard_of != NULL ? c->shard_cluster[i] : NULL},
+                              .founding = REPLICA_ABSTAINS,
+                              .founds_implicitly = !c->wait_for_init,
                               .self = {.id = c->id, .port = config_client_port(c), .peer_port = c->peer_port},
                               .settings = groups->config.settings,
                               .hooks = {.ctx = place,
@@ -295,6 +366,22 @@ static bool would_know_cb(void *ctx, struct group *group)
     return would;
 }
 
+static void twin_cb(void *ctx, const struct twin_witness *witness)
+{
+    struct groups *groups = ctx;
+    char text[CONFIG_ERROR_MAX];
+
+    if (groups->is_twin || groups->stopping) {
+        return;
+    }
+    groups->is_twin = true;
+    twin_mark(node_dir_group(groups->config.dir, 0), witness, text);
+    log_write(groups->config.log, LOG_LEVEL_ERROR, 0, text);
+    for (unsigned i = 0; i < groups->n; i++) {
+        group_retire(groups->places[i].group);
+    }
+}
+
 static void log_cb(void *ctx, int level, const char *text)
 {
     struct place *place = ctx;
@@ -316,11 +403,13 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .is_in_further_shard =
                                              shard_uuid_is_further(group_uuid(groups->places[0].group)),
                                          .restarts = &groups->restarts,
+                                         .founding = &groups->founding,
                                          .shares_port = i > 0,
                                          .links_of = groups->n > 1 ? links_of_cb : NULL,
                                          .find_witness = groups->n > 1 ? find_witness_cb : NULL,
                                          .has_met = has_met_cb,
                                          .would_know = would_know_cb,
+                                         .twin = twin_cb,
                                          .groups_ctx = groups,
                                          .ctx = place,
                                          .figures = figures_cb,
@@ -353,6 +442,11 @@ enum start_error groups_open(const struct groups_config *config, struct groups *
     groups->merge_share.keeps_up = true;
     for (unsigned i = 0; i < n && error == START_OK; i++) {
         error = open_group(groups, i);
+    }
+    if (error == START_OK) {
+        founding_init(&groups->founding, config->config, !group_is_joined(groups->places[0].group),
+                      uv_now(config->loop));
+        note_data(groups);
     }
     for (unsigned i = 0; i < n && error == START_OK; i++) {
         error = open_links(groups, i);
@@ -459,6 +553,9 @@ void groups_turn_end(struct groups *groups, uint64_t busy_us)
 {
     share_renew(&groups->share, busy_us);
     share_renew(&groups->merge_share, busy_us);
+    if (!groups->is_founded) {
+        follow_founding(groups);
+    }
     in_turn(groups, group_turn_end);
     for (unsigned i = 0; i < groups->n; i++) {
         struct place *place = &groups->places[i];
@@ -492,6 +589,7 @@ void groups_tidy(struct groups *groups)
     struct group *first = groups->places[0].group;
 
     groups->ran = true;
+    log_founding(groups);
     for (unsigned i = 0; i < groups->n; i++) {
         struct group *group = groups->places[i].group;
         group_tidy(group);
@@ -539,6 +637,16 @@ struct group *groups_at(struct groups *groups, unsigned i)
 const struct restarts *groups_restarts(const struct groups *groups)
 {
     return &groups->restarts;
+}
+
+struct founding *groups_founding(struct groups *groups)
+{
+    return &groups->founding;
+}
+
+bool groups_are_twin(const struct groups *groups)
+{
+    return groups->is_twin;
 }
 
 struct node_links *groups_links(struct groups *groups, unsigned i)

@@ -62,6 +62,11 @@ unsigned groups_n(const struct groups *groups);
 struct group *groups_at(struct groups *groups, unsigned i);
 struct node_links *groups_links(struct groups *groups, unsigned i);
 const struct restarts *groups_restarts(const struct groups *groups);
+struct founding *groups_founding(struct groups *groups);
+/* That of the empty group which is furthest from an election. `text` is "" for FOUNDING_OVER. */
+enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUNDING_TEXT_BYTES]);
+/* This node has met the cluster of which its own is a twin. Its groups are retired, and the process must end. */
+bool groups_are_twin(const struct groups *groups);
 /* A snapshot of some group is being taken. */
 bool groups_take_snapshot(struct groups *groups);
 

@@ -9,8 +9,6 @@
 #include "cmd/files/shard_uuid.h"
 #include "consensus/wal/slots.h"
 
-#define NAMED_BYTES 8u /* the uuid's first half */
-
 unsigned identity_members(const struct identity_config *c, struct config_member sorted[REPLICA_SERVERS_MAX])
 {
     for (unsigned i = 0; i < c->n_members; i++) {
@@ -80,7 +78,7 @@ static bool adopt(const struct identity_config *c, const struct slots_state *sta
     const bool is_shard = shard_uuid_is_further(state->cluster) || is_merge_group(c);
     /* The uuid of a further shard says nothing of its members. */
     const bool alike =
-        is_shard ? c->n_members > 0 || c->shard_of != NULL : memcmp(state->cluster, &named, NAMED_BYTES) == 0;
+        is_shard ? c->n_members > 0 || c->shard_of != NULL : memcmp(state->cluster, &named, IDENTITY_NAMED_BYTES) == 0;
 
     if (c->n_members > 0 && !alike) {
         return true; /* the folder belongs to another cluster */
@@ -117,7 +115,7 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
     const enum slots_status status = slots_open(env, &slots, &state, &ignored);
     if (status == SLOTS_OK) {
         slots_close(slots);
-        memcpy(identity->cluster, &named, NAMED_BYTES);
+        memcpy(identity->cluster, &named, IDENTITY_NAMED_BYTES);
         return adopt(c, &state, named, identity, error);
     }
     const uint64_t drawn = distinction(env, members, n);
@@ -133,7 +131,7 @@ bool identity_find(struct env *env, const struct identity_config *c, struct iden
         shard_uuid_make(c->shard_of, (uint32_t)(drawn ^ of_group), identity->cluster);
         return true;
     }
-    memcpy(identity->cluster, &named, NAMED_BYTES);
-    memcpy(identity->cluster + NAMED_BYTES, &drawn, sizeof drawn);
+    memcpy(identity->cluster, &named, IDENTITY_NAMED_BYTES);
+    memcpy(identity->cluster + IDENTITY_NAMED_BYTES, &drawn, sizeof drawn);
     return true;
 }

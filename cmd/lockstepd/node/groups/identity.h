@@ -12,6 +12,9 @@
 #include "cmd/lockstepd/config/config.h"
 #include "consensus/env.h"
 
+/* The uuid's first half. */
+#define IDENTITY_NAMED_BYTES 8u
+
 /* What this node's configuration says about a group. All pointers are borrowed. */
 struct identity_config {
     uint64_t id; /* of this node */

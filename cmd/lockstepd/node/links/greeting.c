@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
+#include "consensus/members/founding.h"
 
 bool greeting_address(const struct greeting *g, const struct replica_server *server, struct config_member *member)
 {
@@ -47,7 +48,9 @@ struct hello greeting_own(const struct greeting *g, uint64_t peer)
                           .port = self.peer_port,
                           .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS | HELLO_HANDOVER | HELLO_RESTART,
                           .sentinel_port = (uint16_t)config->sentinel_port,
-                          .redirect_port = (uint16_t)config_redirect_port(config)};
+                          .redirect_port = (uint16_t)config_redirect_port(config),
+                          .history = group_history(g->group)->id,
+                          .founders = group_history(g->group)->founders};
     memcpy(hello.group, group_uuid(g->group), sizeof hello.group);
     (void)snprintf(hello.host, sizeof hello.host, "%s", self.host);
     return hello;
@@ -190,7 +193,7 @@ static const char *judge_disk(struct greeting *g, const struct hello *hello, boo
     struct known_nodes *known = group_known_nodes(g->group);
     const unsigned long long id = hello->id;
     const uint32_t newest = known_nodes_copy(known, id);
-    const bool notes = answers && greeting_is_member(g, hello->id);
+    const bool notes = answers && !g->waits_for_init && greeting_is_member(g, hello->id);
 
     switch (notes ? meet(g, &node) : known_nodes_check(known, &node)) {
     case KNOWN_NODES_OK:
@@ -214,6 +217,75 @@ static const char *judge_disk(struct greeting *g, const struct hello *hello, boo
     (void)snprintf(g->why, sizeof g->why, "it is new here, and that can't be noted in the data directory: %s",
                    strerror(errno));
     return g->why;
+}
+
+/* --- Histories ---------------------------------------------------------------------------------------------------- */
+
+static bool has_same_uuid(const struct greeting *g, const struct hello *hello)
+{
+    return memcmp(hello->group, group_uuid(g->group), sizeof hello->group) == 0;
+}
+
+/* The uuid of a single founder has a random half. */
+static bool has_same_name(const struct greeting *g, const struct hello *hello)
+{
+    return memcmp(hello->group, group_uuid(g->group), IDENTITY_NAMED_BYTES) == 0;
+}
+
+static bool was_met(const struct greeting *g, uint64_t id)
+{
+    return known_nodes_copy(group_known_nodes(g->group), id) != 0;
+}
+
+/* The sender has met a node here. It can't have been this disk if it looks for another group, or for another id. */
+bool greeting_shows_earlier_disk(const struct greeting *g, const struct hello *hello)
+{
+    const bool is_for_this_id = hello->peer == g->config->id;
+
+    return hello->peer_copy != 0 &&
+           (has_same_uuid(g, hello) ? !is_for_this_id : is_for_this_id || has_same_name(g, hello));
+}
+
+struct twin_witness greeting_witness(const struct greeting *g, const struct hello *hello)
+{
+    const uint32_t founders = group_history(g->group)->founders;
+
+    return (struct twin_witness){.id = hello->id,
+                                 .history = hello->history,
+                                 .has_same_founders = has_same_uuid(g, hello) ||
+                                                      (has_same_name(g, hello) && hello->founders == founders),
+                                 .claims_this_node = hello->peer_copy != 0,
+                                 .was_met = was_met(g, hello->id)};
+}
+
+static const char *refuse_history(struct greeting *g, const struct hello *hello)
+{
+    const bool is_removed = !greeting_is_member(g, hello->id) && !may_be_member(g, hello->id);
+
+    (void)snprintf(g->why, sizeof g->why,
+                   GREETING_HISTORY "%016" PRIx64 " %d it has another history: two clusters were founded from the same "
+                                    "configuration. See `lockstep status`, and stop one of them",
+                   group_history(g->group)->id, is_removed || was_met(g, hello->id));
+    return g->why;
+}
+
+struct twin_witness greeting_witness_of_refusal(const struct greeting *g, uint64_t id, const char *why,
+                                                const char **words)
+{
+    const size_t len = sizeof GREETING_HISTORY - 1;
+    char history[HISTORY_TEXT_BYTES], claims;
+    int used = 0;
+
+    if (strncmp(why, GREETING_HISTORY, len) != 0 || sscanf(why + len, "%16s %c %n", history, &claims, &used) != 2 ||
+        used == 0) {
+        return (struct twin_witness){.id = id};
+    }
+    *words = why + len + used;
+    return (struct twin_witness){.id = id,
+                                 .history = history_id_parse(history),
+                                 .has_same_founders = true,
+                                 .claims_this_node = claims == '1',
+                                 .was_met = was_met(g, id)};
 }
 
 /* --- Certificates ------------------------------------------------------------------------------------------------- */
@@ -278,7 +350,7 @@ static bool is_for_unused_id(const struct greeting *g, const struct replica_info
 }
 
 /* A node that is not a member yet. What it says of its host proves nothing: clients have certificates, too. But nodes
- * may share one certificate, and then it names a member as well. A node that joins knows no member, and has nothing to
+ * may share one certificate, and then it names a member as well. An empty node without member lines has nothing to
  * lose yet: there, the host that the caller names is enough. */
 static bool may_join(const struct greeting *g, const struct replica_info *info, const struct hello *hello,
                      const struct tls *tls)
@@ -286,16 +358,15 @@ static bool may_join(const struct greeting *g, const struct replica_info *info, 
     char host[HELLO_HOST_BYTES];
     /* Spares get the next free ids. */
     const bool may_be_spare = hello->id >= info->next_id && hello->id - info->next_id < REPLICA_SERVERS_MAX;
-    bool alone = true;
+    const bool knows_nobody = g->config->n_members == 0 && replica_is_empty(group_replica(g->group));
 
     for (unsigned i = 0; i < info->n_servers; i++) {
         const uint64_t id = info->servers[i].id;
-        alone = alone && id == g->config->id;
         if (find_host(g, info, id, host) && is_for(g, tls, id, host)) {
             return true;
         }
     }
-    return is_for(g, tls, hello->id, alone && g->config->n_members == 0 ? hello->host : "") ||
+    return is_for(g, tls, hello->id, knows_nobody ? hello->host : "") ||
            (may_be_spare && is_for_unused_id(g, info, tls));
 }
 
@@ -333,6 +404,9 @@ const char *greeting_judge(struct greeting *g, uint64_t expected_id, const void 
     }
     if (!hello_fits(&own, hello, expected_id, g->why)) {
         return g->why;
+    }
+    if (history_ids_differ(own.history, hello->history)) {
+        return refuse_history(g, hello);
     }
     if (!greeting_is_member(g, hello->id) && !may_be_member(g, hello->id)) {
         return refuse_stranger(g);

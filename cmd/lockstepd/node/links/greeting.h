@@ -8,6 +8,7 @@
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_GREETING_H
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/founding/twin.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "net/tls/tls.h"
@@ -21,10 +22,17 @@
  */
 #define GREETING_LOST "lost: "
 
+/* Begins the refusal of a node whose group has the same uuid and another history. The refusing node's history id
+ * follows, and 1 if it claims the other node (twin_witness), else 0. */
+#define GREETING_HISTORY "history: "
+
 struct greeting {
     const struct config *config; /* borrowed, as is the group */
     struct group *group;
     bool is_in_further_shard;
+    /* This node waits for `lockstep init`. Until then an operator may empty the directory of any founder. So an answer
+     * alone does not settle which disk a member has; its frames do. */
+    bool waits_for_init;
     /* private */
     char why[HELLO_REASON_BYTES];
 };
@@ -41,8 +49,8 @@ const char *greeting_judge(struct greeting *greeting, uint64_t expected_id, cons
                            struct hello *hello);
 /* With TLS: does the certificate of the other node belong to the node that says this hello? It must be for "node-ID",
  * or for the host that the members' list has for the node. A node that is not in the list needs "node-ID" or the name
- * of a member. In a further shard, "node-ID.SHARD" counts as "node-ID". Only a node that knows no member yet takes the
- * host from the hello. Returns NULL, or why it is refused, as greeting_judge does. */
+ * of a member. In a further shard, "node-ID.SHARD" counts as "node-ID". Only an empty node without member lines takes
+ * the host from the hello. Returns NULL, or why it is refused, as greeting_judge does. */
 const char *greeting_certified(struct greeting *greeting, const void *bytes, size_t len, const struct tls *tls);
 bool greeting_is_member(const struct greeting *greeting, uint64_t id);
 /* Do frames of `caller`, which has connected, count? Those of a member do if its disk is known, or can be noted now:
@@ -55,6 +63,14 @@ bool greeting_removes(const struct greeting *greeting, uint64_t id, const char *
 const char *greeting_refuse_lost(struct greeting *greeting, struct group *witness);
 /* Is this such a refusal? `*by` is who says so, and has id 0 if the text does not tell. */
 bool greeting_says_lost(const char *why, struct known_node *by, const char **words);
+/* Does the sender of this hello, which has dialled, know an earlier disk at this address? False if only its refusal
+ * of this node can tell. */
+bool greeting_shows_earlier_disk(const struct greeting *greeting, const struct hello *hello);
+/* What the hello of a node that has dialled says of its history. */
+struct twin_witness greeting_witness(const struct greeting *greeting, const struct hello *hello);
+/* The same for the refusal by node `id`. Its history is 0, and `*words` unchanged, if it is about something else. */
+struct twin_witness greeting_witness_of_refusal(const struct greeting *greeting, uint64_t id, const char *why,
+                                                const char **words);
 /* The address at which a server accepts connections of other nodes. If the configuration file names the server, the
  * address in the file is used, so that an address can change. Otherwise it is the one in the replicated configuration.
  * False: that one is malformed. */

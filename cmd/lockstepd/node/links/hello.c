@@ -8,6 +8,8 @@
 #define HELLO_VERSION 2u
 /* The last bytes of the host, unless that needs them. */
 #define REDIRECT_PORT_AT (HELLO_HOST_BYTES - sizeof(uint16_t))
+#define FOUNDERS_AT (REDIRECT_PORT_AT - sizeof(uint32_t))
+#define HISTORY_AT (FOUNDERS_AT - sizeof(uint64_t))
 
 struct wire_hello {
     char magic[8];
@@ -45,6 +47,10 @@ void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES])
     if (strlen(w.host) < REDIRECT_PORT_AT) {
         memcpy(w.host + REDIRECT_PORT_AT, &hello->redirect_port, sizeof hello->redirect_port);
     }
+    if (strlen(w.host) < HISTORY_AT) {
+        memcpy(w.host + HISTORY_AT, &hello->history, sizeof hello->history);
+        memcpy(w.host + FOUNDERS_AT, &hello->founders, sizeof hello->founders);
+    }
     memcpy(bytes, &w, sizeof w);
 }
 
@@ -78,6 +84,10 @@ const char *hello_decode(const void *bytes, size_t len, struct hello *hello)
     (void)snprintf(hello->host, sizeof hello->host, "%s", w.host);
     if (strlen(w.host) < REDIRECT_PORT_AT) {
         memcpy(&hello->redirect_port, w.host + REDIRECT_PORT_AT, sizeof hello->redirect_port);
+    }
+    if (strlen(w.host) < HISTORY_AT) {
+        memcpy(&hello->history, w.host + HISTORY_AT, sizeof hello->history);
+        memcpy(&hello->founders, w.host + FOUNDERS_AT, sizeof hello->founders);
     }
     return NULL;
 }

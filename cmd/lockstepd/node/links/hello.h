@@ -37,6 +37,8 @@ struct hello {
     uint16_t takes;         /* frames that the sender understands: bits of hello_takes */
     uint16_t sentinel_port; /* of the sender; 0: none */
     uint16_t redirect_port; /* that the sender opens once there are shards; 0: it does not say */
+    uint64_t history;       /* id and founders of the group's history (consensus/members/history.h); 0: unknown */
+    uint32_t founders;
 };
 
 void hello_encode(const struct hello *hello, uint8_t bytes[HELLO_BYTES]);

@@ -27,6 +27,7 @@ struct linked {
     uint64_t until_ms;            /* the link is dropped then, or when it breaks; 0: it stays */
     struct known_node caller;     /* who connected to this node under this id; copy 0: nobody */
     struct known_node answer;     /* who answered at the node's address; copy 0: nobody */
+    uint64_t history;             /* of `caller`; 0: it did not know one */
     uint32_t feature_level;       /* the highest that `answer` understands */
     uint32_t takes;               /* enum hello_takes, of `answer` */
     unsigned sentinel_port;       /* of `answer`; 0: none */
@@ -34,6 +35,7 @@ struct linked {
     bool counts;                  /* frames of `caller` are handled */
     bool says_lost;               /* it refuses this node, since the group was lost */
     bool was_heard;               /* it has accepted or refused this node */
+    bool objects;                 /* it refuses this node, and may have data that this node has lost */
     enum lost_data lost_data;
     char refusal[HELLO_REASON_BYTES]; /* why the node refuses this one; "": it does not */
 };

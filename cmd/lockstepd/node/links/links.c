@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
+#include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
 
 /* The link to a removed node stays up for this long. The node passes its clients' commands on for a shorter time, so
@@ -28,17 +29,14 @@
 /* How long a node that does not prove who it is has to say that the group was lost. */
 #define LOST_MS 3000u
 
-/* A node without data waits at most so long for members that are not heard. */
-#define FOUNDING_MS 2000u
-
 struct node_links {
     struct node_links_config config;
     struct greeting greeting;
     struct peers *peers; /* NULL: closing */
     struct linked_nodes nodes;
-    bool has_new;         /* strangers that are not dialled yet: they are at the end of the turn */
-    uint64_t founding_ms; /* this node waits until then for members that may have data that it has lost; 0: no more */
-    uint64_t sweep_ms;    /* when strangers are looked at next */
+    bool has_new;      /* strangers that are not dialled yet: they are at the end of the turn */
+    uint64_t history;  /* of the group, when `counts` of the nodes was set */
+    uint64_t sweep_ms; /* when strangers are looked at next */
     bool listening;
     bool announces_restart;
     bool departing;      /* this node or one of `nodes` was removed */
@@ -162,7 +160,9 @@ static void sweep_strangers(struct node_links *l)
 static void note_answer(struct node_links *l, const struct linked *linked)
 {
     if (linked->answer.copy != 0 && greeting_is_member(&l->greeting, linked->id)) {
-        (void)greeting_settle(&l->greeting, &linked->answer, &linked->answer);
+        if (!l->greeting.waits_for_init) {
+            (void)greeting_settle(&l->greeting, &linked->answer, &linked->answer);
+        }
         replica_peer_supports(group_replica(l->config.group), linked->id, linked->feature_level);
     }
 }
@@ -196,21 +196,19 @@ static void link_members(struct node_links *l, const struct replica_info *info)
 
 /* --- Lost data ---------------------------------------------------------------------------------------------------- */
 
-/* If most nodes come back without their data, they must not begin an empty cluster while another member has the data.
- * A node that rejoins by itself heeds any refusal: shows_lost_data can't judge one that arrives during the start. */
-static void hold_first_vote(struct node_links *l)
+struct founding_links node_links_founding(const struct node_links *l)
 {
-    bool holds = false;
+    struct founding_links seen = {0};
 
-    for (unsigned i = 0; i < l->nodes.n; i++) {
+    for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
         const struct linked *linked = &l->nodes.list[i];
-        const bool objects =
-            linked->lost_data == LOST_DATA_HERE ||
-            (l->config.config->spare != NULL && l->config.config->n_members > 0 && linked->refusal[0] != '\0');
-        holds = holds || ((objects || (l->founding_ms != 0 && !linked->was_heard)) &&
-                          greeting_is_member(&l->greeting, linked->id));
+        if (greeting_is_member(&l->greeting, linked->id)) {
+            seen.objects = linked->objects ? linked->id : seen.objects;
+            seen.is_silent = !linked->was_heard ? linked->id : seen.is_silent;
+            seen.is_unlinked = !peers_connected(l->peers, linked->id) ? linked->id : seen.is_unlinked;
+        }
     }
-    replica_hold_first_vote(group_replica(l->config.group), holds);
+    return seen;
 }
 
 enum lost_data node_links_lost_data(const struct node_links *l, uint64_t member)
@@ -228,18 +226,64 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* Does this refusal show that this node has lost its data? One that rejoins by itself (spare/spare.h) starts with the
- * member lines of the first day, whose ids may have been replaced since, as may the whole group. */
-static bool shows_lost_data(const struct node_links *l, const char *why)
+/* Does this refusal show that the cluster exists, and had a node here? An empty node starts with the member lines of
+ * the first day, whose ids may have been replaced since. For one that rejoins by itself (spare/spare.h), so may the
+ * group. */
+static bool shows_cluster(const struct node_links *l, const char *why)
 {
-    struct replica_info info;
+    return begins(why, GREETING_LOST_DATA) || (replica_is_empty(group_replica(l->config.group)) &&
+                                               (begins(why, GREETING_REMOVED) || begins(why, HELLO_OTHER_NODE) ||
+                                                (l->config.config->spare != NULL && begins(why, HELLO_OTHER_CLUSTER))));
+}
 
-    if (l->config.config->spare != NULL &&
-        (begins(why, GREETING_REMOVED) || begins(why, HELLO_OTHER_NODE) || begins(why, HELLO_OTHER_CLUSTER))) {
-        replica_info(group_replica(l->config.group), &info);
-        return info.role != REPLICA_DOWN && info.last <= 1;
+static void heed_witness(struct node_links *l, struct twin_witness witness)
+{
+    if (twin_is_shown(group_history(l->config.group), &witness)) {
+        l->config.twin(l->config.groups_ctx, &witness);
     }
-    return begins(why, GREETING_LOST_DATA);
+}
+
+/* A node has dialled this one. Even if its hello is refused, it may know more of this address than this node does. */
+static void heed_caller(struct node_links *l, const struct hello *hello)
+{
+    struct config_member caller = {.id = hello->id, .peer_port = hello->port};
+
+    if (greeting_shows_earlier_disk(&l->greeting, hello)) {
+        (void)snprintf(caller.host, sizeof caller.host, "%.119s", hello->host);
+        founding_claim(l->config.founding, &caller, now_ms(l));
+    }
+    heed_witness(l, greeting_witness(&l->greeting, hello));
+}
+
+/* A node that rejoins by itself takes any refusal for an objection, since waiting costs it nothing. */
+static void heed_refusal(struct node_links *l, struct linked *linked, const char *why)
+{
+    struct config_member claimant = linked->address;
+
+    claimant.id = linked->id;
+    linked->lost_data = begins(why, GREETING_LOST_DATA) ? LOST_DATA_HERE : LOST_DATA_NONE;
+    linked->was_heard = true;
+    linked->objects = shows_cluster(l, why) || (l->config.config->spare != NULL && l->config.config->n_members > 0);
+    if (shows_cluster(l, why)) {
+        founding_claim(l->config.founding, &claimant, now_ms(l));
+    }
+}
+
+/* The wait for `lockstep init` ends, or the history becomes known, while links are up. */
+static void follow_founding(struct node_links *l)
+{
+    const bool waits = founding_needs_init(l->config.founding);
+    const uint64_t history = group_history(l->config.group)->id;
+
+    if (waits == l->greeting.waits_for_init && history == l->history) {
+        return;
+    }
+    l->greeting.waits_for_init = waits;
+    l->history = history;
+    for (unsigned i = 0; i < l->nodes.n; i++) {
+        l->nodes.list[i].counts = false;
+        note_answer(l, &l->nodes.list[i]);
+    }
 }
 
 /* --- Events ------------------------------------------------------------------------------------------------------- */
@@ -247,7 +291,7 @@ static bool shows_lost_data(const struct node_links *l, const char *why)
 static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
 {
     struct node_links *l = ctx;
-    struct hello hello;
+    struct hello hello = {0};
 
     if (l->config.find_witness != NULL && hello_decode(bytes, len, &hello) == NULL) {
         struct group *witness = l->config.find_witness(l->config.groups_ctx, hello.group);
@@ -259,6 +303,9 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
     if (l->config.is_stand_in) {
         *why = "this node can't use its copy of the group";
         return 0;
+    }
+    if (expected_id == 0 && hello_decode(bytes, len, &hello) == NULL) {
+        heed_caller(l, &hello);
     }
     *why = greeting_judge(&l->greeting, expected_id, bytes, len, &hello);
     struct linked *linked = linked_find(&l->nodes, hello.id);
@@ -283,6 +330,7 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
         note_answer(l, linked);
     } else {
         linked->caller = linked_identity(&hello);
+        linked->history = hello.history;
         linked->counts = false;
         restarts_end(l->config.restarts, hello.id);
     }
@@ -307,7 +355,8 @@ static bool counts(struct node_links *l, uint64_t id)
     struct linked *linked = linked_find(&l->nodes, id);
 
     if (linked != NULL && !linked->counts) {
-        linked->counts = greeting_settle(&l->greeting, &linked->caller, &linked->answer);
+        linked->counts = !history_ids_differ(linked->history, l->history) &&
+                         greeting_settle(&l->greeting, &linked->caller, &linked->answer);
     }
     return linked != NULL && linked->counts;
 }
@@ -318,6 +367,9 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
 
     if (len == 0) {
         return false;
+    }
+    if (l->greeting.waits_for_init && *(const uint8_t *)frame != MESSAGE_CHANNEL) {
+        return true; /* it is not worth settling the sender's disk */
     }
     if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
         return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
@@ -360,7 +412,7 @@ static void state_cb(void *ctx, uint64_t peer_id, bool connected)
         linked->refusal[0] = '\0';
         linked->lost_data = LOST_DATA_NONE;
         linked->was_heard = true;
-        hold_first_vote(l);
+        linked->objects = false;
         announce_restart(l, linked);
     }
     (void)snprintf(text, sizeof text, "link to node %llu %s", (unsigned long long)peer_id, connected ? "up" : "down");
@@ -428,12 +480,11 @@ static void refused_cb(void *ctx, uint64_t peer_id, const char *why)
         replica_told_removed(group_replica(l->config.group), peer_id);
     }
     const bool says_lost = greeting_says_lost(why, &by, &words);
+    heed_witness(l, greeting_witness_of_refusal(&l->greeting, peer_id, why, &words));
     if (linked != NULL) {
         linked->says_lost = says_lost;
         (void)snprintf(linked->refusal, sizeof linked->refusal, "%s", words);
-        linked->lost_data = shows_lost_data(l, why) ? LOST_DATA_HERE : LOST_DATA_NONE;
-        linked->was_heard = true;
-        hold_first_vote(l);
+        heed_refusal(l, linked, why);
     }
     if (says_lost) {
         told_lost(l, peer_id, &by);
@@ -520,8 +571,10 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         }
     }
     link_members(l, &info);
-    l->founding_ms = now_ms(l) + FOUNDING_MS;
-    hold_first_vote(l);
+    follow_founding(l);
+    if (c->wait_for_init || c->spare != NULL) { /* for the nodes of a cluster that has grown from this one */
+        node_links_listen(l);
+    }
     return l;
 }
 
@@ -604,10 +657,7 @@ void node_links_update(struct node_links *l, bool changed)
     if (now_ms(l) >= l->sweep_ms) {
         sweep_strangers(l);
     }
-    if (l->founding_ms != 0 && now_ms(l) >= l->founding_ms) {
-        l->founding_ms = 0;
-        hold_first_vote(l);
-    }
+    follow_founding(l);
     if (l->departing || removed) {
         drop_departed(l);
     }

@@ -6,6 +6,8 @@
 #include <uv.h>
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/founding/founding.h"
+#include "cmd/lockstepd/node/founding/twin.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/links/restarts.h"
@@ -19,7 +21,8 @@ struct node_links_config {
     struct group *group; /* whose frames the links carry */
     bool is_stand_in;    /* `group` is only a stand-in (groups/lost/stand_in.h): no node may link to it */
     bool is_in_further_shard;
-    struct restarts *restarts; /* borrowed until node_links_free */
+    struct restarts *restarts; /* borrowed until node_links_free ... */
+    struct founding *founding; /* ... as is this; the links report claims to it */
     /* Links of several groups share the peer port. One of them listens, and passes a new connection on to the links of
      * the group that the connection is for; `links_of` returns NULL if this node has no such group. */
     bool shares_port;                                                  /* another one listens */
@@ -31,7 +34,9 @@ struct node_links_config {
     bool (*has_met)(void *ctx, const struct known_node *node);
     /* If `group` had been lost, would this node's other groups say so by now, or soon? */
     bool (*would_know)(void *ctx, struct group *group);
-    void *groups_ctx; /* for these four */
+    /* `group` is a twin of the witness's group. */
+    void (*twin)(void *ctx, const struct twin_witness *witness);
+    void *groups_ctx; /* for these five */
     void *ctx;
     void (*log)(void *ctx, int level, const char *text);
     /* A member tells its figures (observe/figures.h). False: the frame is malformed. */
@@ -72,6 +77,7 @@ uint64_t node_links_bytes(const struct node_links *links, uint64_t peer);
 /* How many members refuse this node's hello. `*why` is what one of them says, "" if none does: valid until the next
  * event of the loop. */
 unsigned node_links_refusals(const struct node_links *links, const char **why);
+struct founding_links node_links_founding(const struct node_links *links);
 /* Which end of the link to this member has lost its data? */
 enum lost_data node_links_lost_data(const struct node_links *links, uint64_t member);
 /* Send queued frames now, instead of later in this turn. */

@@ -16,7 +16,12 @@
 #define GUEST_TICKS 50u
 
 enum gossip_kind { GOSSIP_STATE = 1, GOSSIP_LIST, GOSSIP_OWNERS };
-enum state_flags { STATE_ASKS = 1u << 0, STATE_ANSWERS = 1u << 1, STATE_LEADS = 1u << 2 };
+enum state_flags {
+    STATE_ASKS = 1u << 0,
+    STATE_ANSWERS = 1u << 1,
+    STATE_LEADS = 1u << 2,
+    STATE_UNCONFIRMED = 1u << 3 /* confirmation.h; versions before 0.5.0 confirm by any state */
+};
 
 /* The row of the sender's shard follows. */
 struct wire_state {
@@ -104,7 +109,8 @@ static bool send_state(struct shards *shards, const struct shard_node *to, unsig
                               .kind = GOSSIP_STATE,
                               .flags = (uint8_t)(((due & DUE_ASK) != 0 ? STATE_ASKS : 0) |
                                                  ((due & DUE_ANSWER) != 0 ? STATE_ANSWERS : 0) |
-                                                 (shards->seen.leads ? STATE_LEADS : 0)),
+                                                 (shards->seen.leads ? STATE_LEADS : 0) |
+                                                 (confirmation_is_passed_on(shards) ? 0 : STATE_UNCONFIRMED)),
                               .redirect_port = (uint16_t)shards_redirect_port(shards),
                               .level = (uint8_t)shards->seen.level,
                               .term = shards->seen.term,
@@ -277,6 +283,9 @@ static void take_state(struct shards *shards, struct shard_peer peer, struct con
     c->leads = (state->flags & STATE_LEADS) != 0;
     c->term = state->term;
     c->has_level = state->level != 0;
+    if ((state->flags & STATE_UNCONFIRMED) == 0 && shards->own != 0) { /* states go only to listed shards */
+        confirmation_give(shards);
+    }
     if (c->leads || state->level == 0) { /* a follower may still replay its log */
         directory_take_level(shards, peer.shard, state->level != 0 ? state->level : STORE_LEVEL_SHARDS);
     }

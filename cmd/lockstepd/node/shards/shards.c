@@ -131,7 +131,8 @@ bool shards_is_outside(const struct shards *shards)
         }
     }
     if (shards->own != SHARD_UNLISTED) {
-        return shards->own != 0 && (!store_is_sharded(store) || store_shard(store) != shards->own);
+        return shards->own != 0 &&
+               (!store_is_sharded(store) || store_shard(store) != shards->own || confirmation_is_awaited(shards));
     }
     return shards_is_further(shards);
 }
@@ -147,6 +148,9 @@ bool shards_is_surely_outside(const struct shards *shards)
     }
     if (!store_is_sharded(group_store(group))) {
         return group_is_current(group);
+    }
+    if (confirmation_is_awaited(shards)) {
+        return false;
     }
     return shards->standing != STANDING_UNSHARDED ||
            (!directory_is_stale(shards) &&
@@ -395,6 +399,7 @@ static void end_turn(struct shards *shards)
         directory_follow(shards);
     }
     if (shards->directory != NULL) {
+        confirmation_follow(shards);
         directory_tell_transport(shards);
         gossip_flush(shards);
     }
@@ -433,6 +438,7 @@ void shards_check(struct shards *shards)
 
 void shards_tick(struct shards *shards)
 {
+    confirmation_tick(shards);
     for (struct shards *at = shards; at != NULL && !at->is_stopped; at = at->next) {
         if (at->directory != NULL) {
             directory_follow(at); /* the members may be others */

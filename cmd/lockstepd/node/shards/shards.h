@@ -57,7 +57,8 @@ bool shards_are_on(const struct shards *shards);
 bool shards_have_transactions(const struct shards *shards);
 /* Is this node's shard not part of the cluster, yet or any more, or has it lost data? Then it serves no client. */
 bool shards_is_outside(const struct shards *shards);
-/* That is also true until a restarted node has replayed its shard's admission. So only this one may be reported. */
+/* That is also true until a restarted node has replayed its shard's admission, and is confirmed (confirmation.h). So
+ * only this one may be reported. */
 bool shards_is_surely_outside(const struct shards *shards);
 /* Does the store have changes that the directory or the modules learn of only when this loop iteration ends? */
 bool shards_are_behind(const struct shards *shards);

@@ -11,6 +11,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
 
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/node/shards/seed.h"
@@ -98,6 +99,7 @@ struct shards {
     enum shard_standing standing; /* as the log has said last */
     struct directory_log log;
     struct rollback rollback;
+    struct shard_confirmation confirmation; /* only in `first` */
     struct list_check list_check;
     struct shard_calls *calls;
     struct prefix_copy *prefix_copy;

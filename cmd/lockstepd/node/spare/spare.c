@@ -303,28 +303,29 @@ static bool has_data(struct group *group)
            replica_leader(replica) != 0;
 }
 
-bool spare_is_due(struct node *node)
+bool spare_is_due(struct node *node, uint64_t now_ms)
 {
-    const struct config *config = node_config(node);
-    bool is_refused = replica_is_removed(group_replica(node_first_group(node)));
+    const bool is_refused =
+        replica_is_removed(group_replica(node_first_group(node))) || founding_is_claimed(node_founding(node), now_ms);
 
-    for (unsigned i = 0; i < config->n_members; i++) {
-        is_refused = is_refused || node_lost_data(node, config->members[i].id) == LOST_DATA_HERE;
-    }
-    return config->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
+    return node_config(node)->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
 }
 
 /* Renaming is atomic, and can't destroy anything. After a crash in between, the node is refused once more. */
-bool spare_become(const struct node_dir *dir)
+bool spare_become(const struct node_dir *dir, const struct config_member *claimant)
 {
     const char *path = node_dir_path(dir);
-    char aside[PATH_MAX + 32];
+    char aside[PATH_MAX + 32], address[ADDRESS_BYTES], members[ADDRESS_BYTES + 16] = "\n";
 
+    if (claimant->host[0] != '\0') { /* its answer names the port for clients, which is not known yet */
+        format_address(claimant->host, claimant->peer_port == 1 ? 2 : 1, address);
+        (void)snprintf(members, sizeof members, "%s:%u\n", address, claimant->peer_port);
+    }
     for (unsigned i = 0; i < node_dir_groups(dir); i++) {
         (void)snprintf(aside, sizeof aside, "%s/refused-%u", path, i + 1);
         if (!folder_remove(aside) || rename(node_dir_group(dir, i), aside) != 0) {
             return false;
         }
     }
-    return small_file_remove(path, "groups") && small_file_write(path, spare_file, "\n");
+    return small_file_remove(path, "groups") && small_file_write(path, spare_file, members);
 }

@@ -4,7 +4,7 @@
  * `join` names.
  *
  * A node with member lines and an empty directory can't know whether the cluster is new. So it starts as a founder,
- * and becomes a spare if a member refuses it. */
+ * and becomes a spare if a node of that cluster claims its address (founding/founding.h). */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SPARE_SPARE_H
 
@@ -14,9 +14,10 @@
  * has given this node an id, now or earlier, `config` gets it, and loses its member lines. False: `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
 bool spare_prepare(struct config *config, struct node_dir *dir, char *error);
-/* Has this running node no data, and do members refuse its id? */
-bool spare_is_due(struct node *node);
-/* After such a node has stopped: set its folders aside, so that it starts as a spare. False: errno says why. */
-bool spare_become(const struct node_dir *dir);
+/* Has this running node no data, and does the cluster refuse its id? `now_ms` is the loop's time. */
+bool spare_is_due(struct node *node, uint64_t now_ms);
+/* After such a node has stopped: set its folders aside, so that it starts as a spare. It will also offer itself to
+ * `claimant`, unless that has no host. False: errno says why. */
+bool spare_become(const struct node_dir *dir, const struct config_member *claimant);
 
 #endif

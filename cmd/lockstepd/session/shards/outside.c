@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/session/shards/outside.h"
 
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
@@ -13,8 +14,8 @@
 static bool is_wait_over(struct sessions *owner, uint64_t unused)
 {
     (void)unused;
-    return !owner->is_outside || shards_is_surely_outside(owner->shards) || owner->redirects->way_back.port != 0 ||
-           executor_is_draining(owner->executor) ||
+    return !owner->is_outside || shards_is_surely_outside(owner->shards) || confirmation_is_overdue(owner->shards) ||
+           owner->redirects->way_back.port != 0 || executor_is_draining(owner->executor) ||
            (!executor_has_leader(owner->executor) && !executor_awaits_leader(owner->executor));
 }
 
@@ -27,6 +28,9 @@ static uint32_t wait_ms(const struct sessions *owner)
 
 const char *outside_error(const struct sessions *owner)
 {
+    if (confirmation_is_overdue(owner->shards)) {
+        return ERROR_SHARD_UNCONFIRMED;
+    }
     return shards_is_surely_outside(owner->shards) ? ERROR_OUTSIDE : ERROR_CLUSTERDOWN;
 }
 

@@ -444,7 +444,7 @@ static bool write_group(const struct renewal *r, struct content *content, char *
     for (unsigned i = 0; i < group.n_servers; i++) {
         servers[i].voter = servers[i].id == r->id;
     }
-    configuration_begin(&settings);
+    configuration_begin(&settings, meta->index);
     settings.placement = (struct placement){0};
     memcpy(settings.placement.home, r->home, sizeof r->home);
     struct env *env = file_env_new(&config, error);

@@ -1,0 +1,194 @@
+/* `lockstep init`: founds a cluster or a shard whose nodes have `wait-for-init`. First every founder must say that it
+ * is empty and that no cluster claims it. Only then each gets the permission to elect a first leader. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/view/leader.h"
+#include "cmd/lockstep/command.h"
+#include "cmd/lockstep/format.h"
+
+#define TIMEOUT_MS 2000u
+#define WAIT_S_DEFAULT 15u
+#define POLL_MS 100u
+#define ELECTION_WAIT_MS 130000u /* two of the longest election timeouts */
+
+static const char usage_text[] =
+    "Usage: lockstep init [OPTION]...\n"
+    "Found a new, empty cluster or shard from nodes that have the option wait-for-init.\n"
+    "\n"
+    "Run it once. Every node in the member lines must answer. Nothing is changed if one of\n"
+    "them has data, or if a running cluster knows one of them. After the loss of all disks,\n"
+    "use `lockstep restore` instead.\n"
+    "\n" SEEDS_TEXT "  --wait SECONDS          how long to wait for nodes that are starting (default 15)\n"
+    "  --if-new                exit with 0 also if the cluster exists already\n"
+    "  --json                  print one JSON object\n"
+    "  --help                  show this help\n"
+    "\n"
+    "Exit codes:\n"
+    "  0  the cluster was founded, and has a leader\n" EXIT_CHANGE_TEXT "  3  the cluster exists already\n";
+
+/* A later one outweighs an earlier one. */
+enum finding { FINDING_READY, FINDING_WAITS, FINDING_EXISTS };
+
+struct init {
+    struct seeds seeds;
+    uint32_t wait_s;
+    bool if_new, json;
+    struct node_founding plan; /* as the first node that answers has it */
+    char cluster[33];
+    enum finding finding;
+    char why[1024]; /* unless the finding is FINDING_READY */
+};
+
+static void find(struct init *init, enum finding finding, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static void find(struct init *init, enum finding finding, const char *format, ...)
+{
+    va_list args;
+
+    if (finding > init->finding) {
+        init->finding = finding;
+        va_start(args, format);
+        (void)vsnprintf(init->why, sizeof init->why, format, args);
+        va_end(args);
+    }
+}
+
+static void check_founder(struct init *init, const struct node_founder *founder)
+{
+    char error[CONNECTION_ERROR_MAX], address[ADDRESS_TEXT_MAX];
+    struct node_status status;
+    const char *stage = status.founding.stage;
+
+    address_format(address, &founder->address);
+    if (!node_status_fetch(&founder->address, TIMEOUT_MS, &status, error)) {
+        find(init, FINDING_WAITS, "node %" PRIu64 " at %s does not answer, so it may have data: %s", founder->id,
+             address, error);
+    } else if (strcmp(status.cluster, init->cluster) != 0 || status.id != founder->id) {
+        find(init, FINDING_WAITS, "%s is not node %" PRIu64 " of this cluster: compare cluster-name and member lines",
+             address, founder->id);
+    } else if (stage[0] == '\0') {
+        find(init, FINDING_EXISTS, "node %" PRIu64 " at %s has data, or joins a cluster", founder->id, address);
+    } else if (strcmp(stage, "ready") != 0 && strcmp(stage, "electing") != 0) {
+        find(init, FINDING_WAITS, "node %" PRIu64 " at %s says: %s", founder->id, address, status.founding.why);
+    }
+}
+
+static void survey(struct init *init)
+{
+    char error[CONNECTION_ERROR_MAX];
+    struct node_status status;
+    unsigned at;
+
+    init->finding = FINDING_READY;
+    if (!node_status_first(&init->seeds, TIMEOUT_MS, &status, &at, error)) {
+        find(init, FINDING_WAITS, "no node answers: %s", error);
+        return;
+    }
+    init->plan = status.founding;
+    memcpy(init->cluster, status.cluster, sizeof init->cluster);
+    if (init->plan.n_founders <= 1) {
+        init->plan.founders[0] = (struct node_founder){status.id, init->seeds.at[at]};
+        init->plan.n_founders = 1;
+    }
+    for (unsigned i = 0; i < init->plan.n_founders; i++) {
+        check_founder(init, &init->plan.founders[i]);
+    }
+}
+
+/* Founders that come later may have heard of a leader by then, and refuse: the election shows whether it has worked. */
+static bool permit(const struct init *init)
+{
+    static const char *const words[] = {"LOCKSTEP", "INIT"};
+    char reply[LEADER_REPLY_MAX];
+
+    for (unsigned i = 0; i < init->plan.n_founders; i++) {
+        const struct node_founder *founder = &init->plan.founders[i];
+        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && (i == 0 || !strstr(reply, "has data"))) {
+            fprintf(stderr, "lockstep init: node %" PRIu64 ": %s\nRun the command again.\n", founder->id,
+                    leader_reason(reply));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_all_leaders(const struct node_status *status)
+{
+    bool has = status->leader != 0 && status->history.id != 0;
+
+    for (unsigned i = 0; i < status->n_groups; i++) {
+        has = has && status->groups[i].leader != 0 && status->groups[i].history.id != 0;
+    }
+    return has;
+}
+
+static int await_leaders(const struct init *init)
+{
+    const uint64_t until_ms = now_ms() + ELECTION_WAIT_MS;
+    char error[CONNECTION_ERROR_MAX], history[HISTORY_TEXT_BYTES];
+    struct node_status status;
+
+    for (unsigned i = 0; i < init->plan.n_founders; i++) {
+        while (!node_status_fetch(&init->plan.founders[i].address, TIMEOUT_MS, &status, error) ||
+               !has_all_leaders(&status)) {
+            if (now_ms() >= until_ms) {
+                fprintf(stderr, "lockstep init: node %" PRIu64 " has no leader: see `lockstep status` and its log\n",
+                        init->plan.founders[i].id);
+                return EXIT_FAILED;
+            }
+            pause_ms(POLL_MS);
+        }
+    }
+    history_id_format(status.history.id, history);
+    if (init->json) {
+        json_print(json_pack("{s:b, s:s, s:s}", "founded", true, "cluster", status.cluster, "history", history));
+    } else {
+        printf("Founded with %u node%s, history %s. Node %" PRIu64 " leads.\n", init->plan.n_founders,
+               init->plan.n_founders == 1 ? "" : "s", history, status.leader);
+    }
+    return EXIT_OK;
+}
+
+static int report_existing(const struct init *init)
+{
+    if (init->json) {
+        json_print(json_pack("{s:b, s:s}", "founded", false, "cluster", init->cluster));
+    } else {
+        fprintf(init->if_new ? stdout : stderr, "%sthe cluster exists already: %s. Nothing was changed\n",
+                init->if_new ? "" : "lockstep init: ", init->why);
+    }
+    return init->if_new ? EXIT_OK : EXIT_PARTLY;
+}
+
+int command_init(int argc, char **argv)
+{
+    struct init init = {.wait_s = WAIT_S_DEFAULT};
+    const struct option_rule rules[] = {{.name = "addr", .seeds = &init.seeds},
+                                        {.name = "wait", .u32 = &init.wait_s, .min = 0, .max = 86400},
+                                        {.name = "if-new", .flag = &init.if_new},
+                                        {.name = "json", .flag = &init.json},
+                                        {.name = NULL}};
+    const struct command_line line = {.usage = usage_text, .rules = rules};
+    const int code = options_read(&line, argc, argv);
+
+    if (code != OPTIONS_OK) {
+        return code;
+    }
+    const uint64_t until_ms = now_ms() + (uint64_t)init.wait_s * 1000;
+    for (survey(&init); init.finding == FINDING_WAITS && now_ms() < until_ms; survey(&init)) {
+        pause_ms(POLL_MS);
+    }
+    if (init.finding == FINDING_EXISTS) {
+        return report_existing(&init);
+    }
+    if (init.finding == FINDING_WAITS) {
+        fprintf(stderr, "lockstep init: %s\nNothing was changed.\n", init.why);
+        return EXIT_FAILED;
+    }
+    return permit(&init) ? await_leaders(&init) : EXIT_FAILED;
+}

@@ -1,0 +1,74 @@
+#include "consensus/members/founding.h"
+
+#include <string.h>
+#include <xxhash.h>
+
+#include "consensus/replica/internal.h"
+#include "consensus/replica/start.h"
+
+/* Index of the initial configuration. The first leader begins with a barrier after it. */
+#define FIRST_CONFIGURATION 1u
+
+bool replica_is_empty(const struct replica *r)
+{
+    return r->log.wal != NULL && wal_last(r->log.wal) <= FIRST_CONFIGURATION && r->snapshots.newest.index == 0;
+}
+
+void replica_set_founding(struct replica *r, enum replica_founding founding)
+{
+    r->config.founding = founding;
+    if (r->start_is_held && !r->dead && !replica_founding_is_held(r)) {
+        replica_start(r);
+        replica_settle(r);
+    }
+}
+
+bool replica_founding_is_held(const struct replica *r)
+{
+    return r->config.founding != REPLICA_FOUNDS && replica_is_empty(r) && !PLANT(PLANT_FOUND_ANEW);
+}
+
+bool replica_founding_permits_vote(const struct replica *r, uint64_t last_index)
+{
+    return !replica_founding_is_held(r) ||
+           (r->config.founding == REPLICA_FOLLOWS &&
+            (last_index > FIRST_CONFIGURATION || PLANT(PLANT_FIRST_LEADER_UNPERMITTED)));
+}
+
+/* Never 0. */
+static uint32_t hash_of_members(const struct replica *r)
+{
+    uint64_t hash = 0;
+
+    for (unsigned i = 0; i < r->members.n; i++) {
+        hash = XXH3_64bits_withSeed(r->members.servers[i].address, strlen(r->members.servers[i].address), hash);
+    }
+    return (uint32_t)hash | 1u;
+}
+
+bool replica_history_is_due(const struct replica *r)
+{
+    return replica_settings_newest(r)->history.id == 0 && replica_feature_level(r) >= HISTORY_FEATURE_LEVEL;
+}
+
+void replica_history_proposed(struct replica *r, struct configuration_settings *settings)
+{
+    struct group_history *history = &settings->history;
+
+    if (!replica_history_is_due(r)) {
+        return;
+    }
+    history->id = r->env->ops->wall_ms(r->env) / 1000 << 32 | (uint32_t)r->env->ops->random(r->env) | 1u;
+    if (history->parent == 0) {
+        history->index = wal_last(r->log.wal) + 1;
+    }
+    if (replica_settings_index(r) == FIRST_CONFIGURATION && !r->config.join) {
+        history->founders = hash_of_members(r);
+        history->is_implicit = r->config.founds_implicitly;
+    }
+}
+
+const struct group_history *replica_history(const struct replica *r)
+{
+    return &replica_settings_committed(r)->history;
+}
