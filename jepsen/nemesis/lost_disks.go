@@ -26,6 +26,9 @@ type losses struct {
 // noticed is what a node logs that comes back with another disk than the others know of it.
 const noticed = "not the one it had"
 
+// silence is how long an empty node waits for members that it does not hear, before it may vote.
+const silence = 2 * time.Second
+
 // timeouts is that many election time-outs, and up to as many more.
 func (l *losses) timeouts(least, more int) time.Duration {
 	timeout := l.env.Cluster.Config().ElectionTimeout
@@ -59,7 +62,7 @@ func (l *losses) comesBackEmpty(ctx context.Context, node *control.Node) error {
 	}
 	told := strings.Count(node.Log(), noticed)
 	err = node.Haunt()
-	sleep(ctx, l.timeouts(4, 4)) // time to elect a leader, if they may
+	sleep(ctx, silence+l.timeouts(4, 4)) // time to elect a leader, if they may
 	split.Stop(ctx)
 	l.empty++
 	if strings.Count(node.Log(), noticed) > told {
