@@ -11,6 +11,7 @@ x-node: &node
 
 x-options: &options
   LOCKSTEPD_STANDALONE: "yes"
+  LOCKSTEPD_WAIT_FOR_INIT: "yes"
   LOCKSTEPD_MEMBER: |
     1 node1:7379
     2 node2:7379
@@ -32,6 +33,12 @@ services:
     environment: {<<: *options, LOCKSTEPD_ID: "3"}
     ports: ["127.0.0.1:7381:7379", "127.0.0.1:8381:8379"]
     volumes: ["node3:/data"]
+  init: # founds the cluster if all three volumes are empty, and ends
+    <<: *node
+    restart: "no"
+    depends_on: [node1, node2, node3]
+    healthcheck: {disable: true}
+    command: [lockstep, init, --if-new, --wait, "60", --addr, "node1:7379"]
 
 volumes:
   node1:

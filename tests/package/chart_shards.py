@@ -19,7 +19,7 @@ KINDS = {"v1": ["ConfigMap", "Service"], "apps/v1": ["StatefulSet"], "batch/v1":
          "policy/v1": ["PodDisruptionBudget"], "networking.k8s.io/v1": ["NetworkPolicy"]}
 
 
-def api_server(stateful_sets):
+def api_server(stateful_sets, jobs):
     """As much of Kubernetes as a dry run and its lookups need."""
     pages = {"/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"}, "/api": {"versions": ["v1"]},
              "/apis": {"groups": [{"name": version[:-3], "versions": [{"groupVersion": version, "version": "v1"}]}
@@ -27,6 +27,7 @@ def api_server(stateful_sets):
     for version, kinds in KINDS.items():
         pages["/api/v1" if version == "v1" else "/apis/" + version] = {"groupVersion": version, "resources": [
             {"name": kind.lower() + "s", "kind": kind, "namespaced": True, "verbs": ["get"]} for kind in kinds]}
+    pages["/apis/batch/v1/namespaces/default/jobs"] = {"apiVersion": "batch/v1", "kind": "JobList", "items": list(jobs)}
     for name in stateful_sets:
         pages["/apis/apps/v1/namespaces/default/statefulsets/" + name] = {
             "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}}
@@ -46,10 +47,10 @@ def api_server(stateful_sets):
     return http.server.HTTPServer((HOST, 0), Handler)
 
 
-def upgrade(before, after):
+def upgrade(before, after, jobs=()):
     """{(kind, name): object} of an upgrade from one number of shards to another."""
     names = ["lockstep"] + ["lockstep-shard-%d" % i for i in range(1, before)]
-    with api_server(names) as server, tempfile.NamedTemporaryFile("w") as config:
+    with api_server(names, jobs) as server, tempfile.NamedTemporaryFile("w") as config:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         json.dump({"clusters": [{"name": "c", "cluster": {"server": "http://%s:%d" % server.server_address}}],
                    "contexts": [{"name": "c", "context": {"cluster": "c"}}], "current-context": "c"}, config)
@@ -139,9 +140,29 @@ def chart_keeps_shards_apart():
 
 
 @test
+def an_upgrade_founds_only_what_the_installation_has_not():
+    def founds(name, status):
+        return ("Job", "lockstep-init-1") in upgrade(1, 1, [{"metadata": {"name": name}, "status": status}])
+
+    expect(not founds("lockstep-init-1", {"succeeded": 1}), "an upgrade would found a cluster")
+    expect(not founds("other-init-1", {"active": 1}), "the Job of another release counts")
+    expect(founds("lockstep-init-1", {"active": 1}), "an installation that has failed can't be mended")
+
+
+@test
+def chart_starts_no_node_with_an_empty_password():
+    text = subprocess.check_output([HELM, "template", "lockstep", CHART, "--set", "password.secretName=s"])
+    pod = next(d for d in yaml.safe_load_all(text) if d and d["kind"] == "StatefulSet")["spec"]["template"]["spec"]
+    for password in ("", "\n", " \r\n"):
+        ended = subprocess.run(pod["containers"][0]["command"], env={"LOCKSTEPD_REQUIREPASS": password}, text=True,
+                               capture_output=True, check=False)
+        expect(ended.returncode == 78 and "of the secret s is empty" in ended.stderr, "%r", ended)
+
+
+@test
 def chart_admits_shards_and_deletes_only_retired_ones():
     with ShardedCluster([1]) as cluster:
-        hosts = [cluster.new_shard("shard-%d" % i).nodes[0] for i in (1, 2)]
+        hosts = [cluster.new_shard("shard-1").nodes[0], cluster.empty_shard("shard-2").nodes[0].start(["--wait-for-init", "yes"])]
         expect_equal(run_job(upgrade(1, 3)["Job", "lockstep-admit-1"], cluster, hosts).returncode, 0, "the admission")
         expect(all(row["slots"] > 5400 for row in cluster.wait_idle()["shards"]), "the slots are not divided")
         cluster.move("0-16383", cluster.shard("shard-2"))

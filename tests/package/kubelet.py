@@ -12,7 +12,8 @@ from pods import ROOT_OF_POD, Pod, prepare
 
 PODS = "/api/v1/namespaces/default/pods"
 MOUNTS = """
-mkdir -p %(root)s/data
+mkdir -p %(root)s/data %(root)s/password
+mount -t tmpfs -o mode=755,size=1m none %(root)s/password
 mount --bind '%(volume)s' %(root)s/data
 chown root:%(group)d %(root)s/data
 chmod 2775 %(root)s/data

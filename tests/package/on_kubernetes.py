@@ -14,7 +14,7 @@ from control_plane import MERGE, PATIENCE, ApiError, ControlPlane
 from harness import expect, expect_equal
 from kubelet import PODS, Kubelet
 from machines import Machines
-from pods import Image
+from pods import ROOT_OF_POD, Image
 
 STATEFUL_SET = "/apis/apps/v1/namespaces/default/statefulsets/lockstep"
 BUDGET = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/lockstep"
@@ -114,6 +114,10 @@ class Release:
 def form(release):
     """Three pods on three hosts become a cluster. Two may not be taken away at the same time."""
     release.run_helm("install", "--set", "password.secretName=lockstep")
+    release.wait(lambda: len(release.kubelet.names_known - {None}) == 3, "the names of all pods")
+    job = release.api.call("GET", "/apis/batch/v1/namespaces/default/jobs/lockstep-init-1")
+    printed, status = release.pod(0).run(*job["spec"]["template"]["spec"]["containers"][0]["command"])  # no controller does
+    expect(status == 0 and "Founded" in printed, "the Job: %s", printed)
     release.wait_ready(3)
     pods = release.api.call("GET", PODS)["items"]
     expect_equal(len({pod["spec"]["nodeName"] for pod in pods}), 3, "hosts")
@@ -154,6 +158,19 @@ def update_with_a_pod_behind(release):
                      "the snapshot to be on its way")
         release.upgrade("image.tag=with-a-pod-behind")
         release.wait(lambda: release.is_updated(3), "the new image everywhere")
+
+
+def change_the_password(release):
+    """Pods that can't ask whether they may stop wait, until their copy of the secret has the new password."""
+    release.succeed(0, "cli", "CONFIG", "SET", "requirepass", "changed")
+    pod = release.pod(2)
+    release.wait(lambda: pod.run("lockstep", "status")[1] != 0, "the old password to be refused")
+    pod.begin_pre_stop()
+    until = time.monotonic() + DOWN_S
+    release.wait(lambda: time.monotonic() > until or not pod.pre_stop_runs(), "the hook to have tried")
+    expect(pod.pre_stop_runs(), "the hook has ended without an answer")
+    pod.machine.run("echo changed >%s/password/password\n" % ROOT_OF_POD)
+    release.wait(lambda: not pod.pre_stop_runs(), "the hook to end")
 
 
 def grow(release):
@@ -203,7 +220,8 @@ def chart_on_kubernetes(helm, archive, directory):
             "pod-security.kubernetes.io/enforce": "restricted"}}}, MERGE)
         api.create("/api/v1/namespaces/default/secrets", "Secret", "lockstep", stringData={"password": PASSWORD})
         release = Release(helm, api, Kubelet(api, machines[:4], Image(archive, directory), directory), machines[4])
-        for step in (form, update_with_a_pod_down, update_with_a_pod_behind, grow, evict, replace_all):
+        for step in (form, update_with_a_pod_down, update_with_a_pod_behind, grow, evict, replace_all,
+                     change_the_password):
             step(release)
             print("     %s: %s" % (step.__name__, step.__doc__.split("\n", maxsplit=1)[0]), file=sys.stderr, flush=True)
         return "%d writes while pods went and came" % release.writes

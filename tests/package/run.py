@@ -221,6 +221,14 @@ def wait_for_nodes(pods, count):
         raise AssertionError("%s; the first pod's log:\n%s" % (error, pods[0].log())) from error
 
 
+def found(pods, documents):
+    """Runs the script of the chart's Job in the first pod."""
+    job = next(d for d in documents if d["kind"] == "Job" and d["metadata"]["name"] == "lockstep-init-1")
+    printed, status = pods[0].run(*job["spec"]["template"]["spec"]["containers"][0]["command"])
+    expect(status == 0 and "Founded" in printed, "the Job: %s", printed)
+    wait_for_nodes(pods, 3)
+
+
 def change_members(pod, *actions):
     for action in actions:
         printed, status = pod.run("lockstep", "member", *action.split())
@@ -255,7 +263,7 @@ def chart_with_certificates():
             pod.mount("/tls", {"ca.crt": directory + "/ca/ca.crt", "tls.crt": directory + "/ca/node-1.crt",
                                "tls.key": directory + "/ca/node-1.key"})
             pod.start()
-        wait_for_nodes(pods, 3)
+        found(pods, documents)
         wait_for(lambda: all(pod.probes() == ("200", "200") for pod in pods), what="the probes to succeed")
         printed, status = pods[0].run("env", "-u", "LOCKSTEP_CACERT", "-u", "LOCKSTEP_CERT", "-u", "LOCKSTEP_KEY",
                                       "lockstep", "cli", "GET", "k")
@@ -272,7 +280,7 @@ def chart_and_image_run():
         pods = [pod_of(machine, image, documents, names_of(documents, 4)) for machine in machines]
         for pod in pods[:3]:
             pod.start()
-        wait_for_nodes(pods, 3)
+        found(pods, documents)
         wait_for(lambda: all(pod.probes() == ("200", "200") for pod in pods[:3]), what="the probes to succeed")
         expect_equal(pods[0].run(*image.config["Healthcheck"]["Test"][1:]), ("", 0), "the image's health check")
         expect_equal(pods[0].run("lockstep-sync", "--version")[1], 0, "the image's connector")

@@ -19,6 +19,10 @@ replicas: 3
 # Nodes that form the new cluster. Never change it later: further nodes join the cluster.
 initialNodes: 3
 
+# `helm install` runs a Job that founds the cluster, unless a volume has its data. Tools that only render the chart, such as
+# Argo CD, would run that Job with each upgrade: with them, set this to false once the cluster exists.
+init: true
+
 # Pods with an empty volume begin with the ids above this one. Only a recovery from one volume, or a replacement below feature
 # level 9, needs it: give the largest id that the cluster has ever had. Such pods join the cluster.
 idsAbove: 0
@@ -40,8 +44,8 @@ shardRegions: {}
 # A new release has {standalone: yes, sentinel-port: 26379} unless you give other values; an upgrade adds neither.
 options: {}
 
-# The first password of the user default, from a secret that you have made. Without secretName there is none. To change it
-# later, use CONFIG SET requirepass, then change the secret, which `lockstep` in the pods uses.
+# The first password of the user default, from a secret that you have made. Without secretName there is none; with an empty
+# value no pod starts. To change it later, use CONFIG SET requirepass, then change the secret, which `lockstep` in the pods uses.
 password:
   secretName: ""
   key: password

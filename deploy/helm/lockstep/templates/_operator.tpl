@@ -56,6 +56,7 @@ spec:
         - sh
         - -euc
         - |
+          export LOCKSTEP_PASSWORD="$(printf %s "${LOCKSTEP_PASSWORD-}")" # the nodes drop a final newline, too
           {{- .Script | nindent 10 }}
       resources:
         requests: {cpu: 10m, memory: 64Mi}
@@ -67,6 +68,24 @@ spec:
     - name: tls
       secret: {secretName: {{ .Values.tls.secretName }}, defaultMode: 0440}
       {{- end }}
+{{- end }}
+
+{{/* Founds the shard of the nodes $1 if all its founders are empty. Images before 0.5.0 do that by themselves. */}}
+{{- define "lockstep.foundFunction" -}}
+found() {
+    lockstep --help | grep -q '^  init ' || return 0
+    until lockstep init --if-new --addr "$1"; do sleep 1; done
+}
+{{- end }}
+
+{{- define "lockstep.initScript" -}}
+{{- $name := include "lockstep.name" . }}
+{{- $pods := list }}
+{{- range until (int .Values.initialNodes) }}
+{{- $pods = append $pods (printf "%s-%d.%s-nodes.%s.svc:7379" $name . $name $.Release.Namespace) }}
+{{- end }}
+{{- include "lockstep.foundFunction" . }}
+found {{ join "," $pods }}
 {{- end }}
 
 {{/* Sets $status, and fails unless the first shard's leader has confirmed it. */}}
@@ -81,6 +100,7 @@ get_status() {
 was interrupted after its last admission has left the last shard without slots, and the balancer idle. */}}
 {{- define "lockstep.admitScript" -}}
 {{ include "lockstep.statusFunction" . }}
+{{ include "lockstep.foundFunction" . }}
 until get_status; do sleep 1; done
 added=$(echo "$status" | awk -v last='"shard-{{ sub (include "lockstep.shards" . | int) 1 }}",' '
     /"state": "idle"/ { idle = 1 }
@@ -89,6 +109,7 @@ added=$(echo "$status" | awk -v last='"shard-{{ sub (include "lockstep.shards" .
     END { if (idle && slots == 0) print "yes" }')
 admit() {
     case $status in *"\"name\": \"$1\""*) return ;; esac
+    found "$2"
     until lockstep shard add "$1" "$2" --yes{{ range .Values.together }} --together '{{ toString . | replace "'" "'\\''" | replace "$" "'\\$'" }}'{{ end }}; do
         [ $? -ne 2 ] || exit 2 # a prefix is not valid
         sleep 5

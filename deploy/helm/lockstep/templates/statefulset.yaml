@@ -91,6 +91,12 @@ spec:
             - sh
             - -euc
             - |
+              {{- if (.Values.password).secretName }}
+              case $LOCKSTEPD_REQUIREPASS in
+              *[![:space:]]*) ;;
+              *) echo "The key {{ .Values.password.key }} of the secret {{ .Values.password.secretName }} is empty: store a password in it." >&2; exit 78 ;;
+              esac
+              {{- end }}
               # The id with which a volume begins. One that the cluster gives later is in /data/node/spare-id, and overrides it.
               if [ ! -e /data/id ]; then
                   echo $((IDS_ABOVE + ${POD_NAME##*-}{{ if $listed }} * {{ len $regions }}{{ end }} + {{ max $turn 1 }})) >/data/id.new
@@ -105,6 +111,10 @@ spec:
               # With this option, a pod that has lost its volume rejoins. Images before 0.4.0 lack it.
               if lockstepd --help | grep -q -e --spare; then
                   export LOCKSTEPD_SPARE="${LOCKSTEPD_SPARE-$SPARE}"
+              fi
+              # With this one, pods with empty volumes found no second cluster. Images before 0.5.0 lack it.
+              if lockstepd --help | grep -q -e --wait-for-init; then
+                  export LOCKSTEPD_WAIT_FOR_INIT="${LOCKSTEPD_WAIT_FOR_INIT-yes}"
               fi
               exec lockstep-start
           env:
@@ -160,8 +170,8 @@ spec:
             - {name: redirect, containerPort: {{ . }}}
             {{- end }}
           # With the policy Parallel, a rolling update deletes a pod although another one is down, and ignores the disruption
-          # budget. So a deleted pod serves on until the cluster can spare it. The pause lets clients move away, and lets
-          # pods that are deleted together all pass the check.
+          # budget. So a deleted pod serves on until the cluster can spare it, also while that can't be told. The pause
+          # lets clients move away, and lets pods that are deleted together all pass the check.
           lifecycle:
             preStop:
               exec:
@@ -170,7 +180,11 @@ spec:
                   - -c
                   - |
                     id=$(cat /data/node/spare-id 2>/dev/null || cat /data/id)
-                    while lockstep status --may-stop "$id" >/dev/null 2>&1; [ $? -eq 3 ]; do sleep 1; done
+                    may_stop() { LOCKSTEP_PASSWORD=$1 lockstep status --may-stop "$id" >/dev/null 2>&1; }
+                    is_spare() { lockstep cli --addr 127.0.0.1:7379 PING 2>&1 | grep -q 'Connection refused'; }
+                    # The variable has the password of the pod's start, and the file follows the secret.
+                    until may_stop "$(printf %s "${LOCKSTEP_PASSWORD-}")" || is_spare
+                    {{- if (.Values.password).secretName }} || may_stop "$(cat /password/password)"{{ end }}; do sleep 1; done
                     sleep 3
           # /live is closed while a node reads its log, which may take minutes.
           startupProbe:
@@ -189,12 +203,19 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
+            {{- if (.Values.password).secretName }}
+            - {name: password, mountPath: /password, readOnly: true}
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
       volumes:
         - name: tmp # for the configuration, which may hold the password
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        {{- with .Values.password }}{{ if .secretName }}
+        - name: password
+          secret: {secretName: {{ .secretName }}, defaultMode: 0440, items: [{key: {{ .key }}, path: password}]}
+        {{- end }}{{ end }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret: {secretName: {{ .Values.tls.secretName }}, defaultMode: 0440}
