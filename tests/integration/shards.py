@@ -170,12 +170,17 @@ class ShardedCluster:
         """A key that the shard owns now."""
         return key_in_slots(self.slots_of(shard), prefix)
 
-    def new_shard(self, name=None, size=1, flags=()):
-        """Start the nodes of a further shard. It is outside until admit()."""
+    def empty_shard(self, name=None, size=1, flags=()):
+        """The nodes of a further shard, which have not started."""
         name = name or "s%d" % len(self.started)
         shard = Shard(name, size, seed=self.first.leader(), flags=self.flags + list(flags), regions=self.first.regions,
                       directory=os.path.join(self.dir, "shard-%d-%s" % (len(self.started), name)))
         self.started.append(shard)
+        return shard
+
+    def new_shard(self, name=None, size=1, flags=()):
+        """Start the nodes of a further shard. It is outside until admit()."""
+        shard = self.empty_shard(name, size, flags)
         shard.start()
         return shard
 

@@ -26,6 +26,7 @@ struct sim_node_config {
     uint64_t slow_replay_us;       /* after a restart, the old entries take up to this long in all */
     unsigned turn_entries;         /* a node that does not lead applies so many in a loop turn; 0: no limit */
     bool audits, has_prefix_modes; /* options of the sessions: audit-log and prefix-read-modes */
+    bool waits_for_init;           /* the option */
     bool lacks_backlog_memory;     /* only the least amount of entries may wait for the disk */
     uint64_t hash_seed;
     uint32_t digest_formula; /* not 0: the node runs a version whose digests follow another formula */

@@ -147,6 +147,7 @@ const struct sim_plant sim_plants[] = {
      "timeout-guard"},
     {"founded-anew", PLANT_FOUND_ANEW, "a node that has lost its data votes for one that lacks committed writes",
      "member-empty"},
+    {"founded-unasked", PLANT_FIRST_LEADER_UNPERMITTED, "a node that waits for `lockstep init` elects an empty one", "member-init"},
     {"terms-apart", PLANT_TERMS_APART, "a node never follows a majority whose terms are far above its own",
      "terms-apart"},
     {"restless-leader", PLANT_RESTLESS_LEADER, "a leader hands over as soon as another node is faster, however often",

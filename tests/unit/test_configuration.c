@@ -292,6 +292,26 @@ START_TEST(a_changed_timeout_has_the_bytes_of_the_golden_file)
 }
 END_TEST
 
+START_TEST(a_history_has_the_bytes_of_the_golden_file_and_is_checked)
+{
+    uint8_t golden[CONFIGURATION_SETTINGS_BYTES_MAX - CONFIGURATION_SETTINGS_BYTES_REPLACEMENT];
+    struct configuration_settings in = with_timeout("", 0, 0), out;
+
+    in.history = (struct group_history){0x6b35a73a03a71a01, 0x6a00000000000003, 258, 0x1ce54149, true};
+    struct sample s = encode_with(SERVERS, &in);
+    ck_assert_uint_eq(golden_read("history-v5.hex", golden, sizeof golden), sizeof golden);
+    ck_assert_mem_eq(s.bytes + s.len - sizeof golden, golden, sizeof golden);
+    ck_assert(configuration_check(s.bytes, s.len, SERVERS, REPLICA_ADDRESS_MAX, &out));
+    ck_assert_int_eq(out.replacement.stage, REPLACEMENT_NONE);
+    ck_assert(out.history.id == in.history.id && out.history.founders == 0x1ce54149 && out.history.is_implicit);
+    configuration_begin(&out, 300);
+    ck_assert(out.history.id == 0 && out.history.parent == in.history.id && out.history.index == 300);
+    ck_assert(!out.history.is_implicit);
+    expect_refused_with(&s, s.len - 4, 2); /* is_implicit */
+    free(s.bytes);
+}
+END_TEST
+
 START_TEST(a_replacement_has_the_bytes_of_the_golden_file_and_is_checked)
 {
     uint8_t golden[CONFIGURATION_SETTINGS_BYTES_REPLACEMENT - CONFIGURATION_SETTINGS_BYTES_TIMEOUT] = {0};
@@ -414,6 +434,7 @@ int main(void)
     tcase_add_test(tcase, promises_last_for_the_longer_timeout_and_leases_for_the_shorter);
     tcase_add_test(tcase, a_changed_timeout_has_the_bytes_of_the_golden_file);
     tcase_add_test(tcase, a_replacement_has_the_bytes_of_the_golden_file_and_is_checked);
+    tcase_add_test(tcase, a_history_has_the_bytes_of_the_golden_file_and_is_checked);
     tcase_add_test(tcase, timeouts_that_no_group_can_have_are_refused);
     tcase_add_test(tcase, more_servers_than_allowed_are_refused);
     tcase_add_test(tcase, an_id_or_address_given_twice_is_refused);

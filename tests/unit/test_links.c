@@ -488,6 +488,55 @@ START_TEST(an_empty_node_heeds_the_successor_of_a_founder)
 }
 END_TEST
 
+START_TEST(a_caller_that_has_met_another_disk_claims_the_address)
+{
+    struct hello grown = hello_of(2, 1);
+
+    grown.group[15]++;
+    check_refused(&grown, HELLO_OTHER_CLUSTER);
+    ck_assert(!founding_is_claimed(&founding, uv_now(&loop)));
+    grown.peer_copy = 1;
+    check_refused(&grown, HELLO_OTHER_CLUSTER);
+    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
+    ck_assert_uint_eq(founding.claimant.peer_port, grown.port);
+}
+END_TEST
+
+START_TEST(another_history_is_refused_and_an_older_one_shows_a_twin)
+{
+    struct hello other = hello_of(3, 1);
+
+    history = (struct group_history){.id = UINT64_C(2) << 32, .founders = 7, .is_implicit = true};
+    const struct hello own = greet_well(&other); /* it has none yet */
+    ck_assert(own.history == history.id && own.founders == 7);
+    other.history = UINT64_C(1) << 32;
+    check_refused(&other, "history: 0000000200000000 0 it has another history");
+    ck_assert_uint_eq(twin_of, 0);
+    other.peer_copy = 1;
+    check_refused(&other, "another history");
+    ck_assert_uint_eq(twin_of, 3);
+}
+END_TEST
+
+/* This node was empty when the link came up. */
+START_TEST(frames_of_another_history_stop_counting)
+{
+    struct hello member = hello_of(3, 1);
+    char answer[PEER_HELLO_BYTES_MAX];
+    enum frame_kind kind;
+
+    member.history = 1;
+    note_third(member.incarnation);
+    const int fd = greet_and_stay(&member, &kind, answer);
+    send_data(fd);
+    history.id = 2;
+    node_links_update(links, false);
+    send_data(fd);
+    ck_assert_uint_eq(received, 1);
+    ck_assert_int_eq(close(fd), 0);
+}
+END_TEST
+
 START_TEST(a_member_that_answers_without_its_data_is_noted)
 {
     struct hello hello = hello_of(3, 1);
@@ -722,6 +771,9 @@ int main(void)
     tcase_add_test(cases, a_process_that_refuses_this_node_is_not_noted);
     tcase_add_test(cases, a_node_without_its_data_waits_for_the_one_that_has_them);
     tcase_add_test(cases, an_empty_node_heeds_the_successor_of_a_founder);
+    tcase_add_test(cases, a_caller_that_has_met_another_disk_claims_the_address);
+    tcase_add_test(cases, another_history_is_refused_and_an_older_one_shows_a_twin);
+    tcase_add_test(cases, frames_of_another_history_stop_counting);
     tcase_add_test(cases, a_member_that_answers_without_its_data_is_noted);
     tcase_add_test(cases, frames_of_a_member_count_when_its_disk_is_known);
     tcase_add_test(cases, frames_go_to_members_that_take_them);

@@ -220,6 +220,7 @@ static void configure(struct process *p)
     c->log = log_new(NULL, LOG_LEVEL_DEBUG, c->id);
     c->audit = own->audits ? audit_file_new("") : NULL;
     c->io_threads = 1;
+    c->wait_for_init = own->waits_for_init;
     c->peer_port = 17379;
     (void)snprintf(c->host, sizeof c->host, "10.0.%u.%u", own->shard, p->position + 1);
     c->election_timeout_ms = own->replica.election_timeout_ms;

@@ -130,6 +130,28 @@ static void member_empty(struct sim_cluster *cluster)
     step_expect_write(cluster, 5 * SECOND, "the nodes that have their data elect a leader");
 }
 
+/* Most nodes come back empty while the one with the data is down, so nobody objects. One of them would found a cluster. */
+static void member_init(struct sim_cluster *cluster)
+{
+    const unsigned leader = step_leader(cluster), eager = (leader + 1) % 3, patient = (leader + 2) % 3;
+
+    step_set(cluster, "newest", "value", 5);
+    for (unsigned i = 0; i < 3; i++) {
+        sim_node_crash(&cluster->nodes[i]);
+    }
+    cluster->nodes[patient].config.waits_for_init = true;
+    sim_disk_wipe(&cluster->nodes[eager].disk);
+    sim_disk_wipe(&cluster->nodes[patient].disk);
+    sim_node_start(&cluster->nodes[eager]);
+    sim_node_start(&cluster->nodes[patient]);
+    sim_cluster_run(cluster, 6 * SECOND);
+    step_require(cluster, step_info(cluster, eager).last == 1 && step_info(cluster, patient).last == 1,
+                 "a node that waits for `lockstep init` elects no empty node");
+    sim_node_start(&cluster->nodes[leader]);
+    sim_node_crash(&cluster->nodes[eager]);
+    step_expect_write(cluster, 5 * SECOND, "it votes for a node that has data");
+}
+
 static void member_rolling(struct sim_cluster *cluster)
 {
     for (unsigned i = 0; i < 3 && !cluster->world->violated; i++) {
@@ -424,6 +446,7 @@ const struct sim_scenario sim_scenarios_members[] = {
     {"member-copy", "a node begins anew with an empty copy, and votes again when it has caught up", 3, 0, member_copy},
     {"member-empty", "a node that has lost its data takes no part in elections until a leader sends it entries", 3, 0,
      member_empty},
+    {"member-init", "two of three nodes come back empty, and one of them waits for `lockstep init`", 3, 0, member_init},
     {"member-leader", "the leader transfers leadership and is removed", 4, 0, member_leader},
     {"member-returns", "a node that has not heard of its removal comes back, and disturbs nobody", 4, 0,
      member_returns},

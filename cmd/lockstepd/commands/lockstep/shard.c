@@ -64,11 +64,9 @@ static void self(struct call *call)
         call_error(call, ERROR_CHANGE_LATER, "this shard is being recovered, and has not rejoined its cluster yet");
         return;
     }
-    if (confirmation_is_awaited(owner->shards) && store_is_sharded(group_store(owner->first_group))) {
-        call_error(call, ERROR_SHARD_UNCONFIRMED);
-        return;
-    }
-    if (shards_is_outside(owner->shards) && store_is_sharded(group_store(owner->first_group))) {
+    /* An unconfirmed shard may have moved, and be added again at its new addresses. */
+    if (shards_is_outside(owner->shards) && !confirmation_is_awaited(owner->shards) &&
+        store_is_sharded(group_store(owner->first_group))) {
         call_error(
             call,
             node_count_groups(owner->node, holds_slots) > 0

@@ -2,6 +2,7 @@
  * second shard, and even ones the first. */
 #include <string.h>
 
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "store/settings.h"
 #include "tests/sim/shards/steps.h"
 
@@ -186,14 +187,14 @@ static bool have_left(struct sharded *s, void *unused)
     for (unsigned i = 0; i < s->n_nodes; i++) {
         const struct process *p = &s->processes[victim(s) * s->n_nodes + i];
         if (shards_get(p->shards, 0) == NULL || !store_is_sharded(p->groups[0].node->store) ||
-            !shards_is_outside(p->shards)) {
+            !shards_is_outside(p->shards) || confirmation_is_awaited(p->shards)) {
             return false;
         }
     }
     return true;
 }
 
-/* They serve their own clients until they reach another shard, so the markers rest meanwhile. */
+/* Those of the first shard serve their own clients until they reach another shard, so the markers rest meanwhile. */
 static void shards_recover_old_nodes(struct sim_cluster *first)
 {
     struct sharded *s = begin(first, true);
@@ -222,6 +223,28 @@ static void shards_recover_old_nodes(struct sim_cluster *first)
     shard_step_expect(s, lost, "GET {m}key", "new");
 }
 
+/* For all that it knows, it was recovered elsewhere. */
+static void shards_recover_unconfirmed(struct sim_cluster *first)
+{
+    struct sharded *s = shard_step_begin(first);
+    struct sim_cluster *further = &s->clusters[TARGET];
+
+    shard_step_move(s, SOURCE);
+    shard_step_expect(s, TARGET, "SET {m}key new", "OK");
+    shard_step_cut(s, true);
+    for (unsigned i = 0; i < further->n_nodes; i++) {
+        sim_node_crash(&further->nodes[i]);
+    }
+    sim_cluster_start_all(further);
+    shard_step_run(s, 3 * SECOND);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        pipeline_expect(&s->processes[TARGET * s->n_nodes + i], "SET {m}key lost", "CLUSTERDOWN");
+    }
+    pipeline_expect(&s->processes[TARGET * s->n_nodes], "LOCKSTEP SHARD CONFIRM", "OK");
+    shard_step_expect(s, TARGET, "GET {m}key", "new");
+    shard_step_cut(s, false);
+}
+
 const struct sim_scenario sim_scenarios_shard_recovery[] = {
     {"shards-recover-copies", "a shard begins again with an older backup, and then with nothing", 3, 3,
      shards_recover_copies},
@@ -232,5 +255,6 @@ const struct sim_scenario sim_scenarios_shard_recovery[] = {
     {"shards-recover-target", "the target of a move is lost when the slots are given", 3, 3, shards_recover_target},
     {"shards-recover-old-nodes", "a shard is recovered from a survivor, and all old nodes come back", 3, 3,
      shards_recover_old_nodes},
+    {"shards-recover-unconfirmed", "a further shard restarts while it reaches no other", 3, 3, shards_recover_unconfirmed},
     {0},
 };
