@@ -64,7 +64,8 @@ def install(machine, base):
     machine.run("in_root() { chroot %s env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin \"$@\"; }\n" % ROOT_OF_POD)
     succeed(machine, "in_root dpkg --install /lockstep.deb >/dev/null")
     expect_equal(succeed(machine, "in_root stat -c '%U %G %a' /etc/lockstep.conf"), "root lockstep 660\n", "the owner")
-    succeed(machine, "grep -q '^standalone yes' %s/etc/lockstep.conf" % ROOT_OF_POD)
+    for option in ("standalone", "wait-for-init"):
+        succeed(machine, "grep -q '^%s yes' %s/etc/lockstep.conf" % (option, ROOT_OF_POD))
     members = "".join("member %d 10.0.0.%d:7379\n" % (i, i) for i in (1, 2, 3))
     succeed(machine, "cat >%s/etc/lockstep.conf <<END\nid %d\nbind 10.0.0.%d\ndir /var/lib/lockstep\n%sEND\n"
             % (ROOT_OF_POD, machine.number, machine.number, members))
