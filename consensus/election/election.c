@@ -140,7 +140,7 @@ static unsigned jitter_ms(const struct replica *r)
 /* A candidate that got too few votes asks again. The core would wait between T and 2T. With a home region the
  * candidates ask again one after the other, the first after little more than T/2. The votes need one round trip, and T
  * is at least four. Two candidates split the votes if they ask within half a round trip of each other, either way. So
- * their waits differ by T/4, and they can't do so twice in a row. */
+ * the waits of neighbours in the order differ by T/4. */
 static void ask_again_soon(struct replica *r)
 {
     struct raft *raft = core_raft(r);
