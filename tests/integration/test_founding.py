@@ -19,6 +19,11 @@ def init(host, *words, code=0):
     return run("init", "--addr", host.address, *words, code=code)
 
 
+def trouble(seed):
+    """What `lockstep status` prints, without its line breaks."""
+    return " ".join(run("status", "--addr", seed, code=3).split())
+
+
 def wait_next_second(history):
     """Histories of the same second are equally old."""
     wait_for(lambda: time.time() >= int(history[:8], 16) + 1)
@@ -35,7 +40,7 @@ def init_needs_every_founder_and_works_once():
         expect_error(first.client(), "ERR", "LOCKSTEP", "INIT")
         third.start().wait_stage("ready")
         third.wipe().start().wait_stage("ready")  # nobody holds its first, empty disk against it
-        expect("lockstep init" in run("status", "--addr", first.address, code=3), "the advice of status")
+        expect("lockstep init" in trouble(first.address), "the advice of status")
         expect_error(first.client(), "CLUSTERDOWN", "SET", "k", "v")
         history = run_json("init", "--addr", second.address)["history"]
         expect_equal({host.history() for host in hosts}, {history}, "the histories")
@@ -195,7 +200,7 @@ def a_restarted_shard_serves_only_once_it_is_confirmed(cluster):
     for node in blue.nodes:
         wait_for(lambda node=node: node.status()["shard_unconfirmed"])
         expect_error(node.client(), "CLUSTERDOWN", "INCR", key)
-    expect("lockstep shard confirm" in " ".join(run("status", "--addr", address(node), code=3).split()), "the advice")
+    expect("lockstep shard confirm" in trouble(address(node)), "the advice")
     run("shard", "confirm", "--addr", address(blue.nodes[0]))
     wait_for(lambda: blue.nodes[1].once("GET", key) == b"100", what="the confirmation to spread")
     run("shard", "confirm", "--addr", address(blue.nodes[1]), code=1)

@@ -516,6 +516,31 @@ enum lost_data node_lost_data(struct node *node, uint64_t member)
     (void)node, (void)member;
     return (enum lost_data)0;
 }
+struct founding *node_founding(struct node *node)
+{
+    static struct founding founded = {.has_data = true};
+
+    (void)node;
+    return &founded;
+}
+enum founding_stage node_founding_stage(struct node *node, char text[FOUNDING_TEXT_BYTES])
+{
+    (void)node;
+    text[0] = '\0';
+    return FOUNDING_OVER;
+}
+bool group_is_joined(const struct group *group)
+{
+    (void)group;
+    return false;
+}
+const struct group_history *group_history(const struct group *group)
+{
+    static const struct group_history unknown;
+
+    (void)group;
+    return &unknown;
+}
 struct merging *node_merging(struct node *node)
 {
     (void)node;
