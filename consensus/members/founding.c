@@ -1,5 +1,6 @@
 #include "consensus/members/founding.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -36,14 +37,24 @@ bool replica_founding_permits_vote(const struct replica *r, uint64_t last_index)
 }
 
 /* Never 0. */
-static uint32_t hash_of_members(const struct replica *r)
+static uint32_t hash_of_founders(const struct replica_server *servers, unsigned n)
 {
     uint64_t hash = 0;
 
-    for (unsigned i = 0; i < r->members.n; i++) {
-        hash = XXH3_64bits_withSeed(r->members.servers[i].address, strlen(r->members.servers[i].address), hash);
+    for (unsigned i = 0; i < n; i++) {
+        hash = XXH3_64bits_withSeed(servers[i].address, strlen(servers[i].address), hash);
     }
     return (uint32_t)hash | 1u;
+}
+
+bool replica_was_always_alone(const struct replica *r, const char *address)
+{
+    const struct group_history *history = &replica_settings_newest(r)->history;
+    const uint64_t index = replica_settings_index(r);
+    struct replica_server self = {0};
+
+    (void)snprintf(self.address, sizeof self.address, "%s", address);
+    return index == FIRST_CONFIGURATION || (index == history->index && history->founders == hash_of_founders(&self, 1));
 }
 
 bool replica_history_is_due(const struct replica *r)
@@ -63,7 +74,7 @@ void replica_history_proposed(struct replica *r, struct configuration_settings *
         history->index = wal_last(r->log.wal) + 1;
     }
     if (replica_settings_index(r) == FIRST_CONFIGURATION && !r->config.join) {
-        history->founders = hash_of_members(r);
+        history->founders = hash_of_founders(r->members.servers, r->members.n);
         history->is_implicit = r->config.founds_implicitly;
     }
 }

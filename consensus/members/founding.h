@@ -14,6 +14,9 @@ void replica_set_founding(struct replica *replica, enum replica_founding foundin
 bool replica_founding_is_held(const struct replica *replica);
 /* May it vote for a candidate whose log ends at `last_index`? */
 bool replica_founding_permits_vote(const struct replica *replica, uint64_t last_index);
+/* The newest configuration has one server, at `address`. True if no configuration had another one: the newest is the
+ * first, or has only drawn the history id. */
+bool replica_was_always_alone(const struct replica *replica, const char *address);
 
 /* Does the group's next configuration get a history id? The one that raises the feature level does not yet, so that
  * older versions can read it, and say why they stop. */

@@ -94,8 +94,8 @@ static enum wal_status entries_load(const struct replica *r, struct log_entries 
 }
 
 /* Rule 4 of core.c: is this node the only voter of the newest configuration, in the log or, if none is there, in the
- * snapshot? */
-static bool is_sole_voter(const struct replica *r, const struct log_entries *log)
+ * snapshot? `*had_others`: there may have been a server besides this one. */
+static bool is_sole_voter(const struct replica *r, const struct log_entries *log, bool *had_others)
 {
     struct raft_buffer buf = {(void *)(uintptr_t)r->snapshots.configuration.data, r->snapshots.configuration.len};
     struct raft_configuration conf;
@@ -115,19 +115,9 @@ static bool is_sole_voter(const struct replica *r, const struct log_entries *log
         voters += conf.servers[k].role == RAFT_VOTER;
         self = self || (conf.servers[k].role == RAFT_VOTER && conf.servers[k].id == r->config.id);
     }
+    *had_others = conf.n != 1 || !replica_was_always_alone(r, conf.servers[0].address);
     raft_configuration_close(&conf);
     return self && voters == 1;
-}
-
-/* Was there ever a server besides this one? Entry 1 is the first configuration. */
-static bool had_others(const struct replica *r, const struct log_entries *log)
-{
-    for (uint64_t i = 0; i < log->n; i++) {
-        if (log->entries[i].type == RAFT_CHANGE && log->first + i != 1) {
-            return true;
-        }
-    }
-    return r->snapshots.configuration.index > 1;
 }
 
 /* The snapshot that the log goes on from. RAFT_START takes it. False: out of memory. */
@@ -143,7 +133,7 @@ static bool snapshot_metadata(const struct replica *r, struct raft_snapshot_meta
 }
 
 /* Keep the promises that an earlier run of this node may have made. */
-static void keep_promises(struct replica *r, bool sole_voter, const struct log_entries *log)
+static void keep_promises(struct replica *r, bool sole_voter, bool had_others)
 {
     const uint64_t until_us = replica_leases_started(r);
 
@@ -153,7 +143,7 @@ static void keep_promises(struct replica *r, bool sole_voter, const struct log_e
     replica_election_guard(r, until_us);
     /* A sole voter leads at once, since it needs no other vote. But grants that it gave to learners may not have ended
      * yet. None lasts longer than an election timeout. */
-    if (sole_voter && had_others(r, log)) {
+    if (sole_voter && had_others) {
         lease_assume_grants(&r->leases.lease, until_us);
     }
 }
@@ -161,7 +151,8 @@ static void keep_promises(struct replica *r, bool sole_voter, const struct log_e
 static void start_with(struct replica *r, const struct log_entries *log)
 {
     const bool has_snapshot = r->snapshots.newest.index > 0;
-    const bool sole_voter = is_sole_voter(r, log);
+    bool had_others = true;
+    const bool sole_voter = is_sole_voter(r, log, &had_others);
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata;
 
@@ -169,7 +160,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     if (r->start_is_held) {
         return;
     }
-    keep_promises(r, sole_voter, log);
+    keep_promises(r, sole_voter, had_others);
     if (!replica_votes_start(r, log->n > 0 || has_snapshot, sole_voter)) {
         return;
     }

@@ -169,6 +169,7 @@ def a_subscriber_who_may_have_missed_a_message_is_disconnected(cluster):
     unaffected = subscribe(near.redirect_client(), "SSUBSCRIBE", "c")
     near.pause()
     far.restart()
+    wait_for(lambda: far.call("LOCKSTEP", "SHARD", "CONFIRM"), what="the shard to wait for a confirmation")
     wait_for(lambda: far.call("PUBLISH", "c", "missed") == 0, what="the shard to serve")
     near.resume()
     expect_closed(subscriber, "a subscriber after a gap")

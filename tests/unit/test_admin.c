@@ -354,7 +354,8 @@ START_TEST(status_is_one_json_object)
         strstr(text, "{\"id\":2,\"address\":\"10.0.0.2:7372\",\"peer_address\":\"10.0.0.2:17372\",\"voter\":true,"
                      "\"connected\":true,\"match\":40,\"lag\":60,"));
     ck_assert_ptr_nonnull(strstr(text, "}],\"cross_shard\":{"));
-    ck_assert_str_eq(text + strlen(text) - 3, "0}}");
+    ck_assert_ptr_nonnull(strstr(text, "0},\"lacks_wait_for_init\":true,"));
+    ck_assert_int_eq(text[strlen(text) - 1], '}');
     free(text);
 }
 END_TEST
