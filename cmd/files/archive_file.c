@@ -14,6 +14,8 @@
 
 #include <xxhash.h>
 
+#include "cmd/files/private_file.h"
+
 #define VERSION 1u
 #define TYPE_SEAL 255u
 #define READ_BYTES ((size_t)1 << 20)
@@ -332,7 +334,7 @@ static bool file_begin(struct archive_writer *w, const struct header *h)
         errno = EEXIST;
         return false;
     }
-    w->file = fopen(fresh, "we");
+    w->file = private_file_create(fresh);
     if (w->file == NULL) {
         return false;
     }

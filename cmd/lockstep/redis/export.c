@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/private_file.h"
 #include "cmd/lockstep/client/reply.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/group_data.h"
@@ -131,7 +132,7 @@ static int save(struct export *export)
     char part[PATH_MAX];
     bool ok = true;
     snprintf(part, sizeof part, "%s.part", export->path);
-    export->file = fopen(part, "we");
+    export->file = private_file_create(part);
     if (export->file == NULL) {
         return fail(part, strerror(errno));
     }

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/files/private_file.h"
 #include "cmd/files/entries.h"
 #include "cmd/lockstep/s3/read.h"
 #include "cmd/lockstep/s3/transfer.h"
@@ -276,7 +277,7 @@ static bool write_text(struct repository *r, const char *file, const char *text)
         return s3_call(object_of(r, file), &put) || file_fail(r, file, NULL);
     }
     (void)snprintf(path, sizeof path, "%s/text", r->scratch);
-    FILE *out = fopen(path, "we");
+    FILE *out = private_file_create(path);
     if (out == NULL) {
         return file_fail(r, file, NULL);
     }
