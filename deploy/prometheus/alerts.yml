@@ -29,6 +29,68 @@ groups:
           summary: "{{ $labels.instance }} knows of critical warnings in the cluster"
           description: "lockstep status and the node's console say what is wrong, and what to do."
 
+      - alert: LockstepTwoHistories
+        expr: max by (job) (lockstep_warnings_by_code{code="two-histories"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "two clusters were founded from the same configuration"
+          description: "Each lacks the writes of the other. Run lockstep status with the addresses of all hosts, and stop the wrong cluster."
+
+      # A leader without a quorum steps down within seconds.
+      - alert: LockstepTwoLeaders
+        expr: sum by (job, shard, group) (lockstep_is_leader) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} nodes lead the same group"
+          description: "Run lockstep status with the addresses of all hosts, and stop the wrong cluster. If they are of different shards, give the targets a label shard."
+
+      - alert: LockstepSlotOwners
+        expr: max by (job) (lockstep_warnings_by_code{code=~"slots-unowned|slots-shared|shard-outdated"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a shard has lost data, and slots have no owner or two"
+          description: "lockstep status names the shard. Start it with its newest data directories, or recover it."
+
+      - alert: LockstepProtectionDiffers
+        expr: max by (job) (lockstep_warnings_by_code{code="protection-differs"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "a node lacks the password, TLS or certificate checks that other nodes have"
+          description: "Every node serves all data. lockstep status names the node and the option."
+
+      - alert: LockstepTlsRolloutUnfinished
+        expr: max by (job) (lockstep_warnings_by_code{code="tls-rollout"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "only some nodes require TLS"
+          description: "Finish the rollout, and remove peer-auth optional. lockstep status names the nodes."
+
+      - alert: LockstepOpenPort
+        expr: max by (job) (lockstep_warnings_by_code{code="open-port"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "a node is open to the network without a password"
+          description: "Set requirepass, or give the option bind a private address."
+
+      - alert: LockstepCertificateExpires
+        expr: max by (job) (lockstep_warnings_by_code{code="certificate"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of a node expires within 14 days, or has expired"
+          description: "lockstep status names the node. It reads a new certificate without a restart."
+
+      - alert: LockstepNodeNotAdmitted
+        expr: lockstep_warnings_by_code{code=~"waiting-for-init|refused|shard-unconfirmed"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports a node that serves no clients: {{ $labels.code }}"
+          description: "The node waits for lockstep init, is refused, or its shard is not confirmed. lockstep status says what to do."
+
       - alert: LockstepNoLeader
         expr: lockstep_has_leader == 0
         for: 10s

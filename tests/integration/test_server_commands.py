@@ -1,5 +1,7 @@
 """Commands about the node and its clients that came after Redis 7.0, and SAVE."""
 
+import json
+
 from cluster import Cluster, wait_for
 from harness import cluster_test, expect, expect_equal, expect_error, test, undisturbed_test
 
@@ -116,6 +118,9 @@ def waitaof_counts_disks(cluster):
 
 @test
 def shutdown_safe_keeps_a_majority():
+    def ages(node):
+        return [each.get("now", {}).get("age_ms") for each in json.loads(node.call("LOCKSTEP", "OVERVIEW"))["nodes"]]
+
     with Cluster(3) as cluster:
         leader, first = cluster.leader(), cluster.followers()[0]
         wait_for(lambda: leader.info("replication").get("connected_slaves") == "2", what="all links")
@@ -126,7 +131,13 @@ def shutdown_safe_keeps_a_majority():
         first.wait_up()
         cluster.wait_leader(everywhere=True)
         leader = cluster.leader()
-        wait_for(lambda: leader.info("replication").get("connected_slaves") == "2", what="all links")
+        hung = cluster.followers()[0]
+        wait_for(lambda: None not in ages(leader), what="all nodes to report")
+        hung.pause()
+        wait_for(lambda: None in ages(leader), what="the node to fall silent")
+        expect("no majority" in expect_error(leader, "ERR", "SHUTDOWN", "SAFE"), "another error")
+        hung.resume()
+        wait_for(lambda: all(age is not None and age < 1000 for age in ages(leader)), what="all nodes to catch up")
         with leader.client() as client:
             client.send("SHUTDOWN", "SAFE", "FAILOVER")
             wait_for(lambda: not leader.alive(), what="the node to stop")

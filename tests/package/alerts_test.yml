@@ -1,4 +1,4 @@
-# For `promtool test rules`: the alerts about merge prefixes, ledgers and connectors fire when they should, and only then.
+# For `promtool test rules`: the alerts about invariants, merge prefixes, ledgers and connectors fire when they should, and only then.
 rule_files: [../../deploy/prometheus/alerts.yml]
 tests:
   - interval: 1m
@@ -99,3 +99,37 @@ tests:
             exp_annotations:
               summary: 2 ledgers have KEEP but no consumer
               description: "They are not trimmed. Start an archiver, or set NOARCHIVE."
+  # a and b: an election in shard first. c and d: both go on leading shard blue.
+  - interval: 1m
+    input_series:
+      - {series: 'lockstep_is_leader{job="l", shard="first", instance="a"}', values: 1 1 0x70}
+      - {series: 'lockstep_is_leader{job="l", shard="first", instance="b"}', values: 0 1 1x70}
+      - {series: 'lockstep_is_leader{job="l", shard="blue", instance="c"}', values: 1x72}
+      - {series: 'lockstep_is_leader{job="l", shard="blue", instance="d"}', values: 1x10 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="two-histories"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="b", code="two-histories"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="slots-unowned"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="protection-differs"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="open-port"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="certificate"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="waiting-for-init"}', values: 0 1x9 0x60}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="tls-rollout"}', values: 0 1x70}
+    promql_expr_test:
+      - expr: count by (alertname, shard) (ALERTS{alertstate="firing", alertname="LockstepTwoLeaders"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="LockstepTwoLeaders", shard="blue"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="LockstepTwoHistories"}', value: 1}
+          - {labels: '{alertname="LockstepTwoLeaders"}', value: 1}
+          - {labels: '{alertname="LockstepSlotOwners"}', value: 1}
+          - {labels: '{alertname="LockstepProtectionDiffers"}', value: 1}
+          - {labels: '{alertname="LockstepOpenPort"}', value: 1}
+          - {labels: '{alertname="LockstepCertificateExpires"}', value: 1}
+          - {labels: '{alertname="LockstepNodeNotAdmitted"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="LockstepTlsRolloutUnfinished"}', value: 1}

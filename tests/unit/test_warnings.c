@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/console/health_report.h"
+#include "cmd/lockstepd/console/protection.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/suite.h"
 
@@ -412,7 +413,7 @@ static struct fact_shard *view_from_another_shard(void)
         blue.members[i] = (struct shard_member){.id = i + 1, .host = "h", .is_linked = facts.nodes[i].is_up};
     }
     warnings_find_in_shard(&facts, &found);
-    health_report_write(&out, &found, facts_levels(&facts));
+    health_report_write(&out, &found, facts_levels(&facts), facts.protection_of_shard);
     ck_assert_uint_le(out.len, sizeof bytes);
     memcpy(bytes, out.data, out.len);
     ck_assert(health_report_read(&report, (struct iovec){bytes, out.len}));
@@ -594,6 +595,97 @@ START_TEST(regions_that_merge)
 }
 END_TEST
 
+static void expect_violation(const char *code)
+{
+    const struct warning_kind *kind = warning_kind_find(code);
+
+    expect(code, WARNING_CRITICAL);
+    ck_assert(kind->is_violation);
+    ck_assert_uint_eq(found.kind_counts[kind - warning_kinds], 1);
+}
+
+START_TEST(violations_are_seen_from_every_shard)
+{
+    facts.has_met_other_history = true;
+    view_from_another_shard();
+    expect_violation("two-histories");
+    make(3);
+    facts.groups[0].owners.unowned = 8192;
+    view_from_another_shard();
+    expect_violation("slots-unowned");
+    ck_assert_str_eq(found.at[0].title, "The data of shard blue is lost: 8192 of its slots have no owner.");
+    make(3);
+    facts.groups[0].owners.shared = 1;
+    expect_violation("slots-shared");
+    make(3);
+    facts.is_outdated = facts.is_outside = true;
+    expect_violation("shard-outdated");
+}
+END_TEST
+
+START_TEST(a_node_with_less_protection)
+{
+    facts.protection_of_any = PROTECTION_PASSWORD | PROTECTION_CLIENT_TLS;
+    figures[0][FIGURE_PROTECTION] = facts.protection_of_any;
+    figures[1][FIGURE_PROTECTION] = FIGURE_UNKNOWN;
+    facts.poll_round_s = 2;
+    facts.nodes[2].weaker_s = 4;
+    expect_calm(); /* a change may be on its way */
+    facts.nodes[2].weaker_s = 5;
+    expect_violation("protection-differs");
+    ck_assert_str_eq(found.at[0].title, "Node 3 asks for no password, unlike other nodes.");
+    ck_assert_uint_eq(found.at[0].n_steps, 2);
+    facts.protection_of_any |= PROTECTION_TLS_ROLLOUT;
+    expect_violation("protection-differs"); /* that excuses no password */
+    figures[2][FIGURE_PROTECTION] = PROTECTION_PASSWORD;
+    expect("tls-rollout", WARNING_NORMAL);
+    ck_assert(!warning_kind_find("tls-rollout")->is_violation);
+}
+END_TEST
+
+START_TEST(open_ports_make_one_warning)
+{
+    figures[0][FIGURE_PROTECTION] = FIGURE_UNKNOWN;
+    expect_calm();
+    figures[1][FIGURE_PROTECTION] = figures[2][FIGURE_PROTECTION] = PROTECTION_OPEN;
+    ck_assert_str_eq(expect("open-port", WARNING_NORMAL)->title,
+                     "Node 2 and 1 more are open to the network without a password.");
+}
+END_TEST
+
+static bool report_has_text(const char *text)
+{
+    struct resp_buffer out = {0};
+
+    health_report_write(&out, &found, facts_levels(&facts), 0);
+    const bool has = memmem(out.data, out.len, text, strlen(text)) != NULL;
+    resp_buffer_fini(&out);
+    return has;
+}
+
+START_TEST(names_of_ledgers_can_be_hidden)
+{
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        make(3);
+        facts.groups[0].ledgers = (struct ledgers_report){.count = 1,
+                                                          .bytes = 50,
+                                                          .is_full = is_full,
+                                                          .largest = {"secret", 0},
+                                                          .n_unarchived = 1,
+                                                          .unarchived = {"secret", 0},
+                                                          .lag_ms = 600000,
+                                                          .lagging = {"secret", 0},
+                                                          .consumer = "secret"};
+        view_from_another_shard();
+        find(is_full ? "ledger-full" : "ledger-memory");
+        ck_assert(report_has_text("secret"));
+        warnings_hide_keys(&found);
+        ck_assert_uint_eq(found.n, 3);
+        ck_assert(!report_has_text("secret"));
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("warnings");
@@ -630,6 +722,10 @@ int main(void)
     tcase_add_test(tcase, another_shard_without_a_leader);
     tcase_add_test(tcase, a_critical_warning_is_never_left_out);
     tcase_add_test(tcase, regions_that_merge);
+    tcase_add_test(tcase, violations_are_seen_from_every_shard);
+    tcase_add_test(tcase, a_node_with_less_protection);
+    tcase_add_test(tcase, open_ports_make_one_warning);
+    tcase_add_test(tcase, names_of_ledgers_can_be_hidden);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 
@@ -111,16 +112,19 @@ void run_debug(struct call *call)
     call_ok(call);
 }
 
-/* Has each group a majority of its voters without this node, as far as this node sees? */
-static bool is_dispensable(struct node *node)
+/* Does this node know that each group has a majority without it? A voter that is linked may hang, or load its data. */
+static bool is_dispensable(struct sessions *owner)
 {
+    struct node *node = owner->node;
+
     for (unsigned g = 0; g < node_groups(node); g++) {
         struct replica_info info;
         unsigned voters = 0, others = 0;
         replica_info(group_replica(node_group(node, g)), &info);
         for (unsigned i = 0; i < info.n_servers; i++) {
             voters += info.servers[i].voter;
-            others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected;
+            others += info.servers[i].voter && info.servers[i].id != info.id && info.peers[i].connected &&
+                      overview_is_caught_up(owner->overview, info.servers[i].id, uv_now(owner->loop));
         }
         if (others <= voters / 2) {
             return false;
@@ -157,8 +161,10 @@ void run_shutdown(struct call *call)
         call_syntax_error(call);
         return;
     }
-    if (safe && !force && !is_dispensable(call->session->owner->node)) {
-        call_error(call, "ERR The cluster has no majority without this node. Start the others first, or add FORCE");
+    if (safe && !force && !is_dispensable(call->session->owner)) {
+        call_error(
+            call,
+            "ERR The cluster has no majority without this node. Start the others and let them catch up, or add FORCE");
         return;
     }
     /* No reply: the connection ends with the node. What was acknowledged is durable whatever the option says. */

@@ -222,7 +222,8 @@ static struct http_answer document(struct console *console, const struct http_re
     }
     const struct document_rights rights = {.user = user->no_password ? NULL : user->name,
                                            .slow_commands = rights_permit(all, user, "slowlog", "get"),
-                                           .hot_keys = rights_permit(all, user, "hotkeys", "get")};
+                                           .hot_keys = rights_permit(all, user, "hotkeys", "get"),
+                                           .key_names = document_names_keys(user)};
     resp_buffer_init(&text);
     document_write(&text, console->sessions, &rights);
     if (text.failed) {

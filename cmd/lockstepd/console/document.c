@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/acl/user.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/console/health_poll.h"
@@ -75,11 +76,25 @@ struct findings *findings_measure(struct sessions *owner)
 
 /* --- Warnings ----------------------------------------------------------------------------------------------------- */
 
-void document_write_warnings(struct resp_buffer *out, const struct warnings *warnings)
+bool document_names_keys(const struct acl_user *user)
 {
+    bool reads_all = false;
+
+    for (unsigned i = 0; i < user->n_parts; i++) {
+        reads_all = reads_all || acl_selector_reads_all(user->parts[i]);
+    }
+    return reads_all;
+}
+
+void document_write_warnings(struct resp_buffer *out, struct warnings *warnings, bool key_names)
+{
+    if (!key_names) {
+        warnings_hide_keys(warnings);
+    }
     text(out, "[");
     for (unsigned i = 0; i < warnings->n; i++) {
         const struct warning *w = &warnings->at[i];
+        const struct warning_kind *kind = warning_kind_find(w->code);
         next(out, i, "{");
         string(out, "severity", warning_severities[w->severity]);
         string(out, "code", w->code);
@@ -92,6 +107,7 @@ void document_write_warnings(struct resp_buffer *out, const struct warnings *war
         }
         string(out, "title", w->title);
         flag(out, "hurts", w->hurts);
+        flag(out, "violation", kind != NULL && kind->is_violation);
         string(out, "text", w->text);
         name(out, "steps");
         text(out, "[");
@@ -430,7 +446,7 @@ void document_write(struct resp_buffer *out, struct sessions *owner, const struc
     string(out, "health", warnings_health(&found->warnings));
     number(out, "warnings_total", found->warnings.counts[WARNING_CRITICAL] + found->warnings.counts[WARNING_NORMAL]);
     name(out, "warnings");
-    document_write_warnings(out, &found->warnings);
+    document_write_warnings(out, &found->warnings, rights->key_names);
     write_all(out, owner, &found->facts, rights);
     text(out, "}\n");
     free(found);
@@ -446,7 +462,7 @@ void document_write_report(void *sessions, struct resp_buffer *out, bool with_vi
     }
     facts_measure(&found->facts, sessions);
     warnings_find_in_shard(&found->facts, &found->warnings);
-    health_report_write(out, &found->warnings, facts_levels(&found->facts));
+    health_report_write(out, &found->warnings, facts_levels(&found->facts), found->facts.protection_of_shard);
     if (with_view) {
         text(out, "{");
         write_view(out, sessions, &found->facts);

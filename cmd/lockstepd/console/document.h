@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/console/warnings.h"
 #include "net/resp.h"
 
+struct acl_user;
 struct sessions;
 
 /* What the reader may see beside the state of the cluster. */
@@ -13,7 +14,10 @@ struct document_rights {
     const char *user;   /* whom the reader has logged in as; NULL: nobody has to log in */
     bool slow_commands; /* SLOWLOG GET */
     bool hot_keys;      /* HOTKEYS GET */
+    bool key_names;     /* in warnings */
 };
+/* May this user see the names of keys in warnings? Only if it may read all keys. */
+bool document_names_keys(const struct acl_user *user);
 
 /* The whole document. `out` has failed if memory is exhausted. */
 void document_write(struct resp_buffer *out, struct sessions *sessions, const struct document_rights *rights);
@@ -26,7 +30,7 @@ struct findings {
 };
 /* What facts_measure and warnings_find give: free(). NULL: out of memory. */
 struct findings *findings_measure(struct sessions *sessions);
-/* An array. */
-void document_write_warnings(struct resp_buffer *out, const struct warnings *warnings);
+/* An array. Without `key_names`, those are first removed from `warnings`. */
+void document_write_warnings(struct resp_buffer *out, struct warnings *warnings, bool key_names);
 
 #endif

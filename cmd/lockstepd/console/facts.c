@@ -9,7 +9,10 @@
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/links/greeting.h"
 #include "cmd/lockstepd/node/members.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
+#include "cmd/lockstepd/node/shards/rollback.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/recovery.h"
 #include "store/search.h"
@@ -42,6 +45,7 @@ static void measure_node(struct sessions *owner, const struct replica_info *info
         if (known->silent_ms == 0) {
             node->unreported_s = (now_ms - (known->heard_ms > known->up_ms ? known->heard_ms : known->up_ms)) / 1000;
         }
+        node->weaker_s = known->weaker_ms != 0 ? (now_ms - known->weaker_ms) / 1000 : 0;
         node->figures = known->figures;
         node->history = &known->history;
         node->requests = last_point(node, FIGURE_REQUESTS) * HISTORY_POINT_S;
@@ -72,6 +76,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
                              .memory_max = owner->config->maxmemory_of_group[i],
                              .evicts = owner->config->maxmemory_policy != STORE_NOEVICTION,
                              .is_disputed = info.disputed != 0,
+                             .owners = owner->overview->groups[i].ownership.faults,
                              .ledgers = owner->ledgers[i].report};
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);
     g->is_copy =
@@ -130,6 +135,17 @@ static void measure_shards(struct sessions *owner, struct facts *facts)
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         facts->n_shards += health_poll_get(owner->overview->poll, number, &facts->shards[facts->n_shards]);
     }
+    facts->poll_round_s = health_poll_round_s(owner->overview->poll);
+    facts->is_unconfirmed = confirmation_is_overdue(owner->shards);
+    facts->is_outdated = rollback_is_proven(owner->shards);
+}
+
+static void measure_founding(struct sessions *owner, struct facts *facts)
+{
+    const enum founding_stage stage = node_founding_stage(owner->node, facts->founding_why);
+
+    facts->awaits_init = stage == FOUNDING_INCOMPLETE || stage == FOUNDING_READY;
+    facts->is_claimed = founding_is_claimed(node_founding(owner->node), uv_now(owner->loop));
 }
 
 static void measure_spares(struct sessions *owner, struct facts *facts)
@@ -156,6 +172,7 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->id = owner->config->id;
     measure_shards(owner, facts);
     measure_spares(owner, facts);
+    measure_founding(owner, facts);
     facts->n_nodes = members_get(owner->node, &info, members);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         measure_node(owner, &info, &members[i], &facts->nodes[i]);
@@ -174,6 +191,9 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->is_removed = replica_is_removed(group_replica(owner->first_group));
     facts->refused_by = stats.refused_by;
     (void)snprintf(facts->refused_why, sizeof facts->refused_why, "%s", stats.refused_why);
+    facts->has_met_other_history = strstr(stats.refused_why, GREETING_OTHER_HISTORY) != NULL;
+    facts->protection_of_shard = owner->overview->protection_of_shard;
+    facts->protection_of_any = owner->overview->protection_of_any;
     facts->backup_s = owner->overview->backup_s;
 }
 

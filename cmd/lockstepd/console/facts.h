@@ -4,6 +4,8 @@
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_FACTS_H
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/console/ownership.h"
+#include "cmd/lockstepd/node/founding/founding.h"
 #include "cmd/lockstepd/node/links/linked.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/node/shards/shards.h"
@@ -36,6 +38,7 @@ struct fact_node {
     bool differs;                  /* its data is not that of a majority */
     bool has_figures;              /* `figures` are at most a few seconds old */
     uint64_t unreported_s;         /* for how long it has been up without sending figures */
+    uint64_t weaker_s;             /* for how long it has lacked a protection that another node has */
     uint64_t requests, failed;     /* in the last full 10 seconds */
     const uint64_t *figures;       /* of enum figure */
     const struct history *history; /* NULL in tests */
@@ -58,6 +61,7 @@ struct fact_group {
     bool is_recovering;          /* it was rebuilt, and has not reconciled its slots with the other shards */
     unsigned locked_slots;       /* by a transaction across shards ... */
     uint64_t locked_s;           /* ... for so long */
+    struct ownership_faults owners;
     struct ledgers_report ledgers;
 };
 
@@ -109,8 +113,15 @@ struct facts {
     bool is_removed;              /* this node was removed from the cluster */
     uint64_t refused_by;          /* members refuse this node */
     char refused_why[192];
-    bool is_outside;                            /* this node's shard is not part of the cluster */
-    struct fact_shard shards[STORE_SHARDS_MAX]; /* the others */
+    bool has_met_other_history;   /* that is why */
+    bool awaits_init, is_claimed; /* it is empty, and waits for `lockstep init`, or yields to a cluster that knows it */
+    char founding_why[FOUNDING_TEXT_BYTES];
+    bool is_unconfirmed;                             /* node/shards/confirmation.h */
+    bool is_outdated;                                /* node/shards/rollback.h */
+    unsigned protection_of_shard, protection_of_any; /* enum protection: what any node of this shard, or of any, has */
+    uint64_t poll_round_s;                           /* the reports of other shards may be this old */
+    bool is_outside;                                 /* this node's shard is not part of the cluster */
+    struct fact_shard shards[STORE_SHARDS_MAX];      /* the others */
     unsigned n_shards;
     struct config_member spares[REPLACEMENT_SPARES_MAX]; /* without ids */
     unsigned n_spares;

@@ -1,7 +1,8 @@
 /* How the files behind warnings.h write warnings. Pure.
  *
- *   warnings.c          this node's shard
- *   warnings_shards.c   the other shards, and the cluster as a whole */
+ *   warnings.c              this node's shard
+ *   warnings_invariants.c   its histories, slots and protection
+ *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
 
@@ -42,11 +43,15 @@ static inline struct warning *place_for(struct finder *f, enum warning_severity 
 static inline struct warning *add(struct finder *f, enum warning_severity severity, const char *code, uint64_t node)
 {
     struct warning *warning = place_for(f, severity);
+    const struct warning_kind *kind = warning_kind_find(code);
 
     *warning = (struct warning){.severity = severity, .node = node};
     (void)snprintf(warning->code, sizeof warning->code, "%s", code);
     memcpy(warning->shard, f->facts->shard, sizeof warning->shard);
     f->found->counts[severity]++;
+    if (kind != NULL) {
+        f->found->kind_counts[kind - warning_kinds]++;
+    }
     return warning;
 }
 
@@ -115,6 +120,34 @@ static inline void start_step(const struct finder *f, struct warning *w, const c
     service_step(f, w, text, node->host, "systemctl start lockstepd");
 }
 
+/* " of the group eu", " of shard blue", both, or "" if the cluster has one group. `group` NULL: the whole shard. */
+struct of_group {
+    char text[CONFIG_REGION_MAX + SHARD_NAME_MAX + 32];
+};
+static inline struct of_group of_group(const struct facts *facts, const struct fact_group *group)
+{
+    const char *name = group != NULL ? group->name : "";
+    struct of_group of;
+
+    (void)snprintf(of.text, sizeof of.text, "%s%s%s%s", name[0] != '\0' ? " of the group " : "", name,
+                   facts->shard[0] != '\0' ? " of shard " : "", facts->shard);
+    return of;
+}
+
+/* With shards, a warning is also read at other nodes than the one that has found it. */
+struct this_node {
+    char text[sizeof(struct fact_name) + 8];
+};
+static inline struct this_node this_node(const struct facts *facts)
+{
+    struct this_node name = {"This node"};
+
+    if (facts->shard[0] != '\0') {
+        (void)snprintf(name.text, sizeof name.text, "Node %s", facts_name(facts->id, facts->shard).text);
+    }
+    return name;
+}
+
 /* "12 s", "5 min", "3 h", "2 days" */
 struct span {
     char text[24];
@@ -142,6 +175,8 @@ static inline void recover_shard_step(struct warning *w)
          "lockstep shard recover --help");
 }
 
+void finder_check_invariants(struct finder *f);
+void finder_check_exposure(struct finder *f);
 void finder_check_shards(struct finder *f);
 /* Call it after finder_check_shards. */
 void finder_check_levels(struct finder *f);

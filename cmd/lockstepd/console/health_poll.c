@@ -201,11 +201,15 @@ static void find_leaderless(const struct health_poll *poll, unsigned number, str
     }
 }
 
+uint64_t health_poll_round_s(const struct health_poll *poll)
+{
+    return (poll->n_shards + HEALTH_POLL_SHARDS_PER_S - 1) / HEALTH_POLL_SHARDS_PER_S;
+}
+
 bool health_poll_get(const struct health_poll *poll, unsigned number, struct fact_shard *shard)
 {
     const struct polled *p = &poll->polled[number];
     const uint64_t now_ms = uv_now(poll->loop);
-    const uint64_t round_s = (poll->n_shards + HEALTH_POLL_SHARDS_PER_S - 1) / HEALTH_POLL_SHARDS_PER_S;
 
     *shard = (struct fact_shard){.listed = other_shard(poll, number)};
     if (shard->listed == NULL) {
@@ -216,7 +220,7 @@ bool health_poll_get(const struct health_poll *poll, unsigned number, struct fac
         return true; /* it is newer than the last tick */
     }
     const uint64_t age_ms = now_ms - (p->reported_ms != 0 ? p->reported_ms : p->met_ms);
-    if (age_ms > round_s * 1000 + LATE_MS) {
+    if (age_ms > health_poll_round_s(poll) * 1000 + LATE_MS) {
         shard->unreported_s = age_ms / 1000;
     }
     if (shard->leaderless_group != NULL && p->leaderless_ms != 0) {

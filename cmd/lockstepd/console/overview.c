@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "cmd/lockstepd/console/health_poll.h"
+#include "cmd/lockstepd/console/protection.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
 #include "cmd/lockstepd/session/session.h"
@@ -13,6 +14,8 @@
 
 /* The clocks of two nodes may differ by so much. */
 #define CLOCKS_DIFFER_S 3600u
+/* Twice the interval of the figures. */
+#define CAUGHT_UP_MS 2000u
 
 /* Other errors are the clients' own, or tell them to ask elsewhere. */
 static const char *const failures[] = {"CLUSTERDOWN", "TRYAGAIN", "SKIPPED", "UNKNOWN", "OOM", "NOSPACE"};
@@ -107,6 +110,7 @@ static void measure(struct sessions *owner, uint64_t f[FIGURES_N])
     f[FIGURE_FAILED] = take_failures(o, owner);
     f[FIGURE_BACKUP] = o->backup_s;
     f[FIGURE_TROUBLES] = troubles_of(o, &s);
+    f[FIGURE_PROTECTION] = protection_measure(owner);
     f[FIGURE_LEVEL_MAX] = s.groups->replica.feature_level_max;
 }
 
@@ -208,6 +212,15 @@ struct overview_node *overview_find(struct overview *o, uint64_t id)
     return NULL;
 }
 
+bool overview_is_caught_up(struct overview *o, uint64_t id, uint64_t now_ms)
+{
+    const struct overview_node *node = overview_find(o, id);
+
+    return node != NULL && node->heard_ms >= node->up_ms && now_ms - node->heard_ms < CAUGHT_UP_MS &&
+           (node->figures[FIGURE_TROUBLES] & (TROUBLE_LOADING | TROUBLE_DISK_FULL)) == 0 &&
+           node->figures[FIGURE_AGE_MS] < CAUGHT_UP_MS;
+}
+
 static bool is_member(const struct replica_info *info, uint64_t id)
 {
     for (unsigned i = 0; i < info->n_servers; i++) {
@@ -268,6 +281,7 @@ static void follow_shards(struct overview *o)
     struct fact_shard shard;
 
     health_poll_tick(o->poll);
+    o->protection_of_others = 0;
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
         const bool exists = health_poll_get(o->poll, number, &shard), is_down = shard.leaderless_s >= FACTS_DOWN_S;
         if (exists && is_down != o->is_shard_down[number]) {
@@ -276,6 +290,7 @@ static void follow_shards(struct overview *o)
             note(o, event);
         }
         o->is_shard_down[number] = is_down;
+        o->protection_of_others |= shard.report != NULL ? shard.report->protection : 0u;
     }
 }
 
@@ -298,6 +313,38 @@ static void follow_ledgers(struct sessions *owner, uint64_t now_ms)
     }
 }
 
+static void follow_owners(struct sessions *owner)
+{
+    unsigned i = 0;
+
+    for (const struct shards *at = owner->shards; at != NULL; at = shards_next(at)) {
+        ownership_check(&owner->overview->groups[i++].ownership, at);
+    }
+}
+
+static bool has_told_protection(const struct overview_node *node, uint64_t now_ms)
+{
+    return node->heard_ms != 0 && now_ms - node->heard_ms < OVERVIEW_FRESH_MS &&
+           node->figures[FIGURE_PROTECTION] != FIGURE_UNKNOWN;
+}
+
+/* Nodes learn of a new password, and report it, at different moments. So the duration of a difference matters. */
+static void follow_protection(struct overview *o, uint64_t now_ms)
+{
+    struct overview_node *const end = o->nodes + REPLICA_SERVERS_MAX;
+
+    o->protection_of_shard = 0;
+    for (const struct overview_node *node = o->nodes; node < end; node++) {
+        o->protection_of_shard |= has_told_protection(node, now_ms) ? (uint8_t)node->figures[FIGURE_PROTECTION] : 0u;
+    }
+    o->protection_of_any = o->protection_of_shard | o->protection_of_others;
+    for (struct overview_node *node = o->nodes; node < end; node++) {
+        const bool is_weaker = has_told_protection(node, now_ms) &&
+                               (o->protection_of_any & ~node->figures[FIGURE_PROTECTION] & PROTECTIONS_COMPARED) != 0;
+        node->weaker_ms = !is_weaker ? 0 : node->weaker_ms != 0 ? node->weaker_ms : now_ms;
+    }
+}
+
 void overview_tick(struct sessions *owner)
 {
     struct overview *o = owner->overview;
@@ -312,12 +359,14 @@ void overview_tick(struct sessions *owner)
     follow_shards(o);
     crossing_tick(&owner->observer.crossing, shard_requests(owner));
     follow_ledgers(owner, now_ms);
+    follow_owners(owner);
     o->backup_s = is_past(o->backup_s) ? o->backup_s : 0;
     measure(owner, figures);
     struct overview_node *self = overview_find(o, owner->config->id);
     if (self != NULL) {
         take(o, self, figures, now_ms);
     }
+    follow_protection(o, now_ms);
     figures_encode(figures, frame);
     node_tell(owner->node, frame, sizeof frame);
     if (++o->seconds % HISTORY_POINT_S == 0) {

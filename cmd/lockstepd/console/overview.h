@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_OVERVIEW_H
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/console/ownership.h"
 #include "cmd/lockstepd/observe/history.h"
 #include "cmd/files/shard_text.h"
 #include "consensus/members/replacement.h"
@@ -21,6 +22,7 @@ struct overview_node {
     uint64_t heard_ms;  /* when the figures came; 0: never. Scale of uv_now */
     uint64_t silent_ms; /* since when there is no link to it; 0: there is one */
     uint64_t up_ms;     /* when that link came up */
+    uint64_t weaker_ms; /* since when it lacks a protection that another node has; 0: it lacks none */
     bool was_up;        /* there was a link before */
     struct history history;
 };
@@ -57,9 +59,11 @@ struct overview {
     struct {
         uint64_t leader;
         uint64_t leaderless_ms; /* since when no leader is known; 0: one is */
+        struct ownership ownership;
     } groups[CONFIG_GROUPS_MAX];
     struct health_poll *poll; /* of the other shards; set by wiring.c */
     uint64_t backup_s;        /* when a client has last fetched a whole snapshot, in seconds since 1970; 0: not known */
+    unsigned protection_of_shard, protection_of_any; /* as in facts.h */
     /* private */
     uint64_t seconds, disk_total, cpu_us, cpu_ms, failures;
     struct overview_snapshots {
@@ -67,6 +71,7 @@ struct overview {
         bool fail;
     } snapshots[CONFIG_GROUPS_MAX];
     struct replacement replacement; /* at the last tick */
+    unsigned protection_of_others;  /* shards */
     bool has_caught_up, was_inside;
     bool is_shard_down[STORE_SHARDS_MAX];
 };
@@ -79,6 +84,8 @@ bool overview_hear(struct sessions *sessions, uint64_t id, const void *frame, si
 void overview_note_backup(struct overview *overview);
 /* NULL: nothing is known of this node. */
 struct overview_node *overview_find(struct overview *overview, uint64_t id);
+/* Has this member just reported that it has loaded its data, and follows the leaders of all its groups? */
+bool overview_is_caught_up(struct overview *overview, uint64_t id, uint64_t now_ms);
 /* Event `i`, from the newest on; i < n_events. */
 const struct overview_event *overview_event_at(const struct overview *overview, unsigned i);
 

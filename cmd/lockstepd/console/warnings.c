@@ -74,34 +74,6 @@ static void add_node(struct finder *f, struct warning *w, const char *text, unsi
     }
 }
 
-/* " of the group eu", " of shard blue", both, or "" if the cluster has one group. `group` NULL: the whole shard. */
-struct of_group {
-    char text[CONFIG_REGION_MAX + SHARD_NAME_MAX + 32];
-};
-static struct of_group of_group(const struct facts *facts, const struct fact_group *group)
-{
-    const char *name = group != NULL ? group->name : "";
-    struct of_group of;
-
-    (void)snprintf(of.text, sizeof of.text, "%s%s%s%s", name[0] != '\0' ? " of the group " : "", name,
-                   facts->shard[0] != '\0' ? " of shard " : "", facts->shard);
-    return of;
-}
-
-/* With shards, a warning is also read at other nodes than the one that has found it. */
-struct this_node {
-    char text[sizeof(struct fact_name) + 8];
-};
-static struct this_node this_node(const struct facts *facts)
-{
-    struct this_node name = {"This node"};
-
-    if (facts->shard[0] != '\0') {
-        (void)snprintf(name.text, sizeof name.text, "Node %s", facts_name(facts->id, facts->shard).text);
-    }
-    return name;
-}
-
 static unsigned percent(uint64_t part, uint64_t whole)
 {
     return whole > 0 && part != FIGURE_UNKNOWN ? (unsigned)((double)part * 100 / (double)whole) : 0;
@@ -126,7 +98,12 @@ static void look_at_self(struct finder *f)
         w->hurts = true;
         title(w, "%s is refused by the other nodes.", this_node(facts).text);
         explain(w, "They say: %s", facts->refused_why);
-    } else if (facts->n_nodes == 0) {
+    } else if (facts->is_claimed) {
+        w = add(f, WARNING_CRITICAL, "refused", facts->id);
+        w->hurts = true;
+        title(w, "%s has no data, and belongs to no cluster.", this_node(facts).text);
+        explain(w, "It serves no clients: %.390s.", facts->founding_why);
+    } else if (facts->n_nodes == 0 && !facts->awaits_init) {
         w = add(f, WARNING_NORMAL, "not-a-member", 0);
         title(w, "This node waits to be added to a cluster.");
         step(w, "Add it, with its own id and address.", NULL, "lockstep member --addr ANY-MEMBER add ID HOST:PORT");
@@ -166,6 +143,9 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
 
     if (group->leader != 0 || group->leaderless_s < LEADERLESS_S || f->facts->is_removed || s.voters == 0) {
         return;
+    }
+    if (f->facts->awaits_init || f->facts->is_claimed) {
+        return; /* starting nodes does not help */
     }
     if (group->is_copy && (s.up == 0 || group->is_retired)) {
         return; /* a region that is cut off goes on serving its merge prefixes */
@@ -719,6 +699,29 @@ static void look_at_ledger_consumers(struct finder *f, const struct ledgers_repo
     }
 }
 
+/* A warning about ledgers has a code that begins with "ledger-". No other one names a key or a consumer. */
+static void hide_ledger(struct warning *w)
+{
+    if (strcmp(w->code, "ledger-lag") == 0) {
+        title(w, "A consumer of a ledger lags.");
+    } else if (strcmp(w->code, "ledger-unarchived") == 0) {
+        title(w, "A ledger has KEEP but no consumer, so it is not trimmed.");
+    } else if (strcmp(w->code, "ledger-full") != 0 && strcmp(w->code, "ledger-memory") != 0) {
+        title(w, "A ledger needs attention."); /* from a shard with a later version */
+    }
+    explain(w, "Only a user who may read all keys sees the ledger's name, and what to do.");
+    w->n_steps = 0;
+}
+
+void warnings_hide_keys(struct warnings *warnings)
+{
+    for (struct warning *w = warnings->at; w < warnings->at + warnings->n; w++) {
+        if (strncmp(w->code, "ledger-", strlen("ledger-")) == 0) {
+            hide_ledger(w);
+        }
+    }
+}
+
 /* --- Clients ------------------------------------------------------------------------------------------------------ */
 
 /* Without a leader there is a warning already. */
@@ -749,7 +752,7 @@ static void check_admission(struct finder *f)
 {
     const char *name = f->facts->shard;
 
-    if (!f->facts->is_outside || f->seed == NULL) {
+    if (!f->facts->is_outside || f->facts->is_outdated || f->seed == NULL) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "shard-outside", 0);
@@ -820,7 +823,9 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     found->n = 0;
     found->is_checked = is_checked(facts);
     memset(found->counts, 0, sizeof found->counts);
+    memset(found->kind_counts, 0, sizeof found->kind_counts);
     find_address(&f);
+    finder_check_invariants(&f);
     look_at_self(&f);
     for (unsigned i = 0; i < facts->n_groups; i++) {
         look_for_leader(&f, &facts->groups[i]);
@@ -845,6 +850,7 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         look_at_node(&f, i);
     }
+    finder_check_exposure(&f);
     look_for_backup(&f);
     if (in_all_shards) {
         finder_check_levels(&f);

@@ -15,6 +15,16 @@ enum warning_severity {
 };
 extern const char *const warning_severities[WARNING_SEVERITIES];
 
+/* The warnings that have a metric of their own. */
+struct warning_kind {
+    const char *code;
+    bool is_violation; /* of an invariant: `lockstep status` fails */
+};
+#define WARNING_KINDS 11u
+extern const struct warning_kind warning_kinds[WARNING_KINDS];
+/* NULL: it is none of them. */
+const struct warning_kind *warning_kind_find(const char *code);
+
 /* One thing to do. */
 struct warning_step {
     char text[200];    /* "": the command follows that of the step before */
@@ -39,6 +49,7 @@ struct warnings {
     struct warning at[WARNINGS_MAX];
     unsigned n;
     unsigned counts[WARNING_SEVERITIES]; /* also of those that there was no room for */
+    unsigned kind_counts[WARNING_KINDS]; /* the same, in the order of warning_kinds */
     bool is_checked; /* every group has a leader, and every node has loaded its data and reported lately */
 };
 
@@ -46,6 +57,9 @@ struct warnings {
 void warnings_find(const struct facts *facts, struct warnings *warnings);
 /* Of this node's shard alone. */
 void warnings_find_in_shard(const struct facts *facts, struct warnings *warnings);
+/* For a reader who may not see the names of keys. It goes by the codes, so it also covers the warnings of other shards.
+ */
+void warnings_hide_keys(struct warnings *warnings);
 /* "fail": clients get errors. "degraded": something else is wrong. "unknown": not all was checked. Otherwise "ok". */
 const char *warnings_health(const struct warnings *warnings);
 

@@ -53,6 +53,9 @@ static const char *trouble_of_node(struct node *node, struct group *group)
     if (replica_is_loading(group_replica(group))) {
         return "this node loads its data";
     }
+    if (founding_needs_init(node_founding(node))) {
+        return "this node has no data, and waits for lockstep init";
+    }
     if (confirmation_is_overdue(node_shards(node))) {
         return "no other shard has confirmed this node's shard";
     }

@@ -164,6 +164,11 @@ static void write_warnings(struct resp_buffer *out, struct sessions *sessions)
     for (unsigned i = 0; found != NULL && i < WARNING_SEVERITIES; i++) {
         buffer_printf(out, "lockstep_warnings{severity=\"%s\"} %u\n", warning_severities[i], found->warnings.counts[i]);
     }
+    write_head(out, "lockstep_warnings_by_code", "gauge", "Those about histories, slots and protection.");
+    for (unsigned i = 0; found != NULL && i < WARNING_KINDS; i++) {
+        buffer_printf(out, "lockstep_warnings_by_code{code=\"%s\"} %u\n", warning_kinds[i].code,
+                      found->warnings.kind_counts[i]);
+    }
     write_head(out, "lockstep_shards_unchecked", "gauge",
                "Other shards of which this node has no recent health report.");
     if (found != NULL) {

@@ -36,7 +36,8 @@
     X(FIGURE_ROUTED, "routed")                 /* requests of plain clients in the last minute, with shards */         \
     X(FIGURE_CROSSING, "crossing")             /* ... and those that crossed shards */                                 \
     X(FIGURE_LOCKED_SLOTS, "locked_slots")                                                                             \
-    X(FIGURE_LOCKED_S, "locked_s")
+    X(FIGURE_LOCKED_S, "locked_s")                                                                                     \
+    X(FIGURE_PROTECTION, "protection") /* bits: console/protection.h */
 
 enum figure {
 #define FIGURE(constant, name) constant,

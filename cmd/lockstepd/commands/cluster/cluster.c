@@ -62,9 +62,16 @@ static unsigned count_ranges(const struct cluster_view *view, const struct clust
 
 /* --- INFO --------------------------------------------------------------------------------------------------------- */
 
-static bool is_recovering(const struct fact_shard *shard)
+/* It may have a leader, but is recovering or has lost its data. */
+static bool lacks_slots(const struct fact_shard *shard)
 {
-    return health_report_has(shard->report, "shard-recovering", 0);
+    return health_report_has(shard->report, "shard-recovering", 0) ||
+           health_report_has(shard->report, "slots-unowned", 0);
+}
+
+static bool has_slots(const struct fact_group *group)
+{
+    return !group->is_recovering && group->owners.unowned == 0;
 }
 
 static bool owns_slots(const struct shards *shards, unsigned number)
@@ -77,22 +84,21 @@ static bool owns_slots(const struct shards *shards, unsigned number)
     return slot < KEY_SLOTS;
 }
 
-/* With regions, a slot has an owner in each group, and fails if one of them has no leader or is recovering. */
+/* With regions, a slot has an owner in each group, and fails if one of them has no leader or lacks its slots. */
 static unsigned count_covered(struct sessions *owner, const struct facts *facts)
 {
     struct slot_set failed = {0};
-    bool recovers[STORE_SHARDS_MAX] = {false};
+    bool lacks[STORE_SHARDS_MAX] = {false};
 
     for (unsigned i = 0; i < facts->n_shards; i++) {
-        recovers[facts->shards[i].listed->number] = is_recovering(&facts->shards[i]);
+        lacks[facts->shards[i].listed->number] = lacks_slots(&facts->shards[i]);
     }
     for (const struct shards *at = owner->shards; at != NULL; at = shards_next(at)) {
         const struct fact_group *own = &facts->groups[node_number_of(owner->node, shards_group(at))];
-        const bool is_sharded = shards_are_on(at), serves = (own->leader != 0 && !own->is_recovering) || own->is_copy;
+        const bool is_sharded = shards_are_on(at), serves = (own->leader != 0 && has_slots(own)) || own->is_copy;
         for (unsigned slot = 0; slot < KEY_SLOTS && (is_sharded || !serves); slot++) {
             const struct shard *shard = is_sharded ? shards_get(at, shards_owner(at, slot, NULL)) : NULL;
-            if (shard != NULL && shard->number != shards_own(at) ? !shard->is_led || recovers[shard->number]
-                                                                 : !serves) {
+            if (shard != NULL && shard->number != shards_own(at) ? !shard->is_led || lacks[shard->number] : !serves) {
                 slot_set_add(&failed, slot);
             }
         }
@@ -106,12 +112,12 @@ static bool is_state_ok(const struct session *s, const struct cluster_view *view
 {
     const bool is_in_map =
         view->n_shards == 1 || s->owner->redirects->port == 0 || redirect_is_port_of(s->owner, s->conn);
-    bool ok = view->info.leader != 0 && !facts->groups[0].is_recovering;
+    bool ok = view->info.leader != 0 && has_slots(&facts->groups[0]);
 
     for (unsigned i = 0; i < facts->n_shards && !is_in_map; i++) {
         const struct fact_shard *shard = &facts->shards[i];
         ok = ok && (shard->slots == 0 || shard->leaderless_s < FACTS_DOWN_S) &&
-             !(is_recovering(shard) && owns_slots(s->owner->shards, shard->listed->number));
+             !(lacks_slots(shard) && owns_slots(s->owner->shards, shard->listed->number));
     }
     return ok;
 }

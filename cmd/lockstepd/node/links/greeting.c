@@ -263,7 +263,8 @@ static const char *refuse_history(struct greeting *g, const struct hello *hello)
     const bool is_removed = !greeting_is_member(g, hello->id) && !may_be_member(g, hello->id);
 
     (void)snprintf(g->why, sizeof g->why,
-                   GREETING_HISTORY "%016" PRIx64 " %d it has another history: two clusters were founded from the same "
+                   GREETING_HISTORY "%016" PRIx64 " %d " GREETING_OTHER_HISTORY
+                                    ": two clusters were founded from the same "
                                     "configuration. See `lockstep status`, and stop one of them",
                    group_history(g->group)->id, is_removed || was_met(g, hello->id));
     return g->why;

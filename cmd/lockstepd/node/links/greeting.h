@@ -25,6 +25,8 @@
 /* Begins the refusal of a node whose group has the same uuid and another history. The refusing node's history id
  * follows, and 1 if it claims the other node (twin_witness), else 0. */
 #define GREETING_HISTORY "history: "
+/* Begins the words of that refusal. */
+#define GREETING_OTHER_HISTORY "it has another history"
 
 struct greeting {
     const struct config *config; /* borrowed, as is the group */

@@ -42,6 +42,16 @@ void rollback_forget_owner(struct shards *shards, unsigned first, unsigned end)
     (void)slot_set_put(&shards->rollback.claimed, first, end, false);
 }
 
+bool rollback_is_proven(const struct shards *shards)
+{
+    const struct shards *at = shards->first;
+
+    while (at != NULL && !at->rollback.is_proven) {
+        at = at->next;
+    }
+    return at != NULL;
+}
+
 static bool lacks_list(const struct shards *shards)
 {
     return shards->rollback.has_list && !shards_is_further(shards) &&

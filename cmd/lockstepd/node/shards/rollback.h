@@ -33,6 +33,8 @@ void rollback_hear_successor(struct shards *shards, const struct shard_list *lis
 void rollback_hear_owner(struct shards *shards, unsigned first, unsigned end, uint64_t epoch);
 /* The directory has another epoch for the slots. That may come from a refusal, which proves nothing. */
 void rollback_forget_owner(struct shards *shards, unsigned first, unsigned end);
+/* In any group of the node. */
+bool rollback_is_proven(const struct shards *shards);
 void rollback_tick(struct shards *shards);
 
 #endif

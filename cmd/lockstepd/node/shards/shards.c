@@ -125,10 +125,8 @@ bool shards_is_outside(const struct shards *shards)
 {
     const struct store *store = group_store(shards_group(shards));
 
-    for (const struct shards *at = shards->first; at != NULL; at = at->next) {
-        if (at->rollback.is_proven) {
-            return true;
-        }
+    if (rollback_is_proven(shards)) {
+        return true;
     }
     if (shards->own != SHARD_UNLISTED) {
         return shards->own != 0 &&
