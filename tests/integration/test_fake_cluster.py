@@ -31,7 +31,8 @@ class FakeNode:
         if words[:2] == ["LOCKSTEP", "STATUS"]:
             if words[2:] == ["LINEARIZABLE"] and (refusal := next(self.replies.get(CONFIRM, iter(())), None)):
                 return refusal
-            members = [{"id": node.id, "voter": True, "address": node.address} for node in self.nodes]
+            members = [{"id": node.id, "voter": True, "address": node.address,
+                        "connected": node.id in self.fields.get("linked", ())} for node in self.nodes]
             fields = {name: next(value) if hasattr(value, "__next__") else value for name, value in self.fields.items()}
             return bulk(json.dumps({"id": self.id, "role": "follower", "cluster": "0" * 32, "term": 2, "leader": 1,
                                     "commit": 9, "applied": 9, "last": 9, "pid": 1, "uptime_ms": 1,
@@ -225,3 +226,32 @@ def a_node_may_stop_unless_that_takes_the_majority():
         with fake_cluster(*nodes) as addr:
             done = lockstep("status", "--may-stop", node, "--addr", addr)
             expect_equal(done.returncode, code, "exit code for node %d:\n%s%s" % (node, done.stdout, done.stderr))
+
+
+@test
+def no_node_may_stop_while_that_cannot_be_told():
+    leader, well, alone = ({}, LEADER), ({}, {}), ({}, {"role": "candidate", "leader": 0})
+    mute = ({}, {"role": None})  # it runs, and gives no status
+    starting = ({}, {"role": "loading", "members": []})
+    for code, node, nodes in ((3, 1, (leader, mute, mute)), (3, 1, (well, mute, mute)), (3, 1, (alone, mute, None)),
+                              (3, 2, (leader, mute, None)), (0, 3, (leader, well, mute)),
+                              (3, 1, (leader, None, None)), (3, 1, (({}, {"linked": (2, 3)}), None, None)),
+                              (3, 1, (alone, ({}, {"role": "loading"}), None)), (3, 2, (leader, well, alone)),
+                              (3, 2, (leader, alone, None)), (3, 2, (({}, {**LEADER, "change_pending": True}), well, well)),
+                              (3, 2, (starting, None, None)), (0, 1, (starting, None, None)),
+                              (3, 4, (alone, alone, None)), (0, 4, (leader, well, None))):
+        with fake_cluster(*nodes) as addr:
+            done = lockstep("status", "--may-stop", node, "--addr", addr)
+            expect_equal(done.returncode, code, "exit code for node %d:\n%s%s" % (node, done.stdout, done.stderr))
+
+
+@test
+def two_leaders_are_a_fault_only_if_each_has_a_quorum():
+    """They have no history ids, as before feature level 10."""
+    later = ({}, {**LEADER, "term": 3, "leader": 2})
+    deposed = {CONFIRM: itertools.repeat(b"-CLUSTERDOWN no quorum\r\n")}
+    for replies, code in ((deposed, 0), ({}, 3)):
+        with fake_cluster((replies, LEADER), later, ({}, {})) as addr:
+            done = lockstep("status", "--addr", addr)
+            expect_equal((done.returncode, "both lead" in " ".join(done.stdout.split())), (code, code == 3), done.stdout)
+            expect_equal(lockstep("status", "--may-stop", 3, "--addr", addr).returncode, code, "exit code of --may-stop")

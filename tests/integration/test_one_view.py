@@ -109,7 +109,8 @@ def fake_shards(blue, state="up", warnings=()):
     listed, own = {}, {"LOCKSTEP WARNINGS": bulk(json.dumps(warnings))}
     with fake_cluster(*((listed, {"shard": "first", **fields}) for fields in (LEADER, {}, {}))) as first, \
             fake_cluster(*(None if fields is None else (own, {"shard": "blue", **fields}) for fields in blue)) as second:
-        rows = [{"name": name, "state": how, "nodes": [{"id": i, "address": at} for i, at in enumerate(nodes.split(","), 1)]}
+        rows = [{"name": name, "state": how, "ranges": "0-16383" if name == "first" else "",
+                 "nodes": [{"id": i, "address": at} for i, at in enumerate(nodes.split(","), 1)]}
                 for name, how, nodes in (("first", "up", first), ("blue", state, second))]
         listed["LOCKSTEP SHARD STATUS"] = bulk(json.dumps({"state": "idle", "shards": rows}))
         yield "--addr", first, *PATIENT

@@ -14,7 +14,8 @@ static bool is_voter(const struct cluster_view *view, const struct cluster_node 
 {
     const struct cluster_node *asked = view->leader;
     for (unsigned i = 0; asked == NULL && i < view->n; i++) {
-        asked = view->nodes[i].up ? &view->nodes[i] : NULL;
+        const struct node_group *own = node_status_group(&view->nodes[i].status, name);
+        asked = view->nodes[i].up && (own == NULL || own->n_members > 0) ? &view->nodes[i] : NULL;
     }
     const struct node_group *group = asked != NULL ? node_status_group(&asked->status, name) : NULL;
     for (unsigned i = 0; group != NULL && i < group->n_members; i++) {
@@ -26,7 +27,7 @@ static bool is_voter(const struct cluster_view *view, const struct cluster_node 
 }
 
 /* Could a write be committed with this node's help? During an election, candidates count. */
-static bool is_healthy(const struct cluster_view *view, const struct cluster_node *node)
+static bool may_help(const struct cluster_view *view, const struct cluster_node *node)
 {
     const struct node_status *s = &node->status;
     if (!node->up) {
@@ -37,6 +38,33 @@ static bool is_healthy(const struct cluster_view *view, const struct cluster_nod
     return votes && (view->leader == NULL || s->last >= view->leader->status.commit);
 }
 
+/* While nobody writes, a node that is cut off from the leader does not lag. */
+static bool is_healthy(const struct cluster_view *view, const struct cluster_node *node)
+{
+    return may_help(view, node) && (view->leader == NULL || node->status.leader != 0);
+}
+
+static bool is_linked(const struct cluster_view *view, uint64_t id)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        for (unsigned i = 0; node->up && i < node->status.n_members; i++) {
+            if (node->status.members[i].id == id && node->status.members[i].is_linked) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* May it run, though it has given no status? It may be slow, refuse this user, or be out of this machine's reach. */
+static bool is_hidden(const struct cluster_view *view, const struct cluster_node *node)
+{
+    const bool is_absent =
+        node->is_foreign || (strstr(node->error, "cannot connect") != NULL && strstr(node->error, "timed out") == NULL);
+
+    return !node->up && (!is_absent || is_linked(view, node->member.id));
+}
+
 bool quorum_lacks_voter(const struct cluster_view *view)
 {
     const struct cluster_node *speaker = cluster_view_speaker(view);
@@ -45,21 +73,50 @@ bool quorum_lacks_voter(const struct cluster_view *view)
     return last != NULL && strcmp(last->state, "running") == 0 && cluster_view_node(view, last->old_id) == NULL;
 }
 
-static bool group_needs(const struct cluster_view *view, const char *name, uint64_t id)
+/* The voters of a group. The last three leave out the node that is to stop. */
+struct tally {
+    unsigned voters;
+    unsigned healthy, hidden, loading;
+};
+
+static struct tally count_voters(const struct cluster_view *view, const bool *hidden, const char *name, uint64_t id)
 {
-    unsigned voters = 0, healthy = 0;
-    bool counts = false;
+    struct tally tally = {0};
 
     for (unsigned i = 0; i < view->n; i++) {
         const struct cluster_node *node = &view->nodes[i];
-        if (is_voter(view, node, name)) {
-            const bool well = is_healthy(view, node);
-            voters++;
-            healthy += well;
-            counts = counts || (well && node->member.id == id);
-        }
+        const bool votes = is_voter(view, node, name), is_other = votes && node->member.id != id;
+        tally.voters += votes;
+        tally.healthy += is_other && is_healthy(view, node);
+        tally.hidden += is_other && hidden[i];
+        tally.loading += is_other && node->up && strcmp(node->status.role, "loading") == 0;
     }
-    return counts && healthy == voters / 2 + 1 && (healthy < voters || quorum_lacks_voter(view));
+    return tally;
+}
+
+/* `hidden` is in the order of the view's nodes. Only a leader's list of members is sure to be current. */
+static enum quorum_verdict judge_group(const struct cluster_view *view, const bool *hidden, const char *name,
+                                       uint64_t id)
+{
+    const struct cluster_node *node = cluster_view_node(view, id), *leader = view->leader;
+    const struct tally t = count_voters(view, hidden, name, id);
+    const unsigned majority = t.voters / 2 + 1;
+    const bool is_sure = leader != NULL ? !leader->status.change_pending : t.hidden == 0 && t.voters > 0;
+
+    if (node == NULL) {
+        return leader != NULL && is_sure ? QUORUM_SPARES : QUORUM_UNKNOWN;
+    }
+    if (!may_help(view, node) && !hidden[node - view->nodes]) {
+        return QUORUM_SPARES;
+    }
+    const bool needs_all = majority == t.voters && !quorum_lacks_voter(view);
+    if (!is_voter(view, node, name) || t.healthy >= majority || needs_all) {
+        return is_sure ? QUORUM_SPARES : QUORUM_UNKNOWN;
+    }
+    if (node->up && t.hidden == 0 && t.healthy + 1 == majority) {
+        return QUORUM_NEEDS;
+    }
+    return is_sure && leader == NULL && t.healthy + t.loading + 1 < majority ? QUORUM_SPARES : QUORUM_UNKNOWN;
 }
 
 /* Asks the nodes that lag for the end of their logs once more. */
@@ -71,7 +128,7 @@ static void ask_again(struct cluster_view *view, const char *name, unsigned time
     pause_ms(CATCH_UP_MS);
     for (unsigned i = 0; now != NULL && i < view->n; i++) {
         struct cluster_node *node = &view->nodes[i];
-        if (node->up && !is_healthy(view, node) && node_status_fetch(&node->member.address, timeout_ms, now, error) &&
+        if (node->up && !may_help(view, node) && node_status_fetch(&node->member.address, timeout_ms, now, error) &&
             node_status_choose(now, name)) {
             node->status.last = now->last;
         }
@@ -89,21 +146,28 @@ static bool has_lag(const struct cluster_view *view)
     return false;
 }
 
-bool quorum_needs(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
+enum quorum_verdict quorum_judge(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
 {
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], error[CONNECTION_ERROR_MAX];
     const unsigned n = cluster_view_groups(view, names);
+    bool answered[NODE_STATUS_MEMBERS_MAX] = {false}, hidden[NODE_STATUS_MEMBERS_MAX] = {false};
+    enum quorum_verdict verdict = QUORUM_SPARES;
 
-    for (unsigned g = 0; g < n; g++) {
+    for (unsigned i = 0; i < view->n; i++) {
+        answered[i] = view->nodes[i].up;
+        hidden[i] = is_hidden(view, &view->nodes[i]);
+    }
+    for (unsigned g = 0; g < n && verdict == QUORUM_SPARES; g++) {
+        for (unsigned i = 0; i < view->n; i++) {
+            view->nodes[i].up = answered[i]; /* it may have lacked the group before */
+        }
         if (!cluster_view_choose(view, names[g], error)) {
-            continue;
+            return QUORUM_UNKNOWN;
         }
         if (has_lag(view)) {
             ask_again(view, names[g], timeout_ms);
         }
-        if (group_needs(view, names[g], id)) {
-            return true;
-        }
+        verdict = judge_group(view, hidden, names[g], id);
     }
-    return false;
+    return verdict;
 }

@@ -4,10 +4,15 @@
 
 #include "cmd/lockstep/cluster/view/view.h"
 
-/* True if a group would lose its majority without node `id`, because other voters are down, lagging or being replaced.
- * False if waiting can't help: the group has no majority anyway, or needs all its voters. Afterwards the view is that
- * of the last group (one_group.h), or of the one that needs the node. Nodes that lag are asked again. */
-bool quorum_needs(struct cluster_view *view, uint64_t id, unsigned timeout_ms);
+enum quorum_verdict {
+    QUORUM_SPARES, /* also if waiting can't help: the group has no majority anyway, or needs all its voters */
+    QUORUM_NEEDS,  /* other voters are down, lagging or being replaced */
+    QUORUM_UNKNOWN /* it depends on nodes that may run, but don't say how they are, or on members that aren't known */
+};
+
+/* Would a group lose its majority without node `id`? Afterwards the view is that of the last group (one_group.h), or of
+ * the one that may need the node. Nodes that lag are asked again. */
+enum quorum_verdict quorum_judge(struct cluster_view *view, uint64_t id, unsigned timeout_ms);
 
 /* True if a replacement has removed the old node, and is not finished. The new one may have no vote yet. */
 bool quorum_lacks_voter(const struct cluster_view *view);

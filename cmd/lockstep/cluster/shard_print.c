@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 
 #define CELL_MAX 40u
@@ -208,6 +209,9 @@ void shard_print_status(const json_t *status)
     print_table(shards);
     print_together(json_object_get(status, "together"));
     print_troubles(shards);
+    if (shard_list_has_wrong_owners(status)) {
+        puts("The slots don't add up: a shard has lost data. `lockstep status` says which, and what to do.");
+    }
     print_work(status);
 }
 

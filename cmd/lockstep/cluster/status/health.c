@@ -7,6 +7,7 @@
 #include "cmd/lockstep/cluster/quorum.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/format.h"
 
 static void add(json_t *problems, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -108,6 +109,9 @@ json_t *health_problems(const struct census *census)
 
     for (unsigned i = 0; i < census->n; i++) {
         shard_check_health(&census->shards[i], problems);
+    }
+    if (shard_list_has_wrong_owners(census->list)) {
+        add(problems, "not every slot has exactly one owner");
     }
     if (!census->is_complete && census->error[0] != '\0') {
         add(problems, "%s", census->error);

@@ -4,12 +4,17 @@
 
 #include "cmd/lockstep/cluster/view/census.h"
 
-/* Borrows all three. */
 struct status_report {
     const struct census *census;
-    json_t *problems; /* health.h */
+    json_t *problems; /* health.h, twins.h, and the warnings that are violations; NULL: out of memory */
     json_t *warnings; /* warnings.h */
+    bool has_twin;    /* or may have one: the memory did not suffice to look */
 };
+
+/* Asks the nodes for what the census lacks. `seeds` are all that the operator has named. The report borrows the census.
+ */
+struct status_report status_report_make(const struct census *census, const struct seeds *seeds, unsigned timeout_ms);
+void status_report_free(const struct status_report *report);
 
 void status_report_print(const struct status_report *report);
 /* Gives an object (json_decref). */

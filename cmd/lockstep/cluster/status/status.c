@@ -4,10 +4,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/quorum.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/status/report.h"
-#include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/lockstep/cluster/view/locate.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -21,7 +18,8 @@ static const char usage_text[] =
     "Show all nodes of a cluster, in all shards and regions.\n"
     "\n" SEEDS_TEXT "  --watch                 show them again every second, until Ctrl-C\n"
     "  --may-stop NODE         exit with 3 if a group would lose its majority without\n"
-    "                          this node, since others are down or lagging; else with 0\n"
+    "                          this node, since others are down or lagging, or if\n"
+    "                          that can't be told; else with 0\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 1000,\n"
     "                          and 10000 for the list of shards)\n"
     "  --json                  print one JSON object; what is unknown is null\n"
@@ -43,11 +41,13 @@ static const char usage_text[] =
     "\n" NODE_NAME_TEXT "\n"
     "Exit codes:\n"
     "  0  there is a leader, and all other nodes follow it: the next one may restart. With\n"
-    "     regions and shards this holds for each group of each shard\n"
+    "     regions and shards this holds for each group of each shard. Warnings alone\n"
+    "     don't change that\n"
     "  1  no node answers, or the shard of NODE was not found\n"
     "  2  wrong command line\n"
     "  3  a node is down, loading, refused or rejoining, there is no leader, or the\n"
-    "     shards don't reach each other\n";
+    "     shards don't reach each other. Or a group has two histories or two leaders, a\n"
+    "     slot has no owner or two, or a node is less protected than others\n";
 
 struct status_options {
     struct seeds seeds;
@@ -56,40 +56,29 @@ struct status_options {
     bool json, watch;
 };
 
-/* A shard that has lost data no longer names itself, and would pass for a healthy cluster without shards. One that
- * waits to be added has the same warning, but no slots. */
-static void outside_check(const struct status_report *report, unsigned timeout_ms)
+static bool may_stop(const struct status_report *report, uint64_t id, unsigned timeout_ms)
 {
-    struct shard_asker asker = {.timeout_ms = timeout_ms};
-
-    if (report->census->list == NULL && warnings_have(report->warnings, "shard-outside")) {
-        cluster_view_seeds(&report->census->own->view, &asker.seeds);
-        json_decref(shard_ask(&asker, (const char *[]){"SELF"}, 1));
-        if (strstr(asker.error, "still holds slots") != NULL) {
-            (void)json_array_append_new(report->problems, json_string(leader_reason(asker.error)));
-        }
-    }
-}
-
-static bool may_stop(struct cluster_view *view, uint64_t id, unsigned timeout_ms)
-{
-    const bool is_needed = quorum_needs(view, id, timeout_ms);
+    struct cluster_view *view = &report->census->own->view;
+    const enum quorum_verdict verdict = report->has_twin ? QUORUM_UNKNOWN : quorum_judge(view, id, timeout_ms);
 
     (void)fflush(stdout);
-    if (is_needed) {
+    if (verdict == QUORUM_NEEDS) {
         fprintf(stderr, "lockstep: without node %s there is no majority: bring the other nodes back first\n",
+                NODE_NAME(id, view->shard));
+    } else if (verdict == QUORUM_UNKNOWN) {
+        fprintf(stderr,
+                "lockstep: can't tell whether a majority needs node %s: see the problems above, and ask again\n",
                 NODE_NAME(id, view->shard));
     } else if (cluster_view_node(view, id) == NULL) {
         fprintf(stderr, "lockstep: note: node %s is not a member\n", NODE_NAME(id, view->shard));
     }
-    return !is_needed;
+    return verdict == QUORUM_SPARES;
 }
 
-static int census_show(const struct status_options *options, struct census *census)
+static int census_show(const struct status_options *options, const struct census *census)
 {
-    const struct status_report report = {census, health_problems(census), warnings_fetch(census, options->timeout_ms)};
+    const struct status_report report = status_report_make(census, &options->seeds, options->timeout_ms);
 
-    outside_check(&report, options->timeout_ms);
     if (options->watch) {
         terminal_clear();
     }
@@ -99,7 +88,7 @@ static int census_show(const struct status_options *options, struct census *cens
     }
     bool well = report.problems != NULL && json_array_size(report.problems) == 0;
     if (options->may_stop.id != 0) {
-        well = may_stop(&census->own->view, options->may_stop.id, options->timeout_ms);
+        well = may_stop(&report, options->may_stop.id, options->timeout_ms);
         (void)json_object_del(json, "healthy"); /* the other shards were not asked */
         (void)json_object_del(json, "all_nodes");
         (void)json_object_set_new(json, "may_stop", json_boolean(well));
@@ -107,8 +96,7 @@ static int census_show(const struct status_options *options, struct census *cens
     if (json != NULL) {
         json_print(json);
     }
-    json_decref(report.problems);
-    json_decref(report.warnings);
+    status_report_free(&report);
     return well ? EXIT_OK : EXIT_PARTLY;
 }
 

@@ -7,10 +7,8 @@
 
 #include "cmd/lockstep/client/query.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/status/redact.h"
 #include "cmd/lockstep/cluster/status/report.h"
-#include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 
@@ -105,9 +103,9 @@ static json_t *missing_of(const struct census *census, const json_t *nodes)
     return missing;
 }
 
-static json_t *bundle_collect(const struct census *census, unsigned timeout_ms)
+static json_t *bundle_collect(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
 {
-    const struct status_report report = {census, health_problems(census), warnings_fetch(census, timeout_ms)};
+    const struct status_report report = status_report_make(census, seeds, timeout_ms);
     json_t *nodes = census_ask(census, node_cb, timeout_ms);
 
     for (size_t i = 0; i < json_array_size(report.warnings); i++) {
@@ -116,8 +114,7 @@ static json_t *bundle_collect(const struct census *census, unsigned timeout_ms)
     json_t *bundle =
         json_pack("{s:s, s:I, s:o, s:o, s:o}", "version", LOCKSTEP_VERSION, "time_ms", (json_int_t)wall_ms(), "missing",
                   missing_of(census, nodes), "status", status_report_json(&report), "nodes", nodes);
-    json_decref(report.problems);
-    json_decref(report.warnings);
+    status_report_free(&report);
     return redact_texts(bundle);
 }
 
@@ -179,7 +176,7 @@ int command_support(int argc, char **argv)
     }
     if (census_take(&census, &seeds, timeout_ms)) {
         fprintf(stderr, "asking %u node%s\n", census_count(&census), census_count(&census) == 1 ? "" : "s");
-        json_t *bundle = bundle_collect(&census, timeout_ms);
+        json_t *bundle = bundle_collect(&census, &seeds, timeout_ms);
         code = bundle_save(bundle, argv[optind], json);
         json_decref(bundle);
     } else {

@@ -12,6 +12,14 @@
 
 #define LINE_MAX 1200u
 
+/* The nodes check the invariants, so their silence must not pass for a clean result. */
+static json_t *denial(void)
+{
+    return json_pack("[{s:s, s:s, s:n, s:s, s:b, s:s, s:[]}]", "severity", "warning", "code", "not-permitted", "node",
+                     "title", "Slots, protection and other warnings were not checked.", "hurts", false, "text",
+                     "This user lacks the permission +lockstep|warnings.", "steps");
+}
+
 static json_t *ask(const struct cluster_node *node, unsigned timeout_ms)
 {
     static const char *const words[] = {"LOCKSTEP", "WARNINGS"};
@@ -20,8 +28,9 @@ static json_t *ask(const struct cluster_node *node, unsigned timeout_ms)
     struct reply_item item;
     json_t *warnings = NULL;
 
-    if (connection != NULL && connection_call(connection, 2, words, &item) && item.type == '$') {
-        warnings = json_loadb(item.text, item.len, 0, NULL);
+    if (connection != NULL && connection_call(connection, 2, words, &item)) {
+        const bool is_denied = item.type == '-' && item.len >= 6 && memcmp(item.text, "NOPERM", 6) == 0;
+        warnings = item.type == '$' ? json_loadb(item.text, item.len, 0, NULL) : is_denied ? denial() : NULL;
     }
     connection_close(connection);
     if (!json_is_array(warnings)) {

@@ -7,7 +7,7 @@
 #include "cmd/lockstep/cluster/view/census.h"
 
 /* Gives the warnings of all shards (json_decref), the critical ones first. A shard contributes none if no node knows
- * the command, or the user may not run it. Their texts can name keys. */
+ * the command. Their texts can name keys. */
 json_t *warnings_fetch(const struct census *census, unsigned timeout_ms);
 bool warnings_have(const json_t *warnings, const char *code);
 void warnings_print(const json_t *warnings);

@@ -30,6 +30,7 @@ static bool members_read(const json_t *array, struct node_status *status)
         const json_t *object = json_array_get(array, i);
         struct node_member *member = &status->members[i];
         member->voter = json_is_true(json_object_get(object, "voter"));
+        member->is_linked = json_is_true(json_object_get(object, "connected"));
         if (!get_u64(object, "id", &member->id) || !get_address(object, "address", &member->address)) {
             return false;
         }
@@ -127,6 +128,13 @@ bool node_status_parse(const char *text, size_t len, struct node_status *status,
     }
     json_decref(root);
     return ok;
+}
+
+/* With regions, a first group with another uuid has taken the place of a lost one. */
+bool node_status_histories_differ(const struct node_status *a, const struct node_status *b)
+{
+    return history_ids_differ(a->history.id, b->history.id) &&
+           (strcmp(a->cluster, b->cluster) == 0 || (a->n_groups == 0 && b->n_groups == 0));
 }
 
 /* `group` NULL: the reply need not be current. */

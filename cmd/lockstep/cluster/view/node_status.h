@@ -26,6 +26,7 @@ struct node_member {
     uint64_t id;
     struct address address; /* for clients */
     bool voter;
+    bool is_linked; /* with the node that has named it */
 };
 
 /* The node gave leadership away by itself. */
@@ -94,6 +95,8 @@ static inline const struct node_group *node_status_group(const struct node_statu
     }
     return NULL;
 }
+/* Do two nodes that claim to be of one shard belong to different histories? False if one has no history id. */
+bool node_status_histories_differ(const struct node_status *a, const struct node_status *b);
 /* Parses the JSON text of the reply. */
 bool node_status_parse(const char *text, size_t len, struct node_status *status, char error[CONNECTION_ERROR_MAX]);
 

@@ -89,6 +89,18 @@ bool shard_list_covers_slots(const json_t *status)
     return sum == KEY_SLOTS && slot_set_count(&all) == KEY_SLOTS;
 }
 
+bool shard_list_has_wrong_owners(const json_t *status)
+{
+    const json_t *shards = json_object_get(status, "shards");
+    bool is_settled = json_array_size(shards) > 0 && shard_is(status, "state", "idle") &&
+                      json_array_size(json_object_get(status, "moves")) == 0;
+
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        is_settled = is_settled && shard_is(json_array_get(shards, i), "state", "up");
+    }
+    return is_settled && !shard_list_covers_slots(status);
+}
+
 /* Without shards, only the first seed that answers is asked. */
 static bool shard_of_seeds(const char *command, const struct seeds *seeds, unsigned timeout_ms,
                            char shard[NODE_SHARD_BYTES])

@@ -1,5 +1,6 @@
 #include "cmd/lockstep/cluster/view/view.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,6 +63,20 @@ static void seed_note(struct cluster_node *node, const struct node_status *seed,
     }
 }
 
+/* A twin must not pass for a member: it would be taken for the leader, or its data be backed up. */
+static void history_check(struct cluster_node *node, const struct node_status *seed)
+{
+    if (node->up && node_status_histories_differ(&node->status, seed)) {
+        (void)snprintf(
+            node->error, sizeof node->error,
+            "it runs with the history %016" PRIx64 ", and node %" PRIu64 " with %016" PRIx64
+            ": these are two clusters, and each lacks the writes of the other. Stop the nodes of the wrong one",
+            node->status.history.id, seed->id, seed->history.id);
+        node->up = false;
+        node->is_foreign = true;
+    }
+}
+
 /* `seed` may be NULL. */
 static void nodes_ask(struct cluster_view *view, const struct node_status *seed, const struct address *at,
                       unsigned timeout_ms)
@@ -70,6 +85,7 @@ static void nodes_ask(struct cluster_view *view, const struct node_status *seed,
     for (unsigned i = 0; i < view->n; i++) {
         struct cluster_node *node = &view->nodes[i];
         if (seed != NULL) {
+            history_check(node, seed);
             seed_note(node, seed, at);
         }
         if (node->up && view->shard[0] == '\0') {

@@ -1,0 +1,47 @@
+#include "cmd/lockstep/cluster/status/report.h"
+
+#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/cluster/status/health.h"
+#include "cmd/lockstep/cluster/status/twins.h"
+#include "cmd/lockstep/cluster/status/warnings.h"
+
+/* A shard that has lost data no longer names itself, and would pass for a healthy cluster without shards. One that
+ * waits to be added has the same warning, but no slots. */
+static void outside_check(const struct status_report *report, unsigned timeout_ms)
+{
+    struct shard_asker asker = {.timeout_ms = timeout_ms};
+
+    if (report->census->list == NULL && warnings_have(report->warnings, "shard-outside")) {
+        cluster_view_seeds(&report->census->own->view, &asker.seeds);
+        json_decref(shard_ask(&asker, (const char *[]){"SELF"}, 1));
+        if (strstr(asker.error, "still holds slots") != NULL) {
+            (void)json_array_append_new(report->problems, json_string(leader_reason(asker.error)));
+        }
+    }
+}
+
+struct status_report status_report_make(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+{
+    json_t *twins = twins_find(census, seeds, timeout_ms);
+    const struct status_report report = {.census = census,
+                                         .problems = twins != NULL ? health_problems(census) : NULL,
+                                         .warnings = warnings_fetch(census, timeout_ms),
+                                         .has_twin = twins == NULL || json_array_size(twins) > 0};
+
+    (void)json_array_extend(report.problems, twins);
+    json_decref(twins);
+    for (size_t i = 0; i < json_array_size(report.warnings); i++) {
+        const json_t *warning = json_array_get(report.warnings, i);
+        if (json_is_true(json_object_get(warning, "violation"))) {
+            (void)json_array_append_new(report.problems, json_string(shard_text(warning, "title")));
+        }
+    }
+    outside_check(&report, timeout_ms);
+    return report;
+}
+
+void status_report_free(const struct status_report *report)
+{
+    json_decref(report->problems);
+    json_decref(report->warnings);
+}

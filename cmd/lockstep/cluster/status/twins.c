@@ -1,0 +1,193 @@
+#include "cmd/lockstep/cluster/status/twins.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/files/shard_uuid.h"
+#include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/format.h"
+#include "cmd/lockstep/parallel.h"
+
+#define STRAYS_MAX (2u * SEEDS_MAX)
+
+struct search {
+    const struct census *census;
+    unsigned timeout_ms;
+    struct cluster_node *strays; /* nodes that are not in the census */
+    unsigned n_strays, n_asked;
+    json_t *found;
+};
+
+/* --- Nodes outside the census ------------------------------------------------------------------------------------- */
+
+static bool is_at(const struct cluster_node *node, const struct address *address)
+{
+    return node->member.address.port == address->port && strcmp(node->member.address.host, address->host) == 0;
+}
+
+static void add_stray(struct search *s, const struct address *address)
+{
+    bool is_known = false;
+
+    for (struct census_cursor at = {0}; census_next(s->census, &at);) {
+        is_known = is_known || is_at(at.node, address);
+    }
+    for (unsigned i = 0; i < s->n_strays; i++) {
+        is_known = is_known || is_at(&s->strays[i], address);
+    }
+    if (!is_known && s->n_strays < STRAYS_MAX) {
+        s->strays[s->n_strays++].member.address = *address;
+    }
+}
+
+static void add_leader_of(struct search *s, const struct cluster_node *node)
+{
+    const struct node_status *status = &node->status;
+
+    for (unsigned i = 0; node->up && status->leader != status->id && i < status->n_members; i++) {
+        if (status->members[i].id == status->leader) {
+            add_stray(s, &status->members[i].address);
+        }
+    }
+}
+
+static void stray_ask_cb(void *ctx, unsigned index)
+{
+    const struct search *s = ctx;
+    struct cluster_node *node = &s->strays[s->n_asked + index];
+
+    node->up = node_status_fetch(&node->member.address, s->timeout_ms, &node->status, node->error);
+}
+
+static void strays_ask(struct search *s)
+{
+    parallel_run(s->n_strays - s->n_asked, stray_ask_cb, s);
+    s->n_asked = s->n_strays;
+}
+
+static void strays_find(struct search *s, const struct seeds *seeds)
+{
+    for (unsigned i = 0; i < seeds->n; i++) {
+        add_stray(s, &seeds->at[i]);
+    }
+    strays_ask(s);
+    for (unsigned i = 0; i < s->n_asked; i++) {
+        add_leader_of(s, &s->strays[i]);
+    }
+    for (struct census_cursor at = {0}; census_next(s->census, &at);) {
+        add_leader_of(s, at.node);
+    }
+    strays_ask(s);
+}
+
+/* --- Comparing ---------------------------------------------------------------------------------------------------- */
+
+static bool is_further_shard(const char *text)
+{
+    uint8_t uuid[16] = {0};
+
+    for (size_t i = 0; i < sizeof uuid && i < strlen(text) / 2; i++) {
+        uuid[i] = (uint8_t)strtoul((const char[]){text[2 * i], text[2 * i + 1], '\0'}, NULL, 16);
+    }
+    return shard_uuid_is_further(uuid);
+}
+
+/* Do both claim to be the same shard? The second half of a uuid is random if a single node has founded the cluster. */
+static bool are_akin(const struct node_status *a, const struct node_status *b)
+{
+    return strcmp(a->cluster, b->cluster) == 0 || (strncmp(a->cluster, b->cluster, 2 * SHARD_CLUSTER_BYTES) == 0 &&
+                                                   !is_further_shard(a->cluster) && !is_further_shard(b->cluster));
+}
+
+/* Its term, if the node leads the group; otherwise 0. */
+static uint64_t reign_of(const struct node_status *status, const char *name)
+{
+    const struct node_group *group = node_status_group(status, name);
+
+    if (group != NULL) {
+        return strcmp(group->role, "leader") == 0 ? group->term : 0;
+    }
+    return name[0] == '\0' && strcmp(status->role, "leader") == 0 ? status->term : 0;
+}
+
+/* A deposed leader may not know it yet. But no quorum confirms it once a later term has a leader. */
+static bool both_lead(const struct search *s, const struct cluster_node *a, const struct cluster_node *b,
+                      const char *group)
+{
+    const uint64_t term_a = reign_of(&a->status, group), term_b = reign_of(&b->status, group);
+    const struct cluster_node *earlier = term_a < term_b ? a : b;
+    const bool is_one_process = a->status.id == b->status.id && a->status.pid == b->status.pid &&
+                                strcmp(a->status.cluster, b->status.cluster) == 0; /* at two addresses */
+    char error[CONNECTION_ERROR_MAX];
+    struct node_status now;
+
+    if (term_a == 0 || term_b == 0 || is_one_process) {
+        return false;
+    }
+    return node_status_confirm(&earlier->member.address, group, s->timeout_ms, &now, error) &&
+           reign_of(&now, group) == reign_of(&earlier->status, group);
+}
+
+/* True: they belong to two clusters, and `found` says so. */
+static bool compare(const struct search *s, const struct cluster_view *view, const struct cluster_node *a,
+                    const struct cluster_node *b)
+{
+    char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], at_a[ADDRESS_TEXT_MAX], at_b[ADDRESS_TEXT_MAX], what[120] = "";
+    const unsigned n = cluster_view_groups(view, names);
+
+    if (node_status_histories_differ(&a->status, &b->status)) {
+        (void)snprintf(what, sizeof what, "have different histories, %016" PRIx64 " and %016" PRIx64,
+                       a->status.history.id, b->status.history.id);
+    }
+    for (unsigned g = 0; g < n && what[0] == '\0'; g++) {
+        if (both_lead(s, a, b, names[g])) {
+            (void)snprintf(what, sizeof what, "both lead%s%.*s, each with a quorum",
+                           names[g][0] != '\0' ? " the group " : "", (int)NODE_GROUP_NAME_MAX, names[g]);
+        }
+    }
+    if (what[0] == '\0') {
+        return false;
+    }
+    address_format(at_a, &a->member.address);
+    address_format(at_b, &b->member.address);
+    (void)json_array_append_new(
+        s->found,
+        json_sprintf("node %s at %s and node %s at %s %s: these are two clusters, and each lacks the writes "
+                     "of the other. Stop the nodes of the wrong one",
+                     NODE_NAME(a->status.id, view->shard), at_a, NODE_NAME(b->status.id, view->shard), at_b, what));
+    return true;
+}
+
+/* One sentence for a shard is enough. */
+static void search_shard(const struct search *s, const struct cluster_view *view)
+{
+    for (const struct cluster_node *a = view->nodes; a < view->nodes + view->n; a++) {
+        for (const struct cluster_node *b = a + 1; a->up && b < view->nodes + view->n; b++) {
+            if (b->up && compare(s, view, a, b)) {
+                return;
+            }
+        }
+        for (const struct cluster_node *b = s->strays; a->up && b < s->strays + s->n_strays; b++) {
+            if (b->up && are_akin(&a->status, &b->status) && compare(s, view, a, b)) {
+                return;
+            }
+        }
+    }
+}
+
+json_t *twins_find(const struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+{
+    struct search s = {.census = census, .timeout_ms = timeout_ms, .strays = calloc(STRAYS_MAX, sizeof *s.strays)};
+
+    if (s.strays == NULL) {
+        return NULL;
+    }
+    s.found = json_array();
+    strays_find(&s, seeds);
+    for (unsigned i = 0; i < census->n; i++) {
+        search_shard(&s, &census->shards[i].view);
+    }
+    free(s.strays);
+    return s.found;
+}

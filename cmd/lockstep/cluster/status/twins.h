@@ -1,0 +1,12 @@
+/* Looks for a second cluster beside the one of a census: two histories in one group, or two leaders that each have a
+ * quorum. The two have no links with each other, so only a tool that asks both can compare them. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_STATUS_TWINS_H
+
+#include "cmd/lockstep/cluster/view/census.h"
+
+/* Compares the members of each shard, those `seeds` that are no members, and the leaders that any of them follow. Gives
+ * an array of sentences (json_decref); NULL: out of memory. */
+json_t *twins_find(const struct census *census, const struct seeds *seeds, unsigned timeout_ms);
+
+#endif
