@@ -130,7 +130,8 @@ static void member_empty(struct sim_cluster *cluster)
     step_expect_write(cluster, 5 * SECOND, "the nodes that have their data elect a leader");
 }
 
-/* Most nodes come back empty while the one with the data is down, so nobody objects. One of them would found a cluster. */
+/* Most nodes come back empty while the one with the data is down, so nobody objects. One of them would found a cluster.
+ */
 static void member_init(struct sim_cluster *cluster)
 {
     const unsigned leader = step_leader(cluster), eager = (leader + 1) % 3, patient = (leader + 2) % 3;

@@ -255,6 +255,7 @@ const struct sim_scenario sim_scenarios_shard_recovery[] = {
     {"shards-recover-target", "the target of a move is lost when the slots are given", 3, 3, shards_recover_target},
     {"shards-recover-old-nodes", "a shard is recovered from a survivor, and all old nodes come back", 3, 3,
      shards_recover_old_nodes},
-    {"shards-recover-unconfirmed", "a further shard restarts while it reaches no other", 3, 3, shards_recover_unconfirmed},
+    {"shards-recover-unconfirmed", "a further shard restarts while it reaches no other", 3, 3,
+     shards_recover_unconfirmed},
     {0},
 };
