@@ -37,7 +37,7 @@ def cluster_info(client, *names):
 
 @test
 def a_shard_dies_node_by_node():
-    """The dying shard is the first one. A node of another shard sees each stage, and is ready even after a restart."""
+    """The dying shard is the first one. A node of another shard sees each stage, and is ready again once it is confirmed."""
     ports = free_ports(1)
     with ShardedCluster([3]) as cluster:
         blue = cluster.new_shard("blue", flags=["--health-port", str(ports[0])])
@@ -63,6 +63,8 @@ def a_shard_dies_node_by_node():
         wait_warning(watcher, "no-leader", "Node %d.first reaches 1 of 3" % survivor.id)
         survivor.kill()
         watcher.restart()
+        wait_warning(watcher, "shard-unconfirmed", "lockstep shard confirm")
+        watcher.call("LOCKSTEP", "SHARD", "CONFIRM")
         wait_warning(watcher, "shard-down", "reaches 0 of its 3 nodes")
         expect_equal(cluster_info(watcher, "state", "slots_fail", "shards_unchecked"), ["fail", str(SLOTS - 100), "1"],
                      "CLUSTER INFO")

@@ -17,6 +17,7 @@ from test_cluster_health import cluster_info, wait_health, wait_warning
 from test_console import document
 from test_founding import WAITS
 from test_health import metrics, page
+from test_shard_recover import recover
 from test_shard_tools import address
 from test_tls import Authority, cert
 
@@ -134,6 +135,9 @@ def a_shard_that_has_lost_its_data_is_not_healthy():
             expect(warning["title"] in wait_status(address(shard), 3, "slots-unowned")["problems"], "it is no problem")
         expect_equal(cluster_info(watcher, "state", "slots_fail"), ["fail", "8192"], "CLUSTER INFO")
         expect("lost data" in run("shard", "status", "--addr", address(cluster.first)), "shard status hides the loss")
+        lost.kill_all()
+        recover(cluster, lost, "--empty")
+        wait_for(lambda: lockstep("status", "--addr", address(cluster.first)).returncode == 0, what="the recovery to help")
 
 
 @sharded_test((2, 1))

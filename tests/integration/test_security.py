@@ -131,12 +131,14 @@ def only_readers_of_all_keys_see_their_names_in_warnings():
         add_ledger(node)
         for name, keys, sees in (("none", [], False), ("some", ["~shop:*"], False), ("writer", ["%W~*"], False),
                                  ("reader", ["%R~*"], True)):
-            node.call("ACL", "SETUSER", name, "on", ">p", "+lockstep|status", "+lockstep|warnings", "+lockstep|overview", *keys)
+            node.call("ACL", "SETUSER", name, "on", ">p", "+lockstep|status", "+lockstep|warnings",
+                      "+lockstep|overview", *keys)
             with node.client() as client:
                 client.call("AUTH", name, "p")
                 texts = [client.call("LOCKSTEP", what).decode() for what in ("WARNINGS", "OVERVIEW")]
             texts += [ask(ports[0], "/console.json", name, "p")[1], status_as(name, cluster.first)]
-            expect_equal([("ledger-unarchived" in text, KEY in text) for text in texts], [(True, sees)] * 4, "what %s sees" % name)
+            expect_equal([("ledger-unarchived" in text, KEY in text) for text in texts], [(True, sees)] * 4,
+                         "what %s sees" % name)
         node.call("ACL", "SETUSER", "none", "-lockstep|warnings")
         expect_equal({each["code"] for each in json.loads(status_as("none", cluster.first))["warnings"]}, {"not-permitted"},
                      "the warnings of a user who may not ask for them")
@@ -216,7 +218,8 @@ def copies_of_the_data_are_private():
         for name in ("archive", "repository", "backup", "export", "restored"):
             expect_private(place / name)
         expect(all(holds(place / name, VALUE) for name in ("archive", "repository", "export")), "a copy lacks the value")
-        expect(all(VALUE in run("dump", place / name) for name in ("backup", "restored")), "a snapshot lacks the value")
+        expect(all(VALUE in run("dump", "--keys", path) for path in (place / "backup", *place.glob("restored/*/snap*"))),
+               "a snapshot lacks the value")
 
 
 @test
