@@ -36,14 +36,14 @@ groups:
           summary: "two clusters were founded from the same configuration"
           description: "Each lacks the writes of the other. Run lockstep status with the addresses of all hosts, and stop the wrong cluster."
 
-      # A leader without a quorum steps down within seconds.
+      # A leader without a quorum steps down within seconds. Nodes of a sharded cluster count only if they have the label.
       - alert: LockstepTwoLeaders
-        expr: sum by (job, shard, group) (lockstep_is_leader) > 1
+        expr: sum by (job, shard, group) (lockstep_is_leader unless on (job, instance) lockstep_shards{shard=""}) > 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} nodes lead the same group"
-          description: "Run lockstep status with the addresses of all hosts, and stop the wrong cluster. If they are of different shards, give the targets a label shard."
+          description: "Run lockstep status with the addresses of all hosts, and stop the wrong cluster."
 
       - alert: LockstepSlotOwners
         expr: max by (job) (lockstep_warnings_by_code{code=~"slots-unowned|slots-shared|shard-outdated"}) > 0

@@ -68,8 +68,8 @@ class Story:
             member.halt()
         self.copies[host] = host.keep_disk("copy-%d" % len(self.told))
         shutil.rmtree(host.dir)
-        run("recover", self.copies[host], "--to", host.dir, "--id", node_id, "--nodes", "%d=%s" % (node_id, host.full_address),
-            "--accept-data-loss")
+        run("recover", self.copies[host], "--to", host.dir, "--id", node_id,
+            "--nodes", "%d=%s" % (node_id, host.full_address), "--accept-data-loss")
         host.configure("--id", node_id, *self.options).start()
         self.members = [host]
         self.histories.add(wait_for(host.history))

@@ -162,7 +162,8 @@ def chart_starts_no_node_with_an_empty_password():
 @test
 def chart_admits_shards_and_deletes_only_retired_ones():
     with ShardedCluster([1]) as cluster:
-        hosts = [cluster.new_shard("shard-1").nodes[0], cluster.empty_shard("shard-2").nodes[0].start(["--wait-for-init", "yes"])]
+        hosts = [cluster.new_shard("shard-1").nodes[0],
+                 cluster.empty_shard("shard-2").nodes[0].start(["--wait-for-init", "yes"])]
         expect_equal(run_job(upgrade(1, 3)["Job", "lockstep-admit-1"], cluster, hosts).returncode, 0, "the admission")
         expect(all(row["slots"] > 5400 for row in cluster.wait_idle()["shards"]), "the slots are not divided")
         cluster.move("0-16383", cluster.shard("shard-2"))

@@ -142,7 +142,7 @@ const struct sim_plant sim_plants[] = {
     {"promise-lowered-early", PLANT_PROMISE_LOWERED_EARLY,
      "a shorter election timeout shortens promises while grants rest on the longer one", "timeout-lowered"},
     {"timeout-uncompared", PLANT_TIMEOUT_UNCOMPARED,
-     "leases count on voters that promise for the election timeout of their own options", "timeout-unlike"},
+     "leases count on voters that promise for the election timeout of their own options", "timeout-unlike-old"},
     {"guard-from-file", PLANT_GUARD_FROM_FILE, "a restarted node keeps its promises for the timeout of its options",
      "timeout-guard"},
     {"founded-anew", PLANT_FOUND_ANEW, "a node that has lost its data votes for one that lacks committed writes",
