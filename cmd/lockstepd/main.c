@@ -27,6 +27,7 @@
 #include "cmd/lockstepd/node/leave.h"
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/node/node_dir.h"
+#include "cmd/lockstepd/node/own_id.h"
 #include "cmd/lockstepd/node/spare/spare.h"
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
@@ -391,6 +392,7 @@ static int prepare(struct program *program)
     if (status != START_OK) {
         return exit_code(status);
     }
+    own_id_take(&program->config, program->dir);
     status = renewal_run(program->dir, program->config.id, program->log);
     if (status != START_OK) {
         return exit_code(status);
