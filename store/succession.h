@@ -17,10 +17,14 @@ bool store_succession_hold(struct store *store);
 /* Remove the keys that belong to other groups. Returns how many there were. Receipts stay: the other group may not have
  * opened the prefix yet, and takes them before it does (store/prefixes.h). */
 uint64_t store_succession_drop(struct store *store);
-/* Lift the revision, so that no revision is given a second time: the lost group may have been ahead of the copy by less
- * than 2^32 changes. */
-void store_succession_lift(struct store *store);
-/* Lift the revision to at least `revision`. Nothing happens if that leaves fewer than 2^46 for later changes. */
-void store_succession_raise(struct store *store, uint64_t revision);
+/* A revision above all that a lost group can have given, if it had `revision` at `known_ms`. Times are in ms since
+ * 1970; 0: unknown.
+ *
+ * The result follows the clock, which advances by 128 revisions per ms: faster than any group counts for long. So it is
+ * also above the revisions of all earlier restores and recoveries, which this copy may know nothing of. Only a group
+ * that was ahead of the clock, or a clock that is wrong or unknown, needs a margin of 2^32 instead. */
+uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_t now_ms);
+/* Gives the store that revision, so that none is given a second time. */
+void store_succession_lift(struct store *store, uint64_t now_ms);
 
 #endif

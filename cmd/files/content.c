@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "consensus/members/configuration.h"
+#include "consensus/replica.h"
 #include "store/merge.h"
 #include "store/reply_record.h"
 #include "store/slots.h"
@@ -158,6 +160,17 @@ bool content_read(struct content *content, struct env *env, const char *name, en
         store_loader_free(r.loader);
     }
     return content->error[0] == '\0';
+}
+
+struct group_history content_history(const struct content *content)
+{
+    const struct snapshot_meta *meta = &content->meta;
+    struct configuration_settings settings;
+
+    return meta->configuration_len > 0 && configuration_check(meta->configuration, meta->configuration_len,
+                                                              REPLICA_SERVERS_MAX, REPLICA_ADDRESS_MAX, &settings)
+               ? settings.history
+               : (struct group_history){0};
 }
 
 /* --- Entries ----------------------------------------------------------------------------------------------------- */

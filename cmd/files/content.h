@@ -5,6 +5,7 @@
 #define LOCKSTEP_FILES_CONTENT_H
 
 #include "cmd/files/file_env.h"
+#include "consensus/members/history.h"
 #include "consensus/snapshot/file/snapshot.h"
 #include "consensus/wal/wal.h"
 #include "store/store.h"
@@ -36,6 +37,8 @@ struct store *content_store_new(const uint8_t cluster[16]);
  * (may be NULL) is called with the bytes done and their total. */
 bool content_read(struct content *content, struct env *env, const char *name, enum content_depth depth,
                   void (*progress)(uint64_t bytes, uint64_t of_bytes));
+/* Of the group that the data is from, as of its last entry. */
+struct group_history content_history(const struct content *content);
 /* Begins with no data, before log entry 1. False: out of memory. */
 bool content_empty(struct content *content);
 /* Checks and applies the log entry behind content->meta.index, which moves on. False: nothing was applied, and

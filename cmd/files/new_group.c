@@ -13,10 +13,6 @@
 #include "store/succession.h"
 
 #define UUID_BYTES 16u
-/* Revisions begin with a number that rises with the time at which the group was made: faster than any group counts. In
- * the year 2070 no room would be left. */
-#define REVISIONS_SINCE_MS UINT64_C(1577836800000) /* 2020 */
-#define REVISIONS_PER_MS 128u
 
 /* RFC 9562, version 7: 48 bits with the time in ms, and random ones. */
 bool new_group_uuid(uint8_t uuid[16])
@@ -45,16 +41,6 @@ uint64_t new_group_made_ms(const uint8_t uuid[16])
     return uuid[6] >> 4 == 7 && uuid[8] >> 6 == 2 ? ms : 0;
 }
 
-uint64_t new_group_revision_at(uint64_t made_ms)
-{
-    return made_ms > REVISIONS_SINCE_MS ? (made_ms - REVISIONS_SINCE_MS) * REVISIONS_PER_MS : 0;
-}
-
-uint64_t new_group_first_revision(const uint8_t uuid[16])
-{
-    return new_group_revision_at(new_group_made_ms(uuid));
-}
-
 bool new_group_take_origin(const uint8_t uuid[16], struct content *content)
 {
     const uint32_t old = store_merge_origin(content->store), origin = store_merge_origin_of(uuid);
@@ -63,14 +49,6 @@ bool new_group_take_origin(const uint8_t uuid[16], struct content *content)
     snprintf(text, sizeof text, "%" PRIu32, origin);
     const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("become"), arg_of(text)};
     return old == 0 || old == origin || content_command(content, argv, 3);
-}
-
-/* The lift by 2^32 is for uuids that an operator has chosen, and for wrong clocks. */
-static void lift_revision(const struct new_group *g, struct content *content)
-{
-    content->meta.revision = store_revision(content->store);
-    store_succession_lift(content->store);
-    store_succession_raise(content->store, new_group_first_revision(g->uuid));
 }
 
 static bool snapshot_write(const struct new_group *g, struct content *content, struct env *env,
@@ -121,6 +99,7 @@ bool new_group_write(const struct new_group *group, struct content *content, str
         snprintf(error, NEW_GROUP_ERROR_MAX, "%.600s", content->error);
         return false;
     }
-    lift_revision(group, content);
+    content->meta.revision = store_revision(content->store);
+    store_succession_lift(content->store, group->made_ms);
     return snapshot_write(group, content, env, error) && state_write(group, content, env, error);
 }

@@ -10,7 +10,8 @@
 
 struct new_group {
     uint8_t uuid[16];
-    uint64_t id; /* of this node */
+    uint64_t made_ms; /* since 1970, and the same for all nodes that begin with data; 0: unknown */
+    uint64_t id;      /* of this node */
     const struct configuration_server *servers;
     unsigned n_servers;
     const struct configuration_settings *settings;
@@ -20,9 +21,6 @@ struct new_group {
 bool new_group_uuid(uint8_t uuid[16]);
 /* When it was made, in ms since 1970. 0: it does not tell. */
 uint64_t new_group_made_ms(const uint8_t uuid[16]);
-/* A revision above those of all groups that were made earlier. 0: the uuid does not tell the time. */
-uint64_t new_group_first_revision(const uint8_t uuid[16]);
-uint64_t new_group_revision_at(uint64_t made_ms);
 
 /* If the content is a merge group's, gives it the origin of this uuid, and retires its old one. False: content->error
  * says why. new_group_write does this, too. */
@@ -33,8 +31,8 @@ bool new_group_take_origin(const uint8_t uuid[16], struct content *content);
  * Restored directory).
  *
  * No revision is given a second time: clients keep revisions, as places in the change feed for example. So the data get
- * a higher revision than any earlier group with keys of the same history can have given. It depends on the uuid alone,
- * so that all nodes of a restored cluster come to the same one. content->meta.revision keeps the old one. */
+ * a higher revision than any earlier group with keys of the same history can have given. It depends on made_ms and the
+ * data, so that all nodes of a restored cluster come to the same one. content->meta.revision keeps the old one. */
 bool new_group_write(const struct new_group *group, struct content *content, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX]);
 

@@ -3,12 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/files/new_group.h"
 #include "cmd/files/shard_text.h"
 #include "store/arg.h"
 #include "store/division.h"
 #include "store/settings.h"
-#include "store/succession.h"
 
 /* Versions follow the time, so of two recoveries from the same list the later one wins. */
 #define VERSIONS_PER_MS 1024u
@@ -48,6 +46,5 @@ static bool write_list(struct store *store, const struct shard_succession *s)
 bool shard_succession_begin(struct store *store, const struct shard_succession *s)
 {
     store_recovery_begin(store, s->number);
-    store_succession_raise(store, new_group_revision_at(s->now_ms)); /* the uuids of shards don't tell the time */
     return s->list == NULL || write_list(store, s);
 }

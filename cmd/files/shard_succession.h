@@ -8,7 +8,7 @@ struct shard_succession {
     unsigned number;
     const char *list; /* the text of the cluster's newest list of shards. NULL: this is not the shard's first group */
     const char *row;  /* the shard's row with its new uuid and members */
-    uint64_t now_ms;  /* since 1970 */
+    uint64_t now_ms;  /* since 1970; only with a list */
 };
 
 /* `store` is as for store_recovery_begin. The first shard gets a list with its new row, which outranks all that its

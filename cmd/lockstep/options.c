@@ -334,6 +334,7 @@ static const struct {
     {"lockstep shard", "to"},
     {"lockstep shard", "together"},
     {"lockstep prefix", "with-keys"},
+    {NULL, "adopt"},
 };
 
 /* The lowest rank gets an abbreviation. */

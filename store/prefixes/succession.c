@@ -12,7 +12,10 @@
 #include "store/slots.h"
 
 #define LIFT (UINT64_C(1) << 32)
-#define KEPT (UINT64_C(1) << 46)
+#define KEPT (UINT64_C(1) << 46)               /* for later changes: the clock counts only until the year 2070 */
+#define CLOCK_BEGIN_MS UINT64_C(1577836800000) /* 2020 */
+#define REVISIONS_PER_MS 128u
+#define SKEW_MS 1000u /* between the host that has made a group and its leader */
 
 static bool follows_first_shard(const struct store *store)
 {
@@ -107,16 +110,23 @@ uint64_t store_succession_drop(struct store *store)
     return n;
 }
 
-void store_succession_lift(struct store *store)
+static uint64_t revision_at(uint64_t time_ms)
 {
-    if (store->revision <= KEY_REVISION_MAX - LIFT) {
-        store->revision += LIFT;
-    }
+    const uint64_t elapsed_ms = time_ms > CLOCK_BEGIN_MS ? time_ms - CLOCK_BEGIN_MS : 0;
+
+    return elapsed_ms <= (KEY_REVISION_MAX - KEPT) / REVISIONS_PER_MS ? elapsed_ms * REVISIONS_PER_MS : 0;
 }
 
-void store_succession_raise(struct store *store, uint64_t revision)
+uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_t now_ms)
 {
-    if (revision <= KEY_REVISION_MAX - KEPT) {
-        mutation_raise(store, revision);
-    }
+    const uint64_t by_clock = revision_at(now_ms);
+    const bool is_enough = by_clock > revision && now_ms >= known_ms && revision <= revision_at(known_ms + SKEW_MS);
+    const uint64_t lifted = is_enough || revision > KEY_REVISION_MAX - LIFT ? revision : revision + LIFT;
+
+    return by_clock > lifted ? by_clock : lifted;
+}
+
+void store_succession_lift(struct store *store, uint64_t now_ms)
+{
+    store->revision = store_succession_revision(store->revision, store->time_ms, now_ms);
 }

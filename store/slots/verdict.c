@@ -11,20 +11,21 @@
 #include "store/plant.h"
 #include "store/recovery.h"
 #include "store/slots/table.h"
+#include "store/succession.h"
 
 /* Above what the lost shards may have used unseen. Epochs follow the cluster time, in ms. */
 #define EPOCH_MARGIN 1000u
-#define REVISION_MARGIN (UINT64_C(1) << 32)
 
 struct store_verdict {
     struct store_verdict_round round;
     uint64_t heard; /* a bit for each shard */
-    uint64_t epoch, revision, token;
-    struct slots table;                          /* only owners and epochs */
-    struct slot_set served;                      /* by living shards */
-    struct slot_set own;                         /* complete in the copy of the shard that resumes */
-    uint64_t ranks[KEY_SLOTS];                   /* of the newest complete copy; 0: there is none */
-    uint8_t holders[KEY_SLOTS];                  /* of that copy */
+    uint64_t epoch, revision, token, time_ms;
+    uint64_t living_revision;   /* the highest of a living shard; those of the others are lifted already */
+    struct slots table;         /* only owners and epochs */
+    struct slot_set served;     /* by living shards */
+    struct slot_set own;        /* complete in the copy of the shard that resumes */
+    uint64_t ranks[KEY_SLOTS];  /* of the newest complete copy; 0: there is none */
+    uint8_t holders[KEY_SLOTS]; /* of that copy */
     struct store_move pending[STORE_SHARDS_MAX]; /* given or ready, between this living shard and a lost one */
     /* For a coordinator that resumes. By shard: the batch that it has prepared last, the one that it has applied last,
      * and the one that the coordinator has committed for it. */
@@ -151,6 +152,8 @@ bool store_verdict_hear(struct store_verdict *v, unsigned shard, struct iovec re
     if (fits) {
         v->heard |= UINT64_C(1) << shard;
         v->revision = max_of(v->revision, entry_load64(bytes));
+        v->living_revision = max_of(v->living_revision, from->is_recovering ? 0 : entry_load64(bytes));
+        v->time_ms = max_of(v->time_ms, entry_load64(bytes + 16));
         v->token = max_of(v->token, entry_load64(bytes + 8));
         v->epoch = max_of(v->epoch, entry_load64(bytes + 16));
         hear_table(v, from);
@@ -174,7 +177,7 @@ struct store_verdict_summary store_verdict_decide(struct store_verdict *v)
 
     assert(v->heard == v->round.listed);
     v->epoch += EPOCH_MARGIN;
-    v->revision += REVISION_MARGIN;
+    v->revision = max_of(v->revision, store_succession_revision(v->living_revision, v->time_ms, v->time_ms));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         uint8_t *owner = &v->table.owners[slot];
         if (is_orphan(v, slot) || (STORE_PLANT(STORE_PLANT_RECOVERY_TRUSTS_COPY) && slot_set_has(&v->own, slot))) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/succession.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"
 
@@ -35,6 +36,7 @@ static uint64_t first_revision(const uint8_t uuid[16])
     char error[NEW_GROUP_ERROR_MAX];
 
     memcpy(group.uuid, uuid, sizeof group.uuid);
+    group.made_ms = new_group_made_ms(uuid);
     temp_dir_make();
     struct env *env = file_env_new(&config, error);
     ck_assert_msg(env != NULL, "%s", error);
@@ -91,6 +93,29 @@ START_TEST(an_operators_uuid_lifts_the_revision_too)
 }
 END_TEST
 
+#define MADE_MS UINT64_C(1770000000000)
+
+START_TEST(a_restore_of_a_restored_group_stays_below_later_restores)
+{
+    const uint64_t first = store_succession_revision(100, MADE_MS - DAY_MS, MADE_MS);
+    const uint64_t second = store_succession_revision(first + 100, MADE_MS + 10, MADE_MS + 20);
+
+    ck_assert_uint_gt(second, first + 100);
+    ck_assert_uint_gt(store_succession_revision(100, MADE_MS - DAY_MS, MADE_MS + 30), second + 100);
+}
+END_TEST
+
+START_TEST(the_margin_protects_where_the_clock_does_not)
+{
+    const uint64_t first = store_succession_revision(0, 0, MADE_MS), ahead = first + DAY_CHANGES;
+
+    ck_assert_uint_gt(store_succession_revision(first, MADE_MS, MADE_MS - DAY_MS), first + UINT32_MAX);
+    ck_assert_uint_gt(store_succession_revision(first, MADE_MS + 20, MADE_MS + 10), first + UINT32_MAX);
+    /* The group had outrun the clock, which has only just caught up with its copy. */
+    ck_assert_uint_gt(store_succession_revision(ahead, MADE_MS, MADE_MS + DAY_MS), ahead + UINT32_MAX);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("new_group");
@@ -99,6 +124,8 @@ int main(void)
     tcase_add_test(cases, a_second_restore_counts_above_the_first);
     tcase_add_test(cases, all_nodes_begin_with_the_same_revision);
     tcase_add_test(cases, an_operators_uuid_lifts_the_revision_too);
+    tcase_add_test(cases, a_restore_of_a_restored_group_stays_below_later_restores);
+    tcase_add_test(cases, the_margin_protects_where_the_clock_does_not);
     suite_add_tcase(suite, cases);
     return suite_run(suite);
 }

@@ -443,7 +443,7 @@ START_TEST(a_new_group_gives_no_revision_again)
     struct probe probe;
     probe_init(&probe);
     probe_ask(&probe, "set k v");
-    store_succession_lift(probe.store);
+    store_succession_lift(probe.store, 0);
     ck_assert_uint_gt(store_revision(probe.store), UINT32_MAX);
     ck_assert_str_eq(probe_ask(&probe, "get k"), "$v");
     ck_assert_str_eq(probe_ask(&probe, "set k w"), "+OK");

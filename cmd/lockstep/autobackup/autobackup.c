@@ -4,6 +4,7 @@
 
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/continuity/continuity.h"
 
 #define DAY_MS UINT64_C(86400000)
 
@@ -27,7 +28,7 @@ static const char usage_text[] =
     "                          time (default 1)\n"
     "  --upload-every TIME     how often new entries and points are stored (default 10s)\n"
     "  --once                  do what is due, record one restore point, and exit\n"
-    "  --status                only show what the repository covers, and any problems\n"
+    "  --status                only show what the repository covers, and any problems\n" CONTINUITY_ADOPT_TEXT
     "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --json                  print a JSON object for each event, or for the status\n"
     "  --help                  show this help\n"
@@ -79,6 +80,7 @@ int command_autobackup(int argc, char **argv)
         {.name = "upload-every", .take = duration_take, .ctx = &(struct duration){"--upload-every", &o.upload_ms, 10}},
         {.name = "once", .flag = &o.once},
         {.name = "status", .flag = &status},
+        {.name = "adopt", .flag = &o.adopts},
         {.name = "timeout-ms", .u32 = &o.timeout_ms, .min = 1, .max = 3600000},
         {.name = "json", .flag = &o.json},
         {.name = NULL}};

@@ -23,12 +23,14 @@ static bool fetch_and_load(struct repository *r, const struct stream_task *task,
               repository_fail(r, "%s", fetch.error);
     snapshot_name_format(name, fetch.index, fetch.term, "");
     ok = ok && (content_read(&content, env, name, CONTENT_LOADED, NULL) || repository_fail(r, "%s", content.error));
+    const uint64_t history = content_history(&content).id;
     *head = (struct content){.meta = content.meta, .end = content.end};
     content_fini(&content);
     file_env_free(env);
     log_name_uuid(&task->name, uuid);
-    return ok &&
-           (memcmp(uuid, head->meta.cluster, sizeof uuid) == 0 || repository_fail(r, "the node has another log now"));
+    return ok && ((memcmp(uuid, head->meta.cluster, sizeof uuid) == 0 &&
+                   (task->name.history == 0 || history == task->name.history)) ||
+                  repository_fail(r, "the node has another log now"));
 }
 
 /* An idle log has this base backup already. It is read back, and replaced if it has been damaged. */

@@ -30,7 +30,7 @@ void batches_add_point(struct service *s)
     struct instant instant = {0};
 
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
-        if (stream->state == STREAM_LED && !stream_has_base(stream)) {
+        if (stream->state == STREAM_LED && !(stream_is_current(stream) && stream_has_base(stream))) {
             return;
         }
     }

@@ -153,8 +153,9 @@ static void print_text(const json_t *status, const json_t *problems)
     print_time(status, "newest restore point", "newest_point_ms");
     print_time(status, "last backup", "backup_ms");
     for (size_t i = 0; log_name_unpack(json_array_get(logs, i), &name); i++) {
-        printf("%-21s up to entry %" PRIu64 " in " REPOSITORY_LOGS "/%s\n", log_name_title(&name, title),
-               shard_number(json_array_get(logs, i), "index"), name.uuid);
+        printf("%-21s up to entry %" PRIu64 " in " REPOSITORY_LOGS "/%s%s\n", log_name_title(&name, title),
+               shard_number(json_array_get(logs, i), "index"), name.uuid,
+               name.history == 0 ? " (no history id before `lockstep upgrade`)" : "");
     }
     for (size_t i = 0; json_is_string(json_array_get(problems, i)); i++) {
         printf("PROBLEM: %s\n", json_string_value(json_array_get(problems, i)));

@@ -58,8 +58,8 @@ static void record_if_complete(struct service *s)
     bool is_complete = s->is_whole && s->backs_up && schedule_is_due(s);
 
     for (const struct stream *stream = s->streams; is_complete && stream < s->streams + s->n_streams; stream++) {
-        is_complete = stream->state != STREAM_LED ||
-                      (stream_has_base(stream) && period_of(s, stream->base_ms) != period_of(s, s->backup_ms));
+        is_complete = stream->state != STREAM_LED || (stream_is_current(stream) && stream_has_base(stream) &&
+                                                      period_of(s, stream->base_ms) != period_of(s, s->backup_ms));
     }
     if (!is_complete) {
         return;
@@ -84,7 +84,7 @@ static struct stream *next_backup(struct service *s)
     struct stream *next = NULL;
 
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
-        if (stream->state != STREAM_LED || stream->run == 0 || !worker_may_start(&stream->backup)) {
+        if (stream->state != STREAM_LED || !stream_is_current(stream) || !worker_may_start(&stream->backup)) {
             continue;
         }
         if (!stream_has_base(stream)) {

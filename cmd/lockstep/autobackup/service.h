@@ -14,7 +14,7 @@ struct service_options {
     struct seeds seeds;
     uint64_t every_ms, offset_ms, point_ms, upload_ms;
     uint32_t keep, pause_percent, timeout_ms;
-    bool once, json;
+    bool once, json, adopts;
 };
 
 enum service_problem { PROBLEM_CLUSTER, PROBLEM_POINTS, PROBLEM_RECORD, PROBLEM_STATUS, SERVICE_PROBLEMS };

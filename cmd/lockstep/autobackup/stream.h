@@ -8,6 +8,8 @@
 #include "cmd/lockstep/autobackup/survey.h"
 #include "cmd/lockstep/autobackup/worker.h"
 
+#define STREAM_REMEDY "Its backups stay as they are. A new or restored cluster needs a new repository"
+
 enum stream_state {
     STREAM_FREE,
     STREAM_LED,
@@ -24,9 +26,10 @@ struct stream {
     _Atomic bool stops;          /* the tail is to store up to `point_goal`, and end */
     _Atomic uint64_t point_goal; /* restore points wait for this entry */
     /* The tail's */
-    _Atomic bool is_flowing; /* the running one has stored a file, or had nothing to store */
-    _Atomic uint64_t run;    /* first entry of the newest run; 0: not known yet */
-    _Atomic uint64_t stored; /* last entry of that run; is set after `run` */
+    _Atomic uint64_t history; /* the id that the repository has for this log; 0: none, or not read yet */
+    _Atomic bool is_flowing;  /* the running one has stored a file, or had nothing to store */
+    _Atomic uint64_t run;     /* first entry of the newest run; 0: not known yet */
+    _Atomic uint64_t stored;  /* last entry of that run; is set after `run` */
     /* The backup's */
     _Atomic uint64_t base;      /* an early base backup of the newest run that has one; a new tail looks it up */
     _Atomic uint64_t base_ms;   /* when the newest one began, since 1970 */
@@ -39,6 +42,12 @@ static inline bool stream_has_base(const struct stream *stream)
     return stream->run != 0 && stream->base != 0 && stream->base + 1 >= stream->run;
 }
 
+/* May it get base backups and restore points? Not while the repository and the leader name different histories. */
+static inline bool stream_is_current(const struct stream *stream)
+{
+    return stream->run != 0 && stream->history == stream->name.history;
+}
+
 /* The context of both tasks. */
 struct stream_task {
     struct stream *stream;
@@ -46,6 +55,7 @@ struct stream_task {
     struct address leader;
     unsigned timeout_ms;
     uint64_t upload_ms;
+    bool adopts; /* --adopt */
 };
 
 /* Copies committed entries from the leader until it is told to stop. tail.c */

@@ -1,6 +1,7 @@
 /* Keeps a stream, with a running tail, for each log of the cluster. */
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/continuity/continuity.h"
 
 #define SURVEY_MS 10000u
 #define SURVEY_AGAIN_MS 500u
@@ -16,29 +17,57 @@ struct stream *streams_find(struct service *s, const char *uuid)
     return NULL;
 }
 
+static bool is_among(const json_t *uuids, const char *uuid)
+{
+    bool is = false;
+
+    for (size_t i = 0; i < json_array_size(uuids) && !is; i++) {
+        is = strcmp(json_string_value(json_array_get(uuids, i)), uuid) == 0;
+    }
+    return is;
+}
+
+/* Without an id, the log's tail decides. */
+static bool may_continue(struct repository *r, const struct surveyed_log *log, uint64_t id)
+{
+    struct continuity stored = {.what = "the repository", .remedy = STREAM_REMEDY, .id = id};
+
+    return continuity_holds(continuity_compare(&stored, &log->history)) || repository_fail(r, "%s", stored.message);
+}
+
+static bool has_stored_log(struct repository *r, const struct surveyed_log *log)
+{
+    struct log_files files;
+    struct log_name name = {0};
+    uint64_t since_ms;
+    const bool ok =
+        log_files_init(&files, r, log->name.uuid) && (!files.is_named || log_files_read_name(&files, &name, &since_ms));
+
+    log_files_fini(&files);
+    return ok && may_continue(r, log, name.history);
+}
+
 /* Another cluster would prune this one's backups. When a shard or region is recovered, some other log goes on. */
 static bool is_same_cluster(struct service *s)
 {
     const struct survey *survey = &s->survey;
+    struct repository *r = &s->repository;
     bool is_same = survey->n == 0;
 
-    for (unsigned i = 0; i < survey->n && !is_same; i++) {
-        is_same = streams_find(s, survey->logs[i].name.uuid) != NULL;
+    for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
+        const struct stream *stream = streams_find(s, log->name.uuid);
+        is_same = stream != NULL && may_continue(r, log, stream->history);
     }
-    json_t *uuids = is_same ? NULL : log_files_uuids(&s->repository);
+    json_t *uuids = is_same ? NULL : log_files_uuids(r);
     if (uuids == NULL) {
         return is_same;
     }
-    is_same = json_array_size(uuids) == 0;
-    for (size_t k = 0; k < json_array_size(uuids); k++) {
-        for (unsigned i = 0; i < survey->n && !is_same; i++) {
-            is_same = strcmp(json_string_value(json_array_get(uuids, k)), survey->logs[i].name.uuid) == 0;
-        }
+    is_same = json_array_size(uuids) == 0 || repository_fail(r, "the repository is of another cluster. " STREAM_REMEDY);
+    for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
+        is_same = is_among(uuids, log->name.uuid) && has_stored_log(r, log);
     }
     json_decref(uuids);
-    return is_same ||
-           repository_fail(&s->repository, "%s is of another cluster. A restored cluster needs a new repository, too",
-                           s->repository.name);
+    return is_same;
 }
 
 /* False: ended streams have taken all places. */
@@ -57,7 +86,7 @@ static bool follow(struct service *s, const struct surveyed_log *log)
         return false;
     }
     if (stream->leader.port != log->leader.port || strcmp(stream->leader.host, log->leader.host) != 0 ||
-        strcmp(stream->name.group, log->name.group) != 0) {
+        strcmp(stream->name.group, log->name.group) != 0 || stream->name.history != log->name.history) {
         stream->stops = true;
         stream->tail.failures = 0;
     }
@@ -88,7 +117,8 @@ void streams_survey(struct service *s)
 
 struct stream_task streams_task(const struct service *s, struct stream *stream)
 {
-    return (struct stream_task){stream, stream->name, stream->leader, s->options.timeout_ms, s->options.upload_ms};
+    return (struct stream_task){
+        stream, stream->name, stream->leader, s->options.timeout_ms, s->options.upload_ms, s->options.adopts};
 }
 
 unsigned streams_tend(struct service *s, bool restarts)

@@ -34,6 +34,8 @@ static void add_log(struct survey *s, const struct cluster_view *view, const str
             log.leader = node->member.address;
             log.term = status.term;
             log.n_groups = status.n_groups;
+            log.history = status.history;
+            log.name.history = status.history.id;
             memcpy(log.name.uuid, status.cluster, sizeof log.name.uuid);
         }
     }
@@ -133,5 +135,5 @@ bool survey_read_status(struct connection *c, const struct log_name *name, struc
     }
     (void)snprintf(error, CONNECTION_ERROR_MAX, "the node has another log now");
     return node_status_parse(item.text, item.len, status, error) && node_status_choose(status, name->group) &&
-           strcmp(status->cluster, name->uuid) == 0;
+           strcmp(status->cluster, name->uuid) == 0 && (name->history == 0 || status->history.id == name->history);
 }

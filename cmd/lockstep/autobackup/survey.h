@@ -12,6 +12,7 @@ struct surveyed_log {
     struct log_name name;
     struct address leader;
     uint64_t term;
+    struct group_history history;  /* as the leader names it */
     unsigned n_groups;             /* of that node */
     struct connection *connection; /* to the leader, for instant.h; NULL: not open */
 };

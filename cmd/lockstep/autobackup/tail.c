@@ -7,6 +7,7 @@
 #include "cmd/lockstep/autobackup/stream.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/continuity/continuity.h"
 #include "consensus/entries/log_piece.h"
 
 #define PIECE_BYTES "1048576"
@@ -87,53 +88,74 @@ static bool begin_run(struct tail *t, const char *why)
     return true;
 }
 
-static bool read_log(struct tail *t, uint64_t from, const char *bytes, struct reply_item *reply)
+/* `replayed` has the last archived entry, or the term 0 if the newest run has none that can be read. */
+static bool find_end(const struct tail *t, const struct content *replayed, struct log_end *end)
 {
-    char index[24];
-    const char *words[7] = {"LOCKSTEP", "LOG", "READ", index, bytes};
+    const struct log_files *f = &t->files;
+    struct content base = {0};
+    bool ok = true;
 
-    (void)snprintf(index, sizeof index, "%" PRIu64, from);
-    return connection_call(t->connection, group_words(words, 5, t->task->name.group), words, reply) ||
-           node_fail(t, connection_error(t->connection));
+    *end = (struct log_end){.index = replayed->meta.index, .term = replayed->meta.term, .digest = replayed->end.digest};
+    log_name_uuid(&t->task->name, end->uuid);
+    if (end->term == 0 && f->bases.n > 0) {
+        ok = log_files_read_base(f, f->bases.n - 1, CONTENT_HEADERS, &base);
+        *end = log_end_of_snapshot(&base.meta);
+    }
+    content_fini(&base);
+    return ok;
 }
 
 /* A cluster that begins anew with the same configuration has the same uuid. It must not displace the backups of the
- * lost one. */
-static bool check_history(struct tail *t, const struct content *end)
+ * lost one. A log without any entry or base backup has nothing to lose. */
+static bool check_history(struct tail *t, const struct content *replayed)
 {
-    struct node_status status = {0};
-    struct reply_item reply = {0};
-    struct log_piece piece;
-    struct wal_entry entry;
+    const struct stream_task *task = t->task;
+    struct continuity stored = {.what = "the repository", .remedy = STREAM_REMEDY, .adopts = task->adopts};
+    struct node_status status;
+    struct log_name name = {0};
+    uint64_t since_ms = wall_ms();
+    char title[LOG_TITLE_MAX];
 
-    if (!check_node(t, &status) || !read_log(t, end->meta.index, "1", &reply)) {
+    if (t->files.is_named && !log_files_read_name(&t->files, &name, &since_ms)) {
         return false;
     }
-    const bool can_compare = end->meta.term != 0 && reply.type == '$' &&
-                             log_piece_open(&piece, reply.text, reply.len) && log_piece_next(&piece, &entry);
-    if (status.last >= end->meta.index && (!can_compare || log_entry_digest(&entry) == end->end.digest)) {
-        return true;
+    t->stream->history = stored.id = name.history;
+    if (stored.id == 0 && !find_end(t, replayed, &stored.end)) {
+        return false;
     }
-    t->stream->run = 0;
-    return node_fail(
-        t, "its log does not continue the archived one. If the cluster was set up anew, give another repository");
+    if ((stored.id != 0 || stored.end.term != 0) &&
+        !continuity_holds(continuity_ask(&stored, &task->leader, task->name.group, task->timeout_ms))) {
+        t->stream->run = stored.id == 0 ? 0 : t->stream->run; /* else stream_is_current notices it */
+        return node_fail(t, stored.message);
+    }
+    if (stored.message[0] != '\0') {
+        fprintf(stderr, "lockstep autobackup: %s: %s\n", log_name_title(&task->name, title), stored.message);
+    }
+    if (!check_node(t, &status) ||
+        (stored.id == 0 && task->name.history != 0 && !log_files_write_name(&t->files, &task->name, since_ms))) {
+        return false;
+    }
+    t->stream->history = stored.id != 0 ? stored.id : task->name.history;
+    return true;
 }
 
 static bool resume(struct tail *t)
 {
     const struct log_files *f = &t->files;
+    struct content end = {0};
 
     if (f->runs.n == 0) {
-        return begin_run(t, NULL);
+        return check_history(t, &end) && begin_run(t, NULL);
     }
     const uint64_t run = f->runs.at[f->runs.n - 1], file = f->entries.n > 0 ? f->entries.at[f->entries.n - 1] : 0;
-    struct content end = {.meta = {.index = (file > run ? file : run) - 1}};
+    end.meta.index = (file > run ? file : run) - 1;
     t->next.first_index = end.meta.index + 1;
-    if (!log_files_replay(f, &end, UINT64_MAX)) {
-        return end.status == SNAPSHOT_DAMAGED && begin_run(t, "the last file of the repository is damaged");
-    }
-    if (!check_history(t, &end)) {
+    const bool is_intact = log_files_replay(f, &end, UINT64_MAX);
+    if ((!is_intact && end.status != SNAPSHOT_DAMAGED) || !check_history(t, &end)) {
         return false;
+    }
+    if (!is_intact) {
+        return begin_run(t, "the last file of the repository is damaged");
     }
     const size_t older = run > 1 ? numbers_up_to(&f->bases, run - 2) : 0;
     if (older < f->bases.n) {
@@ -187,11 +209,13 @@ static bool keep(struct tail *t, const struct reply_item *reply, bool *has_more)
 
 static bool pull(struct tail *t, bool *has_more)
 {
-    char error[CONNECTION_ERROR_MAX];
+    char error[CONNECTION_ERROR_MAX], index[24];
+    const char *words[7] = {"LOCKSTEP", "LOG", "READ", index, PIECE_BYTES};
     struct reply_item item = {0};
 
-    if (!read_log(t, t->next.first_index, PIECE_BYTES, &item)) {
-        return false;
+    (void)snprintf(index, sizeof index, "%" PRIu64, t->next.first_index);
+    if (!connection_call(t->connection, group_words(words, 5, t->task->name.group), words, &item)) {
+        return node_fail(t, connection_error(t->connection));
     }
     if (reply_has_code(&item, "LOGGONE")) {
         return store(t) && begin_run(t, "the leader has dropped them. A larger log-keep prevents that");

@@ -43,8 +43,9 @@ static const char usage_text[] =
     "Exit codes:\n"
     "  0  stopped as asked: by a signal, or with --once\n" EXIT_TEXT
     "  3  the changes after this revision are gone from all nodes: read the keys, then\n"
-    "     resume from the revision in the message. With shards, also if one was removed\n"
-    "     before all its changes were read: delete the position file, and begin anew\n";
+    "     resume from the revision in the message. Also if the position is of another\n"
+    "     cluster, or a shard was removed before all its changes were read: delete the\n"
+    "     position file, and begin anew\n";
 
 struct feed {
     struct feed_reader reader;
@@ -168,7 +169,8 @@ static int run(struct feed *f)
             note_error(f, "%s", reader->error);
         }
         if (outcome == FEED_FAILED || (outcome == FEED_SOME && !take(f))) {
-            return stopping ? EXIT_OK : reader->failure == FEED_FAILURE_GAP ? EXIT_PARTLY : EXIT_FAILED;
+            const bool is_gone = reader->failure == FEED_FAILURE_GAP || reader->failure == FEED_FAILURE_FOREIGN;
+            return stopping ? EXIT_OK : is_gone ? EXIT_PARTLY : EXIT_FAILED;
         }
     }
     return EXIT_OK;
@@ -189,16 +191,25 @@ static bool load(struct feed *f)
     return outcome == FEED_LOADED || outcome == FEED_NO_FILE;
 }
 
+static void warn_cb(const char *message)
+{
+    fprintf(stderr, "lockstep feed: %s\n", message);
+}
+
 static int follow(struct feed *f, const char *stream)
 {
     f->reader.stream = stream;
     f->reader.region = f->region;
+    f->reader.remedy = "Check --addr and --region. To begin anew, delete the position file, save the present position "
+                       "with --once, and read the keys again";
+    f->reader.warns = warn_cb;
     feed_reader_init(&f->reader);
     const int code = run(f);
     if (code != EXIT_OK) {
         fprintf(stderr, "lockstep feed: %s\n", f->error);
     }
-    if (code == EXIT_PARTLY && (f->reader.shards != NULL || f->reader.places.at[0].slots < KEY_SLOTS)) {
+    if (f->reader.failure == FEED_FAILURE_GAP && code == EXIT_PARTLY &&
+        (f->reader.shards != NULL || f->reader.places.at[0].slots < KEY_SLOTS)) {
         fputs("lockstep feed: with shards, delete the position file, save the present position with --once, and read "
               "the keys again\n",
               stderr);

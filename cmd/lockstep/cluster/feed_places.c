@@ -7,7 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "consensus/members/history.h"
+
 #define HEAD_OF_SHARDS "shards"
+#define HISTORY_WORD "history"
 
 bool feed_is_position(const char *text)
 {
@@ -60,7 +63,7 @@ bool feed_places_pass(struct feed_places *places, const struct feed_move *move)
 
 static bool shards_read(struct feed_places *places, FILE *file)
 {
-    struct feed_place place;
+    struct feed_place place = {0};
     unsigned shard, n = 0;
 
     feed_places_init(places, FEED_SHARD_BEGIN);
@@ -78,16 +81,33 @@ static bool shards_read(struct feed_places *places, FILE *file)
         slots += places->at[i].slots;
         is_moving = is_moving || places->at[i].epoch != 0;
     }
-    return n > 0 && feof(file) && (is_moving ? slots < KEY_SLOTS : slots == KEY_SLOTS);
+    return n > 0 && (is_moving ? slots < KEY_SLOTS : slots == KEY_SLOTS);
+}
+
+/* Up to the end of the file. */
+static bool histories_read(struct feed_places *places, FILE *file)
+{
+    char word[sizeof HISTORY_WORD + 1], id[HISTORY_TEXT_BYTES + 1];
+    unsigned shard;
+    int n;
+
+    while ((n = fscanf(file, "%8s %9u %17s", word, &shard, id)) == 3) {
+        if (strcmp(word, HISTORY_WORD) != 0 || shard >= STORE_SHARDS_MAX || history_id_parse(id) == 0) {
+            return false;
+        }
+        places->at[shard].history = history_id_parse(id);
+    }
+    return n == EOF;
 }
 
 bool feed_places_read(struct feed_places *places, FILE *file)
 {
     char text[FEED_POSITION_BYTES] = "";
     const bool ok = fgets(text, sizeof text, file) != NULL;
-    text[strcspn(text, "\n")] = '\0';
+    text[strcspn(text, "\r\n")] = '\0';
     feed_places_init(places, text);
-    return ok && (strcmp(text, HEAD_OF_SHARDS) == 0 ? shards_read(places, file) : feed_is_position(text));
+    return ok && (strcmp(text, HEAD_OF_SHARDS) == 0 ? shards_read(places, file) : feed_is_position(text)) &&
+           histories_read(places, file);
 }
 
 enum feed_load feed_places_load(struct feed_places *places, const char *path)
@@ -119,6 +139,10 @@ bool feed_places_write(const struct feed_places *places, FILE *file)
         const struct feed_place *place = &places->at[i];
         ok = (i > 0 && !is_known(place)) || fprintf(file, "%u %s %u %" PRIu64 " %u %" PRIu64 "\n", i, place->position,
                                                     place->slots, place->since_ms, place->target, place->epoch) > 0;
+    }
+    for (unsigned i = 0; ok && i < STORE_SHARDS_MAX; i++) {
+        ok = places->at[i].history == 0 ||
+             fprintf(file, HISTORY_WORD " %u %016" PRIx64 "\n", i, places->at[i].history) > 0;
     }
     return ok;
 }

@@ -19,6 +19,7 @@ struct feed_place {
     char position[FEED_POSITION_BYTES];
     unsigned slots;    /* that the shard owns at that position */
     uint64_t since_ms; /* a shard of this number that has joined later is another one */
+    uint64_t history;  /* the id of the group whose feed was read, or of the shard's first group; 0: unknown */
     /* The `give` of this shard that was passed, while its `open` was not. Epoch 0: there is none. */
     unsigned target;
     uint64_t epoch;

@@ -18,6 +18,7 @@
 #define POLL_MS 5u
 #define STUCK_MS 30000u
 #define MEASURE_MS 500u
+#define HISTORY_POLL_MS 10000u /* a place without a history id gets one with the next connection */
 
 static void note_error(struct feed_reader *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static void note_error(struct feed_reader *f, const char *format, ...)
@@ -177,6 +178,7 @@ static enum feed_outcome place_find(struct feed_reader *f, const json_t *shard, 
         /* A change that has come in that millisecond counts as before the beginning. */
         memcpy(place->position, entry.id, sizeof entry.id);
         place->slots = (unsigned)shard_number(shard, "slots");
+        place->history = source.histories[0].id;
         place->since_ms = place->since_ms != 0 ? place->since_ms : wall_ms();
     } else {
         note_error(f, "%s", source.error);
@@ -231,6 +233,37 @@ static enum feed_outcome begin_in_shards(struct feed_reader *f)
 
 /* --- Following ---------------------------------------------------------------------------------------------------- */
 
+/* A prefix may have changed its group, so any group of the node can vouch for the place. After a restore or a recovery,
+ * the node itself knows whether changes were lost. A further shard without slots may be a new one with this number. */
+static enum feed_outcome check_history(struct feed_reader *f, unsigned number)
+{
+    struct feed_source *source = &f->at[number].source;
+    struct feed_place *place = &f->places.at[number];
+    struct continuity stored = {.what = "the stored position", .remedy = f->remedy, .id = place->history};
+    enum continuity_verdict verdict = CONTINUITY_FOREIGN;
+    bool fits = number > 0 && place->slots == 0, is_unknown = false;
+
+    for (unsigned i = source->n_histories; i > 0 && !fits; i--) {
+        verdict = continuity_compare(&stored, &source->histories[i - 1]);
+        fits = continuity_holds(verdict) || verdict == CONTINUITY_FORKED;
+        is_unknown = is_unknown || verdict == CONTINUITY_UNKNOWN;
+    }
+    if (!fits) {
+        feed_source_disconnect(source);
+        note_error(f, "%s", stored.message);
+        f->failure = is_unknown ? FEED_FAILURE_OTHER : FEED_FAILURE_FOREIGN;
+        return is_unknown ? FEED_LOST : FEED_FAILED;
+    }
+    if (verdict == CONTINUITY_ADOPTED && f->may_warn) {
+        (void)continuity_compare(&stored, source->histories);
+        f->warns(stored.message);
+        f->may_warn = false;
+    }
+    place->history = source->histories[0].id != 0 ? source->histories[0].id : place->history;
+    f->at[number].connected_ms = now_ms();
+    return FEED_SOME;
+}
+
 /* The number of a removed shard is used again. */
 static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, const json_t *shard)
 {
@@ -249,7 +282,7 @@ static enum feed_outcome connect_shard(struct feed_reader *f, unsigned number, c
         place->since_ms = joined_ms;
         f->at[number].end = f->at[number].end_ms = f->at[number].current_ms = 0;
     }
-    return FEED_SOME;
+    return check_history(f, number);
 }
 
 /* Leaves in the view only the nodes that route the prefix to the same group. */
@@ -295,7 +328,7 @@ static enum feed_outcome connect_only(struct feed_reader *f, struct cluster_view
         outcome = feed_source_connect(source, view) ? FEED_SOME : FEED_LOST;
         note_error(f, "%s", source->error);
     }
-    return outcome;
+    return outcome == FEED_SOME ? check_history(f, 0) : outcome;
 }
 
 /* FEED_SOME: it is connected, or the places were just found. */
@@ -411,8 +444,11 @@ enum feed_outcome feed_reader_begin(struct feed_reader *f)
 static enum feed_outcome ask(struct feed_reader *f, unsigned number)
 {
     struct feed_shard *at = &f->at[number];
-    enum feed_outcome outcome = at->source.connection != NULL ? FEED_SOME : connect_next(f, number);
 
+    if (f->places.at[number].history == 0 && now_ms() - at->connected_ms >= HISTORY_POLL_MS) {
+        feed_source_disconnect(&at->source);
+    }
+    enum feed_outcome outcome = at->source.connection != NULL ? FEED_SOME : connect_next(f, number);
     if (outcome == FEED_SOME && at->source.connection == NULL) {
         return FEED_SOME;
     }
@@ -570,6 +606,7 @@ void feed_reader_init(struct feed_reader *f)
         f->at[i].source.is_quiet = f->is_connector;
     }
     f->round = 1;
+    f->may_warn = f->has_begun;
 }
 
 void feed_reader_fini(struct feed_reader *f)

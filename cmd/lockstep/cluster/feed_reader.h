@@ -10,6 +10,7 @@
 
 struct feed_shard {
     struct feed_source source;
+    uint64_t connected_ms;
     uint64_t retry_ms;            /* it is not asked before */
     uint64_t asked, held, at_end; /* each is true while it equals the reader's `round` */
     uint64_t end, end_ms;         /* its revision at a Unix time */
@@ -18,12 +19,14 @@ struct feed_shard {
 
 enum feed_failure {
     FEED_FAILURE_OTHER,
-    FEED_FAILURE_DOWN, /* for a long time no node has answered that may have the next change */
-    FEED_FAILURE_OFF,  /* the nodes keep no changes */
-    FEED_FAILURE_GAP   /* changes are gone for good */
+    FEED_FAILURE_DOWN,   /* for a long time no node has answered that may have the next change */
+    FEED_FAILURE_OFF,    /* the nodes keep no changes */
+    FEED_FAILURE_GAP,    /* changes are gone for good */
+    FEED_FAILURE_FOREIGN /* the places are of another history */
 };
 
-/* Starts as zeros, but for the public fields. Texts are borrowed. Must not move after feed_reader_init. */
+/* Starts as zeros, but for the public fields. Texts are borrowed. Stored places are set before feed_reader_init, after
+ * which it must not move. */
 struct feed_reader {
     /* public */
     struct seeds seeds;
@@ -33,7 +36,9 @@ struct feed_reader {
     bool once;         /* it reads from the leaders, and does not wait for changes */
     bool is_connector; /* it prints nothing, and measures its lag */
     struct feed_places places;
-    bool has_begun; /* the places were stored, or are from a node */
+    bool has_begun;                     /* the places were stored, or are from a node */
+    const char *remedy;                 /* for places of another history, as in continuity.h */
+    void (*warns)(const char *message); /* that stored places have no history id. Is called at most once */
     /* public, read only */
     unsigned shard;              /* of the last reply */
     struct reply_cursor entries; /* before the next entry of that reply */
@@ -44,6 +49,7 @@ struct feed_reader {
     char error[FEED_ERROR_MAX];
     /* private */
     char group[NODE_GROUP_NAME_MAX]; /* with regions: it owns the prefix, and `shards` is narrowed to it */
+    bool may_warn;
     uint64_t round;    /* goes up when a move is passed: then each shard may have something to say again */
     uint64_t stuck_ms; /* since when a move has waited while no shard had changes; 0: that is not so */
 };

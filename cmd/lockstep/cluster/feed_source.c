@@ -72,6 +72,15 @@ static unsigned redirect_port_of(const json_t *shard, uint64_t id)
     return 0;
 }
 
+static void note_histories(struct feed_source *s, const struct node_status *status)
+{
+    s->n_histories = 0;
+    s->histories[s->n_histories++] = status->history;
+    for (unsigned i = 0; i < status->n_groups && !group_merges(s->group); i++) {
+        s->histories[s->n_histories++] = status->groups[i].history;
+    }
+}
+
 /* `shard` may be NULL. */
 static bool connect_to(struct feed_source *s, const struct cluster_view *view, const json_t *shard)
 {
@@ -99,6 +108,7 @@ static bool connect_to(struct feed_source *s, const struct cluster_view *view, c
     if (!node->up) {
         return fail_text(s, node->error);
     }
+    note_histories(s, &node->status);
     if (shard != NULL && redirect_port_of(shard, s->id) == 0) {
         return fail_text(s, "its redirect-port is not known");
     }

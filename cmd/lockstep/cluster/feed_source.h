@@ -5,9 +5,10 @@
 #include <jansson.h>
 
 #include "cmd/lockstep/cluster/stall.h"
+#include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/format.h"
 
-#define FEED_ERROR_MAX (CONNECTION_ERROR_MAX + ADDRESS_TEXT_MAX)
+#define FEED_ERROR_MAX (CONTINUITY_MESSAGE_MAX + ADDRESS_TEXT_MAX)
 
 enum feed_outcome {
     FEED_SOME,
@@ -28,7 +29,11 @@ struct feed_source {
     /* public, read only */
     char shard[33];   /* its name; "": the cluster has only one */
     char cluster[33]; /* the uuid, as of the last connection that found a leader */
-    unsigned n_gone;  /* nodes that lack the next change */
+    /* Of the connected node: that of the group, or of the first one. Then, without a merge group, those of all groups
+     */
+    struct group_history histories[1 + NODE_GROUPS_MAX];
+    unsigned n_histories;
+    unsigned n_gone; /* nodes that lack the next change */
     struct connection *connection;
     bool is_asked;
     bool compacted; /* a node has said from where to go on. Otherwise those that lack changes keep none at all */

@@ -5,6 +5,9 @@
  * copies entries from any node, since committed entries are the same everywhere. If all nodes have dropped the next
  * entry, it takes a new base backup and says so. Then the revisions in between can't be restored.
  *
+ * The archive's history is that of its newest base backup. One without a history id is adopted by a new base backup, as
+ * soon as the cluster has an id.
+ *
  * An archive of one shard must not pass for one of all keys. The entries show a shard that is added while they are
  * copied, and the nodes tell of an earlier one whenever they are connected to. So no answer is needed at the end. */
 #include <errno.h>
@@ -25,11 +28,14 @@
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/cluster/stall.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/content.h"
 #include "cmd/files/entries.h"
 #include "cmd/lockstep/files/fetch.h"
 #include "consensus/entries/log_piece.h"
+#include "consensus/members/configuration.h"
+#include "consensus/replica.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/parts.h"
@@ -55,7 +61,7 @@ static const char usage_text[] =
     "\n" SEEDS_TEXT "  --group NAME            in a cluster with regions: record the keys of this group\n"
     "  --one-shard             in a sharded cluster: record the shard of --addr\n"
     "  --once                  stop when everything that is committed now is archived\n"
-    "  --base                  take a new base backup first, so that a restore is faster\n"
+    "  --base                  take a new base backup first, so that a restore is faster\n" CONTINUITY_ADOPT_TEXT
     "  --sync-ms T             what was archived is on disk after T ms (default 1000)\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --json                  print one JSON object at the end, and otherwise only errors\n"
@@ -79,6 +85,10 @@ struct archive {
     struct env *env; /* the archive directory, which it keeps locked */
     uint8_t cluster[16];
     bool cluster_known;
+    struct continuity history;
+    bool is_adopted;     /* and that was said */
+    bool is_foreign;     /* the leader has another history */
+    bool lacks_id;       /* the connected node has a history id, and the archive has none yet */
     uint64_t next, term; /* the next entry to archive, and the term of the one before */
     uint64_t goal;       /* with --once: stop when this entry is archived */
     bool is_sharded;     /* a node or an entry has said so, and no later entry has ended that */
@@ -165,6 +175,10 @@ static bool resume_file(struct archive *a, uint64_t first)
         return fail(a, "%s", error);
     }
     const bool ours = cluster_is(a, archive_reader_head(reader)->cluster, path);
+    memcpy(a->history.end.uuid, a->cluster, sizeof a->cluster);
+    for (struct wal_entry entry; a->history.id == 0 && archive_reader_next(reader, &entry) == ARCHIVE_MORE;) {
+        log_end_advance(&a->history.end, &entry);
+    }
     archive_reader_close(reader);
     if (!ours) {
         return false;
@@ -173,9 +187,20 @@ static bool resume_file(struct archive *a, uint64_t first)
     return a->writer != NULL || error[0] == '\0' || fail(a, "%s", error);
 }
 
-static bool find_end(struct archive *a, struct found *found)
+/* Reads the header of the newest base backup. */
+static bool note_base(struct archive *a, const char *name)
 {
     struct content base;
+    const bool good = content_read(&base, a->env, name, CONTENT_HEADERS, NULL);
+    const bool ours = good ? cluster_is(a, base.meta.cluster, name) : fail(a, "%s", base.error);
+    a->history.id = content_history(&base).id;
+    a->history.end = log_end_of_snapshot(&base.meta);
+    content_fini(&base);
+    return ours;
+}
+
+static bool find_end(struct archive *a, struct found *found)
+{
     char name[SNAPSHOT_NAME_BYTES];
     *found = (struct found){0};
     if (a->env->ops->list(a->env, found_cb, found) != ENV_OK) {
@@ -183,16 +208,29 @@ static bool find_end(struct archive *a, struct found *found)
     }
     if (found->base_index != 0) {
         snapshot_name_format(name, found->base_index, found->base_term, "");
-        const bool good = content_read(&base, a->env, name, CONTENT_HEADERS, NULL);
-        const bool ours = good ? cluster_is(a, base.meta.cluster, name) : fail(a, "%s", base.error);
-        content_fini(&base);
-        if (!ours) {
+        if (!note_base(a, name)) {
             return false;
         }
         a->next = found->base_index + 1;
         a->term = found->base_term;
     }
     return found->first == 0 || resume_file(a, found->first);
+}
+
+/* Nothing is copied from a node before this holds. */
+static enum continuity_verdict check_history(struct archive *a, const struct address *node)
+{
+    if (!a->cluster_known) {
+        return CONTINUITY_SAME;
+    }
+    const enum continuity_verdict verdict = continuity_ask(&a->history, node, a->group, a->timeout_ms);
+    if (!continuity_holds(verdict)) {
+        (void)fail(a, "%s:%u: %s", node->host, node->port, a->history.message);
+    } else if (verdict == CONTINUITY_ADOPTED && !a->is_adopted) {
+        fprintf(stderr, "lockstep archive: %s\n", a->history.message);
+        a->is_adopted = true;
+    }
+    return verdict;
 }
 
 /* --- Shards ------------------------------------------------------------------------------------------------------ */
@@ -251,7 +289,8 @@ static bool take_base(struct archive *a, const struct found *found, bool jump)
     if (!partly && !fetch_take(&fetch, &a->seeds, false)) {
         return fail(a, "%s", fetch.error);
     }
-    if (!covers_enough_at(a, &(struct seeds){{fetch.address}, 1})) {
+    if (!covers_enough_at(a, &(struct seeds){{fetch.address}, 1}) ||
+        !continuity_holds(check_history(a, &fetch.address))) {
         return false;
     }
     snprintf(name, sizeof name, "snapshot-%016" PRIx64 "-%016" PRIx64, fetch.index, fetch.term);
@@ -260,10 +299,7 @@ static bool take_base(struct archive *a, const struct found *found, bool jump)
     if (!there && !fetch_run(&fetch, a->env)) {
         return fail(a, "%s", fetch.error);
     }
-    const bool good = content_read(&head, a->env, name, CONTENT_HEADERS, NULL);
-    const bool ours = good ? cluster_is(a, head.meta.cluster, name) : fail(a, "%s", head.error);
-    content_fini(&head);
-    if (!ours) {
+    if (!note_base(a, name)) {
         return false;
     }
     if (jump && fetch.index + 1 > a->next) {
@@ -286,13 +322,6 @@ static void disconnect(struct archive *a)
     a->connection = NULL;
 }
 
-static bool node_is_ours(const struct archive *a, const struct node_status *status)
-{
-    char uuid[33];
-    hex_format(uuid, a->cluster, sizeof a->cluster);
-    return strcmp(uuid, status->cluster) == 0;
-}
-
 /* A leader that was deposed, or has just been elected, may not know of all commits. False: `error` says why. */
 static bool goal_find(struct archive *a, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
 {
@@ -306,6 +335,21 @@ static bool goal_find(struct archive *a, const struct cluster_view *view, char e
         a->is_sharded = a->is_sharded || leader.shard[0] != '\0';
     }
     return a->goal != 0;
+}
+
+/* The connection is opened first: it breaks if the node is replaced after the check. */
+static bool connect_to(struct archive *a, bool leads)
+{
+    char error[CONNECTION_ERROR_MAX];
+    a->connection = connection_open(&a->address, a->timeout_ms, true, error);
+    if (a->connection == NULL) {
+        return fail(a, "%s:%u: %s", a->address.host, a->address.port, error);
+    }
+    connection_limit(a->connection, a->timeout_ms, ANSWER_BYTES_MAX);
+    const enum continuity_verdict verdict = check_history(a, &a->address);
+    a->is_foreign = leads && (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN);
+    a->lacks_id = verdict == CONTINUITY_ADOPTED && a->history.live.id != 0;
+    return continuity_holds(verdict);
 }
 
 /* Connects to the next suitable node, followers first. */
@@ -334,18 +378,10 @@ static bool connect_next(struct archive *a)
     }
     a->address = node->member.address;
     a->id = node->member.id;
-    snprintf(error, sizeof error, "%s", node->error);
-    if (node->up && !node_is_ours(a, &node->status)) {
-        snprintf(error, sizeof error, "it is of another cluster than the archive");
-    } else if (node->up) {
-        a->connection = connection_open(&a->address, a->timeout_ms, true, error);
-        if (a->connection != NULL) {
-            connection_limit(a->connection, a->timeout_ms, ANSWER_BYTES_MAX);
-        }
-    }
-    (void)fail(a, "%s:%u: %s", a->address.host, a->address.port, error);
+    const bool ok = node->up ? connect_to(a, node == view.leader)
+                             : fail(a, "%s:%u: %s", a->address.host, a->address.port, node->error);
     cluster_view_free(&view);
-    return a->connection != NULL;
+    return ok;
 }
 
 static bool writer_ready(struct archive *a)
@@ -367,6 +403,14 @@ static bool writer_ready(struct archive *a)
     return a->writer != NULL || fail(a, "%s", error);
 }
 
+static bool names_history(const struct wal_entry *entry)
+{
+    struct configuration_settings settings;
+    return entry->type == WAL_CHANGE &&
+           configuration_check(entry->data, entry->len, REPLICA_SERVERS_MAX, REPLICA_ADDRESS_MAX, &settings) &&
+           settings.history.id != 0;
+}
+
 static enum pulled piece_keep(struct archive *a, struct log_piece *piece)
 {
     struct wal_entry entry;
@@ -382,6 +426,10 @@ static enum pulled piece_keep(struct archive *a, struct log_piece *piece)
         }
         a->next = entry.index + 1;
         a->term = entry.term;
+        if (a->history.id == 0) {
+            log_end_advance(&a->history.end, &entry);
+            a->lacks_id = a->lacks_id || names_history(&entry);
+        }
         if (!a->unsynced) {
             a->unsynced = true;
             a->unsynced_us = a->env->ops->now_us(a->env);
@@ -458,12 +506,27 @@ static bool lost_for_good(struct archive *a)
     return now_us - a->lost_us > ONCE_PATIENCE_S * UINT64_C(1000000);
 }
 
+/* A failure is no reason to stop: the next connection tries again. */
+static void adopt(struct archive *a)
+{
+    a->lacks_id = false;
+    if (!take_base(a, NULL, false)) {
+        fprintf(stderr, "lockstep archive: warning: the archive still has no history id: %s\n", a->error);
+    }
+}
+
 /* Pulls entries once, and handles whatever went wrong. False: a->error says why the archive can't go on. */
 static bool round_run(struct archive *a)
 {
     enum pulled pulled = PULLED_LOST;
     if (a->connection != NULL || connect_next(a)) {
         pulled = pull(a);
+    }
+    if (a->is_foreign) {
+        return false;
+    }
+    if (a->lacks_id && a->history.id == 0 && (pulled == PULLED_SOME || pulled == PULLED_NONE)) {
+        adopt(a);
     }
     switch (pulled) {
     case PULLED_SOME:
@@ -568,6 +631,7 @@ int command_archive(int argc, char **argv)
                                         {.name = "one-shard", .flag = &a.one_shard},
                                         {.name = "once", .flag = &a.once},
                                         {.name = "base", .flag = &a.base},
+                                        {.name = "adopt", .flag = &a.history.adopts},
                                         {.name = "sync-ms", .u32 = &a.sync_ms, .min = 0, .max = 3600000},
                                         {.name = "timeout-ms", .u32 = &a.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "json", .flag = &a.json},
@@ -583,6 +647,8 @@ int command_archive(int argc, char **argv)
     }
     a.quiet = a.quiet || a.json;
     a.dir = argv[optind];
+    a.history.what = "the archive";
+    a.history.remedy = "A new or restored cluster needs a new directory";
     a.stall = (struct stall){.command = "archive", .seeds = &a.seeds, .group = a.group, .timeout_ms = a.timeout_ms};
     if (strlen(a.dir) + 64 >= PATH_MAX) {
         fprintf(stderr, "lockstep archive: the path of DIR is too long\n");

@@ -21,6 +21,8 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/content.h"
+#include "cmd/lockstep/continuity/continuity.h"
+#include "cmd/lockstep/files/backup_replace.h"
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/backup_shards.h"
 #include "cmd/lockstep/files/fetch.h"
@@ -61,7 +63,7 @@ static const char usage_text[] =
     "  --one-shard             in a sharded cluster: copy only the shard of the node at\n"
     "                          --addr, into one file\n"
     "  --exactly               take the backup from the node at --addr itself, not from a\n"
-    "                          follower\n"
+    "                          follower\n" CONTINUITY_ADOPT_TEXT
     "  --timeout-ms T          timeout to connect and for each reply (default 5000); the\n"
     "                          first answer may take as long as a snapshot\n"
     "  --json                  print one JSON object\n"
@@ -78,7 +80,7 @@ struct backup {
     struct s3 *s3;    /* NULL: `name` is a file */
     struct seeds seeds;
     struct fetch fetch;
-    bool exactly, one_shard, json;
+    bool exactly, one_shard, json, adopts;
     const char *shard;       /* its name, in a set of shards; else NULL */
     bool is_cut;             /* `fetch` names the snapshot already */
     json_t *results;         /* of the groups of a set; NULL: this backup stands alone */
@@ -122,14 +124,15 @@ static int done_print(const struct backup *b, struct env *env)
         return EXIT_FAILED;
     }
     const struct snapshot_meta *m = &content.meta;
-    char digest[17];
+    char digest[17], history[HISTORY_TEXT_BYTES];
+    history_id_format(content_history(&content).id, history);
     snprintf(digest, sizeof digest, "%016" PRIx64, content.end.digest);
     if (b->json) {
-        json_t *result =
-            json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:I, s:b}", "file", b->name, "index",
-                      (json_int_t)m->index, "term", (json_int_t)m->term, "revision", (json_int_t)m->revision, "time_ms",
-                      (json_int_t)m->cluster_time_ms, "bytes", (json_int_t)content.end.file_bytes, "digest", digest,
-                      "host", f->address.host, "port", (json_int_t)f->address.port, "resumed", f->resumed);
+        json_t *result = json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:I, s:b, s:s}", "file", b->name, "index",
+                                   (json_int_t)m->index, "term", (json_int_t)m->term, "revision",
+                                   (json_int_t)m->revision, "time_ms", (json_int_t)m->cluster_time_ms, "bytes",
+                                   (json_int_t)content.end.file_bytes, "digest", digest, "host", f->address.host,
+                                   "port", (json_int_t)f->address.port, "resumed", f->resumed, "history", history);
         if (b->results != NULL) {
             (void)json_object_update_new(
                 result, json_pack("{s:s*, s:s*}", "shard", b->shard, "group", f->group[0] != '\0' ? f->group : NULL));
@@ -431,6 +434,9 @@ static int set_run(struct backup *b, struct backup_set *set)
 {
     char error[S3_ERROR_MAX];
 
+    if (!backup_replace_is_safe(set, &b->fetch, &b->seeds, b->adopts)) {
+        return EXIT_FAILED;
+    }
     b->results = json_array();
     b->saved = json_array();
     b->missing = json_array();
@@ -491,6 +497,7 @@ int command_backup(int argc, char **argv)
                                         {.name = "group", .text = &group},
                                         {.name = "one-shard", .flag = &b.one_shard},
                                         {.name = "exactly", .flag = &b.exactly},
+                                        {.name = "adopt", .flag = &b.adopts},
                                         {.name = "timeout-ms", .u32 = &b.fetch.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "json", .flag = &b.json},
                                         {.name = "quiet", .flag = &b.fetch.quiet},

@@ -121,7 +121,9 @@ bool new_cluster_nodes(struct new_cluster *c, char *list)
 bool new_cluster_uuid(struct new_cluster *c, const char *text)
 {
     if (text == NULL) {
-        return new_group_uuid(c->uuid);
+        const bool ok = new_group_uuid(c->uuid);
+        c->made_ms = new_group_made_ms(c->uuid);
+        return ok;
     }
     if (strlen(text) != 32 || strspn(text, "0123456789abcdef") != 32) {
         fprintf(stderr, "lockstep: --uuid wants 32 hexadecimal digits, as the first `lockstep restore` printed them\n");
@@ -131,6 +133,7 @@ bool new_cluster_uuid(struct new_cluster *c, const char *text)
         const char digits[3] = {text[2 * i], text[2 * i + 1], '\0'};
         c->uuid[i] = (uint8_t)strtoul(digits, NULL, 16);
     }
+    c->made_ms = new_group_made_ms(c->uuid);
     return true;
 }
 
@@ -249,6 +252,7 @@ static bool group_write(const struct new_cluster *c, struct new_cluster_group *g
 {
     struct configuration_server servers[REPLICA_SERVERS_MAX];
     struct new_group group = {.id = c->id,
+                              .made_ms = c->made_ms,
                               .servers = servers,
                               .n_servers = servers_of(c, &g->settings.placement, servers),
                               .settings = &g->settings};

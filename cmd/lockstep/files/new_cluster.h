@@ -14,7 +14,8 @@
 
 struct new_cluster {
     uint8_t uuid[16];
-    uint64_t id; /* of this member */
+    uint64_t made_ms; /* as in new_group.h */
+    uint64_t id;      /* of this member */
     struct {
         uint64_t id;
         char address[REPLICA_ADDRESS_MAX + 1]; /* as in a configuration */
@@ -37,7 +38,7 @@ struct new_cluster_group {
 
 /* Parses "1=HOST:PORT[:PEERPORT][/REGION],2=...", which is overwritten. False: a message was printed. */
 bool new_cluster_nodes(struct new_cluster *cluster, char *list);
-/* Parses 32 hexadecimal digits; NULL: makes a uuid. False: a message was printed. */
+/* Parses 32 hexadecimal digits; NULL: makes a uuid. Sets made_ms by it. False: a message was printed. */
 bool new_cluster_uuid(struct new_cluster *cluster, const char *text);
 /* Takes the timeouts from the configuration in the data, or the defaults, unless another one was chosen. */
 void new_cluster_settings(struct new_cluster *cluster, const struct content *content);

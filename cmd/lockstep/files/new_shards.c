@@ -11,7 +11,6 @@
 #include "store/merge.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
-#include "store/succession.h"
 
 /* What the shards of the old cluster have noted about each other. */
 static const char *const old_settings[] = {"balance-goal", "shared-version"};
@@ -276,8 +275,6 @@ bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group
     if (store_is_merge_group(group->name)) {
         return true; /* it has the uuid of its shard already */
     }
-    /* Only the first shard's uuid tells the time. */
-    store_succession_raise(store, new_group_first_revision(group->uuid));
     uuid_of(group->uuid, shards->own, place, group->uuid);
     return true;
 }

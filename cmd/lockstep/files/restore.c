@@ -21,6 +21,7 @@
 #include "cmd/lockstep/files/new_cluster.h"
 #include "cmd/lockstep/files/new_shards.h"
 #include "cmd/lockstep/files/restore_groups.h"
+#include "cmd/lockstep/files/restore_password.h"
 #include "cmd/lockstep/files/shard_source.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/progress.h"
@@ -202,12 +203,12 @@ static void done_print(const struct restore *r, const struct content *content)
     snprintf(digest, sizeof digest, "%016" PRIx64, r->loaded.at[0].digest); /* in the old cluster, at this revision */
     snprintf(new_digest, sizeof new_digest, "%016" PRIx64, store_digest(content->store));
     if (r->json) {
-        json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:o*}", "dir", r->to, "id",
-                             (json_int_t)r->cluster.id, "uuid", uuid, "revision", (json_int_t)m->revision, "index",
-                             (json_int_t)m->index, "term", (json_int_t)m->term, "time_ms",
+        json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir", r->to,
+                             "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision", (json_int_t)m->revision,
+                             "index", (json_int_t)m->index, "term", (json_int_t)m->term, "time_ms",
                              (json_int_t)store_time_ms(content->store), "keys", (json_int_t)store_keys(content->store),
                              "digest", digest, "new_revision", (json_int_t)store_revision(content->store), "new_digest",
-                             new_digest, "data", data, "point_ms",
+                             new_digest, "data", data, "password", restore_password_is_kept(content->store), "point_ms",
                              r->instant != NULL ? json_integer((json_int_t)r->instant->time_ms) : NULL));
         return;
     }
@@ -223,6 +224,7 @@ static void done_print(const struct restore *r, const struct content *content)
     } else {
         new_cluster_advice(&r->cluster, again, r->to, r->recover ? r->from : NULL);
     }
+    restore_password_warn(content->store);
 }
 
 /* Nodes that begin with different data would answer differently: an archive may have grown since the first node. */

@@ -13,6 +13,7 @@
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_merge.h"
+#include "cmd/lockstep/files/restore_password.h"
 #include "cmd/lockstep/files/shard_source.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
@@ -371,6 +372,9 @@ static void choose_settings(struct work *w, unsigned i)
 
     new_cluster_settings(c, content);
     w->groups[i].settings = c->settings;
+    if (is_empty) {
+        w->groups[i].settings.history = (struct group_history){0}; /* it has no parent */
+    }
     choose_home(c, &content->meta, &w->groups[i].settings.placement);
     w->groups[i].settings.rho_ppm = w->groups[0].settings.rho_ppm;
 }
@@ -412,9 +416,6 @@ static bool write_all(struct work *w)
 
     for (unsigned i = 0; ok && i < w->n; i++) {
         revisions[i] = store_revision(w->groups[i].content.store);
-        if (store_is_merge_group(w->groups[i].name)) { /* its uuid does not tell when it was made */
-            store_succession_raise(w->groups[i].content.store, new_group_first_revision(r->cluster->uuid));
-        }
         if (needs_level && w->groups[i].settings.feature_level < SHARD_LEVEL_MERGE) {
             w->groups[i].settings.feature_level = SHARD_LEVEL_MERGE;
         }
@@ -481,8 +482,9 @@ static void print_json(const struct work *w, const char *uuid, const char *data)
                               "new_revision", (json_int_t)store_revision(store), "time_ms",
                               (json_int_t)store_time_ms(store), "keys", (json_int_t)store_keys(store)));
     }
-    json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:o*}", "dir", w->r->to, "id", (json_int_t)w->r->cluster->id,
-                         "uuid", uuid, "data", data, "groups", groups, "point_ms",
+    json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to, "id", (json_int_t)w->r->cluster->id,
+                         "uuid", uuid, "data", data, "groups", groups, "password",
+                         restore_password_is_kept(w->groups[0].content.store), "point_ms",
                          w->r->instant != NULL ? json_integer((json_int_t)w->r->instant->time_ms) : NULL));
 }
 
@@ -543,6 +545,7 @@ static void report(const struct work *w)
     } else {
         new_cluster_advice(r->cluster, again, r->to, r->old_dir);
     }
+    restore_password_warn(w->groups[0].content.store);
 }
 
 int restore_groups_run(const struct restore_groups *r)

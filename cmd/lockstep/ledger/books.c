@@ -4,6 +4,9 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "cmd/files/shard_text.h"
+#include "cmd/lockstep/cluster/view/census.h"
+
 #define WORDS_MAX 10u
 
 const char books_key[] = "KEY";
@@ -136,4 +139,24 @@ bool books_consumer(const struct record *info, const char *name, struct record *
         }
     }
     return false;
+}
+
+struct group_history books_history(const struct books *books)
+{
+    const unsigned timeout_ms = books->target->timeout_ms;
+    struct group_history history = {0};
+    struct census census;
+    if (census_take_own(&census, &books->target->seeds, timeout_ms)) {
+        const char *shard = census.own->view.shard;
+        if (shard[0] != '\0' && strcmp(shard, SHARD_FIRST_NAME) != 0) {
+            census_take_others(&census, timeout_ms, timeout_ms);
+        }
+        const struct cluster_view *first = &census.shards[0].view;
+        const struct cluster_node *node = cluster_view_speaker(first);
+        if (node != NULL && (first->shard[0] == '\0' || strcmp(first->shard, SHARD_FIRST_NAME) == 0)) {
+            history = node->status.history;
+        }
+    }
+    census_free(&census);
+    return history;
 }

@@ -5,6 +5,7 @@
 
 #include "cmd/lockstep/ledger/record.h"
 #include "cmd/lockstep/redis/target/target.h"
+#include "consensus/members/history.h"
 
 #define BOOKS_ERROR_MAX 2000u
 #define BOOKS_CURSOR_MAX 256u
@@ -41,5 +42,8 @@ bool books_page(struct books *books, struct iovec reply, char cursor[BOOKS_CURSO
 bool books_info(struct books *books, struct record *info);
 /* Finds a consumer in it. False: there is none, and `consumer` is empty. */
 bool books_consumer(const struct record *info, const char *name, struct record *consumer);
+/* Slots and prefixes move, so the history of the first shard's first group stands for the cluster. Its id is 0 if no
+ * node names it to this user. */
+struct group_history books_history(const struct books *books);
 
 #endif

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstep/continuity/continuity.h"
+
 static bool fail_diverged(struct history *h, uint64_t n)
 {
     return books_fail(h->books,
@@ -11,6 +13,25 @@ static bool fail_diverged(struct history *h, uint64_t n)
                       ": the ledger was restored from a backup, or the archive was edited or is of another ledger. "
                       "--offline reads the archive alone",
                       n);
+}
+
+/* The journal is trimmed beyond the archive, so no entry can be compared. */
+static bool check_history(struct history *h, const struct segment *last)
+{
+    const struct group_history live = books_history(h->books);
+    struct continuity stored = {.what = "the archive",
+                                .remedy = "It may show transfers that the ledger lacks: --offline reads it alone",
+                                .id = last->history};
+    const enum continuity_verdict verdict = continuity_compare(&stored, &live);
+    if (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN) {
+        return books_fail(h->books, "%s", stored.message);
+    }
+    if (verdict != CONTINUITY_SAME) {
+        fputs("lockstep ledger: warning: the journal is trimmed beyond the archive, and no history id shows that they "
+              "belong together. After a restore, the archive may show transfers that were lost\n",
+              stderr);
+    }
+    return true;
 }
 
 /* A damaged last segment is reported when the reader reaches it. */
@@ -22,6 +43,9 @@ static bool check_end(struct history *h)
         status = journal_fetch(h->books, &last.last, &h->page);
     }
     free(last.content.data);
+    if (status == JOURNAL_TRIMMED) {
+        return check_history(h, &last);
+    }
     return status == JOURNAL_DIVERGED ? fail_diverged(h, last.last.n) : status != JOURNAL_FAILED;
 }
 

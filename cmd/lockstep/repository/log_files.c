@@ -2,11 +2,11 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "cmd/files/archive_file.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/continuity/log_end.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 
@@ -20,8 +20,11 @@ static bool is_uuid(const char *text)
 
 json_t *log_name_pack(const struct log_name *name)
 {
-    return json_pack("{s:s, s:s, s:i, s:s}", "uuid", name->uuid, "shard", name->shard, "number", (int)name->number,
-                     "group", name->group);
+    char history[HISTORY_TEXT_BYTES];
+
+    history_id_format(name->history, history);
+    return json_pack("{s:s, s:s, s:i, s:s, s:s*}", "uuid", name->uuid, "shard", name->shard, "number",
+                     (int)name->number, "group", name->group, "history", name->history != 0 ? history : NULL);
 }
 
 bool log_name_unpack(const json_t *object, struct log_name *name)
@@ -30,6 +33,7 @@ bool log_name_unpack(const json_t *object, struct log_name *name)
     (void)snprintf(name->shard, sizeof name->shard, "%s", shard_text(object, "shard"));
     (void)snprintf(name->group, sizeof name->group, "%s", shard_text(object, "group"));
     name->number = (unsigned)shard_number(object, "number");
+    name->history = history_id_parse(shard_text(object, "history"));
     return is_uuid(name->uuid) && shard_name_is_valid(name->shard);
 }
 
@@ -146,6 +150,17 @@ bool log_files_read_name(const struct log_files *f, struct log_name *name, uint6
     return ok;
 }
 
+bool log_files_write_name(struct log_files *f, const struct log_name *name, uint64_t since_ms)
+{
+    char file[REPOSITORY_FILE_MAX];
+    json_t *object = log_name_pack(name);
+
+    (void)json_object_set_new(object, "since_ms", json_integer((json_int_t)since_ms));
+    const bool ok = repository_write(f->repository, file_of(f, NAME_FILE, file), object);
+    f->is_named = f->is_named || ok;
+    return ok;
+}
+
 bool log_files_begin_run(struct log_files *f, const struct log_name *name, uint64_t first)
 {
     char file[REPOSITORY_FILE_MAX];
@@ -154,12 +169,7 @@ bool log_files_begin_run(struct log_files *f, const struct log_name *name, uint6
     if (f->runs.is_incomplete) {
         return repository_fail(f->repository, "out of memory");
     }
-    if (!f->is_named) {
-        json_t *object = log_name_pack(name);
-        (void)json_object_set_new(object, "since_ms", json_integer((json_int_t)wall_ms()));
-        f->is_named = repository_write(f->repository, file_of(f, NAME_FILE, file), object);
-    }
-    return f->is_named &&
+    return (f->is_named || log_files_write_name(f, name, wall_ms())) &&
            repository_write(f->repository, log_files_file(f, LOG_FILE_RUN, f->runs.n - 1, file), json_object());
 }
 
@@ -197,11 +207,6 @@ bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth
     file_env_free(env);
     return ok && ((is_ours(f, content->meta.cluster) && content->meta.index == f->bases.at[i]) ||
                   file_fail(f, file, "it is of another log, or was renamed"));
-}
-
-uint64_t log_entry_digest(const struct wal_entry *entry)
-{
-    return XXH3_64bits_withSeed(entry->data, entry->len, entry->term);
 }
 
 /* NULL, or why the entries can't be applied. */

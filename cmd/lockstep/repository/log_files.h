@@ -15,6 +15,7 @@ struct log_name {
     char shard[SHARD_NAME_MAX + 1];
     unsigned number;                 /* of the shard */
     char group[NODE_GROUP_NAME_MAX]; /* "": the cluster has no regions */
+    uint64_t history;                /* its id; 0: unknown */
 };
 /* Gives an object (json_decref). */
 json_t *log_name_pack(const struct log_name *name);
@@ -47,6 +48,8 @@ const char *log_files_file(const struct log_files *files, enum log_file kind, si
 
 /* `since_ms`: when the repository got the log. */
 bool log_files_read_name(const struct log_files *files, struct log_name *name, uint64_t *since_ms);
+/* Replaces the name, as when the log has got a history id. */
+bool log_files_write_name(struct log_files *files, const struct log_name *name, uint64_t since_ms);
 /* Notes that a run begins with entry `first`, above all that is archived. */
 bool log_files_begin_run(struct log_files *files, const struct log_name *name, uint64_t first);
 /* Moves a base backup or a file of entries there from the scratch directory. */
@@ -54,7 +57,6 @@ bool log_files_put(const struct log_files *files, const char *name);
 
 /* Reads base backup `i`. Call content_fini in any case. */
 bool log_files_read_base(const struct log_files *files, size_t i, enum content_depth depth, struct content *content);
-uint64_t log_entry_digest(const struct wal_entry *entry);
 /* Applies entries up to index `last`, or to the next gap. If the content has no store, only checks them, and notes
  * index, term and log_entry_digest of the last one. After a failure, content->status is SNAPSHOT_DAMAGED unless a
  * download has failed. */

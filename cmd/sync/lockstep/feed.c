@@ -1,6 +1,6 @@
 /* The change feed as a source: events for Kafka, or the changes of a mirror for PostgreSQL. A position is
- * "PLACES@CLUSTER": the last entry of each shard, as in the file of `lockstep feed` but on one line, and the cluster's
- * uuid, since another cluster has the same ids. While the initial copy runs it begins with "copy:", and that copy
+ * "PLACES@CLUSTER": the last entry and the history id of each shard, as in the file of `lockstep feed` but on one line,
+ * and the cluster's uuid, which a restore changes. While the initial copy runs it begins with "copy:", and that copy
  * begins again after an interruption. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -80,6 +80,8 @@ static enum sync_status judge(struct feed *f, enum feed_outcome outcome)
             "no node has the changes after %s any more (%s). Raise feed-size, and start once with --reset: %s",
             reader->places.at[reader->shard].position, reader->error,
             f->mirrors ? "that empties the table, and copies the keys again" : "those changes are not sent");
+    case FEED_FAILURE_FOREIGN:
+        return sync_fail(f->sync, SYNC_STOP, "%s", reader->error);
     case FEED_FAILURE_DOWN:
         return sync_fail(f->sync, SYNC_AGAIN, "start the nodes that are down, or use --reset; Lockstep at %s",
                          reader->error);
@@ -161,6 +163,11 @@ static void set_position(const struct feed *f, struct batch *batch)
     free(position);
 }
 
+static void warn_cb(const char *message)
+{
+    sync_log("%s", message);
+}
+
 static enum sync_status feed_open(struct sync *sync, const char *position, void **source)
 {
     const char *prefix = sync->settings->prefix != NULL ? sync->settings->prefix : "";
@@ -181,8 +188,11 @@ static enum sync_status feed_open(struct sync *sync, const char *position, void 
     f->reader.once = sync->settings->is_once;
     f->reader.is_connector = true;
     feed_places_init(&f->reader.places, FEED_NOW);
-    feed_reader_init(&f->reader);
+    f->reader.remedy =
+        "Check --addr, --name and --region. If the cluster was restored or created again, start once with --reset";
+    f->reader.warns = warn_cb;
     enum sync_status status = id != NULL ? parse_position(f, id) : SYNC_OK;
+    feed_reader_init(&f->reader);
     if (status == SYNC_OK) {
         status = begin(f);
     }

@@ -79,7 +79,7 @@ static enum sync_status find_end(struct journal *j, bool may_skip, uint64_t *end
         j->n = gone;
         memcpy(j->id, last_trimmed, sizeof j->id);
     }
-    if (*end < j->n) {
+    if (*end < j->n || (j->n > 0 && gone == j->n && strcmp(last_trimmed, j->id) != 0)) {
         return replaced(j);
     }
     j->sync->backlog = *end - j->n;

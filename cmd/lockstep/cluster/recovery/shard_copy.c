@@ -6,6 +6,8 @@
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/shard_backup.h"
 #include "cmd/lockstep/format.h"
@@ -33,6 +35,20 @@ static bool find_row(const struct store *store, unsigned number, struct listed_s
     return store_setting_find(store, name, &setting) && listed_shard_parse(setting.value, row, NULL);
 }
 
+/* A cluster that was set up anew has the uuids of the lost one. The witness can tell for the groups of its shard. */
+static bool check_history(const struct shard_copy *copy, struct lost_shard *lost, const struct content *content)
+{
+    struct continuity stored = {
+        .what = copy->from, .remedy = "Give a backup of this cluster", .id = content_history(content).id};
+    struct node_status living = lost->status;
+    char uuid[NODE_GROUP_UUID_BYTES];
+
+    hex_format(uuid, content->meta.cluster, sizeof content->meta.cluster);
+    return !node_status_choose(&living, copy->group->name) || strcmp(uuid, living.cluster) != 0 ||
+           continuity_compare(&stored, &living.history) != CONTINUITY_FOREIGN ||
+           lost_shard_fail(lost, "%s", stored.message);
+}
+
 /* Clusters with the same name and ids share the first half of their uuids. Only the first group has the list, and the
  * uuid of the cluster. */
 static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost, const struct content *content)
@@ -46,6 +62,9 @@ static bool check_cluster(const struct shard_copy *copy, struct lost_shard *lost
         strncmp(first.uuid, lost->first.uuid, 2 * SHARD_KEPT_BYTES) != 0) {
         return lost_shard_fail(lost, "%s has the data of another cluster%s", copy->from,
                                lost->status.n_groups > 0 ? " or group" : "");
+    }
+    if (!check_history(copy, lost, content)) {
+        return false;
     }
     return (first.since == lost->first.since &&
             (!store_is_sharded(content->store) || together_equal(store_together(content->store), &lost->together))) ||
@@ -342,6 +361,8 @@ static bool load(struct shard_copy *copy, struct lost_shard *lost, struct donors
     if (!load_base(copy, lost, d)) {
         return false;
     }
+    const struct group_history old = content_history(content);
+    copy->history = history_fork(&old, content->meta.index);
     if (content->meta.index < FIRST_INDEX) {
         content->meta.index = FIRST_INDEX;
         content->meta.term = 1;

@@ -10,11 +10,12 @@ struct shard_copy {
     struct new_cluster_group *group; /* with its name and its new uuid. Its content is filled in, and recovers */
     const struct shard_copy *first;  /* that of the first group, which is loaded. NULL: this is it */
     /* Read only */
-    bool has_given_prefixes; /* at the time of the copy, so other groups had keys */
-    uint64_t time_ms, keys;  /* where the copy ends, and its keys in `kept` */
-    struct slot_set kept;    /* slots of the shard that the copy has ... */
-    struct slot_set missing; /* ... and lacks */
-    struct slot_set moved;   /* slots of the copy that other shards own */
+    bool has_given_prefixes;      /* at the time of the copy, so other groups had keys */
+    struct group_history history; /* of the new group */
+    uint64_t time_ms, keys;       /* where the copy ends, and its keys in `kept` */
+    struct slot_set kept;         /* slots of the shard that the copy has ... */
+    struct slot_set missing;      /* ... and lacks */
+    struct slot_set moved;        /* slots of the copy that other shards own */
 };
 
 /* Call content_fini in any case. False: lost->error says why. */

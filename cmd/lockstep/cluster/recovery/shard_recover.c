@@ -2,12 +2,12 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/recovery/shard_copy.h"
 #include "cmd/lockstep/cluster/recovery/shard_origins.h"
 #include "cmd/lockstep/command.h"
@@ -99,6 +99,7 @@ static void choose_settings(struct recovery *r, unsigned i)
     r->nodes.election_timeout_ms = group->content.meta.configuration_len == 0 ? (uint32_t)timeout_ms : 0;
     new_cluster_settings(&r->nodes, &group->content);
     group->settings = r->nodes.settings;
+    group->settings.history = r->copies[i].history;
     group->settings.rho_ppm = r->groups[0].settings.rho_ppm;
     if (group->settings.feature_level < STORE_LEVEL_RECOVERY) {
         group->settings.feature_level = STORE_LEVEL_RECOVERY;
@@ -162,8 +163,9 @@ static bool write_shard(struct recovery *r)
         return lost_shard_fail(lost, "can't write to %s: %s", to, strerror(failure != 0 ? failure : errno));
     }
     format_row(r, row);
+    r->nodes.made_ms = wall_ms();
     for (unsigned i = 0; i < r->n; i++) {
-        const struct shard_succession s = {lost->number, i == 0 ? lost->list : NULL, row, (uint64_t)time(NULL) * 1000};
+        const struct shard_succession s = {lost->number, i == 0 ? lost->list : NULL, row, r->nodes.made_ms};
         if (!shard_succession_begin(r->groups[i].content.store, &s)) {
             return lost_shard_fail(lost, "users and options leave no room for the list of shards");
         }
@@ -245,7 +247,7 @@ static void advise(const struct recovery *r)
     char address[ADDRESS_TEXT_MAX];
 
     address_format(address, &r->nodes.nodes[r->self].client);
-    fputs("Start the nodes with their usual options, but without `member` and `shard-of`:\n", r->out);
+    fputs("Start the nodes with their usual options, but without `member`, `shard-of` and `spare`:\n", r->out);
     print_start(r, r->self, r->options->to);
     fputs("\n", r->out);
     for (unsigned i = 0; i < r->nodes.n_nodes; i++) {

@@ -5,8 +5,8 @@
 
 #include "cmd/lockstep/cluster/view/view.h"
 
-/* From now on, role, term, log, level and uuid are those of this group. "" stands for the only group. False: the node
- * does not have it, or has several. */
+/* From now on, role, term, log, level, uuid and history are those of this group. "" stands for the only group. False:
+ * the node does not have it, or has several. */
 bool node_status_choose(struct node_status *status, const char *group);
 /* The same for all nodes, and for the leader. False: `error` names the groups. */
 bool cluster_view_choose(struct cluster_view *view, const char *group, char error[CONNECTION_ERROR_MAX]);

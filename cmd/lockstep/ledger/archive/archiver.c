@@ -1,7 +1,10 @@
 /* `lockstep ledger archive`: reads the journal, writes the next segment, and only then acknowledges its entries.
  *
  * The archive is the only state. After a crash, an outage, or a race that another archiver has won, the archiver drops
- * what it has in memory, and resumes after the last segment. */
+ * what it has in memory, and resumes after the last segment.
+ *
+ * A ledger outlives histories: it is moved, restored, and exported to other clusters. So the journal's own entry
+ * decides whether it continues the archive. The history id tells the operator what has happened. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -9,6 +12,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/archive/segments.h"
 
@@ -23,12 +27,15 @@ struct archiver {
     const struct ledger_options *options;
     struct seeds seeds; /* as given: a redirection replaces those of the target */
     struct segments segments;
-    struct segment open; /* being filled */
-    uint64_t stored_n;   /* the last entry before it */
-    uint64_t due_ms;     /* when it is written even if it is not full */
-    bool is_registered;  /* only once: a consumer that an operator has destroyed stays so */
+    struct segment open;       /* being filled */
+    uint64_t stored_n;         /* the last entry before it */
+    uint64_t due_ms;           /* when it is written even if it is not full */
+    bool is_registered;        /* only once: a consumer that an operator has destroyed stays so */
+    bool is_new;               /* this process registers the consumer, and has not seen a file yet */
+    struct continuity history; /* of the last file, compared at the last resumption */
     /* From the last LEDGER.INFO */
-    uint64_t added, interval_ms;
+    uint64_t added, trimmed, interval_ms;
+    bool has_consumer;
     struct journal_position acknowledged;
 };
 
@@ -45,7 +52,8 @@ static bool read_info(struct archiver *a, const char *name)
     const uint64_t default_s = keep_s > INTERVAL_S_DEFAULT ? INTERVAL_S_DEFAULT : keep_s > 0 ? keep_s : 1;
     a->interval_ms = 1000 * (a->options->interval_s > 0 ? a->options->interval_s : default_s);
     a->added = record_number(&info, "added");
-    (void)books_consumer(&info, name, &consumer);
+    a->trimmed = a->added - record_number(&info, "entries");
+    a->has_consumer = books_consumer(&info, name, &consumer);
     journal_position_set(&a->acknowledged, &consumer);
     return true;
 }
@@ -78,8 +86,9 @@ static bool fail_diverged(struct archiver *a)
     return books_fail(a->books,
                       "the journal does not continue entry %" PRIu64
                       " of %s: the ledger was restored from a backup, or is another one. Check --addr, or start a new "
-                      "archive in another place, with another --consumer%s",
-                      n, a->segments.folder.path, advice);
+                      "archive in another place, with another --consumer%s%s%s",
+                      n, a->segments.folder.path, advice, a->history.message[0] != '\0' ? "\n" : "",
+                      a->history.message);
 }
 
 static bool acknowledge(struct archiver *a, const struct journal_position *stored)
@@ -95,7 +104,11 @@ static bool claim(struct archiver *a)
 {
     const char *given = a->options->consumer, *name = given != NULL ? given : "archive",
                *labelled = a->segments.consumer;
-    if (!read_info(a, name) || !segments_read_label(&a->segments)) {
+    if (!read_info(a, name)) {
+        return false;
+    }
+    a->segments.trimmed = a->trimmed;
+    if (!segments_read_label(&a->segments)) {
         return false;
     }
     if (labelled[0] == '\0' && a->acknowledged.n > 0) {
@@ -135,17 +148,33 @@ static enum step read_page(struct archiver *a)
     return status == JOURNAL_OK ? STEP_CONTINUE : STEP_FAILED;
 }
 
-/* Two archives that shared a consumer would let the journal be trimmed under each other. */
+/* Two archives that shared a consumer would let the journal be trimmed under each other. An archive that has lost all
+ * its files must not begin again with the first number. A new consumer stands after what is trimmed. */
 static enum step check_consumer(struct archiver *a)
 {
     if (!read_info(a, a->segments.consumer)) {
         return STEP_FAILED;
     }
-    if (a->stored_n == 0 || a->acknowledged.n <= a->stored_n) {
+    a->is_new = a->is_new && a->stored_n == 0;
+    if (a->is_new || a->acknowledged.n <= (a->stored_n > 0 ? a->stored_n : a->segments.trimmed)) {
         return STEP_CONTINUE;
     }
     const enum step step = check_overtaken(a);
     return step != STEP_CONTINUE || fail_acknowledged(a, a->segments.consumer) ? step : STEP_FAILED;
+}
+
+/* `a->open` is the last file, if there is one. */
+static void compare_history(struct archiver *a)
+{
+    const struct group_history live = books_history(a->books);
+    a->history = (struct continuity){
+        .what = "the archive's last file",
+        .remedy = "The archive follows the first ledger that continues it, so never give it to a copy",
+        .id = a->open.history,
+        .live = live};
+    if (a->open.last.n > 0 && live.id != 0) {
+        (void)continuity_compare(&a->history, &live);
+    }
 }
 
 /* A ledger that does not match the archive gets neither a consumer nor an acknowledgement. */
@@ -161,11 +190,21 @@ static enum step resume(struct archiver *a)
     }
     const struct journal_position stored = a->open.last;
     a->stored_n = stored.n;
-    segment_begin_next(&a->open);
+    compare_history(a);
+    segment_begin_next(&a->open, a->history.live.id);
     const enum step step = stored.n > 0 ? read_page(a) : STEP_CONTINUE;
     if (step != STEP_CONTINUE) {
         return step;
     }
+    if (a->history.message[0] != '\0') {
+        fprintf(stderr, "lockstep ledger archive: the journal continues the archive. Note that %s\n",
+                a->history.message);
+        a->history.message[0] = '\0';
+    }
+    if (!a->is_registered && !read_info(a, segments->consumer)) {
+        return STEP_FAILED;
+    }
+    a->is_new = a->is_new || (!a->is_registered && !a->has_consumer);
     a->is_registered =
         a->is_registered ||
         books_call(a->books, BOOKS_WORDS("LEDGER.CONSUMER", "CREATE", books_key, segments->consumer), NULL);
@@ -189,7 +228,8 @@ static enum step store(struct archiver *a)
         (void)fflush(stdout);
     }
     a->stored_n = a->open.last.n;
-    segment_begin_next(&a->open);
+    a->is_new = false;
+    segment_begin_next(&a->open, a->open.history);
     return STEP_CONTINUE;
 }
 

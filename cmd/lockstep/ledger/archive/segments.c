@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/members/history.h"
+
 #define LABEL "archive.json"
 #define FORMAT "1"
 #define PER_DIRECTORY 1000u
@@ -23,6 +25,7 @@ static bool check_label(struct segments *s, const struct record *label)
                           s->folder.path, RECORD_SHOWN(key), record_number(label, "database"));
     }
     snprintf(s->consumer, sizeof s->consumer, "%.*s", RECORD_SHOWN(consumer));
+    s->trimmed = record_number(label, "trimmed");
     return true;
 }
 
@@ -44,13 +47,14 @@ bool segments_read_label(struct segments *s)
 bool segments_write_label(struct segments *s, const char *consumer)
 {
     struct books *books = s->folder.books;
-    char digits[RECORD_DIGITS_MAX];
+    char digits[RECORD_DIGITS_MAX], trimmed[RECORD_DIGITS_MAX];
     struct lines content = {0};
     struct record label = {0};
     record_append(&label, "format", request_word(FORMAT));
     record_append(&label, "ledger", books->key);
     record_append(&label, "database", record_digits(digits, books->database));
     record_append(&label, "consumer", request_word(consumer));
+    record_append(&label, "trimmed", record_digits(trimmed, s->trimmed));
     record_to_json(&content, &label);
     enum folder_status status = folder_create(&s->folder, LABEL, &content);
     if (status == FOLDER_OK) {
@@ -145,7 +149,7 @@ bool segments_seek(struct segments *s, uint64_t ms, uint64_t *number)
 static const char *parse(struct segment *segment, struct lines *room)
 {
     struct lines *content = &segment->content;
-    char error[RECORD_ERROR_MAX];
+    char error[RECORD_ERROR_MAX], history[HISTORY_TEXT_BYTES];
     struct record record;
     struct iovec line;
     if (!lines_previous(content, &content->len, &line) || !record_from_json(&record, line, room, error) ||
@@ -161,6 +165,8 @@ static const char *parse(struct segment *segment, struct lines *room)
         return "its first line has the number of another file";
     }
     snprintf(segment->previous, sizeof segment->previous, "%.*s", RECORD_SHOWN(record_get(&record, "previous")));
+    snprintf(history, sizeof history, "%.*s", RECORD_SHOWN(record_get(&record, "history")));
+    segment->history = history_id_parse(history);
     if (lines_next(content, &(size_t){segment->entries_at}, &line) && record_from_json(&record, line, room, error)) {
         journal_position_set(&segment->first, &record);
     }
@@ -186,13 +192,18 @@ bool segment_read(struct segments *s, uint64_t number, struct segment *segment)
                                        s->folder.path, name, fault);
 }
 
-void segment_begin_next(struct segment *segment)
+void segment_begin_next(struct segment *segment, uint64_t history)
 {
-    char digits[RECORD_DIGITS_MAX];
+    char digits[RECORD_DIGITS_MAX], id[HISTORY_TEXT_BYTES];
     struct record header = {0};
     record_append(&header, "type", request_word("segment"));
     record_append(&header, "number", record_digits(digits, ++segment->number));
     record_append(&header, "previous", request_word(segment->digest));
+    history_id_format(history, id);
+    if (history != 0) {
+        record_append(&header, "history", request_word(id));
+    }
+    segment->history = history;
     segment->content.len = 0;
     record_to_json(&segment->content, &header);
     segment->entries_at = segment->content.len;

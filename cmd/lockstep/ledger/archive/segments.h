@@ -14,6 +14,7 @@
 struct segments {
     struct folder folder;
     char consumer[SEGMENTS_CONSUMER_MAX]; /* from the label; "": there is no label */
+    uint64_t trimmed;                     /* from the label: so many entries were gone when the archive began */
     uint64_t first, last;                 /* as of segments_list; 0: there are none */
 };
 
@@ -22,13 +23,15 @@ struct segment {
     uint64_t number;
     struct lines content; /* without the trailer */
     size_t entries_at;
+    uint64_t history; /* the id of the cluster that the entries were read from; 0: unknown */
     struct journal_position first, last;
     char previous[TRAILER_DIGEST_MAX], digest[TRAILER_DIGEST_MAX];
 };
 
 /* Reads the label, if there is one. Fails if that is of another ledger. */
 bool segments_read_label(struct segments *segments);
-/* Writes the label unless there is one, and then reads it. Fails if the storage would let files be replaced. */
+/* Writes the label, with `trimmed`, unless there is one, and then reads it. Fails if the storage would let files be
+ * replaced. */
 bool segments_write_label(struct segments *segments, const char *consumer);
 bool segments_list(struct segments *segments);
 /* Finds the lowest number from `from` on that has a file; 0: none has. */
@@ -40,7 +43,7 @@ const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX]);
 /* Reads a segment and verifies its checksum. If it is missing or damaged, the error is not transient. */
 bool segment_read(struct segments *segments, uint64_t number, struct segment *segment);
 /* Turns a segment into its successor, without entries. The caller appends them, and advances `last`. */
-void segment_begin_next(struct segment *segment);
+void segment_begin_next(struct segment *segment, uint64_t history);
 enum folder_status segment_write(struct segments *segments, struct segment *segment);
 
 #endif

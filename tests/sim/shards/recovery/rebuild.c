@@ -76,6 +76,7 @@ static void write_founder(struct sim_cluster *cluster, struct sim_node *node, st
     }
     memcpy(settings.placement.home, config->home, sizeof settings.placement.home);
     memcpy(group.uuid, config->cluster, sizeof group.uuid);
+    group.made_ms = SIM_EPOCH_MS + cluster->world->now_us / 1000;
     write_disk(node, &group, store);
 }
 

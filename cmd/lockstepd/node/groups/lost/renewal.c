@@ -440,6 +440,7 @@ static bool write_group(const struct renewal *r, struct content *content, char *
         return false;
     }
     memcpy(group.uuid, r->uuid, sizeof group.uuid);
+    group.made_ms = r->is_added ? new_group_made_ms(r->uuid) : (uint64_t)time(NULL) * 1000;
     group.n_servers = configuration_servers(meta->configuration, servers, REPLICA_SERVERS_MAX);
     for (unsigned i = 0; i < group.n_servers; i++) {
         servers[i].voter = servers[i].id == r->id;
@@ -502,8 +503,7 @@ static bool begin_with_copy(struct renewal *r, struct content *content, char *er
         return false;
     }
     if (reconciles(content)) {
-        const struct shard_succession s = {.number = store_shard(content->store),
-                                           .now_ms = (uint64_t)time(NULL) * 1000};
+        const struct shard_succession s = {.number = store_shard(content->store)};
         (void)shard_succession_begin(content->store, &s); /* only a list can fail */
     }
     (void)snprintf(error, POINT_ERROR_MAX, "the prefixes of the other groups don't fit into it");

@@ -1,0 +1,48 @@
+/* Does a running group continue the data that a tool has stored of it? Backups, archives, repositories and the
+ * positions of consumers all decide that here, by history ids (consensus/members/history.h), and get their messages
+ * here. Knows nothing of how they store an id. Blocks. One thread. */
+#ifndef LOCKSTEP_LOCKSTEP_CONTINUITY_CONTINUITY_H
+#define LOCKSTEP_LOCKSTEP_CONTINUITY_CONTINUITY_H
+
+#include "cmd/lockstep/continuity/log_end.h"
+#include "consensus/members/history.h"
+
+#define CONTINUITY_MESSAGE_MAX 560u
+/* For the usage of a command that sets `adopts`. */
+#define CONTINUITY_ADOPT_TEXT                                                                                          \
+    "  --adopt                 confirm that files without a history id are of this\n"                                  \
+    "                          cluster, if their last entry can't be compared\n"
+
+struct continuity {
+    /* Set by the caller; texts are borrowed */
+    const char *what;   /* "the archive" */
+    const char *remedy; /* if the group does not continue it: a sentence without its full stop */
+    uint64_t id;        /* of the stored data. 0: it was stored below HISTORY_FEATURE_LEVEL */
+    struct log_end end; /* only for continuity_ask, and only without an id */
+    bool adopts;        /* the operator has confirmed what `end` can't prove */
+    /* Results */
+    struct group_history live;
+    char message[CONTINUITY_MESSAGE_MAX]; /* "" if the ids are the same */
+};
+
+enum continuity_verdict {
+    CONTINUITY_SAME,
+    CONTINUITY_ADOPTED, /* the data has no id, and may be continued: show the message, and store live.id */
+    CONTINUITY_UNKNOWN, /* change nothing. Another node, or a later attempt, may tell */
+    CONTINUITY_FORKED,  /* the group was restored or recovered from this data, after entry live.index */
+    CONTINUITY_FOREIGN
+};
+
+/* For a consumer's position. It deletes nothing, and has no entry to compare, so one without an id is adopted. */
+enum continuity_verdict continuity_compare(struct continuity *stored, const struct group_history *live);
+/* For a copy of a log: asks one node. Without an id, the copy is adopted only if the node's log has its last entry, or
+ * if the node has dropped that entry and `adopts` is set. */
+enum continuity_verdict continuity_ask(struct continuity *stored, const struct address *node, const char *group,
+                                       unsigned timeout_ms);
+
+static inline bool continuity_holds(enum continuity_verdict verdict)
+{
+    return verdict == CONTINUITY_SAME || verdict == CONTINUITY_ADOPTED;
+}
+
+#endif

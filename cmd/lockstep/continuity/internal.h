@@ -1,0 +1,13 @@
+/* Inside continuity/: both set the message. */
+#ifndef LOCKSTEP_LOCKSTEP_CONTINUITY_INTERNAL_H
+#define LOCKSTEP_LOCKSTEP_CONTINUITY_INTERNAL_H
+
+#include "cmd/lockstep/continuity/continuity.h"
+
+/* Returns `verdict`. */
+enum continuity_verdict continuity_say(struct continuity *stored, enum continuity_verdict verdict, const char *format,
+                                       ...) __attribute__((format(printf, 3, 4)));
+/* `evidence` is "", or a clause that begins with a comma. */
+enum continuity_verdict continuity_adopt(struct continuity *stored, const char *evidence);
+
+#endif

@@ -1,0 +1,98 @@
+#include "cmd/lockstep/files/backup_replace.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cmd/files/content.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/continuity/continuity.h"
+
+struct replacing {
+    const struct backup_set *set;
+    const struct fetch *fetch;
+    bool adopts;
+};
+
+/* False: there is no such file, or it is of no use. */
+static bool read_file(const char *path, struct continuity *stored)
+{
+    char error[FILE_ENV_ERROR_MAX];
+    struct content head = {0};
+    struct env *env = access(path, F_OK) == 0
+                          ? file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error)
+                          : NULL;
+
+    if (env == NULL) {
+        return false;
+    }
+    const bool ok = content_read(&head, env, "snapshot", CONTENT_HEADERS, NULL);
+    stored->id = content_history(&head).id;
+    stored->end = log_end_of_snapshot(&head.meta);
+    content_fini(&head);
+    file_env_free(env);
+    return ok;
+}
+
+/* The one that has applied most of the group; NULL: none answers. */
+static const struct cluster_node *choose_node(const struct cluster_view *view, const char *group)
+{
+    const struct cluster_node *best = NULL;
+    uint64_t applied = 0;
+
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        struct node_status status = node->status;
+        if (node->up && node_status_choose(&status, group) && (best == NULL || status.applied > applied)) {
+            best = node;
+            applied = status.applied;
+        }
+    }
+    return best;
+}
+
+static bool check_group(const struct replacing *r, const struct census_shard *shard, const char *group)
+{
+    const unsigned number = (unsigned)shard_number(shard->row, "number");
+    const struct cluster_node *node = choose_node(&shard->view, group);
+    struct continuity stored = {.what = "the file", .remedy = "Give the new backup another name", .adopts = r->adopts};
+    char path[PATH_MAX];
+
+    if (r->set->is_sharded || r->set->has_sets) {
+        (void)snprintf(path, sizeof path, "%s/%s%sshard-%u.snap", r->set->name, r->set->has_sets ? group : "",
+                       r->set->has_sets ? "/" : "", number);
+    } else {
+        (void)snprintf(path, sizeof path, "%s/%s.snap", r->set->name, group);
+    }
+    if (node == NULL || !read_file(path, &stored)) {
+        return true;
+    }
+    const enum continuity_verdict verdict = continuity_ask(&stored, &node->member.address, group, r->fetch->timeout_ms);
+    if (verdict == CONTINUITY_SAME || (verdict == CONTINUITY_FORKED && stored.end.index <= stored.live.index)) {
+        return true;
+    }
+    fprintf(stderr, "lockstep backup: %s: %s\n", path, stored.message);
+    return verdict == CONTINUITY_ADOPTED;
+}
+
+bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fetch, const struct seeds *seeds,
+                            bool adopts)
+{
+    const struct replacing r = {set, fetch, adopts};
+    struct census census;
+
+    if (!backup_set_is_local(set->name)) {
+        return true;
+    }
+    bool ok = census_take(&census, seeds, fetch->timeout_ms);
+    if (!ok) {
+        fprintf(stderr, "lockstep backup: %s\n", census.error);
+    }
+    for (unsigned i = 0; ok && i < census.n; i++) {
+        for (unsigned g = 0; ok && g < (set->is_sharded ? 1 : set->n); g++) {
+            ok = check_group(&r, &census.shards[i], set->is_sharded ? fetch->group : set->groups[g]);
+        }
+    }
+    census_free(&census);
+    return ok;
+}

@@ -1,0 +1,14 @@
+/* Completing an incomplete backup of several groups or shards replaces the files that it has. They may be all that is
+ * left of a cluster, so only that cluster may replace them. */
+#ifndef LOCKSTEP_LOCKSTEP_FILES_BACKUP_REPLACE_H
+#define LOCKSTEP_LOCKSTEP_FILES_BACKUP_REPLACE_H
+
+#include "cmd/lockstep/files/backup_set.h"
+#include "cmd/lockstep/files/fetch.h"
+
+/* Does each group that answers continue its file in the set, if there is one? `fetch` gives the timeout, and the group
+ * of a set of shards. `adopts` is --adopt. False: the reason was printed. */
+bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fetch, const struct seeds *seeds,
+                            bool adopts);
+
+#endif

@@ -1,0 +1,13 @@
+/* Whether a restored or recovered cluster asks its clients for a password. Backups of older releases lack one that
+ * stood only in the nodes' configuration, and a further group has no users at all. So the operator is told. */
+#ifndef LOCKSTEP_LOCKSTEP_FILES_RESTORE_PASSWORD_H
+#define LOCKSTEP_LOCKSTEP_FILES_RESTORE_PASSWORD_H
+
+#include "store/store.h"
+
+/* `first` is the dataset of the new cluster's first group. */
+bool restore_password_is_kept(const struct store *first);
+/* Prints a warning, unless it is kept. */
+void restore_password_warn(const struct store *first);
+
+#endif
