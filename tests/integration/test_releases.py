@@ -15,6 +15,7 @@ from cleanup import cleaned_up
 from cluster import HOST, ROOT, Cluster, lockstepd_path, wait_for
 from harness import expect, expect_equal, test
 from postgres_server import PostgresServer
+from test_backup import addr, run
 from test_shard_backup import restored
 
 RELEASES = Path(ROOT, "tests", "releases")
@@ -87,6 +88,15 @@ def expect_answers_at(nodes, answers, what):
             for database, command, reply in answers:
                 expect_equal(stored.ask(node, database, command), reply, f"{what}, {level}, at {node}: {command:.100}")
         offers.run(PROGRAMS, "lockstep", "upgrade", "--addr", f"{HOST}:{nodes[0].port}")
+
+
+def history_of(node):
+    return wait_for(lambda: node.status().get("history", {}).get("id"), what="the history id")
+
+
+def upgrade(node):
+    run("upgrade", "--addr", f"{HOST}:{node.port}")
+    history_of(node)
 
 
 def expect_answers(cluster, answers, what):
@@ -207,6 +217,24 @@ def releases_repositories_restore() -> None:
         for time_ms, expected in answers.items():
             with restored(folder / "repository", [1], options=["--to-time", time_ms]) as (cluster,):
                 expect_answers_at(cluster.nodes, expected, f"{folder} at {time_ms}")
+
+
+@test
+def releases_archives_continue() -> None:
+    """Before the upgrade by their last entry. Afterwards they get the history id, once."""
+    for folder, answers in each_stored("plain"):
+        cluster = Cluster(1, flags=stored.SMALL_FILES)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            node = cluster.start()
+            archive = functools.partial(run, "archive", folder / "archive", "--once", "--addr", addr(cluster))
+            expect("has no history id that could prove it" in archive(), "%s: no word before the upgrade", folder)
+            upgrade(node)
+            node.call("SET", "new", "v")
+            expect(history_of(node) in archive(), "%s: no word of the adoption", folder)
+            expect("history" not in archive(), "%s is adopted twice", folder)
+            with restored(folder / "archive", [1]) as (new,):
+                expect_answers_at(new.nodes, [*answers["end"][1:], (0, "GET new", "b'v'")], folder)
 
 
 @test

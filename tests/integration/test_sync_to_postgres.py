@@ -12,6 +12,7 @@ from postgres_server import PostgresServer
 from shards import ShardedCluster, insist
 from sync import Connector, run_once
 from test_backup import RestoredCluster, addr, run
+from test_continuity import set_up_anew
 from test_feed import begin, files_of, is_gone
 from test_snapshots import take
 from test_transfer import transfer as move_leadership
@@ -378,6 +379,22 @@ def sync_follows_shards_that_come_and_go():
             cluster.remove_shard(second)
             change("removed")
             expect_late()
+
+
+@test
+def sync_notices_a_cluster_that_was_set_up_anew():
+    """It has the uuid of the lost one, and its feed has the stored position."""
+    with Cluster(2, flags=FEED) as cluster, PostgresServer() as pg:
+        mirror = words(pg, "--prefix", "k:", "--table", "kv")
+        begin(cluster)
+        cluster.leader().call("SET", "k:lost", 1)
+        succeeds(cluster, *mirror)
+        set_up_anew(cluster)
+        begin(cluster)
+        with cluster.leader().client() as client:
+            client.write_all([("SET", "k:%d" % i, 2) for i in range(100)])
+        stops(cluster, "set up anew", *mirror)
+        expect_equal(rows(pg), {b"k:lost": b"1"}, "the table")
 
 
 @test
