@@ -223,3 +223,19 @@ def the_old_node_of_a_recovered_shard_acknowledges_nothing(cluster):
     first.resume()
     wait_for(lambda: not old.status()["shard_unconfirmed"], what="the old node to learn of its successor")
     expect_error(old.client(), "CLUSTERDOWN", "DECR", key)
+
+
+@sharded_test((1, 1))
+def a_lost_first_shard_is_recovered_after_the_others_have_restarted(cluster):
+    first, blue = cluster.first.nodes[0], cluster.shards[1].nodes[0]
+    keys = [cluster.key_in(shard) for shard in cluster.shards]
+    first.call("MSET", keys[0], 1, keys[1], 2)
+    first.kill()
+    blue.restart()
+    wait_for(lambda: blue.status()["shard_unconfirmed"])
+    said = run("shard", "recover", "first", "--from", first.dir, "--to", first.dir + "-new", "--id", first.id, "--yes",
+               "--addr", address(blue), code=1)
+    expect("shard confirm" in " ".join(said.split()), "the advice: %s", said)
+    run("shard", "confirm", "--addr", address(blue))
+    recover(cluster, cluster.first, "--from", first.dir)
+    wait_for(lambda: blue.once("MGET", *keys) == [b"1", b"2"], what="both shards to serve")

@@ -66,7 +66,12 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
                *level = json_string_value(json_array_get(reply, 1));
     const uint64_t found = list != NULL && level != NULL ? strtoull(level, NULL, 10) : 0;
 
-    if (found == 0) {
+    if (reply == NULL && strstr(asker.error, "has confirmed this one") != NULL) {
+        (void)lost_shard_fail(lost,
+                              "the shard of %s:%u has restarted, and no other one has confirmed it. If these are its "
+                              "newest nodes, run `lockstep shard confirm` with this --addr, then this command again",
+                              node->host, node->port);
+    } else if (found == 0) {
         (void)lost_shard_fail(lost,
                               "%s. --addr must name a node of another shard, of version 0.4 or later. For a "
                               "cluster with one shard, see `lockstep recover --help`",

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/files/shard_succession.h"
+#include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/reconcile.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
@@ -109,6 +110,22 @@ static bool find_list(struct loss *loss)
     return true;
 }
 
+static void confirm_cb(void *ctx)
+{
+    confirmation_give(((struct process *)ctx)->shards);
+}
+
+/* The first shard is lost, and all others have restarted. So `lockstep shard recover` asks for `shard confirm`. */
+static void confirm_witness(struct sharded *s)
+{
+    for (struct process *p = s->processes; p < s->processes + s->network.n; p++) {
+        if (p->is_up && !process_is_paused(p) && confirmation_is_overdue(p->shards)) {
+            process_event(p, confirm_cb, p);
+            return;
+        }
+    }
+}
+
 static struct shard_row new_row(const struct loss *loss)
 {
     struct shard_row row = loss->list->rows[loss->number];
@@ -196,6 +213,8 @@ static void step_fire_cb(struct sim_task *task)
         memcpy(loss->uuid, cluster_of(loss, 0)->nodes[0].group->uuid, sizeof loss->uuid);
         loss->uuid[NETWORK_LIFE_BYTE]++;
         loss->stage = LOSS_REPLACING;
+    } else if (loss->stage == LOSS_DOWN && loss->number == 0) {
+        confirm_witness(s);
     } else if (loss->stage == LOSS_REPLACING && (loss->number == 0 || is_listed(loss))) {
         rebuild(loss);
         loss->stage = LOSS_RECONCILING;
