@@ -61,11 +61,12 @@ static bool peers_turn_flush(struct turn *turn)
 struct peers *peers_new(const struct peers_config *config)
 {
     assert(config->loop != NULL);
-    assert(config->random != NULL);
-    assert(config->hello != NULL);
-    assert(config->judge != NULL);
-    assert(config->frame != NULL);
-    assert(config->keys == NULL || config->certified != NULL);
+    if (config->judge != NULL) {
+        assert(config->random != NULL);
+        assert(config->hello != NULL);
+        assert(config->frame != NULL);
+        assert(config->keys == NULL || config->certified != NULL);
+    }
     struct peers *peers = calloc(1, sizeof(*peers));
     if (peers == NULL)
         return NULL;
@@ -130,6 +131,7 @@ unsigned peers_port(const struct peers *peers)
 void peers_add(struct peers *peers, uint64_t id, const char *host, unsigned port)
 {
     assert(id != 0);
+    assert(peers->config.judge != NULL);
     struct link *link = link_find(peers, id);
     if (peers->closing)
         return;

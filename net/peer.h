@@ -44,7 +44,8 @@ struct peers_config {
     /* Write this node's hello for a connection with `peer_id` (0: not known yet); returns its length. */
     size_t (*hello)(void *ctx, uint64_t peer_id, void *buf, size_t capacity);
     /* Judge a peer's hello. `expected_id` is the peer that this node connected to; 0 on accepted connections. Returns
-     * the id of the peer, or 0 to refuse it, with the reason in *why. */
+     * the id of the peer, or 0 to refuse it, with the reason in *why. NULL: there are no peers, and a connection that
+     * brings no query is closed without a word. */
     uint64_t (*judge)(void *ctx, uint64_t expected_id, const void *hello, size_t len, const char **why);
     /* Several `struct peers` may share the port of one, each with links and peers of its own. This one listens, and
      * gets the hello of a peer that has just connected: returns who judges it and owns the connection. All of them live
@@ -69,6 +70,9 @@ struct peers_config {
     /* A peer refused this node's hello; `why` is the reason that its `judge` gave. Attempts go on. Never called from
      * inside a function of this header. Optional. */
     void (*refused)(void *ctx, uint64_t peer_id, const char *why);
+    /* A connection to a peer has failed or ended. `has_answered`: by a refusal or an error of TLS, so somebody is
+     * there. Attempts go on. It must call no function of this header. Optional. */
+    void (*failed)(void *ctx, uint64_t peer_id, const char *why, bool has_answered);
     void (*log)(void *ctx, int level, const char *text);
     /* Connections are encrypted with these keys, which are borrowed until `closed`. NULL: without TLS. */
     struct tls_keys *keys;

@@ -216,8 +216,12 @@ static void accepted_frame(struct accepted *in, enum frame_kind kind, const void
 {
     struct peers *peers = in->peers;
     if (in->state == ACCEPTED_GREETING && kind == FRAME_HELLO) {
-        if (!accepted_answer(in, payload, len))
+        if (accepted_answer(in, payload, len))
+            return;
+        if (peers->config.judge != NULL)
             accepted_greet(in, payload, len);
+        else
+            accepted_end(in, "no query");
     } else if (in->state == ACCEPTED_UP && kind == FRAME_DATA) {
         if (!peers->config.frame(peers->config.ctx, in->id, in->connection, payload, len))
             accepted_end(in, "malformed frame");

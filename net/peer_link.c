@@ -280,6 +280,10 @@ static void link_closed_cb(uv_handle_t *handle)
 /* Log why there is no link; each reason only once until the link is up. */
 static void link_complain(struct link *link, const char *why)
 {
+    const struct peers_config *config = &link->peers->config;
+    if (!link->removed && config->failed != NULL)
+        config->failed(config->ctx, link->id, why,
+                       link->refused || (link->tls.tls != NULL && tls_error(link->tls.tls)[0] != '\0'));
     if (link->removed || strncmp(link->reason, why, sizeof(link->reason) - 1) == 0)
         return;
     snprintf(link->reason, sizeof(link->reason), "%s", why);

@@ -2,6 +2,7 @@
 #
 # usage: ./dev releases upgrade [--from VERSION]... [--topology NAME]... [--programs DIR]...
 #        ./dev releases walk [--programs DIR]
+#        ./dev releases secured [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -14,6 +15,9 @@
 #
 # walk takes three nodes of the last release through an upgrade, three regions, merge prefixes, two
 # shards, a cut, a backup and a restore, under writes. Counters must be exact, and no stock oversold.
+#
+# secured upgrades two shards of 0.4.0 with a password, certificates and spares under writes. Then
+# each shard replaces a node, and the new nodes must ask for the password.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test

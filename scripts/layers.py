@@ -11,6 +11,7 @@ ORDER = [
     ["commands"],
     ["console"],
     ["metrics"],
+    ["admission"],
     ["session"],
     ["router"],
     ["node", "acl"],

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "cmd/lockstepd/admission/gate.h"
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/config/convert.h"
@@ -148,6 +149,7 @@ static void left_cb(void *ctx)
     struct program *program = ctx;
     health_close(program->health);
     sentinel_close(program->sentinel);
+    gate_close(program->sessions->gate);
     sessions_stop(program->sessions);
     node_stop(program->node);
 }
@@ -321,13 +323,14 @@ static int run(struct program *program)
         return EXIT_SYSTEM;
     }
     sessions_callbacks(program->sessions, &callbacks);
+    callbacks.query = gate_query;
     enum start_error status = node_start(&program->loop, &program->config, program->dir, &callbacks, &program->node);
     health_startup_close(&program->startup);
     if (status == START_OK) {
-        status =
-            sessions_attach(program->sessions, program->node, &program->loop) && redirect_port_attach(program->sessions)
-                ? health_open(program->node, program->sessions, &program->loop, &program->health)
-                : START_IO;
+        status = sessions_attach(program->sessions, program->node, &program->loop) &&
+                         redirect_port_attach(program->sessions) && gate_open(program->sessions)
+                     ? health_open(program->node, program->sessions, &program->loop, &program->health)
+                     : START_IO;
         status = status == START_OK ? sentinel_open(program->sessions, &program->sentinel) : status;
         if (status != START_OK) {
             program->stopping = true;

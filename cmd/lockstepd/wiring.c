@@ -61,6 +61,7 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
 void wiring_free(struct sessions *sessions)
 {
     hotkeys_free(sessions);
+    free(sessions->gate);
     free(sessions->overview);
     snapshot_holds_free(sessions->snapshot_holds);
     sessions_free(sessions);

@@ -244,6 +244,11 @@ enum replica_status replacement_begin(struct replica *r, uint64_t id, const char
     return status;
 }
 
+const struct replacement *replacement_newest(struct replica *r)
+{
+    return &replica_settings_newest(r)->replacement;
+}
+
 void replacement_status(struct replica *r, struct replacement_status *status)
 {
     status->last = replica_settings_committed(r)->replacement;

@@ -51,6 +51,11 @@ struct spare_offer {
  * waits; if it is needed nevertheless, `*why` (a static text, else "") says what for. */
 uint64_t replacement_offer(struct replica *replica, const struct spare_offer *offer, const char **why);
 
+/* That node is no spare any more, until it offers itself again. */
+void replacement_withdraw(struct replica *replica, const char *address);
+/* The newest replacement in the log, which may not be committed. Borrowed until the next event of the loop. */
+const struct replacement *replacement_newest(struct replica *replica);
+
 struct replacement_status {
     struct replacement last; /* the newest that is committed */
     const char *waits;       /* leader: what it waits for; else "" */

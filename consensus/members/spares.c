@@ -125,6 +125,15 @@ static void remember(struct replica *r, const char *address)
     place->until_us = replica_now_us(r) + OFFER_US;
 }
 
+void replacement_withdraw(struct replica *r, const char *address)
+{
+    for (unsigned i = 0; i < REPLACEMENT_SPARES_MAX; i++) {
+        if (strcmp(r->spares.list[i].address, address) == 0) {
+            r->spares.list[i].until_us = 0;
+        }
+    }
+}
+
 /* The member that this spare should replace, 0: none. That is the one at its address, or else the new node of
  * `running`, or any voter if that is NULL. */
 static uint64_t choose(struct replica *r, const struct spare_offer *offer, const struct replacement *running)

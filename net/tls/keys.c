@@ -52,7 +52,9 @@ static void protocols_set(SSL_CTX *ctx, const char *text)
 
 static const char *file_of(const struct tls_settings *settings, unsigned i)
 {
-    return i == 0 ? settings->cert_file : i == 1 ? settings->key_file : settings->ca_file;
+    const char *const files[TLS_FILES] = {settings->cert_file, settings->key_file, settings->ca_file,
+                                          settings->crl_file};
+    return files[i];
 }
 
 static void stamp(const char *file, struct stat *now)
@@ -108,7 +110,7 @@ static void configure(SSL_CTX *ctx, const struct tls_settings *s)
     (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
     if (s->auth != TLS_AUTH_NO)
         SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (s->auth == TLS_AUTH_YES ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
-                           NULL);
+                           tls_verify_cb);
     /* Clients keep what resumes a session, encrypted with a key of this context. The server keeps nothing. */
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_session_id_context(ctx, name, sizeof(name) - 1);
@@ -138,6 +140,11 @@ bool tls_keys_load(struct tls_keys *keys, char error[TLS_ERROR_MAX])
         goto err;
     if (keys->ctx != NULL && has_expired(ctx)) {
         (void)fail(error, "certificate", s->cert_file, "has expired");
+        goto err;
+    }
+    const char *why = revocations_load(keys->revocations, s->auth != TLS_AUTH_NO ? s->crl_file : NULL, ctx);
+    if (why != NULL) {
+        (void)fail(error, "revocation list", s->crl_file, why);
         goto err;
     }
     SSL_CTX_free(keys->ctx);
@@ -174,16 +181,32 @@ time_t tls_keys_expiry(const struct tls_keys *keys)
     return own != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(own), &at) == 1 ? timegm(&at) : 0;
 }
 
+void tls_key_id_of(const X509 *cert, char id[TLS_KEY_ID_BYTES])
+{
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    id[0] = '\0';
+    if (cert == NULL || X509_pubkey_digest(cert, EVP_sha256(), digest, NULL) != 1)
+        return;
+    for (size_t i = 0; i < TLS_KEY_ID_BYTES / 2; i++)
+        (void)snprintf(id + 2 * i, 3, "%02x", digest[i]);
+}
+
+void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES])
+{
+    tls_key_id_of(SSL_CTX_get0_certificate(keys->ctx), id);
+}
+
 struct tls_keys *tls_keys_new(const struct tls_settings *settings, char error[TLS_ERROR_MAX])
 {
     struct tls_keys *keys = calloc(1, sizeof(*keys));
-    if (keys == NULL) {
+    if (keys == NULL || (keys->revocations = revocations_new()) == NULL) {
         (void)snprintf(error, TLS_ERROR_MAX, "out of memory");
+        free(keys);
         return NULL;
     }
     keys->settings = *settings;
     if (!tls_keys_load(keys, error)) {
-        free(keys);
+        tls_keys_free(keys);
         return NULL;
     }
     return keys;
@@ -194,5 +217,6 @@ void tls_keys_free(struct tls_keys *keys)
     if (keys == NULL)
         return;
     SSL_CTX_free(keys->ctx);
+    revocations_release(keys->revocations);
     free(keys);
 }

@@ -1,7 +1,8 @@
 /* The certificate, the private key and the trusted authorities for many TLS connections. Owns what was read from the
  * files, not the files. Knows nothing of sockets. Not thread-safe.
  *
- * tls_keys_load reads the files again. Connections that exist go on with what they began with. */
+ * tls_keys_load reads the files again. Connections that exist go on with what they began with, unless the other
+ * side's certificate is revoked now: they fail when they are next used. */
 #ifndef LOCKSTEP_NET_TLS_KEYS_H
 #define LOCKSTEP_NET_TLS_KEYS_H
 
@@ -9,6 +10,8 @@
 #include <time.h>
 
 #define TLS_ERROR_MAX 512u
+/* Names the public key of a certificate, which renewals keep: half of its SHA-256 in hexadecimal, and a NUL. */
+#define TLS_KEY_ID_BYTES 33u
 
 /* Must the other side have a certificate of a trusted authority? */
 enum tls_auth {
@@ -22,6 +25,7 @@ struct tls_settings {
     const char *cert_file; /* the certificate, and then those between it and the authority; NULL: none (clients) */
     const char *key_file;  /* its private key */
     const char *ca_file;   /* trusted authorities; NULL: the system's (clients), or none */
+    const char *crl_file;  /* revocation lists of those authorities; NULL: none */
     const char *protocols; /* "TLSv1.2 TLSv1.3", one or both; NULL: both */
     enum tls_auth auth;
     bool resumes; /* connections of a client that comes back are cheaper */
@@ -40,6 +44,8 @@ void tls_keys_set(struct tls_keys *keys, const struct tls_settings *settings);
 bool tls_keys_are_old(const struct tls_keys *keys);
 /* Until when the own certificate is valid; 0: there is none. */
 time_t tls_keys_expiry(const struct tls_keys *keys);
+/* Of the own certificate; "": there is none. */
+void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES]);
 /* Is this a list of protocols that `tls_settings.protocols` allows? */
 bool tls_protocols_are_good(const char *protocols);
 

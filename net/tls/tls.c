@@ -27,7 +27,9 @@ struct tls_buffer {
 
 struct tls {
     SSL *ssl;
-    const char *in; /* what has come from the network, borrowed */
+    struct revocations *revocations;
+    unsigned cleared; /* the version of them that does not have the other side's certificate */
+    const char *in;   /* what has come from the network, borrowed */
     size_t in_len;
     struct tls_buffer out;
     size_t sent; /* bytes of `out` */
@@ -114,6 +116,8 @@ struct tls *tls_new(struct tls_keys *keys, enum tls_role role)
     BIO_set_data(bio, tls);
     BIO_set_init(bio, 1);
     SSL_set_bio(tls->ssl, bio, bio); /* owns the BIO now */
+    (void)SSL_set_app_data(tls->ssl, tls);
+    tls->revocations = revocations_hold(keys->revocations);
     if (role == TLS_SERVER)
         SSL_set_accept_state(tls->ssl);
     else
@@ -138,6 +142,7 @@ void tls_free(struct tls *tls)
     if (tls == NULL)
         return;
     SSL_free(tls->ssl);
+    revocations_release(tls->revocations);
     free(tls->out.data);
     free(tls);
 }
@@ -172,6 +177,8 @@ static const char *reason_in_words(int reason)
         return "the other side does not trust the CA of this certificate";
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
         return "the other side says that this certificate has expired";
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+        return "the other side says that this certificate is revoked: make a new one";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
@@ -217,6 +224,35 @@ const char *tls_error(const struct tls *tls)
     return tls->error;
 }
 
+/* --- Revocation ------------------------------------------------------------------------------------------------- */
+
+int tls_verify_cb(int is_good, X509_STORE_CTX *store)
+{
+    const struct tls *tls = SSL_get_app_data(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    if (is_good != 1 || !revocations_have(tls->revocations, X509_STORE_CTX_get_current_cert(store)))
+        return is_good;
+    X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
+    return 0;
+}
+
+/* The lists may have changed since the handshake. A resumed session has no chain. */
+static bool is_revoked(struct tls *tls)
+{
+    const unsigned version = revocations_version(tls->revocations);
+    if (version == tls->cleared || !SSL_is_init_finished(tls->ssl))
+        return false;
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(tls->ssl);
+    X509 *cert = SSL_get0_peer_certificate(tls->ssl);
+    bool is = cert != NULL && revocations_have(tls->revocations, cert);
+    for (int i = 1; i < sk_X509_num(chain) && !is; i++)
+        is = revocations_have(tls->revocations, sk_X509_value(chain, i));
+    if (is)
+        (void)snprintf(tls->error, sizeof(tls->error), "the other side's certificate is refused: certificate revoked");
+    else
+        tls->cleared = version;
+    return is;
+}
+
 /* --- Bytes ------------------------------------------------------------------------------------------------------ */
 
 void tls_feed(struct tls *tls, const void *bytes, size_t len)
@@ -242,6 +278,8 @@ enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len
     assert(capacity > 0);
     if (tls->in_len == 0 && SSL_has_pending(tls->ssl) == 0 && SSL_is_init_finished(tls->ssl))
         return TLS_AGAIN; /* OpenSSL would take and release a buffer to find that out */
+    if (is_revoked(tls))
+        return TLS_FAILED;
     ERR_clear_error();
     const int result = SSL_read_ex(tls->ssl, to, capacity, len);
     return result == 1 ? TLS_OK : status_of(tls, result);
@@ -252,6 +290,8 @@ enum tls_status tls_write(struct tls *tls, const void *data, size_t len)
     size_t written = 0;
     if (len == 0)
         return TLS_OK;
+    if (is_revoked(tls))
+        return TLS_FAILED;
     ERR_clear_error();
     if (SSL_write_ex(tls->ssl, data, len, &written) != 1)
         return tls_fail(tls);
@@ -313,6 +353,11 @@ bool tls_peer_is(const struct tls *tls, const char *name)
     const unsigned flags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
     return cert != NULL && name[0] != '\0' &&
            (X509_check_ip_asc(cert, name, flags) == 1 || X509_check_host(cert, name, 0, flags, NULL) == 1);
+}
+
+void tls_peer_key_id(const struct tls *tls, char id[TLS_KEY_ID_BYTES])
+{
+    tls_key_id_of(SSL_get0_peer_certificate(tls->ssl), id);
 }
 
 static int name_format(const GENERAL_NAME *name, char *text, size_t capacity)

@@ -70,6 +70,8 @@ size_t tls_memory(const struct tls *tls);
 /* Is the other side's certificate for this host name or address? Only subjectAltNames count. False if it gave no
  * certificate. */
 bool tls_peer_is(const struct tls *tls, const char *name);
+/* The key of the other side's certificate; "": there is none. */
+void tls_peer_key_id(const struct tls *tls, char id[TLS_KEY_ID_BYTES]);
 /* For messages: the names that the other side's certificate is for, "" if there is none. */
 void tls_peer_names(const struct tls *tls, char *text, size_t capacity);
 

@@ -124,6 +124,7 @@ CHECKS = [
     *clusters("asan/slow", "--preset asan --slow", "asan", parts=4),
     *(release_run(version, f"upgrade --from {version}") for version in RELEASES),
     release_run("walk", "walk"),
+    release_run("secured", "secured"),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),

@@ -1,11 +1,12 @@
-/* The hello between nodes, a spare's offer, and the address that a member has in the replicated configuration: any
- * bytes. What is accepted must say the same after it was encoded and decoded again, and a refusal must be a text with
- * an end. */
+/* The hello between nodes, a spare's offer, a challenge and a profile, and the address that a member has in the
+ * replicated configuration: any bytes. What is accepted must say the same after it was encoded and decoded again, and a
+ * refusal must be a text with an end. */
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/node/links/hello.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 
@@ -54,6 +55,22 @@ static void check_offer(const uint8_t *data, size_t size)
           (strlen(answer.problem) < sizeof answer.problem && strlen(answer.members) < sizeof answer.members));
 }
 
+static void check_profile(const uint8_t *data, size_t size)
+{
+    uint8_t bytes[sizeof(struct profile)] = PROFILE_MAGIC;
+    struct challenge challenge;
+    struct profile profile;
+
+    for (size_t i = sizeof profile.magic; i < sizeof bytes && size > 0; i++) {
+        bytes[i] = data[i % size];
+    }
+    (void)profile_decode(data, size, &profile);
+    (void)challenge_decode(data, size, &challenge);
+    check(!profile_decode(bytes, sizeof bytes, &profile) || strlen(profile.cluster_name) < sizeof profile.cluster_name);
+    memcpy(bytes, CHALLENGE_MAGIC, sizeof challenge.magic);
+    check(!challenge_decode(bytes, sizeof bytes, &challenge) || strlen(challenge.refusal) < sizeof challenge.refusal);
+}
+
 static void check_address(const uint8_t *data, size_t size)
 {
     char text[400], again[REPLICA_ADDRESS_MAX + 1];
@@ -74,6 +91,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     check_hello(data, size);
     check_offer(data, size);
+    check_profile(data, size);
     check_address(data, size);
     return 0;
 }

@@ -388,6 +388,12 @@ def guide_secure():
 
 
 @test
+def guide_admission():
+    """Admit nodes: machine 4 is a spare with a join token."""
+    return run_guide("admission", count=4)
+
+
+@test
 def guide_users():
     """ACL users and permissions."""
     return run_guide("users")

@@ -14,6 +14,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 
 import offers  # noqa: E402
 import rolling  # noqa: E402
+import secured_upgrade  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
 import stored_histories  # noqa: E402
@@ -23,6 +24,7 @@ from cluster import ROOT  # noqa: E402
 # Lines of offers.txt. Merge prefixes and the connector came with shards.
 HAS_GROUPS, HAS_SHARDS = "flag backup --group", "flag restore --shard"
 HAS_HISTORIES = "flag autobackup --once"  # came with transactions across shards, and archives of ledgers
+WITHOUT_ADMISSION = "0.4.0"  # the one release whose spares answer no challenge
 NEEDS = {"regions": HAS_GROUPS, "shards": HAS_SHARDS, "merge": HAS_SHARDS}
 
 
@@ -100,7 +102,7 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading, actions.add_parser("walk")):
+    for action in (recording, upgrading, actions.add_parser("walk"), actions.add_parser("secured")):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -109,6 +111,8 @@ def main():
     elif args.action == "walk":
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
+    elif args.action == "secured":
+        print(f"ok   from {WITHOUT_ADMISSION}: {secured_upgrade.upgrade(programs_of(prebuilt, WITHOUT_ADMISSION))}")
     else:
         upgrade(prebuilt, args.versions or recorded(), args.topology or list(rolling.TOPOLOGIES))
 

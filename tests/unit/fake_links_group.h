@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/hello.h"
@@ -31,6 +32,11 @@ static uint64_t random_of(struct env *env)
 {
     (void)env;
     return 5;
+}
+bool removed_keys_refuse(struct group *first, const struct config *c, const struct tls *tls)
+{
+    (void)first, (void)c, (void)tls;
+    return false;
 }
 bool group_is_retired(const struct group *group)
 {

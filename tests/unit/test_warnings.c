@@ -126,6 +126,9 @@ START_TEST(spares_replace_a_dead_node)
     ck_assert_str_eq(find("node-down")->steps[1].command, "");
     facts.n_nodes = 2; /* nobody is to add a third voter meanwhile */
     ck_assert_str_eq(expect("replacing", WARNING_NORMAL)->title, "Node 3 is being replaced.");
+    facts.refused_spares[facts.n_refused_spares++] =
+        (struct refused_spare){.node = {.host = "10.0.0.4", .port = 7379}, .why = "it has no credential"};
+    ck_assert_str_eq(find("spare-refused")->text, "It can't replace a node, because it has no credential.");
 }
 END_TEST
 

@@ -44,20 +44,28 @@ static void path_of(char path[PATH_BYTES], const char *dir, const char *name, co
 
 /* --- Files -------------------------------------------------------------------------------------------------------- */
 
-/* Writes the certificate or the key, whichever is not NULL. Whoever reads the file sees the old one or the new one. */
-static bool write_pem(const char *path, X509 *cert, EVP_PKEY *key, char *error)
+/* One of them is set. */
+struct pem {
+    X509 *cert;
+    EVP_PKEY *key;
+    X509_CRL *list;
+};
+
+/* Whoever reads the file sees the old one or the new one. */
+static bool write_pem(const char *path, struct pem pem, char *error)
 {
     char temporary[PATH_BYTES + 8];
 
     (void)snprintf(temporary, sizeof temporary, "%s.new", path);
     (void)unlink(temporary);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, key != NULL ? 0600 : 0644);
+    const int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, pem.key != NULL ? 0600 : 0644);
     FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
     if (file == NULL) {
         return fail(error, "%.300s: %s", temporary, strerror(errno));
     }
-    const int written =
-        cert != NULL ? PEM_write_X509(file, cert) : PEM_write_PKCS8PrivateKey(file, key, NULL, NULL, 0, NULL, NULL);
+    const int written = pem.cert != NULL   ? PEM_write_X509(file, pem.cert)
+                        : pem.list != NULL ? PEM_write_X509_CRL(file, pem.list)
+                                           : PEM_write_PKCS8PrivateKey(file, pem.key, NULL, NULL, 0, NULL, NULL);
     const bool synced = written == 1 && fflush(file) == 0 && fsync(fd) == 0;
     if (fclose(file) != 0 || !synced || rename(temporary, path) != 0) {
         (void)fail(error, "%.300s: %s", path, strerror(errno));
@@ -87,6 +95,91 @@ static X509 *read_cert(const char *path)
         (void)fclose(file);
     }
     return cert;
+}
+
+/* An empty one if there is no file. NULL: it can't be read. */
+static X509_CRL *read_list(const char *dir)
+{
+    char path[PATH_BYTES];
+
+    path_of(path, dir, ca_name, ".crl");
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return errno == ENOENT ? X509_CRL_new() : NULL;
+    }
+    X509_CRL *list = PEM_read_X509_CRL(file, NULL, NULL, NULL);
+    (void)fclose(file);
+    return list;
+}
+
+/* --- Revocation --------------------------------------------------------------------------------------------------- */
+
+static bool is_listed(X509_CRL *list, X509 *cert)
+{
+    X509_REVOKED *entry;
+
+    return X509_CRL_get0_by_serial(list, &entry, X509_get0_serialNumber(cert)) == 1;
+}
+
+static bool is_revoked(const char *dir, const char *path)
+{
+    X509 *cert = read_cert(path);
+    X509_CRL *list = read_list(dir);
+    const bool is = cert != NULL && list != NULL && is_listed(list, cert);
+
+    X509_CRL_free(list);
+    X509_free(cert);
+    return is;
+}
+
+static bool add_entry(X509_CRL *list, X509 *cert, ASN1_TIME *now)
+{
+    X509_REVOKED *entry = X509_REVOKED_new();
+
+    if (entry != NULL && X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(cert)) == 1 &&
+        X509_REVOKED_set_revocationDate(entry, now) == 1 && X509_CRL_add0_revoked(list, entry) == 1) {
+        return true;
+    }
+    X509_REVOKED_free(entry);
+    return false;
+}
+
+/* The list is valid for as long as the authority is. */
+static bool extend_list(X509_CRL *list, X509 *cert, X509 *issuer, EVP_PKEY *issuer_key)
+{
+    ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
+    const bool ok = now != NULL && (is_listed(list, cert) || add_entry(list, cert, now)) &&
+                    X509_CRL_set_version(list, X509_CRL_VERSION_2) == 1 &&
+                    X509_CRL_set_issuer_name(list, X509_get_subject_name(issuer)) == 1 &&
+                    X509_CRL_set1_lastUpdate(list, now) == 1 &&
+                    X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(issuer)) == 1 && X509_CRL_sort(list) == 1 &&
+                    X509_CRL_sign(list, issuer_key, EVP_sha256()) > 0;
+
+    ASN1_TIME_free(now);
+    return ok;
+}
+
+static bool revoke_by(const char *dir, const char *path, X509 *issuer, EVP_PKEY *issuer_key, char *error)
+{
+    char list_path[PATH_BYTES];
+    X509 *cert = read_cert(path);
+    X509_CRL *list = read_list(dir);
+    bool ok;
+
+    path_of(list_path, dir, ca_name, ".crl");
+    if (cert == NULL) {
+        ok = fail(error, "%.300s is no certificate in PEM format that can be read", path);
+    } else if (X509_cmp(cert, issuer) == 0 || X509_verify(cert, X509_get0_pubkey(issuer)) != 1) {
+        ok = fail(error, "%.200s is no certificate that the CA in %.200s has made for a node or a client", path, dir);
+    } else if (list == NULL) {
+        ok = fail(error, "%.300s can't be read: copy it back from a node", list_path);
+    } else {
+        ok = extend_list(list, cert, issuer, issuer_key) ? write_pem(list_path, (struct pem){.list = list}, error)
+                                                         : openssl_fail(error, "the list can't be made");
+    }
+    X509_CRL_free(list);
+    X509_free(cert);
+    return ok;
 }
 
 /* --- Certificates ------------------------------------------------------------------------------------------------- */
@@ -201,7 +294,8 @@ bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX])
     }
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *cert = key != NULL ? make_root(key) : NULL;
-    const bool ok = cert != NULL ? write_pem(key_path, NULL, key, error) && write_pem(cert_path, cert, NULL, error)
+    const bool ok = cert != NULL ? write_pem(key_path, (struct pem){.key = key}, error) &&
+                                       write_pem(cert_path, (struct pem){.cert = cert}, error)
                                  : openssl_fail(error, "the CA can't be made");
     X509_free(cert);
     EVP_PKEY_free(key);
@@ -218,20 +312,34 @@ static bool issue(const char *dir, const struct certificate_request *request, X5
     if (!names_format(request, names, sizeof names, error)) {
         return false;
     }
-    const bool has_key = access(key_path, F_OK) == 0;
+    const bool has_key = access(key_path, F_OK) == 0 && !is_revoked(dir, cert_path);
     EVP_PKEY *key = has_key ? read_key(key_path) : EVP_EC_gen("P-256");
     X509 *cert = key != NULL ? make_leaf(request, key, issuer, issuer_key, names) : NULL;
-    const bool ok = cert == NULL
-                        ? openssl_fail(error, has_key ? key_path : "the certificate can't be made")
-                        : (has_key || write_pem(key_path, NULL, key, error)) && write_pem(cert_path, cert, NULL, error);
+    const bool ok = cert == NULL ? openssl_fail(error, has_key ? key_path : "the certificate can't be made")
+                                 : (has_key || write_pem(key_path, (struct pem){.key = key}, error)) &&
+                                       write_pem(cert_path, (struct pem){.cert = cert}, error);
     X509_free(cert);
     EVP_PKEY_free(key);
     return ok;
 }
 
-bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX])
+/* The caller frees both, also after a failure. */
+static bool read_authority(const char *dir, X509 **issuer, EVP_PKEY **issuer_key, char *error)
 {
     char cert_path[PATH_BYTES], key_path[PATH_BYTES];
+
+    path_of(cert_path, dir, ca_name, ".crt");
+    path_of(key_path, dir, ca_name, ".key");
+    *issuer = read_cert(cert_path);
+    *issuer_key = read_key(key_path);
+    return (*issuer != NULL && *issuer_key != NULL) ||
+           fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
+}
+
+bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX])
+{
+    X509 *issuer;
+    EVP_PKEY *issuer_key;
 
     if (!is_name(request->name) || strcmp(request->name, ca_name) == 0) {
         return fail(error, "\"%.100s\" can't be the name of a certificate: use letters, digits, -, . and _",
@@ -240,13 +348,18 @@ bool authority_issue(const char *dir, const struct certificate_request *request,
     if (request->n_hosts > AUTHORITY_HOSTS_MAX) {
         return fail(error, "more than %u hosts", AUTHORITY_HOSTS_MAX);
     }
-    path_of(cert_path, dir, ca_name, ".crt");
-    path_of(key_path, dir, ca_name, ".key");
-    X509 *issuer = read_cert(cert_path);
-    EVP_PKEY *issuer_key = read_key(key_path);
-    const bool ok = issuer != NULL && issuer_key != NULL
-                        ? issue(dir, request, issuer, issuer_key, error)
-                        : fail(error, "%.300s has no CA that can be read: lockstep cert init %.100s", dir, dir);
+    const bool ok = read_authority(dir, &issuer, &issuer_key, error) && issue(dir, request, issuer, issuer_key, error);
+    EVP_PKEY_free(issuer_key);
+    X509_free(issuer);
+    return ok;
+}
+
+bool authority_revoke(const char *dir, const char *path, char error[AUTHORITY_ERROR_MAX])
+{
+    X509 *issuer;
+    EVP_PKEY *issuer_key;
+    const bool ok = read_authority(dir, &issuer, &issuer_key, error) && revoke_by(dir, path, issuer, issuer_key, error);
+
     EVP_PKEY_free(issuer_key);
     X509_free(issuer);
     return ok;

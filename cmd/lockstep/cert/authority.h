@@ -1,5 +1,5 @@
 /* A small certificate authority in a directory, for clusters that have none. Makes keys (P-256) and certificates with
- * OpenSSL's library. Owns the files `ca.crt` and `ca.key`, and for each name NAME.crt and NAME.key. */
+ * OpenSSL's library. Owns the files `ca.crt`, `ca.key` and `ca.crl`, and for each name NAME.crt and NAME.key. */
 #ifndef LOCKSTEP_LOCKSTEP_CERT_AUTHORITY_H
 #define LOCKSTEP_LOCKSTEP_CERT_AUTHORITY_H
 
@@ -20,7 +20,10 @@ struct certificate_request {
 
 /* Make the directory, if it is not there, and an authority in it. False: `error` says why. */
 bool authority_init(const char *dir, char error[AUTHORITY_ERROR_MAX]);
-/* Make a certificate. A key that exists is used again, so that a certificate can be renewed while it is in use. */
+/* Make a certificate. A key that exists is used again, so that a certificate can be renewed while it is in use; but not
+ * that of a revoked one. */
 bool authority_issue(const char *dir, const struct certificate_request *request, char error[AUTHORITY_ERROR_MAX]);
+/* Add the certificate in this file to the revocation list. */
+bool authority_revoke(const char *dir, const char *path, char error[AUTHORITY_ERROR_MAX]);
 
 #endif

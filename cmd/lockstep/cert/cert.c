@@ -13,6 +13,7 @@
 static const char usage_text[] = "Usage: lockstep cert init DIR\n"
                                  "       lockstep cert add DIR NODE HOST... [OPTION]\n"
                                  "       lockstep cert client DIR NAME [OPTION]\n"
+                                 "       lockstep cert revoke DIR FILE\n"
                                  "Make certificates for TLS, if you have no certificate authority (CA).\n"
                                  "\n"
                                  "Actions:\n"
@@ -23,8 +24,10 @@ static const char usage_text[] = "Usage: lockstep cert init DIR\n"
                                  "                        with shards its name, such as 1.blue. Each HOST is a name\n"
                                  "                        or an address at which the node is reached\n"
                                  "  client DIR NAME       make NAME.crt and NAME.key, for a client\n"
+                                 "  revoke DIR FILE       add the certificate in FILE to ca.crl, the list for the\n"
+                                 "                        nodes' option tls-crl-file\n"
                                  "\n"
-                                 "To renew a certificate, make it again. It keeps its key.\n"
+                                 "To renew a certificate, make it again. It keeps its key, unless it is revoked.\n"
                                  "\n"
                                  "  --days N  how long the certificate is valid (default 825)\n"
                                  "  --help    show this help\n"
@@ -66,6 +69,18 @@ static int add(const char *dir, char *node, char **hosts, unsigned n_hosts, int 
     return finish(authority_issue(dir, &request, error), dir, name, error);
 }
 
+static int revoke_file(const char *dir, const char *path)
+{
+    char error[AUTHORITY_ERROR_MAX] = "";
+
+    if (!authority_revoke(dir, path, error)) {
+        fprintf(stderr, "lockstep: %s\n", error);
+        return EXIT_FAILED;
+    }
+    printf("%s/ca.crl\n", dir);
+    return EXIT_OK;
+}
+
 int command_cert(int argc, char **argv)
 {
     uint32_t days = DAYS_DEFAULT;
@@ -74,7 +89,8 @@ int command_cert(int argc, char **argv)
     const struct command_line line = {.usage = usage_text,
                                       .rules = rules,
                                       .operands =
-                                          "action and directory (init DIR, add DIR NODE HOST..., client DIR NAME)",
+                                          "action and directory (init DIR, add DIR NODE HOST..., client DIR NAME, "
+                                          "revoke DIR FILE)",
                                       .operands_min = 2,
                                       .operands_max = 3 + (int)AUTHORITY_HOSTS_MAX};
     const int code = options_read(&line, argc, argv);
@@ -93,6 +109,9 @@ int command_cert(int argc, char **argv)
     if (strcmp(action, "client") == 0 && n == 3 && strncmp(argv[optind + 2], "node-", 5) != 0) {
         const struct certificate_request request = {.name = argv[optind + 2], .is_client = true, .days = (int)days};
         return finish(authority_issue(dir, &request, error), dir, request.name, error);
+    }
+    if (strcmp(action, "revoke") == 0 && n == 3) {
+        return revoke_file(dir, argv[optind + 2]);
     }
     fputs(usage_text, stderr);
     return EXIT_USAGE;

@@ -14,6 +14,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/cluster/view/locate.h"
+#include "cmd/lockstep/cluster/member_access.h"
 #include "cmd/lockstep/cluster/member_list.h"
 #include "cmd/lockstep/cluster/member_replace.h"
 #include "cmd/lockstep/format.h"
@@ -38,12 +39,17 @@ static const char usage_text[] =
     "                                   (lockstepd --spare), or by the one at this\n"
     "                                   address; goes on if you interrupt it\n"
     "  address ID HOST:PORT[:PEERPORT]  tell the cluster that the node has moved\n"
+    "  token [SECONDS]                  print a join-token for spares of this shard,\n"
+    "                                   valid for so long (default: a day)\n"
+    "  revoke-tokens                    end all tokens of this shard\n"
+    "  allow ID                         let a spare use the certificate of this\n"
+    "                                   removed node\n"
     "\n"
     "In a cluster with regions, add takes the region as its last word. Without\n"
     "PEERPORT, the node at HOST:PORT is asked for it. If it does not answer,\n"
     "PEERPORT is PORT + 10000. A leader hands leadership over before it is demoted or\n"
     "removed.\n"
-    "\n" NODE_NAME_TEXT "At a terminal, all but add and promote ask if another shard has that id.\n"
+    "\n" NODE_NAME_TEXT "At a terminal, demote, remove, replace and address ask if another shard has\nthat id.\n"
     "\n" SEEDS_TEXT "  --wait SECONDS          how long to try (default 30); replace also waits for\n"
     "                          as long as the new node catches up\n"
     "  --all                   list: all shards (default at a terminal)\n"
@@ -242,7 +248,10 @@ static bool action_read(struct member_options *o, int argc, char **argv)
                    {"demote", 2, 2, true, "ID"},
                    {"remove", 2, 2, true, "ID"},
                    {"replace", 2, 3, true, "ID [HOST:PORT[:PEERPORT]]"},
-                   {"address", 3, 4, true, "ID HOST:PORT[:PEERPORT] [REGION]"}};
+                   {"address", 3, 4, true, "ID HOST:PORT[:PEERPORT] [REGION]"},
+                   {"token", 1, 2, false, "[SECONDS]"},
+                   {"revoke-tokens", 1, 1, false, "nothing"},
+                   {"allow", 2, 2, false, "ID"}};
 
     o->words[0] = "LOCKSTEP";
     o->words[1] = "MEMBER";
@@ -259,10 +268,11 @@ static bool action_read(struct member_options *o, int argc, char **argv)
             o->words[2 + k] = argv[k];
         }
         o->risk = actions[i].is_destructive ? action_verb(argv[0]) : NULL;
-        return argc == 1 || name_read(o, argv[1]);
+        return argc == 1 || strcmp(argv[0], "token") == 0 || name_read(o, argv[1]);
     }
     fprintf(stderr,
-            "lockstep member: there is no action \"%s\": add, promote, demote, remove, replace, address or list\n",
+            "lockstep member: there is no action \"%s\": add, promote, demote, remove, replace, address, "
+            "list, token, revoke-tokens or allow\n",
             argv[0]);
     return false;
 }
@@ -296,5 +306,12 @@ int command_member(int argc, char **argv)
     if (strcmp(o.words[2], "replace") == 0) {
         return member_replace(&(struct replace_request){&o.seeds, o.name, o.words[4], o.wait_s, o.json});
     }
-    return change(&o);
+    const struct access_request access = {&o.seeds, o.name, o.wait_s, o.json};
+    if (strcmp(o.words[2], "token") == 0) {
+        return member_token(&access, o.words[3]);
+    }
+    if (strcmp(o.words[2], "revoke-tokens") == 0) {
+        return member_revoke_tokens(&access);
+    }
+    return strcmp(o.words[2], "allow") == 0 ? member_allow(&access) : change(&o);
 }

@@ -59,6 +59,7 @@ struct config {
     unsigned port;        /* for clients without TLS; 0: none */
     unsigned tls_port;    /* for clients with TLS; 0: none */
     char *tls_cert_file, *tls_key_file, *tls_ca_file; /* NULL: none */
+    char *tls_crl_file;                               /* NULL: none */
     char *tls_protocols;                              /* NULL: all */
     int tls_auth_clients, peer_auth;                  /* enum tls_auth */
     bool health_tls;
@@ -85,7 +86,8 @@ struct config {
     bool founds_shard;                                  /* ... if the folder is new */
     char *spare;                        /* this node's address, at which it takes a member's place; NULL: it does not */
     struct config_member spare_address; /* the same, parsed by config_finish */
-    uint32_t spare_after_s;
+    uint32_t spare_after_s, spare_after_min_s;
+    char join_token[PASSWORD_HASH_BYTES]; /* as CONFIG_PASSWORD says; "": none */
     bool wait_for_init;
     uint32_t election_timeout_ms;
     uint32_t heartbeat_ms;              /* config_finish replaces 0 by a tenth of the election timeout */

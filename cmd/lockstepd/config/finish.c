@@ -173,6 +173,9 @@ bool config_check_tls(const struct config *config, char *error)
     if (config->tls_port != 0 && config->tls_cert_file == NULL) {
         return refuse(error, "tls-port needs a certificate: give tls-cert-file and tls-key-file");
     }
+    if (config->tls_crl_file != NULL && (config->tls_cert_file == NULL || config->tls_ca_file == NULL)) {
+        return refuse(error, "tls-crl-file needs certificates: give tls-cert-file, tls-key-file and tls-ca-cert-file");
+    }
     if (!tls_protocols_are_good(config->tls_protocols)) {
         return refuse(error, "bad tls-protocols \"%.100s\": allowed are TLSv1.2 and TLSv1.3", config->tls_protocols);
     }

@@ -43,6 +43,9 @@ static const struct config_option options[] = {
      "Private key of that certificate, in PEM format and without a password."},
     {"tls-ca-cert-file", CONFIG_TEXT, FIELD(tls_ca_file), 0, 4000, "", CONFIG_NODE,
      "Certificates of the CAs that this node trusts, in PEM format."},
+    {"tls-crl-file", CONFIG_TEXT, FIELD(tls_crl_file), 0, 4000, "", CONFIG_NODE,
+     "Certificate revocation lists of those CAs, in PEM format. Nodes and clients with a revoked certificate are "
+     "refused, and lose their connections. The node reads the file again when it changes, and after SIGHUP."},
     {"tls-auth-clients", CONFIG_AUTH, FIELD(tls_auth_clients), 0, 0, "yes", CONFIG_NODE,
      "Mutual TLS: must clients of tls-port have a certificate from a trusted CA? optional: it is verified if they send "
      "one."},
@@ -91,6 +94,11 @@ static const struct config_option options[] = {
     {"spare-after", CONFIG_NUMBER32, FIELD(spare_after_s), 1, YEAR_S, "300", CONFIG_FIXED,
      "This spare replaces a voter that has been down for so many seconds. Allow for a reboot and for loading the "
      "data."},
+    {"spare-after-min", CONFIG_NUMBER32, FIELD(spare_after_min_s), 1, YEAR_S, "1", CONFIG_CLUSTER,
+     "No spare replaces a voter that has been down for fewer seconds, whatever its own spare-after is."},
+    {"join-token", CONFIG_PASSWORD, FIELD(join_token), 0, 0, "", CONFIG_FIXED,
+     "Credential of a spare that has neither the cluster's password nor a node certificate. lockstep member token "
+     "makes one."},
     {"shard-of", CONFIG_TEXT, FIELD(shard_of), 0, 200, "", CONFIG_FIXED,
      "Start a further shard of a running cluster: HOST:PORT of any of its nodes. Start with empty directories and the "
      "member lines of the new shard, then run lockstep shard add. Later it is dialled if all addresses have changed."},

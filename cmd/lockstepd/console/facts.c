@@ -156,6 +156,7 @@ static void measure_spares(struct sessions *owner, struct facts *facts)
     for (unsigned i = 0; i < status.n_spares; i++) {
         facts->n_spares += address_parse(status.spares[i], &facts->spares[facts->n_spares]);
     }
+    facts->n_refused_spares = offers_refused(owner->gate, facts->refused_spares);
     facts->replaced_id = status.last.stage == REPLACEMENT_RUNNING ? status.last.old_id : 0;
     facts->replacement_waits = status.waits;
 }

@@ -3,6 +3,7 @@
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FACTS_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_FACTS_H
 
+#include "cmd/lockstepd/admission/offers.h"
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/console/ownership.h"
 #include "cmd/lockstepd/node/founding/founding.h"
@@ -125,6 +126,8 @@ struct facts {
     unsigned n_shards;
     struct config_member spares[REPLACEMENT_SPARES_MAX]; /* without ids */
     unsigned n_spares;
+    struct refused_spare refused_spares[REPLACEMENT_SPARES_MAX];
+    unsigned n_refused_spares;
     uint64_t replaced_id;          /* the member that is being replaced; 0: none is */
     const char *replacement_waits; /* what that waits for; "": not known */
     struct fact_merge merge;

@@ -369,6 +369,17 @@ static void replace_node(struct finder *f, const struct fact_node *node, struct 
     }
 }
 
+static void check_spares(struct finder *f)
+{
+    for (unsigned i = 0; i < f->facts->n_refused_spares; i++) {
+        const struct refused_spare *spare = &f->facts->refused_spares[i];
+        struct warning *w = add(f, WARNING_NORMAL, "spare-refused", 0);
+        title(w, "The spare at %.100s:%u is not admitted.", spare->node.host, spare->node.port);
+        explain(w, "It can't replace a node, because %s.", spare->why);
+        step(w, "Correct that, or stop the spare. The cluster checks it again every second.", NULL, NULL);
+    }
+}
+
 static void check_replacement(struct finder *f)
 {
     const struct facts *facts = f->facts;
@@ -847,6 +858,7 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     }
     look_for_failures(&f);
     check_replacement(&f);
+    check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         look_at_node(&f, i);
     }

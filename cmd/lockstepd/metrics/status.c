@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/admission/offers.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/session/session.h"
@@ -139,6 +140,21 @@ void status_spares_write(struct resp_buffer *out, struct sample *s, const struct
         buffer_printf(out, i > 0 ? "," : "[");
         place_write(out, status.spares[i]);
         buffer_printf(out, i + 1 < status.n_spares ? "}" : "}]");
+    }
+}
+
+void status_refused_spares_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    struct refused_spare refused[REPLACEMENT_SPARES_MAX];
+    const unsigned n = offers_refused(s->owner->gate, refused);
+
+    (void)g;
+    for (unsigned i = 0; i < n; i++) {
+        buffer_printf(out, "%s{\"address\":", i > 0 ? "," : "[");
+        json_address(out, refused[i].node.host, refused[i].node.port);
+        buffer_printf(out, ",\"region\":\"%s\",\"why\":", refused[i].node.region);
+        json_text(out, refused[i].why);
+        buffer_printf(out, i + 1 < n ? "}" : "}]");
     }
 }
 

@@ -27,6 +27,7 @@ static struct tls_settings settings_of(const struct config *c, bool clients)
     return (struct tls_settings){.cert_file = c->tls_cert_file,
                                  .key_file = c->tls_key_file,
                                  .ca_file = c->tls_ca_file,
+                                 .crl_file = c->tls_crl_file,
                                  .protocols = c->tls_protocols,
                                  .auth = clients ? auth : TLS_AUTH_YES,
                                  .resumes = clients};
@@ -70,6 +71,13 @@ struct tls_keys *certificates_for_clients(const struct certificates *s)
 struct tls_keys *certificates_for_nodes(const struct certificates *s)
 {
     return s != NULL ? s->nodes : NULL;
+}
+
+struct tls_keys *certificates_copy_for_nodes(const struct certificates *s, char error[TLS_ERROR_MAX])
+{
+    const struct tls_settings nodes = settings_of(s->config, false);
+
+    return tls_keys_new(&nodes, error);
 }
 
 uint64_t certificates_end_s(const struct certificates *s)

@@ -22,6 +22,8 @@ static inline bool certificates_are_compulsory(const struct config *config)
 /* For tls-port, and for the port for nodes. NULL: nodes don't speak TLS, or `certificates` is NULL. */
 struct tls_keys *certificates_for_clients(const struct certificates *certificates);
 struct tls_keys *certificates_for_nodes(const struct certificates *certificates);
+/* Gives (tls_keys_free) keys for the port for nodes that another thread may use. NULL: `error` says why. */
+struct tls_keys *certificates_copy_for_nodes(const struct certificates *certificates, char error[TLS_ERROR_MAX]);
 /* When this node's certificate ends, in seconds since 1970; 0: it has none. */
 uint64_t certificates_end_s(const struct certificates *certificates);
 /* A higher number each time a new certificate was read. */

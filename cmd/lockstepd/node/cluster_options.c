@@ -99,13 +99,14 @@ void cluster_option_words(const struct config_option *option, const char *value,
     words[2] = arg_of(value);
 }
 
-/* The options for shards are stored only when they matter, so that other clusters keep the content that they had. */
+/* Some options are stored only when they matter, so that other clusters keep the content that they had. */
 static bool is_dormant(const struct cluster_options *o, struct group *group, const struct config_option *option)
 {
     const bool is_for_shards = option->type == CONFIG_ORDER || strncmp(option->name, "shard-", strlen("shard-")) == 0;
 
-    return is_for_shards && !config_is_given(o->config, option) &&
-           !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0});
+    return !config_is_given(o->config, option) &&
+           (is_for_shards ? !store_setting_find(group_store(group), "shard-0", &(struct store_setting){0})
+                          : strcmp(option->name, "spare-after-min") == 0);
 }
 
 /* Store this leader's values of all options that the cluster has none for. */

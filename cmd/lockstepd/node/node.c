@@ -148,6 +148,13 @@ static void linked_cb(void *ctx, struct group *group, uint64_t peer, bool connec
     node->sessions.linked(node->sessions.ctx, group, peer, connected);
 }
 
+static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer)
+{
+    const struct node *node = ctx;
+
+    return node->sessions.query != NULL ? node->sessions.query(node->sessions.ctx, frame, len, tls, answer) : 0;
+}
+
 static enum executor_place find_key_cb(void *ctx, const struct group *group, struct iovec key)
 {
     return routing_place(ctx, group, key);
@@ -348,6 +355,7 @@ static enum start_error open_groups(struct node *node, const struct node_dir *di
                                      .figures = figures_cb,
                                      .waiter = waiter_cb,
                                      .linked = linked_cb,
+                                     .query = query_cb,
                                      .find_key = find_key_cb,
                                      .script_node = node->sessions.script_node,
                                      .meter = &node->sessions.observer->meter};

@@ -20,6 +20,7 @@
 #include "store/arg.h"
 
 struct node;
+struct tls;
 
 /* What sessions provide to the node (session/session.c), so that node.c knows nothing of client commands. */
 struct node_sessions {
@@ -48,6 +49,8 @@ struct node_sessions {
     bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
     /* The group's link to a node came up or went down. */
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
+    /* Answers a query on the peer port, as peers_config.query does. Optional. */
+    size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
     /* The leader or the term of some group may be another. */
     void (*leaders_changed)(void *ctx);
     void *ctx;

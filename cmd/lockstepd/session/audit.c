@@ -338,6 +338,27 @@ void audit_change_end(const struct call *call, size_t reply_begin)
     }
 }
 
+static void put_admission(struct resp_buffer *line, const struct audit_admission *a)
+{
+    audit_line_text(line, "admission", arg_of(a->address));
+    audit_line_text(line, "credential", arg_of(a->credential != NULL ? a->credential : "none"));
+    audit_line_text(line, "checked", arg_of(a->is_checked ? "yes" : "no"));
+}
+
+void audit_admission(struct sessions *owner, struct session *s, const struct audit_admission *a)
+{
+    struct resp_buffer line;
+
+    if (s != NULL && s->audited != NULL) {
+        put_admission(&s->audited->line, a);
+    } else if (s == NULL && is_on(owner) && (a->refusal == NULL || takes_refusal(owner))) {
+        begin_line(&line, owner, NULL, (struct iovec){.iov_len = 0}, a->refusal == NULL ? "cluster" : "refused");
+        put_admission(&line, a);
+        audit_line_text(&line, "result", arg_of(a->refusal == NULL ? "ok" : a->refusal));
+        end_line(owner, &line);
+    }
+}
+
 /* --- Audited users ------------------------------------------------------------------------------------------------ */
 
 static bool names(const char *users, const char *name)

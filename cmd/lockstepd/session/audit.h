@@ -65,6 +65,16 @@ void audit_change_end(const struct call *call, size_t reply_begin);
 #define AUDIT_NO_REPLY ((struct iovec){(void *)(uintptr_t) "+", 1}) /* the command has none */
 void audit_change_answered(struct session *session, struct iovec reply);
 
+/* A decision on a node that is to join (admission/gate.h). */
+struct audit_admission {
+    const char *address;
+    const char *credential; /* NULL: it has none */
+    bool is_checked;        /* it has described itself */
+    const char *refusal;    /* NULL: it is admitted */
+};
+/* It becomes part of the line of the session's command. `session` NULL: it is a spare's, and has a line of its own. */
+void audit_admission(struct sessions *sessions, struct session *session, const struct audit_admission *admission);
+
 /* Call it once a second: tells how many refusals were left out, and warns in the log of the node if the file can't be
  * written. */
 void audit_tick(struct sessions *sessions);

@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/session/inherited_password.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 #include "store/settings.h"
@@ -328,6 +329,10 @@ void rights_follow(struct rights *rights)
         show_password(rights);
         save(rights);
     }
+    if (rights->inherits && rights->users.standard->revision == 0 &&
+        inherited_password_follow(owner->config, owner->first_group)) {
+        rights_password_changed(rights);
+    }
     end_ignorance(rights);
 }
 
@@ -573,12 +578,14 @@ struct rights *rights_new(struct sessions *sessions)
 
 void rights_attach(struct rights *rights)
 {
-    const struct config *config = rights->sessions->config;
+    struct config *config = rights->sessions->config;
 
     rights->users.own_default = config->own_default_user;
-    acl_users_set_password(&rights->users, config->password);
     rights->uses_file = acl_users_load(&rights->users, config->dir);
     rights->is_ignorant = config->n_joined > 0 && !rights->uses_file && !config->own_default_user;
+    rights->inherits =
+        !config->own_default_user && inherited_password_load(config, rights->is_ignorant || config->founds_shard);
+    acl_users_set_password(&rights->users, config->password);
     executor_set_users_old(rights->sessions->executor, rights->uses_file);
     executor_on_settings(rights->sessions->executor, settings_cb, rights);
     rights_follow(rights);

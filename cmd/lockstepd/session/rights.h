@@ -34,6 +34,7 @@ struct rights {
     bool is_unsaved;        /* the file lacks a change */
     bool uses_file;         /* the users are those of the file: this node's copy may be older */
     bool is_ignorant;       /* this node has joined a cluster, and has never known its users: clients must wait */
+    bool inherits;          /* it has no `requirepass` of its own: inherited_password.h */
     uint64_t doubtful_us;   /* when the newest doubtful client came, on the scale of env; 0: there is none */
     char error[320];        /* of the last rights_check */
 };

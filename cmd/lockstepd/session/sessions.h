@@ -92,6 +92,7 @@ struct sessions {
     /* State of the layers above, which create and free it. */
     struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
     struct overview *overview;             /* of all nodes: console/overview.h */
+    struct gate *gate;                     /* admission/gate.h; NULL: there is no peer port, as in the simulator */
     struct collection *collection;         /* of HOTKEYS; NULL: there is none */
     void (*changed)(void *ctx);            /* a leader, a member or a link has changed; NULL: nobody wants to know */
     void *changed_ctx;

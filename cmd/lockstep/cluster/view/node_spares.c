@@ -19,6 +19,10 @@ void node_spares_read(const json_t *status, struct node_spares *spares)
         text_read(json_array_get(list, spares->n), "address", spare->address, sizeof spare->address);
         text_read(json_array_get(list, spares->n), "region", spare->region, sizeof spare->region);
     }
+    const json_t *refused = json_array_get(json_object_get(status, "refused_spares"), 0);
+    text_read(refused, "address", spares->refused.address, sizeof spares->refused.address);
+    text_read(refused, "region", spares->refused.region, sizeof spares->refused.region);
+    text_read(refused, "why", spares->refused_why, sizeof spares->refused_why);
     text_read(last, "state", r->state, sizeof r->state);
     text_read(last, "address", r->address, sizeof r->address);
     text_read(last, "waits", r->waits, sizeof r->waits);

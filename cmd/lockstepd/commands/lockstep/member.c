@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/admission/offers.h"
+#include "cmd/lockstepd/commands/lockstep/admit.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/groups/membership.h"
@@ -89,8 +91,14 @@ static bool region_argument(struct call *call, uint64_t id, struct config_member
 static void take_port_of_spare(struct call *call, struct config_member *member)
 {
     struct replacement_status status;
+    struct refused_spare refused[REPLACEMENT_SPARES_MAX];
     struct config_member spare = {0};
 
+    for (unsigned i = offers_refused(call->session->owner->gate, refused); i-- > 0;) {
+        if (refused[i].node.port == member->port && strcmp(refused[i].node.host, member->host) == 0) {
+            member->peer_port = refused[i].node.peer_port;
+        }
+    }
     replacement_status(group_replica(call->session->owner->first_group), &status);
     for (unsigned i = 0; i <= status.n_spares; i++) {
         const char *chosen = status.last.stage == REPLACEMENT_RUNNING ? status.last.address : "";
@@ -211,8 +219,7 @@ static bool refused_early(struct call *call, enum replica_change_kind kind, uint
 /* REPLACE id [address]. The leader takes all further steps by itself; LOCKSTEP STATUS shows them. */
 static void replace(struct call *call)
 {
-    char address[REPLICA_ADDRESS_MAX + 1];
-    const char *why = "";
+    char address[REPLICA_ADDRESS_MAX + 1] = "";
     struct member old;
     uint64_t id;
 
@@ -225,10 +232,40 @@ static void replace(struct call *call)
     }
     const bool has_address = call->argc == 5 && member_find(call->session->owner->node, id, &old);
     if (!has_address || address_argument(call, 4, id, address)) {
-        const enum replica_status status =
-            replacement_begin(group_replica(call->group), id, has_address ? address : NULL, &why);
-        reply_change(call, call->group, status, why);
+        admit_member_change(call, MEMBER_REPLACE, id, address);
     }
+}
+
+/* The other groups follow the members of the first, which alone admits and removes nodes. */
+static void change(struct call *call, enum replica_change_kind kind, uint64_t id, const char *address)
+{
+    const char *why = "";
+
+    if (call->group == call->session->owner->first_group && (kind == REPLICA_ADD_LEARNER || kind == REPLICA_REMOVE)) {
+        admit_member_change(call, kind == REPLICA_REMOVE ? MEMBER_REMOVE : MEMBER_ADD, id, address);
+        return;
+    }
+    const enum replica_status status = replica_change(group_replica(call->group), kind, id, address, &why);
+    reply_change(call, call->group, status, why);
+}
+
+/* The actions that change no member. False: it is none of them. */
+static bool run_other(struct call *call)
+{
+    uint64_t id;
+
+    if (arg_is(call->argv[2], "list") && call->argc == 3) {
+        list(call);
+    } else if (arg_is(call->argv[2], "token") && call->argc == 5) {
+        admit_token(call);
+    } else if (arg_is(call->argv[2], "revoke-tokens") && call->argc == 3) {
+        admit_revoke_tokens(call);
+    } else if (!arg_is(call->argv[2], "allow") || call->argc != 4) {
+        return false;
+    } else if (id_argument(call, 3, &id)) {
+        admit_allow(call, id);
+    }
+    return true;
 }
 
 void run_lockstep_member(struct call *call)
@@ -242,11 +279,9 @@ void run_lockstep_member(struct call *call)
         {"remove", REPLICA_REMOVE, 4},   {"address", REPLICA_READDRESS, 5},
     };
     char address[REPLICA_ADDRESS_MAX + 1] = "";
-    const char *why = "";
     uint64_t id;
 
-    if (arg_is(call->argv[2], "list") && call->argc == 3) {
-        list(call);
+    if (run_other(call)) {
         return;
     }
     if (arg_is(call->argv[2], "replace") && (call->argc == 4 || call->argc == 5)) {
@@ -262,17 +297,15 @@ void run_lockstep_member(struct call *call)
         if (!id_argument(call, 3, &id) || (argc == 5 && !address_argument(call, 4, id, address))) {
             return;
         }
-        if (refused_early(call, changes[i].kind, id)) {
-            return;
+        if (!refused_early(call, changes[i].kind, id)) {
+            change(call, changes[i].kind, id, address);
         }
-        const enum replica_status status =
-            replica_change(group_replica(call->group), changes[i].kind, id, address, &why);
-        reply_change(call, call->group, status, why);
         return;
     }
     call_error(
         call, "ERR LOCKSTEP MEMBER ADD id host:port[:peerport] [region] | PROMOTE id | DEMOTE id | REMOVE id | ADDRESS "
-              "id host:port[:peerport] [region] | REPLACE id [host:port[:peerport]] | LIST");
+              "id host:port[:peerport] [region] | REPLACE id [host:port[:peerport]] | LIST | ALLOW id | "
+              "TOKEN public-key seconds | REVOKE-TOKENS");
 }
 
 /* LOCKSTEP UPGRADE [level]: raises the feature level. It is in force when no change is pending any more. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/admission/gate.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -245,6 +246,7 @@ static void answer(struct call *call, bool asks_status, struct reply_reader *rep
 struct shard_wait {
     struct wait wait; /* first */
     bool is_called, is_released;
+    struct gate_request new_nodes; /* of ADD */
 };
 
 static void answered_cb(void *ctx, struct reply_reader *reply)
@@ -261,13 +263,58 @@ static void answered_cb(void *ctx, struct reply_reader *reply)
     wait_end(&w->wait);
 }
 
-static void begin_cb(struct wait *wait)
+static void call_cb(struct wait *wait)
 {
     struct shard_wait *w = (struct shard_wait *)wait;
 
     w->is_called = balancer_call(wait->session->owner->balancer, wait->argv + 2, wait->argc - 2, answered_cb, w);
     if (!w->is_called) {
         wait_fail(wait, ERROR_NO_MEMORY);
+    }
+}
+
+static void interview_cb(struct wait *wait)
+{
+    wait->deadline_ms = uv_now(wait->session->owner->loop) + GATE_WAIT_MS;
+    gate_begin(wait->session->owner->gate, &((struct shard_wait *)wait)->new_nodes);
+}
+
+static bool is_interviewed_cb(const struct wait *wait)
+{
+    return gate_is_ready(wait->session->owner->gate, &((const struct shard_wait *)wait)->new_nodes);
+}
+
+static void admit_cb(struct wait *wait)
+{
+    struct call call = wait_call(wait);
+
+    if (!wait_is_permitted(wait)) {
+        wait_fail(wait, ERROR_RULES_CHANGED);
+    } else if (gate_admit(wait->session->owner->gate, &call, &((struct shard_wait *)wait)->new_nodes)) {
+        call_cb(wait);
+    } else {
+        wait_end(wait);
+    }
+}
+
+/* A shard that is listed has been admitted. The balancer refuses malformed words, and a shard of another cluster. */
+static void find_new_nodes(const struct call *call, struct gate_request *request)
+{
+    const struct sessions *owner = call->session->owner;
+    const struct shard_list *known = shards_list(owner->shards);
+    struct shard shard = {0};
+
+    if (owner->gate == NULL || !arg_is(call->argv[2], "add") ||
+        !admin_read_shard(call->argv + 2, call->argc - 2, &shard) || !shard_uuid_is_further(shard.uuid) ||
+        !shard_uuid_same_cluster(shard.uuid, shards_uuid(owner->shards)) ||
+        (known != NULL && shard_list_find(known, shard.uuid) < STORE_SHARDS_MAX)) {
+        return;
+    }
+    request->kind = APPLICANT_SHARD;
+    for (const struct shard_member *m = shard.members; m < shard.members + shard.n_members; m++) {
+        struct config_member *node = &request->nodes[request->n++];
+        *node = (struct config_member){.port = m->port, .peer_port = m->peer_port};
+        (void)snprintf(node->host, sizeof node->host, "%.119s", m->host);
     }
 }
 
@@ -286,7 +333,10 @@ static void ask_balancer(struct call *call)
     struct shard_wait *w = wait_new_for(call, sizeof *w);
 
     if (w != NULL) {
-        w->wait.begin = begin_cb;
+        find_new_nodes(call, &w->new_nodes);
+        w->wait.begin = w->new_nodes.n > 0 ? interview_cb : call_cb;
+        w->wait.is_ready = w->new_nodes.n > 0 ? is_interviewed_cb : NULL;
+        w->wait.run = w->new_nodes.n > 0 ? admit_cb : NULL;
         w->wait.release = release_cb;
         session_wait(call->session, &w->wait);
     }

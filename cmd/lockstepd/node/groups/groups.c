@@ -13,7 +13,6 @@
 #include "cmd/lockstepd/node/groups/share.h"
 #include "cmd/lockstepd/node/groups/lost/stand_in.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
-#include "cmd/lockstepd/node/spare/answer.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
@@ -392,6 +391,13 @@ static void log_cb(void *ctx, int level, const char *text)
     log_write(place->owner->config.log, level, group_term(place->group), line);
 }
 
+static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer)
+{
+    const struct groups_config *config = &((struct place *)ctx)->owner->config;
+
+    return config->query(config->ctx, frame, len, tls, answer);
+}
+
 static enum start_error open_links(struct groups *groups, unsigned i)
 {
     struct place *place = &groups->places[i];
@@ -414,7 +420,8 @@ static enum start_error open_links(struct groups *groups, unsigned i)
                                          .ctx = place,
                                          .figures = figures_cb,
                                          .waiter = waiter_cb,
-                                         .offered = i == 0 ? spare_answer : NULL,
+                                         .query = i == 0 ? query_cb : NULL,
+                                         .first = groups->places[0].group,
                                          .linked = linked_cb,
                                          .log = log_cb};
 

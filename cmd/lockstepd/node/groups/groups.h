@@ -31,10 +31,11 @@ struct groups_config {
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* These three as in node_sessions. The links of the first group carry figures. */
+    /* These four as in node_sessions. The links of the first group carry figures. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
     bool (*waiter)(void *ctx, struct group *group, uint64_t peer, const void *frame, size_t len);
     void (*linked)(void *ctx, struct group *group, uint64_t peer, bool connected);
+    size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
 };
 
 /* Open all groups of the data directory, and listen on the peer port. On failure the log says what to do, and `*groups`

@@ -1,7 +1,6 @@
 #include "cmd/lockstepd/node/limits/memory.h"
 
-#include <malloc.h>
-
+#include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
@@ -19,12 +18,7 @@
 static void find_own_bound(struct node_memory *m)
 {
     const struct config *c = node_config(m->node);
-    const uint64_t bytes = m->budget.bytes;
-    const uint64_t clients =
-        c->maxmemory_clients != 0 ? c->maxmemory_clients : memory_budget_clients(bytes, c->client_output_bytes);
-    const uint64_t twice = memory_budget_data_twice(bytes, m->budget.n_groups * m->budget.buffer_bytes + clients);
-    const uint64_t once = m->is_shared ? memory_budget_data(&m->budget) : 0;
-    const uint64_t data = once > twice ? once : twice; /* an upgrade never lowers the limit */
+    const uint64_t twice = capacity_twice(&m->budget, c), data = m->is_shared ? capacity_data(&m->budget, c) : twice;
 
     m->old_part = (double)twice / (double)data;
     m->most_part = (double)memory_budget_most(&m->budget) / (double)data;
@@ -54,17 +48,7 @@ void node_memory_init(struct node_memory *m, struct node *node, unsigned n_group
     struct config *c = node_config(node);
 
     *m = (struct node_memory){.node = node, .is_shared = true, .least_id = c->id};
-    machine_memory_find(&m->budget);
-    m->budget.n_groups = n_groups;
-    m->budget.n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
-    m->budget.buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
-    m->budget.entry_bytes = c->entry_bytes_max;
-    if (m->budget.counts_mappings) {
-        (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
-        /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
-        (void)mallopt(M_MMAP_THRESHOLD, 4 * 1024 * 1024);
-        (void)mallopt(M_TRIM_THRESHOLD, 8 * 1024 * 1024);
-    }
+    capacity_measure(&m->budget, c, n_groups);
     find_own_bound(m);
     c->memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);

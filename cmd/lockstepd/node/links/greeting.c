@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "consensus/members/founding.h"
 
@@ -383,6 +384,9 @@ const char *greeting_certified(struct greeting *g, const void *bytes, size_t len
     }
     replica_info(group_replica(g->group), &info);
     const bool known = find_host(g, &info, hello.id, host);
+    if (!known && hello.id >= info.next_id && removed_keys_refuse(g->first, g->config, tls)) {
+        return REMOVED_KEYS_REFUSAL;
+    }
     if (known ? is_for(g, tls, hello.id, host) : may_join(g, &info, &hello, tls)) {
         return NULL;
     }

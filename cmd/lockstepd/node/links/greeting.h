@@ -29,8 +29,8 @@
 #define GREETING_OTHER_HISTORY "it has another history"
 
 struct greeting {
-    const struct config *config; /* borrowed, as is the group */
-    struct group *group;
+    const struct config *config; /* borrowed, as are the groups */
+    struct group *group, *first;
     bool is_in_further_shard;
     /* This node waits for `lockstep init`. Until then an operator may empty the directory of any founder. So an answer
      * alone does not settle which disk a member has; its frames do. */
@@ -52,7 +52,8 @@ const char *greeting_judge(struct greeting *greeting, uint64_t expected_id, cons
 /* With TLS: does the certificate of the other node belong to the node that says this hello? It must be for "node-ID",
  * or for the host that the members' list has for the node. A node that is not in the list needs "node-ID" or the name
  * of a member. In a further shard, "node-ID.SHARD" counts as "node-ID". Only an empty node without member lines takes
- * the host from the hello. Returns NULL, or why it is refused, as greeting_judge does. */
+ * the host from the hello. The key of a removed node is good for no further id. Returns NULL, or why it is refused, as
+ * greeting_judge does. */
 const char *greeting_certified(struct greeting *greeting, const void *bytes, size_t len, const struct tls *tls);
 bool greeting_is_member(const struct greeting *greeting, uint64_t id);
 /* Do frames of `caller`, which has connected, count? Those of a member do if its disk is known, or can be noted now:

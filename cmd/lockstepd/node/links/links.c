@@ -346,7 +346,7 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
 {
     const struct node_links *l = ctx;
 
-    return l->config.offered(l->config.group, frame, len, tls, answer);
+    return l->config.query(l->config.ctx, frame, len, tls, answer);
 }
 
 /* Frames that don't count are dropped, as the network may. */
@@ -525,7 +525,7 @@ static struct peers *open_peers(struct node_links *l)
                                     .hello = hello_cb,
                                     .judge = judge_cb,
                                     .owner = owner_cb,
-                                    .query = l->config.offered != NULL ? query_cb : NULL,
+                                    .query = l->config.query != NULL ? query_cb : NULL,
                                     .frame = frame_cb,
                                     .arriving = arriving_cb,
                                     .busy = l->config.links_of != NULL ? busy_cb : NULL,
@@ -550,8 +550,10 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
         return NULL;
     }
     l->config = *config;
-    l->greeting =
-        (struct greeting){.config = c, .group = config->group, .is_in_further_shard = config->is_in_further_shard};
+    l->greeting = (struct greeting){.config = c,
+                                    .group = config->group,
+                                    .first = config->first,
+                                    .is_in_further_shard = config->is_in_further_shard};
     l->peers = open_peers(l);
     if (l->peers == NULL) {
         free(l);

@@ -19,6 +19,7 @@ struct node_links_config {
     uv_loop_t *loop;
     const struct config *config;
     struct group *group; /* whose frames the links carry */
+    struct group *first; /* of the node: it has the cluster's settings */
     bool is_stand_in;    /* `group` is only a stand-in (groups/lost/stand_in.h): no node may link to it */
     bool is_in_further_shard;
     struct restarts *restarts; /* borrowed until node_links_free ... */
@@ -43,8 +44,8 @@ struct node_links_config {
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* A member tells of clients that wait for keys (waiter_message.h) or messages (node/census.h). False: malformed. */
     bool (*waiter)(void *ctx, uint64_t peer, const void *frame, size_t len);
-    /* Answers a spare, as peers_config.query does. Optional. */
-    size_t (*offered)(struct group *group, const void *frame, size_t len, const struct tls *tls, void *answer);
+    /* As peers_config.query. Optional. */
+    size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
     /* The link to a node came up or went down. */
     void (*linked)(void *ctx, uint64_t peer, bool connected);
 };

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
@@ -186,6 +187,9 @@ static const char *certified_cb(void *ctx, const void *bytes, size_t len, const 
     }
     const struct remote *remote = find(l, &hello.from);
     const bool is_known = remote != NULL && remote->is_wanted, is_further = shard_uuid_is_further(hello.from.uuid);
+    if (!is_known && removed_keys_refuse(node_first_group(l->node), node_config(l->node), tls)) {
+        return REMOVED_KEYS_REFUSAL;
+    }
     const char *shard_name = is_known ? remote->shard_name : hello.shard_name;
     (void)snprintf(name, sizeof name, "node-%" PRIu64 "%s%s", hello.from.id, is_further ? "." : "",
                    is_further ? shard_name : "");

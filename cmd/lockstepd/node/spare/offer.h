@@ -7,6 +7,8 @@
 
 #define OFFER_MAGIC "LSSPARE1"
 #define OFFER_MEMBERS_BYTES 824u
+/* The problem of a spare whose first check has not ended. */
+#define OFFER_IS_CHECKED "the cluster is checking it"
 
 struct offer {
     char magic[8];

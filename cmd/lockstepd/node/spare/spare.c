@@ -15,6 +15,7 @@
 #include "cmd/lockstepd/node/join.h"
 #include "cmd/lockstepd/node/question.h"
 #include "cmd/lockstepd/node/spare/offer.h"
+#include "cmd/lockstepd/node/spare/responder.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "consensus/env/data_dir.h"
 #include "net/frame.h"
@@ -197,7 +198,7 @@ static void log_state(struct waiting *w)
     (void)snprintf(text, sizeof text, "%s%s",
                    is_usable ? "waiting as a spare: not a member yet" : "this spare can't be used now: ",
                    w->has_leader || w->problem[0] != '\0' ? w->problem : "its options name no other node");
-    if (strcmp(text, w->logged) != 0) {
+    if (strcmp(text, w->logged) != 0 && strcmp(w->problem, OFFER_IS_CHECKED) != 0) {
         log_write(w->config->log, is_usable ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING, 0, text);
         memcpy(w->logged, text, sizeof text);
     }
@@ -214,9 +215,11 @@ static void signal_cb(int number)
     hung_up = 1;
 }
 
-static void pause_between_rounds(const struct config *config)
+static void pause_between_rounds(const struct waiting *w)
 {
-    uv_sleep(ROUND_MS);
+    const struct config *config = w->config;
+
+    uv_sleep(strcmp(w->problem, OFFER_IS_CHECKED) == 0 ? ROUND_MS / 5 : ROUND_MS);
     if (hung_up) {
         hung_up = 0;
         (void)log_reopen(config->log);
@@ -238,12 +241,15 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
     log_set_node(config->log, 0);
     address_format(&config->spare_address, w.offer.address);
     (void)small_file_read(config->dir, spare_file, w.members, sizeof w.members);
-    for (;; pause_between_rounds(config)) {
+    for (;; pause_between_rounds(&w)) {
         offer_to_all(&w);
-        if (strcmp(stored, w.members) != 0 && !small_file_write(config->dir, spare_file, w.members)) {
-            return false;
+        /* A refused spare must not remember the cluster: it may be the wrong one. */
+        if ((w.problem[0] == '\0' || w.id != 0) && strcmp(stored, w.members) != 0) {
+            if (!small_file_write(config->dir, spare_file, w.members)) {
+                return false;
+            }
+            memcpy(stored, w.members, sizeof stored);
         }
-        memcpy(stored, w.members, sizeof stored);
         if (w.id != 0 && join_at(config, dir, w.leader, w.problem)) {
             break;
         }
@@ -278,6 +284,24 @@ static bool take_id(struct config *config, char *error)
     return true;
 }
 
+static bool cannot_write(const struct config *config, char *error)
+{
+    (void)snprintf(error, CONFIG_ERROR_MAX, "can't write to %.400s: %s", config->dir, strerror(errno));
+    return false;
+}
+
+static bool wait_as_spare(struct config *config, struct node_dir *dir, char *error)
+{
+    struct responder *responder = responder_open(config, error);
+
+    if (responder == NULL) {
+        return false;
+    }
+    const bool has_id = wait_for_id(config, dir) || cannot_write(config, error);
+    responder_close(responder);
+    return has_id;
+}
+
 bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];
@@ -286,11 +310,10 @@ bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
         small_file_exists(config->dir, spare_file) && !small_file_exists(node_dir_group(dir, 0), "state");
     const bool waits = config->spare != NULL && (has_waited || (is_empty && config->join != NULL));
 
-    if ((is_empty && !small_file_remove(config->dir, id_file)) || (waits && !wait_for_id(config, dir))) {
-        (void)snprintf(error, CONFIG_ERROR_MAX, "can't write to %.400s: %s", config->dir, strerror(errno));
-        return false;
+    if (is_empty && !small_file_remove(config->dir, id_file)) {
+        return cannot_write(config, error);
     }
-    return take_id(config, error);
+    return (!waits || wait_as_spare(config, dir, error)) && take_id(config, error);
 }
 
 /* --- Founders that come too late ---------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /* The life of a node with the option `spare`, until it is a member. Without data it offers itself to all members every
- * half second (offer.h). When the leader gives it an id, it stores that in the file `spare-id`, and starts as a node
- * that has joined. Meanwhile the file `spare` has the members, so that a restart does not depend on the node that
- * `join` names.
+ * half second (offer.h), and they check it (responder.h). When the leader gives it an id, it stores that in the file
+ * `spare-id`, and starts as a node that has joined. Meanwhile the file `spare` has the members, so that a restart does
+ * not depend on the node that `join` names.
  *
  * A node with member lines and an empty directory can't know whether the cluster is new. So it starts as a founder,
  * and becomes a spare if a node of that cluster claims its address (founding/founding.h). */

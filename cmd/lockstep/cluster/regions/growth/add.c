@@ -74,6 +74,10 @@ static const struct node_spare *choose_spare(struct addition *a)
     snprintf(a->text, sizeof a->text,
              "%u of %u new nodes wait%s%s: start each with the options `join` and `spare HOST:PORT %s`", n,
              count_missing(a), a->view.shard[0] != '\0' ? " in shard " : "", a->view.shard, a->options.region);
+    if (spares->refused.address[0] != '\0' && strcmp(spares->refused.region, a->options.region) == 0) {
+        snprintf(a->text, sizeof a->text, "the spare at %.100s is not admitted: %s", spares->refused.address,
+                 spares->refused_why);
+    }
     return n >= count_missing(a) ? chosen : NULL;
 }
 

@@ -205,9 +205,22 @@ static enum admin_outcome list(const struct admin_request *r, struct shard *shar
     return error != NULL ? refuse(r, "%s", error) : ADMIN_WAITS;
 }
 
+/* Where the words of SELF begin. */
+static unsigned find_self(const struct iovec *argv, unsigned argc)
+{
+    return argc > 4 && arg_is(argv[2], "together") ? 4 : 2;
+}
+
+bool admin_read_shard(const struct iovec *argv, unsigned argc, struct shard *shard)
+{
+    const unsigned self = find_self(argv, argc);
+
+    return argc > self && read_self(argv + self, argc - self - ((argc - self - 1) % MEMBER_WORDS == 1), shard);
+}
+
 static enum admin_outcome try_add(const struct admin_request *r, struct goal *wanted)
 {
-    const unsigned self = r->argc > 4 && arg_is(r->argv[2], "together") ? 4 : 2;
+    const unsigned self = find_self(r->argv, r->argc);
     const bool has_layout = (r->argc - self - 1) % MEMBER_WORDS == 1;
     struct together together = {0};
     const char *problem = self > 2 ? together_parse(&together, r->argv[3]) : NULL;
@@ -220,7 +233,7 @@ static enum admin_outcome try_add(const struct admin_request *r, struct goal *wa
     if (problem != NULL) {
         return refuse(r, "ERR %s", problem);
     }
-    if (!read_self(r->argv + self, r->argc - self - has_layout, &shard)) {
+    if (!admin_read_shard(r->argv, r->argc, &shard)) {
         return refuse(r, "ERR after the name come the words that LOCKSTEP SHARD SELF replies at a node of the shard");
     }
     return refuses_layout(r, has_layout ? r->argv[r->argc - 1] : arg_of("")) ? ADMIN_REPLIED

@@ -30,6 +30,9 @@ enum admin_outcome {
  * there are no regions. */
 void admin_layout(struct node *node, char text[ADMIN_LAYOUT_BYTES]);
 
+/* The shard that the words of an ADD describe, from the action on; without its name. False: they are malformed. */
+bool admin_read_shard(const struct iovec *argv, unsigned argc, struct shard *shard);
+
 enum admin_outcome admin_try(const struct admin_request *request, struct goal *wanted);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/admission/records.h"
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/libraries.h"
@@ -42,7 +43,8 @@ static bool item_of(const struct store_setting *setting, struct copies_item *ite
     }
     const struct config_option *option = config_option_named(setting->name);
     item->kind = setting->type == STORE_SETTING_NUMBER ? KIND_NUMBER : KIND_TEXT;
-    return option != NULL && option->change == CONFIG_CLUSTER;
+    return (option != NULL && option->change == CONFIG_CLUSTER) ||
+           arg_begins_with(setting->name, arg_of(RECORD_SHARED));
 }
 
 static bool next_item(const struct store *store, struct cursor *cursor, struct copies_item *item)

@@ -1,0 +1,286 @@
+#include "cmd/lockstepd/admission/gate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstepd/admission/publish.h"
+#include "cmd/lockstepd/admission/tokens.h"
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/admission/removed_keys.h"
+#include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/node/limits/capacity.h"
+#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/session.h"
+#include "store/search.h"
+
+#define TICK_MS 100u
+#define PUBLISH_MS 400u
+
+/* --- What the cluster asks for ------------------------------------------------------------------------------------ */
+
+/* Whoever may add a member may also bring a spare. */
+static bool may_add_members(const struct rights *rights, const struct acl_user *user)
+{
+    return user->enabled && rights_permit(rights, user, "lockstep", "member");
+}
+
+/* Those of this node, as far as they have an effect. */
+static uint32_t wanted_safeguards(const struct sessions *owner, bool needs_credential)
+{
+    const struct acl_user *standard = owner->rights->users.standard;
+
+    return profile_safeguards(owner->config) & ~(standard->no_password ? 0u : SAFEGUARD_LOCAL_ONLY) &
+           ~(needs_credential ? 0u : SAFEGUARD_SHARED_USERS) &
+           ~(owner->config->sentinel_port != 0 ? 0u : SAFEGUARD_SENTINEL) &
+           ~(standard->revision == 0 ? 0u : SAFEGUARD_PASSWORD);
+}
+
+static void measure_data(struct node *node, struct entry_terms *terms)
+{
+    const struct config *c = node_config(node);
+    const uint64_t each = c->maxmemory != 0 && c->maxmemory < c->maxmemory_safe ? c->maxmemory : c->maxmemory_safe;
+    struct replica_info info;
+
+    terms->limit_bytes = each * node_groups(node);
+    for (unsigned i = 0; i < node_groups(node); i++) {
+        replica_info(group_replica(node_group(node, i)), &info);
+        terms->data_bytes += store_charged_memory(group_store(node_group(node, i)));
+        terms->disk_bytes += info.snapshot.file_bytes + info.log_bytes_since;
+    }
+}
+
+/* `name` gets the text that the terms point to. */
+static struct entry_terms find_terms(const struct sessions *owner, char name[RECORD_BYTES])
+{
+    const struct acl_user *standard = owner->rights->users.standard;
+    struct entry_terms terms = {.name = profile_cluster_name(owner->config),
+                                .feature_level = replica_feature_level_newest(group_replica(owner->first_group)),
+                                .needs_credential = !standard->no_password ||
+                                                    !may_add_members(owner->rights, standard) ||
+                                                    certificates_are_compulsory(owner->config),
+                                .passes_password = records_read(owner->first_group, RECORD_PASSWORD, name)};
+
+    if (terms.name[0] == '\0') {
+        terms.name = records_read(owner->first_group, RECORD_CLUSTER_NAME, name) ? name : owner->config->cluster_name;
+    }
+    terms.safeguards = wanted_safeguards(owner, terms.needs_credential);
+    measure_data(owner->node, &terms);
+    return terms;
+}
+
+/* --- What the node has proved ------------------------------------------------------------------------------------- */
+
+static bool has_password_of(const struct acl_user *user, struct iovec claim, const struct profile *profile)
+{
+    bool has = false;
+
+    for (unsigned i = 0; i < user->passwords.n && !has; i++) {
+        has = proof_mac_fits(user->passwords.at[i], claim, profile->password_proof);
+    }
+    return has;
+}
+
+static enum credential proved_credential(const struct sessions *owner, struct iovec claim,
+                                         const struct profile *profile)
+{
+    const struct acl_users *users = &owner->rights->users;
+    char key[PROOF_TEXT_BYTES];
+
+    for (unsigned i = 0; i < users->n && (profile->safeguards & SAFEGUARD_PASSWORD) != 0; i++) {
+        if (may_add_members(owner->rights, users->at[i]) && has_password_of(users->at[i], claim, profile)) {
+            return CREDENTIAL_PASSWORD;
+        }
+    }
+    proof_format(profile->token_key, key);
+    return tokens_has(owner->first_group, key) && proof_signature_fits(profile->token_key, claim, profile->token_proof)
+               ? CREDENTIAL_TOKEN
+               : CREDENTIAL_NONE;
+}
+
+static void verify_proofs(const struct sessions *owner, const struct entry_terms *terms, const struct gate_case *c,
+                          struct applicant *applicant)
+{
+    const struct profile *profile = &c->result->profile;
+    struct profile_claim claim = profile_claim(profile, c->result->nonce, &c->node);
+    const struct iovec message = {&claim, sizeof claim};
+
+    if (applicant->credential == CREDENTIAL_NONE) {
+        applicant->credential = proved_credential(owner, message, profile);
+    }
+    applicant->has_other_password = (terms->safeguards & profile->safeguards & SAFEGUARD_PASSWORD) != 0 &&
+                                    !has_password_of(owner->rights->users.standard, message, profile);
+}
+
+/* --- The step ----------------------------------------------------------------------------------------------------- */
+
+bool gate_judge(struct gate *gate, struct gate_case *c)
+{
+    const struct sessions *owner = gate->sessions;
+    char name[RECORD_BYTES], removed_node[RECORD_BYTES];
+    const struct entry_terms terms = find_terms(owner, name);
+    const bool is_removed = removed_keys_find(owner->first_group, c->key, removed_node) &&
+                            !removed_keys_is_in_use(owner->first_group, owner->config, c->key, 0);
+    struct applicant applicant = {.kind = c->kind,
+                                  .credential = c->credential,
+                                  .is_expected = c->is_expected || c->credential == CREDENTIAL_COMMAND,
+                                  .profile = c->result->outcome == INTERVIEW_ANSWERED ? &c->result->profile : NULL,
+                                  .failure = c->result->outcome == INTERVIEW_FAILED ? c->result->failure : NULL,
+                                  .removed_node = is_removed ? removed_node : NULL};
+
+    if (applicant.profile != NULL && c->credential != CREDENTIAL_COMMAND) {
+        verify_proofs(owner, &terms, c, &applicant);
+    }
+    c->credential = applicant.credential;
+    const bool admits = rules_admit(&terms, &applicant, c->refusal);
+    log_clean(c->refusal); /* it may repeat what the node has said */
+    return admits;
+}
+
+void gate_report(struct gate *gate, struct session *session, const struct gate_case *c)
+{
+    char address[sizeof c->node.host + 16];
+    const struct audit_admission line = {.address = address,
+                                         .credential = credential_name(c->credential),
+                                         .is_checked = c->result != NULL && c->result->outcome == INTERVIEW_ANSWERED,
+                                         .refusal = c->refusal[0] != '\0' ? c->refusal : NULL};
+
+    (void)snprintf(address, sizeof address, strchr(c->node.host, ':') != NULL ? "[%s]:%u" : "%s:%u", c->node.host,
+                   c->node.port);
+    if (line.refusal != NULL) {
+        node_log(gate->sessions->node, LOG_LEVEL_WARNING, "the %s at %s is not admitted: %s",
+                 c->kind == APPLICANT_SPARE ? "spare" : "node", address, c->refusal);
+    } else {
+        node_log(gate->sessions->node, LOG_LEVEL_INFO, "the node at %s is admitted (credential: %s)%s", address,
+                 line.credential != NULL ? line.credential : "none",
+                 line.is_checked ? "" : ", unchecked: it does not answer, or runs a version before 0.5.0");
+    }
+    audit_admission(gate->sessions, session, &line);
+}
+
+/* --- Commands ----------------------------------------------------------------------------------------------------- */
+
+void gate_begin(struct gate *gate, struct gate_request *request)
+{
+    for (unsigned i = 0; i < request->n; i++) {
+        request->since_ms = uv_now(gate->sessions->loop);
+        interviews_begin(&gate->interviews, &request->nodes[i], "");
+    }
+}
+
+bool gate_is_ready(struct gate *gate, const struct gate_request *request)
+{
+    bool is_ready = true;
+
+    for (unsigned i = 0; i < request->n && is_ready; i++) {
+        is_ready = interviews_result(&gate->interviews, &request->nodes[i], request->since_ms) != NULL;
+    }
+    return is_ready;
+}
+
+/* The first node that is refused; else the first that was checked, or the first. */
+static struct gate_case judge_all(struct gate *gate, const struct gate_request *request)
+{
+    struct gate_case shown = {0};
+
+    for (unsigned i = 0; i < request->n && shown.refusal[0] == '\0'; i++) {
+        struct gate_case c = {.kind = request->kind,
+                              .node = request->nodes[i],
+                              .credential = CREDENTIAL_COMMAND,
+                              .key = "",
+                              .result = interviews_result(&gate->interviews, &request->nodes[i], request->since_ms)};
+        if (!gate_judge(gate, &c) || i == 0 || c.result->outcome > shown.result->outcome) {
+            shown = c;
+        }
+    }
+    if (request->kind == APPLICANT_SHARD && shown.result->outcome == INTERVIEW_SILENT) {
+        (void)snprintf(shown.refusal, sizeof shown.refusal,
+                       "no node of the shard answers at its peer port: check bind, the member lines and the firewall");
+    }
+    return shown;
+}
+
+bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request)
+{
+    if (request->n == 0) {
+        return true;
+    }
+    if (!gate_is_ready(gate, request)) {
+        call_error(call, ERROR_CHANGE_LATER, "the new node could not be checked in time");
+        return false;
+    }
+    const struct gate_case c = judge_all(gate, request);
+    gate_report(gate, call->session, &c);
+    if (c.refusal[0] != '\0') {
+        call_error(call, PROFILE_NOT_ADMITTED "%s:%u: %s", c.node.host, c.node.port, c.refusal);
+        interviews_begin(&gate->interviews, &c.node, c.refusal);
+        return false;
+    }
+    gate->offers.chosen[0] = '\0';
+    return true;
+}
+
+/* --- This node as an applicant ------------------------------------------------------------------------------------ */
+
+static size_t answer_challenge(const struct sessions *owner, const struct challenge *challenge, void *answer)
+{
+    struct memory_budget budget;
+
+    if (challenge->refusal[0] != '\0' && (owner->rights->is_ignorant || owner->is_outside)) {
+        node_log(owner->node, LOG_LEVEL_WARNING, "the cluster does not admit this node: %s", challenge->refusal);
+    }
+    capacity_measure(&budget, owner->config, (unsigned)challenge->n_groups);
+    budget.bytes = owner->config->memory_bytes; /* as measured before the node used any */
+    const struct profile profile = profile_describe(owner->config, &budget);
+    memcpy(answer, &profile, sizeof profile);
+    return sizeof profile;
+}
+
+size_t gate_query(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer)
+{
+    const struct sessions *owner = sessions;
+    struct challenge challenge;
+
+    if (owner->gate == NULL || uv_is_closing((uv_handle_t *)&owner->gate->timer)) {
+        return 0;
+    }
+    return challenge_decode(frame, len, &challenge) ? answer_challenge(owner, &challenge, answer)
+                                                    : offers_answer(owner->gate, frame, len, tls, answer);
+}
+
+/* --- Life --------------------------------------------------------------------------------------------------------- */
+
+static void tick_cb(uv_timer_t *timer)
+{
+    struct gate *gate = timer->data;
+
+    interviews_tick(&gate->interviews);
+    if (uv_now(timer->loop) >= gate->publish_ms && group_is_current(gate->sessions->first_group)) {
+        gate->publish_ms = uv_now(timer->loop) + PUBLISH_MS;
+        publish_tick(gate->sessions);
+    }
+}
+
+bool gate_open(struct sessions *sessions)
+{
+    struct gate *gate = calloc(1, sizeof *gate);
+
+    if (gate == NULL) {
+        return false;
+    }
+    gate->sessions = sessions;
+    interviews_init(&gate->interviews, sessions->loop, sessions->config, node_groups(sessions->node));
+    (void)uv_timer_init(sessions->loop, &gate->timer);
+    gate->timer.data = gate;
+    (void)uv_timer_start(&gate->timer, tick_cb, TICK_MS, TICK_MS);
+    sessions->gate = gate;
+    return true;
+}
+
+void gate_close(struct gate *gate)
+{
+    if (gate != NULL) {
+        interviews_close(&gate->interviews);
+        uv_close((uv_handle_t *)&gate->timer, NULL);
+    }
+}

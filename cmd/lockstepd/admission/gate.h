@@ -1,0 +1,66 @@
+/* The one step by which a node joins a cluster, whether it is a spare, or an operator adds it as a member or as part of
+ * a shard:
+ *
+ *   interview the node (interviews.h) --> verify its proofs --> apply the rules (rules.h) --> log and audit
+ *
+ * The caller changes the cluster only after that. Owns the interviews and the list of spares (offers.h), and keeps the
+ * records up to date (publish.h). Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
+#define LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
+
+#include "cmd/lockstepd/admission/interviews.h"
+#include "cmd/lockstepd/admission/offers.h"
+#include "cmd/lockstepd/admission/rules.h"
+
+struct call;
+struct session;
+struct sessions;
+
+/* By then all interviews have ended. */
+#define GATE_WAIT_MS (INTERVIEW_MS + 400u)
+
+struct gate {
+    /* public */
+    struct sessions *sessions;
+    struct interviews interviews;
+    struct offers offers;
+    /* private */
+    uv_timer_t timer;
+    uint64_t publish_ms; /* when to do that next */
+};
+
+/* Sets sessions->gate, which the owner of the sessions frees. False: out of memory. */
+bool gate_open(struct sessions *sessions);
+/* Does nothing if `gate` is NULL. The loop must turn once before the memory is released. */
+void gate_close(struct gate *gate);
+/* node_sessions.query, whose `sessions` is a struct sessions: answers offers of spares, and challenges. */
+size_t gate_query(void *sessions, const void *frame, size_t len, const struct tls *tls, void *answer);
+
+/* A node at the gate. */
+struct gate_case {
+    enum applicant_kind kind;
+    struct config_member node;
+    enum credential credential;            /* that the caller has seen; gate_judge adds what the node has proved */
+    bool is_expected;                      /* as in struct applicant */
+    const char *key;                       /* of its certificate; "": not known */
+    const struct interview_result *result; /* borrowed */
+    char refusal[PROFILE_REFUSAL_BYTES];   /* set by gate_judge; "": it may join */
+};
+/* Changes and reports nothing: a spare is judged again with each offer. True: it may join. */
+bool gate_judge(struct gate *gate, struct gate_case *c);
+/* The decision has been carried out: writes it to the log and the audit log. `session` gave the command; NULL: none. */
+void gate_report(struct gate *gate, struct session *session, const struct gate_case *c);
+
+/* The nodes that an operator's command names. */
+struct gate_request {
+    enum applicant_kind kind;
+    struct config_member nodes[REPLICA_SERVERS_MAX];
+    unsigned n;        /* 0: there is nothing to check, and `gate` may be NULL */
+    uint64_t since_ms; /* set by gate_begin */
+};
+void gate_begin(struct gate *gate, struct gate_request *request);
+bool gate_is_ready(struct gate *gate, const struct gate_request *request);
+/* Judges and reports. False: the error of the command has been replied, and the node is notified. */
+bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request);
+
+#endif

@@ -1,0 +1,63 @@
+/* Asks nodes for their profiles (node/admission/profile.h), by dialling their peer ports. So a result also shows that
+ * the node is reachable, and that it is the one at that address. Owns the connections and the newest results. Loop
+ * thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_INTERVIEWS_H
+#define LOCKSTEP_LOCKSTEPD_ADMISSION_INTERVIEWS_H
+
+#include "cmd/lockstepd/node/admission/profile.h"
+#include "net/peer.h"
+
+/* For so long a node is dialled. It is less than the command line waits for a reply. */
+#define INTERVIEW_MS 1200u
+#define INTERVIEWS_MAX 48u
+
+enum interview_outcome {
+    INTERVIEW_SILENT, /* nobody answers there */
+    INTERVIEW_FAILED, /* somebody does, with a refusal or an error of TLS */
+    INTERVIEW_OLD,    /* a node of a version before 0.5.0 */
+    INTERVIEW_ANSWERED
+};
+
+struct interview_result {
+    enum interview_outcome outcome;
+    uint64_t begun_ms; /* scale of uv_now */
+    uint8_t nonce[PROOF_BYTES];
+    struct profile profile;
+    char key[TLS_KEY_ID_BYTES]; /* of its certificate; "": not known */
+    char failure[128];
+};
+
+/* Embedded by its owner. */
+struct interviews {
+    /* private */
+    uv_loop_t *loop;
+    const struct config *config;
+    unsigned n_groups;
+    bool is_closed;
+    struct peers *peers;        /* NULL: not needed yet */
+    char key[TLS_KEY_ID_BYTES]; /* of the node whose answer is being read */
+    struct interview {
+        struct config_member node; /* without a host: the place is free */
+        enum { INTERVIEW_IDLE, INTERVIEW_DIALS, INTERVIEW_ENDS } state;
+        bool has_result;
+        struct interview_result result, next;
+        char refusal[PROFILE_REFUSAL_BYTES];
+    } list[INTERVIEWS_MAX];
+};
+
+/* `config` is borrowed. */
+void interviews_init(struct interviews *interviews, uv_loop_t *loop, const struct config *config, unsigned n_groups);
+/* No interview begins afterwards. */
+void interviews_close(struct interviews *interviews);
+/* Call it every 100 ms or so. */
+void interviews_tick(struct interviews *interviews);
+
+/* Begins one, in the place of one that is under way. `node` has an id if peer-via may name it. `refusal` is for the
+ * node's log; "": none. */
+void interviews_begin(struct interviews *interviews, const struct config_member *node, const char *refusal);
+bool interviews_is_under_way(struct interviews *interviews, const struct config_member *node);
+/* The newest result, if its interview began at `since_ms` or later; else NULL. Borrowed until the next event. */
+const struct interview_result *interviews_result(struct interviews *interviews, const struct config_member *node,
+                                                 uint64_t since_ms);
+
+#endif

@@ -1,0 +1,42 @@
+/* A member's side of the offers of spares (node/spare/offer.h). Each offer goes through the gate (gate.h), and only
+ * that of an admitted spare reaches the replica (consensus/members/replacement.h). Owns the newest decision on each
+ * spare. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_OFFERS_H
+#define LOCKSTEP_LOCKSTEPD_ADMISSION_OFFERS_H
+
+#include "cmd/lockstepd/admission/rules.h"
+#include "consensus/members/replacement.h"
+#include "net/tls/tls.h"
+
+struct gate;
+struct session;
+
+/* Embedded by the gate. */
+struct offers {
+    /* public */
+    /* The address of the spare that this node has last chosen itself. It still needs its credential: another
+     * process may have taken the address. */
+    char chosen[REPLICA_ADDRESS_MAX + 1];
+    /* private */
+    struct offering_spare {
+        struct config_member node;
+        uint64_t offered_ms; /* 0: the place is free */
+        uint64_t since_ms;   /* older interviews may have been with another process */
+        enum credential credential;
+        char refusal[PROFILE_REFUSAL_BYTES];
+    } list[REPLACEMENT_SPARES_MAX];
+};
+
+/* As peers_config.query. */
+size_t offers_answer(struct gate *gate, const void *frame, size_t len, const struct tls *tls, void *answer);
+
+struct refused_spare {
+    struct config_member node;
+    char why[PROFILE_REFUSAL_BYTES];
+};
+/* The spares that still offer themselves, and are refused. Returns their number. `gate` may be NULL. */
+unsigned offers_refused(const struct gate *gate, struct refused_spare refused[REPLACEMENT_SPARES_MAX]);
+/* The spare at this address (node/address.h) has been chosen to replace a member, by `session` if that is not NULL. */
+void offers_report_choice(struct gate *gate, struct session *session, const char *address);
+
+#endif

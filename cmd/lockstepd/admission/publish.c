@@ -1,0 +1,92 @@
+#include "cmd/lockstepd/admission/publish.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/node/admission/profile.h"
+#include "cmd/lockstepd/node/admission/removed_keys.h"
+#include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/sessions.h"
+#include "store/settings.h"
+
+static bool is_in_first_shard(const struct sessions *owner)
+{
+    return !shard_uuid_is_further(group_uuid(owner->first_group));
+}
+
+/* Without a record the name is the default. The leader may have joined without a name, so others fill the gap. */
+static void publish_name(const struct sessions *owner, bool leads)
+{
+    const char *name = profile_cluster_name(owner->config);
+    char known[RECORD_BYTES];
+
+    if (name[0] != '\0' && (leads || !records_read(owner->first_group, RECORD_CLUSTER_NAME, known))) {
+        const bool is_default = strcmp(name, config_option_find("cluster-name")->fallback) == 0;
+        records_write(owner->first_group, RECORD_CLUSTER_NAME, is_default ? "" : name);
+    }
+}
+
+static void publish_password(const struct sessions *owner)
+{
+    const struct rights *rights = owner->rights;
+
+    if (!rights->inherits && !rights->users.own_default && !rights->uses_file) {
+        records_write(owner->first_group, RECORD_PASSWORD,
+                      rights->users.standard->revision == 0 ? owner->config->password : "");
+    }
+}
+
+static void write_shared(const struct sessions *owner, const char *name, const char *text)
+{
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
+                                 arg_of(text)};
+
+    if (is_in_first_shard(owner)) {
+        records_write(owner->first_group, name, text);
+    } else if (shards_are_on(owner->shards)) {
+        (void)shard_call(owner->shards, 0, argv, sizeof argv / sizeof argv[0], NULL, NULL);
+    }
+}
+
+/* A key is pending until this shard's copy of the shared record shows the change. */
+static void publish_keys(const struct sessions *owner)
+{
+    char name[RECORD_BYTES], shared[sizeof REMOVED_KEYS_SHARED + RECORD_BYTES], text[RECORD_BYTES];
+    struct store_setting setting;
+
+    for (unsigned i = 0; store_setting_at(group_store(owner->first_group), i, &setting); i++) {
+        if (setting.value.iov_len == 0 || !arg_begins_with(setting.name, arg_of(REMOVED_KEYS_PENDING)) ||
+            !arg_text(setting.name, name, sizeof name) || !arg_text(setting.value, text, sizeof text)) {
+            continue;
+        }
+        (void)snprintf(shared, sizeof shared, REMOVED_KEYS_SHARED "%s", name + strlen(REMOVED_KEYS_PENDING));
+        if (records_is(owner->first_group, shared, text)) {
+            records_write(owner->first_group, name, "");
+        } else {
+            write_shared(owner, shared, text);
+        }
+    }
+}
+
+void publish_tick(struct sessions *owner)
+{
+    struct replica *replica = group_replica(owner->first_group);
+    const bool leads = replica_is_leader(replica);
+
+    if (replica_is_loading(replica) || replica_is_removed(replica)) {
+        return;
+    }
+    removed_keys_tick(owner->first_group, owner->config);
+    if (is_in_first_shard(owner)) {
+        publish_name(owner, leads);
+    }
+    if (leads && is_in_first_shard(owner)) {
+        publish_password(owner);
+    }
+    if (leads) {
+        publish_keys(owner);
+    }
+}

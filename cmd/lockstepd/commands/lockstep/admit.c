@@ -1,0 +1,317 @@
+#include "cmd/lockstepd/commands/lockstep/admit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/admission/tokens.h"
+#include "cmd/lockstepd/commands/lockstep/change.h"
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/admission/removed_keys.h"
+#include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/node/cluster_options.h"
+#include "cmd/lockstepd/node/shards/shards.h"
+#include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/session.h"
+
+/* For so long a command waits until its record is stored. */
+#define RECORD_MS 1500u
+
+/* --- Changes of members ------------------------------------------------------------------------------------------- */
+
+struct member_change {
+    enum member_action action;
+    uint64_t id;
+    char address[REPLICA_ADDRESS_MAX + 1];
+    enum { CHANGE_INTERVIEWS, CHANGE_RECORDS_KEY } stage;
+    struct gate_request new_node;
+    struct gate_request old_node; /* if it has not recorded its key yet */
+    char key[TLS_KEY_ID_BYTES];   /* of the old node; "": there is none to remove */
+};
+
+struct member_wait {
+    struct wait wait; /* first */
+    struct member_change change;
+};
+
+static void reply_replacement(struct call *call, uint64_t id, const char *address)
+{
+    const struct sessions *owner = call->session->owner;
+    struct replica *replica = group_replica(owner->first_group);
+    const struct replacement before = *replacement_newest(replica);
+    struct refused_spare refused[REPLACEMENT_SPARES_MAX];
+    const char *why = "";
+    const enum replica_status status = replacement_begin(replica, id, address[0] != '\0' ? address : NULL, &why);
+    const bool is_new = before.stage != REPLACEMENT_RUNNING || before.old_id != id;
+
+    if (status == REPLICA_OK && is_new && address[0] == '\0' && owner->gate != NULL) {
+        offers_report_choice(owner->gate, call->session, replacement_newest(replica)->address);
+    }
+    if (strncmp(why, "no spare waits", strlen("no spare waits")) == 0 && offers_refused(owner->gate, refused) > 0) {
+        call_error(call, "TRYAGAIN no spare waits but the one at %s:%u, which is not admitted: %s", refused->node.host,
+                   refused->node.port, refused->why);
+        return;
+    }
+    reply_change(call, owner->first_group, status, why);
+}
+
+static void make_change(struct call *call, enum member_action action, uint64_t id, const char *address)
+{
+    struct group *first = call->session->owner->first_group;
+    const char *why = "";
+
+    if (action == MEMBER_REPLACE) {
+        reply_replacement(call, id, address);
+        return;
+    }
+    const enum replica_status status = replica_change(
+        group_replica(first), action == MEMBER_ADD ? REPLICA_ADD_LEARNER : REPLICA_REMOVE, id, address, &why);
+    reply_change(call, first, status, why);
+}
+
+static void remove_key(const struct sessions *owner, struct member_change *c)
+{
+    const struct shard *shard =
+        shards_own(owner->shards) != 0 ? shards_get(owner->shards, shards_own(owner->shards)) : NULL;
+    const struct interview_result *asked =
+        c->old_node.n > 0 ? interviews_result(&owner->gate->interviews, c->old_node.nodes, c->old_node.since_ms) : NULL;
+    char name[RECORD_BYTES];
+
+    if (asked != NULL && asked->outcome == INTERVIEW_ANSWERED && asked->profile.id == c->id) {
+        memcpy(c->key, asked->key, sizeof c->key);
+    }
+    if (c->key[0] == '\0' || removed_keys_is_in_use(owner->first_group, owner->config, c->key, c->id)) {
+        c->key[0] = '\0';
+        return;
+    }
+    (void)snprintf(name, sizeof name, "%" PRIu64 "%s%s", c->id, shard != NULL ? "." : "",
+                   shard != NULL ? shard->name : "");
+    removed_keys_set(owner->first_group, c->key, c->id, name);
+}
+
+static void begin_cb(struct wait *wait)
+{
+    struct member_change *c = &((struct member_wait *)wait)->change;
+    const struct sessions *owner = wait->session->owner;
+
+    wait->deadline_ms = uv_now(owner->loop) + GATE_WAIT_MS;
+    gate_begin(owner->gate, &c->new_node);
+    gate_begin(owner->gate, &c->old_node);
+}
+
+/* The key is recorded before the node is removed, so that a crash in between can't leave it valid. But a cluster that
+ * can't store it in time, as with a full disk, must still be able to remove the node. */
+static bool answer_cb(struct wait *wait, bool late)
+{
+    struct member_change *c = &((struct member_wait *)wait)->change;
+    const struct sessions *owner = wait->session->owner;
+    struct call call = wait_call(wait);
+    char name[RECORD_BYTES];
+
+    if (c->stage == CHANGE_INTERVIEWS) {
+        if (!late && !(gate_is_ready(owner->gate, &c->new_node) && gate_is_ready(owner->gate, &c->old_node))) {
+            return false;
+        }
+        if (!gate_admit(owner->gate, &call, &c->new_node)) {
+            return true;
+        }
+        remove_key(owner, c);
+        c->stage = CHANGE_RECORDS_KEY;
+    }
+    if (!late && c->key[0] != '\0' && !removed_keys_find(owner->first_group, c->key, name)) {
+        return false;
+    }
+    if (wait_is_permitted(wait)) {
+        make_change(&call, c->action, c->id, c->address);
+    } else {
+        call_error(&call, ERROR_RULES_CHANGED);
+    }
+    return true;
+}
+
+static void ask_for(struct gate_request *request, uint64_t id, const char *address)
+{
+    request->kind = APPLICANT_MEMBER;
+    request->n = address_parse(address, request->nodes);
+    request->nodes->id = id;
+}
+
+/* A repeated command, and one that the replica will refuse, need no check. */
+static void plan(const struct sessions *owner, struct member_change *c)
+{
+    struct replica *replica = group_replica(owner->first_group);
+    const struct replacement *last = replacement_newest(replica);
+    const struct replica_server *member = NULL;
+    struct replica_info info;
+
+    replica_info(replica, &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        member = info.servers[i].id == c->id ? &info.servers[i] : member;
+    }
+    if (owner->gate == NULL || info.role != REPLICA_LEADER || (member == NULL) != (c->action == MEMBER_ADD) ||
+        (c->action == MEMBER_REPLACE && last->stage == REPLACEMENT_RUNNING && last->old_id == c->id)) {
+        return;
+    }
+    ask_for(&c->new_node, c->action == MEMBER_ADD ? c->id : info.next_id, c->address);
+    if (member != NULL && certificates_for_nodes(owner->config->certificates) != NULL &&
+        !removed_keys_of_node(owner->first_group, c->id, c->key)) {
+        ask_for(&c->old_node, c->id, member->address);
+    }
+}
+
+void admit_member_change(struct call *call, enum member_action action, uint64_t id, const char *address)
+{
+    struct member_change planned = {.action = action, .id = id};
+
+    (void)snprintf(planned.address, sizeof planned.address, "%s", address);
+    plan(call->session->owner, &planned);
+    if (planned.new_node.n == 0 && planned.old_node.n == 0 && planned.key[0] == '\0') {
+        make_change(call, action, id, address);
+        return;
+    }
+    struct member_wait *w = wait_new_for(call, sizeof *w);
+    if (w != NULL) {
+        w->change = planned;
+        w->wait.begin = begin_cb;
+        w->wait.answer = answer_cb;
+        session_wait(call->session, &w->wait);
+    }
+}
+
+/* --- Changes of records ------------------------------------------------------------------------------------------- */
+
+struct record_change {
+    struct wait wait; /* first */
+    bool (*is_stored)(struct group *first, const char *key);
+    char key[PROOF_TEXT_BYTES];
+};
+
+static bool stored_cb(struct wait *wait, bool late)
+{
+    const struct record_change *c = (struct record_change *)wait;
+    const bool is_stored = c->is_stored(wait->session->owner->first_group, c->key);
+    struct call call = wait_call(wait);
+
+    if (is_stored) {
+        call_ok(&call);
+    } else if (late) {
+        call_error(&call, ERROR_CHANGE_LATER, "the change is not stored yet");
+    }
+    return is_stored || late;
+}
+
+static void await_record(struct call *call, bool (*is_stored)(struct group *first, const char *key), const char *key)
+{
+    struct record_change *c = wait_new_for(call, sizeof *c);
+
+    if (c != NULL) {
+        c->is_stored = is_stored;
+        (void)snprintf(c->key, sizeof c->key, "%s", key);
+        c->wait.answer = stored_cb;
+        c->wait.deadline_ms = uv_now(call->session->owner->loop) + RECORD_MS;
+        session_wait(call->session, &c->wait);
+    }
+}
+
+/* False: the error has been replied. */
+static bool may_record(struct call *call)
+{
+    struct group *first = call->session->owner->first_group;
+
+    if (!replica_is_leader(group_replica(first))) {
+        reply_change(call, first, REPLICA_NOT_LEADER, "");
+        return false;
+    }
+    if (!cluster_options_are_shared(first)) {
+        call_error(call, "ERR the cluster can't store this at its feature level: run `lockstep upgrade`");
+        return false;
+    }
+    return true;
+}
+
+static bool is_allowed(struct group *first, const char *key)
+{
+    char name[RECORD_BYTES];
+
+    return !removed_keys_find(first, key, name);
+}
+
+void admit_allow(struct call *call, uint64_t id)
+{
+    struct group *first = call->session->owner->first_group;
+    char key[TLS_KEY_ID_BYTES];
+
+    if (!may_record(call)) {
+        return;
+    }
+    if (!removed_keys_of_node(first, id, key)) {
+        call_error(call, "ERR this shard knows no certificate of node %" PRIu64 ": the spare's log names the node", id);
+        return;
+    }
+    if (!is_allowed(first, key)) {
+        removed_keys_set(first, key, id, REMOVED_KEYS_ALLOWED);
+    }
+    await_record(call, is_allowed, key);
+}
+
+void admit_token(struct call *call)
+{
+    struct group *first = call->session->owner->first_group;
+    char key[PROOF_TEXT_BYTES];
+    uint64_t seconds;
+
+    if (!arg_text(call->argv[3], key, sizeof key) || strspn(key, "0123456789abcdef") != sizeof key - 1 ||
+        !arg_digits(call->argv[4], &seconds) || seconds == 0 || seconds > TOKEN_SECONDS_MAX) {
+        call_error(call, "ERR a token has a public key of 64 hexadecimal digits, and lasts 1 to %u seconds",
+                   TOKEN_SECONDS_MAX);
+    } else if (!may_record(call)) {
+        return;
+    } else if (tokens_has(first, key) || tokens_add(first, key, seconds)) {
+        await_record(call, tokens_has, key);
+    } else {
+        call_error(call, "ERR a shard has at most %u tokens: run `lockstep member revoke-tokens`", TOKENS_MAX);
+    }
+}
+
+static bool are_revoked(struct group *first, const char *unused)
+{
+    (void)unused;
+    return tokens_are_revoked(first);
+}
+
+void admit_revoke_tokens(struct call *call)
+{
+    if (may_record(call)) {
+        tokens_revoke(call->session->owner->first_group);
+        await_record(call, are_revoked, "");
+    }
+}
+
+/* --- LOCKSTEP APPLY ----------------------------------------------------------------------------------------------- */
+
+/* A node that is no member yet is checked when it is added. One that this node has met has passed already. */
+void run_lockstep_apply(struct call *call)
+{
+    const struct sessions *owner = call->session->owner;
+    struct interview_result result = {.outcome = INTERVIEW_ANSWERED};
+    struct gate_case c = {.kind = APPLICANT_MEMBER, .credential = CREDENTIAL_COMMAND, .key = "", .result = &result};
+    struct replica_info info;
+
+    if (!profile_decode(call->argv[2].iov_base, call->argv[2].iov_len, &result.profile)) {
+        call_error(call, "ERR this is not the profile of a node: start the node with --join, and it sends its own");
+        return;
+    }
+    replica_info(group_replica(owner->first_group), &info);
+    for (const struct replica_server *s = info.servers; s < info.servers + info.n_servers && owner->gate != NULL; s++) {
+        if (s->id == result.profile.id && s->id != info.id &&
+            known_nodes_copy(group_known_nodes(owner->first_group), s->id) == 0 && address_parse(s->address, &c.node) &&
+            !gate_judge(owner->gate, &c)) {
+            gate_report(owner->gate, NULL, &c);
+            call_error(call, PROFILE_NOT_ADMITTED "%s", c.refusal);
+            return;
+        }
+    }
+    call_ok(call);
+}

@@ -1,0 +1,104 @@
+#include "cmd/lockstepd/node/admission/profile.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "cmd/lockstepd/node/limits/capacity.h"
+#include "consensus/members/feature_level.h"
+#include "net/tls/keys.h"
+
+static_assert(sizeof(struct challenge) == 216, "wire format");
+static_assert(sizeof(struct profile) == 240, "wire format");
+static_assert(sizeof(struct profile_claim) == 304, "wire format");
+
+/* Later versions may append bytes to both. */
+bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge)
+{
+    if (len < sizeof *challenge || memcmp(bytes, CHALLENGE_MAGIC, sizeof challenge->magic) != 0) {
+        return false;
+    }
+    memcpy(challenge, bytes, sizeof *challenge);
+    return challenge->n_groups >= 1 && challenge->n_groups <= CONFIG_GROUPS_MAX &&
+           memchr(challenge->refusal, 0, sizeof challenge->refusal) != NULL;
+}
+
+bool profile_decode(const void *bytes, size_t len, struct profile *profile)
+{
+    if (len < sizeof *profile || memcmp(bytes, PROFILE_MAGIC, sizeof profile->magic) != 0) {
+        return false;
+    }
+    memcpy(profile, bytes, sizeof *profile);
+    return memchr(profile->cluster_name, 0, sizeof profile->cluster_name) != NULL;
+}
+
+uint32_t profile_safeguards(const struct config *c)
+{
+    const bool has_certificate = c->tls_cert_file != NULL;
+
+    return (has_certificate && c->peer_auth == TLS_AUTH_YES ? SAFEGUARD_PEER_TLS : 0u) |
+           (c->port == 0 ? SAFEGUARD_CLIENT_TLS : 0u) |
+           (c->tls_port != 0 && c->tls_auth_clients == TLS_AUTH_YES ? SAFEGUARD_CLIENT_CERTS : 0u) |
+           (c->tls_crl_file != NULL ? SAFEGUARD_REVOCATIONS : 0u) | (c->protected_mode ? SAFEGUARD_LOCAL_ONLY : 0u) |
+           (!c->own_default_user ? SAFEGUARD_SHARED_USERS : 0u) |
+           (c->sentinel_port == 0 || c->sentinel_password[0] != '\0' ? SAFEGUARD_SENTINEL : 0u) |
+           (c->password[0] != '\0' ? SAFEGUARD_PASSWORD : 0u);
+}
+
+/* The default is the name of a cluster that is founded with it, but nodes that join have never needed the option. */
+const char *profile_cluster_name(const struct config *c)
+{
+    const bool is_founder = c->n_members > 0 && c->shard_of == NULL;
+
+    return is_founder || config_is_given(c, config_option_find("cluster-name")) ? c->cluster_name : "";
+}
+
+struct profile profile_describe(const struct config *c, const struct memory_budget *budget)
+{
+    struct statvfs disk;
+    const uint64_t free_bytes = statvfs(c->dir, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
+    struct profile profile = {.magic = PROFILE_MAGIC,
+                              .id = c->id,
+                              .data_bytes = capacity_data(budget, c),
+                              .disk_bytes =
+                                  free_bytes > c->space_reserve_bytes ? free_bytes - c->space_reserve_bytes : 0,
+                              .feature_level = feature_level_max,
+                              .safeguards = profile_safeguards(c)};
+
+    (void)snprintf(profile.cluster_name, sizeof profile.cluster_name, "%s", profile_cluster_name(c));
+    return profile;
+}
+
+struct profile_claim profile_claim(const struct profile *profile, const uint8_t nonce[PROOF_BYTES],
+                                   const struct config_member *address)
+{
+    struct profile_claim claim = {.port = address->port, .peer_port = address->peer_port};
+
+    memcpy(claim.nonce, nonce, sizeof claim.nonce);
+    memcpy(claim.host, address->host, strlen(address->host));
+    memcpy(claim.profile, profile, sizeof claim.profile);
+    return claim;
+}
+
+/* If OpenSSL fails, the proof does not fit, and the next challenge tries again. */
+void profile_prove(struct profile *profile, const struct config *c, const uint8_t nonce[PROOF_BYTES])
+{
+    const bool has_token = c->join_token[0] != '\0' && proof_public_key(c->join_token + 1, profile->token_key);
+    struct profile_claim claim = profile_claim(profile, nonce, &c->spare_address);
+    const struct iovec message = {&claim, sizeof claim};
+
+    if (c->password[0] != '\0') {
+        (void)proof_mac(c->password + 1, message, profile->password_proof);
+    }
+    if (has_token) {
+        (void)proof_sign(c->join_token + 1, message, profile->token_proof);
+    }
+}
+
+bool profile_has_token(const struct profile *profile)
+{
+    static const uint8_t none[PROOF_BYTES];
+
+    return memcmp(profile->token_key, none, sizeof none) != 0;
+}

@@ -1,0 +1,35 @@
+#include "cmd/lockstepd/node/limits/capacity.h"
+
+#include <malloc.h>
+
+#include "cmd/lockstepd/node/limits/machine_memory.h"
+
+void capacity_measure(struct memory_budget *budget, const struct config *c, unsigned n_groups)
+{
+    machine_memory_find(budget);
+    budget->n_groups = n_groups;
+    budget->n_io_threads = c->io_threads > 1 ? c->io_threads - 1 : 0;
+    budget->buffer_bytes = c->log_tail_bytes + 4 * c->inflight_bytes;
+    budget->entry_bytes = c->entry_bytes_max;
+    if (budget->counts_mappings) {
+        (void)mallopt(M_ARENA_MAX, 1); /* another arena would map 64 MiB for each thread */
+        /* By default, large entries soon come from the heap, and the holes that they leave are lost to the data. */
+        (void)mallopt(M_MMAP_THRESHOLD, 4 * 1024 * 1024);
+        (void)mallopt(M_TRIM_THRESHOLD, 8 * 1024 * 1024);
+    }
+}
+
+uint64_t capacity_twice(const struct memory_budget *b, const struct config *c)
+{
+    const uint64_t clients =
+        c->maxmemory_clients != 0 ? c->maxmemory_clients : memory_budget_clients(b->bytes, c->client_output_bytes);
+
+    return memory_budget_data_twice(b->bytes, b->n_groups * b->buffer_bytes + clients);
+}
+
+uint64_t capacity_data(const struct memory_budget *b, const struct config *c)
+{
+    const uint64_t once = memory_budget_data(b), twice = capacity_twice(b, c);
+
+    return once > twice ? once : twice; /* an upgrade never lowers the limit */
+}

@@ -1,0 +1,15 @@
+/* Answers challenges (node/admission/profile.h) on the peer port while a spare waits. The spare's offers block the main
+ * thread for seconds if a member hangs, so this has a thread and a loop of its own. Call it from the main thread. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H
+#define LOCKSTEP_LOCKSTEPD_NODE_SPARE_RESPONDER_H
+
+#include "cmd/lockstepd/config/config.h"
+
+struct responder;
+
+/* `config` is borrowed, and must keep its options. NULL: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+struct responder *responder_open(const struct config *config, char *error);
+/* The peer port is free when this returns. */
+void responder_close(struct responder *responder);
+
+#endif

@@ -1,0 +1,428 @@
+"""Who may join a cluster: name, credential, removal, protection and fitness, for spares and for operators' commands."""
+
+import contextlib
+import hashlib
+import json
+import os
+import signal
+import socket
+import threading
+import time
+
+from cluster import HOST, Cluster, free_ports, wait_for
+from harness import cluster_test, expect, expect_equal, expect_error, expect_refuses_start, test
+from secured import PASSWORD, operator, secure, stranger
+from shards import ShardedCluster
+from test_backup import addr, run
+from test_members import Joiner, member
+from test_spares import Spare, address_of, lose_disk, start_again, voters, wait_log, wait_replaced
+from test_tls import Authority, TlsClient, cert, refused
+
+NEVER = 3600  # as spare-after
+
+
+@contextlib.contextmanager
+def secured_cluster(size=3, password=PASSWORD, tls=False, flags=()):
+    """The password is only in the nodes' configuration. Each node has an audit log."""
+    cluster = Cluster(size, flags=[*(["--requirepass", password] if password else []), *flags])
+    cluster.password, cluster.authority = password, Authority(os.path.join(cluster.dir, "ca"), 0) if tls else None
+    for node in cluster.nodes:
+        secure(node, password, cluster.authority)
+        node.argv = lambda more=(), argv=node.argv, node=node: argv(["--audit-log", node.log_path + ".audit", *more])
+    with operator(password, cluster.authority), cluster:
+        yield cluster
+
+
+def spare_of(cluster, node_id, *flags, after=1, name=None):
+    spare = Spare(cluster, node_id, cluster.leader(), after=after, flags=flags)
+    return secure(spare, cluster.password, cluster.authority, name or 1000 + node_id)
+
+
+def joiner_of(cluster, node_id):
+    node = Joiner(cluster, node_id, free_ports(2))
+    cluster.ports += [node.port, node.peer_port]
+    node.seed = cluster.leader()
+    return secure(node, cluster.password, cluster.authority)
+
+
+@contextlib.contextmanager
+def running(node, *flags):
+    try:
+        yield node.start(flags)
+        node.check_crash()
+    finally:
+        node.kill()
+
+
+def admissions(cluster):
+    """(event, credential, result) of each line about one, at all nodes."""
+    found = []
+    for node in cluster.nodes:
+        with open(node.log_path + ".audit", encoding="utf-8") as file:
+            lines = [json.loads(line) for line in file if line.endswith("\n")]
+        found += [(line["event"], line["details"]["credential"], line["details"]["result"])
+                  for line in lines if "admission" in line["details"]]
+    return found
+
+
+def member_ids(cluster):
+    return {row["id"] for row in cluster.leader().status()["members"]}
+
+
+def wait_refused(cluster, spare, reason):
+    """Both sides say why, the leader does not count it as a spare, and it has stored nothing."""
+    wait_log(spare, reason)
+    wait_for(lambda: any(reason in row["why"] for row in cluster.leader().status().get("refused_spares", [])), what=reason)
+    expect(any(reason in node.log_text() for node in cluster.nodes), "no member's log has %r", reason)
+    expect(f":{spare.port}" not in str(cluster.leader().status().get("spares")), "a refused spare is listed")
+    expect_equal({"spare", "spare-id", "group-1"} & set(os.listdir(spare.dir)), set(), "the files of a refused spare")
+
+
+def expect_password(node, authority=None):
+    with stranger(node, authority) as client:
+        expect_error(client, "NOAUTH", "GET", "k")
+
+
+# --- Name and credential
+
+
+@test
+def admission_refuses_a_spare_of_another_cluster():
+    """Also when all founders are gone, and no member has the name in its configuration."""
+    with secured_cluster(1, password=None, flags=["--cluster-name", "production"]) as cluster:
+        with spare_of(cluster, 2) as heir:
+            member(cluster, "replace", 1, address_of(heir))
+            cluster.nodes[0].kill()
+            cluster.nodes = [heir]
+            with spare_of(cluster, 3, "--cluster-name", "staging") as spare:
+                wait_refused(cluster, spare, "it belongs to the cluster staging, and this is production")
+                wait_log(spare.restart(["--cluster-name", "production"]), "waiting as a spare")
+
+
+@test
+def admission_needs_the_password_and_is_audited_once():
+    with secured_cluster() as cluster:
+        cluster.leader().call("ACL", "SETUSER", "reader", "on", ">readers", "~*", "+@read")
+        old = cluster.followers()[0]
+        old.kill()
+        with spare_of(cluster, 4) as spare:
+            wait_refused(cluster, spare, "it has no credential")
+            expect("is not admitted" in run("status", "--addr", addr(cluster), code=3), "status has no warning")
+            expect("no credential" in member(cluster, "replace", old.id, code=1, wait=0), "replace does not say why")
+            for password in ("wrong", "readers"):
+                wait_refused(cluster, spare.restart(["--requirepass", password]), "its password is not accepted")
+            expect_equal(member_ids(cluster), {1, 2, 3}, "the members")
+            wait_replaced(spare.restart(["--requirepass", PASSWORD]), old.id, 4)
+        wait_for(lambda: ("cluster", "password", "ok") in admissions(cluster), what="the audit line")
+        expect_equal([line for line in admissions(cluster) if line[0] != "refused"], [("cluster", "password", "ok")], "lines")
+        expect(any("no credential" in line[2] for line in admissions(cluster)), "no refusal is audited")
+
+
+@test
+def admission_asks_a_node_that_lost_its_disk_for_the_password():
+    """Its address is no credential."""
+    with secured_cluster() as cluster:
+        node, other = cluster.followers()
+        lose_disk(node)
+        node.start(["--spare", address_of(node), "--requirepass", "wrong"])
+        wait_log(node, "its password is not accepted")
+        expect_equal(voters(other.status()), {1, 2, 3}, "the voters")
+        node.kill()
+        start_again(node)
+        wait_replaced(node, node.id, 4)
+
+
+class Tap:
+    """Passes connections on to a port, and keeps their bytes. With `replay` set, it answers with that instead."""
+
+    def __init__(self, port, target):
+        self.listener, self.target = socket.create_server((HOST, port)), target
+        self.seen, self.replay = [], None
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    @staticmethod
+    def read_frame(connection):
+        connection.settimeout(5)
+        return connection.recv(4096)  # each side writes its one small frame at once
+
+    def serve(self):
+        with contextlib.suppress(OSError):
+            while True:
+                with self.listener.accept()[0] as caller, contextlib.suppress(OSError):
+                    question, answer = self.read_frame(caller), self.replay
+                    if answer is None:
+                        with socket.create_connection((HOST, self.target)) as callee:
+                            callee.sendall(question)
+                            answer = self.read_frame(callee)
+                        self.seen.append((question, answer))
+                    caller.sendall(answer)
+
+
+@test
+def admission_sends_no_secret_and_takes_no_old_proof():
+    with secured_cluster(2) as cluster:
+        token = member(cluster, "token").strip()
+        spare, (hidden,) = spare_of(cluster, 3, "--requirepass", PASSWORD, "--join-token", token), free_ports(1)
+        cluster.ports.append(hidden)
+        tap = Tap(spare.peer_port, hidden)
+        with tap.listener, running(spare, "--peer-port", hidden):
+            wait_log(spare, "waiting as a spare")
+            wire = b"".join(question + answer for question, answer in tap.seen)
+            expect(b"LSPROFL1" in wire, "the tap has seen no profile")
+            for secret in (PASSWORD.encode(), token.encode()):
+                digest = hashlib.sha256(secret)
+                expect(not any(form in wire for form in (secret, digest.digest(), digest.hexdigest().encode())), "a secret")
+            tap.replay = next(answer for _, answer in tap.seen if b"LSPROFL1" in answer)
+            wait_for(lambda: cluster.leader().status().get("refused_spares"), what="the old proofs to be refused")
+            expect("spares" not in cluster.leader().status(), "the spare is still listed")
+
+
+@test
+def admission_by_a_token_until_it_expires():
+    with secured_cluster() as cluster:
+        expect("SECONDS" in member(cluster, "token", 0, code=2), "a token without a life")
+        with spare_of(cluster, 4) as spare:
+            spare.restart(["--join-token", member(cluster, "token", 1).strip()])
+            wait_for(lambda: "join-token has expired" in str(cluster.leader().status().get("refused_spares")))
+            wait_log(spare.restart(["--join-token", member(cluster, "token").strip()]), "waiting as a spare")
+            member(cluster, "revoke-tokens")
+            wait_log(spare, "was revoked")
+            spare.restart(["--join-token", json.loads(member(cluster, "token", "--json"))["token"]])
+            old = cluster.leader()
+            old.kill()
+            wait_replaced(spare, old.id, 4)
+        wait_for(lambda: ("cluster", "token", "ok") in admissions(cluster), what="the audit line")
+
+
+@test
+def admission_by_a_command_that_names_the_spare():
+    with secured_cluster(2) as cluster, spare_of(cluster, 3) as spare:
+        wait_refused(cluster, spare, "it has no credential")
+        member(cluster, "add", 3, f"{HOST}:{spare.port}")
+        member(cluster, "promote", 3)
+        expect_password(spare)
+        wait_for(lambda: ("cluster", "command", "ok") in admissions(cluster), what="the audit line")
+        expect_equal([line for line in admissions(cluster) if line[0] != "refused"], [("cluster", "command", "ok")], "lines")
+
+
+# --- Protection
+
+
+@test
+def admission_passes_the_password_on():
+    """The node keeps it while it starts alone, and follows when the others get a new one."""
+    with secured_cluster(1) as cluster:
+        founder, node = cluster.nodes[0], joiner_of(cluster, 2)
+        with running(node):
+            member(cluster, "add", 2, address_of(node))
+            expect_password(node.wait_up())
+            founder.stop()
+            wait_for(node.restart().status, what="the node to start", check=node.check_alive)
+            expect_password(node)
+            founder.start(["--requirepass", "changed"])
+            wait_for(lambda: secure(node, "changed").call("DBSIZE") == 0, what="the new password")
+
+
+@test
+def admission_refuses_less_protection():
+    with secured_cluster(2, tls=True) as cluster, spare_of(cluster, 3) as spare:
+        wait_log(spare, "waiting as a spare")
+        spare.kill()
+        os.remove(os.path.join(spare.dir, "spare"))
+        port, = free_ports(1)
+        cluster.ports.append(port)
+        for flags, remedy in ((["--port", port], "port 0"), (["--tls-auth-clients", "no"], "tls-auth-clients yes"),
+                              (["--peer-auth", "optional"], "peer-auth yes"), (["--own-default-user", "yes"], "without own"),
+                              (["--requirepass", "other"], "is not that of the other nodes")):
+            wait_log(spare.restart(flags), remedy)
+            wait_for(lambda remedy=remedy: remedy in str(cluster.leader().status().get("refused_spares")), what=remedy)
+            expect("spares" not in cluster.leader().status(), "the spare is listed with %s", flags)
+
+
+@test
+def admission_checks_the_node_of_member_add():
+    """Whether it is started before the command or after it."""
+    with secured_cluster(1, password=None, flags=["--protected-mode", "yes"]) as cluster:
+        node = joiner_of(cluster, 2)
+        for flags, reason in (([], "protected-mode yes"), (["--cluster-name", "staging"], "belongs to the cluster staging")):
+            with running(node, *flags):
+                wait_log(node, "ready")
+                expect(reason in member(cluster, "add", 2, address_of(node), code=1), "the command does not say why")
+                wait_log(node, reason)
+                expect_equal(member_ids(cluster), {1}, "the members")
+        late = joiner_of(cluster, 3)
+        member(cluster, "add", 3, address_of(late))
+        expect_refuses_start(late.start(), "does not admit this node", "protected-mode yes")
+        expect("protected-mode yes" in cluster.nodes[0].log_text(), "the member's log does not say why")
+        with running(late, "--protected-mode", "yes"):
+            member(cluster, "promote", 3)
+
+
+@test
+def admission_checks_a_new_shard_and_gives_it_the_password():
+    with ShardedCluster([1], starts=False) as cluster, operator(PASSWORD):
+        first = secure(cluster.first.nodes[0], PASSWORD)
+        cluster.first.start(flags=["--requirepass", PASSWORD, "--cluster-name", "production"])
+        shard = cluster.new_shard(flags=["--cluster-name", "staging"])
+        node, = shard.nodes
+        words = node.once("LOCKSTEP", "SHARD", "SELF")
+        with first.client() as client:
+            expect("belongs to the cluster staging" in expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words), "why")
+            expect("no node of the shard answers" in
+                   expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words[:-1], node.redirect_port), "why")
+        wait_log(node, "belongs to the cluster staging")
+        expect_equal(cluster.status()["shards"], [], "the shards")
+        shard.flags.remove("staging"), shard.flags.remove("--cluster-name")
+        node.restart()
+        cluster.admin("ADD", "s1", *wait_for(lambda: node.once("LOCKSTEP", "SHARD", "SELF")))
+        wait_for(lambda: secure(node, PASSWORD).call("DBSIZE") == 0, what="the shard to serve with the password")
+        expect_password(node)
+
+
+# --- Removal
+
+
+@test
+def admission_refuses_the_certificate_of_a_removed_node():
+    """Of a dead one too, and after a renewal. But not that of a node which a spare has replaced by itself."""
+    with secured_cluster(4, tls=True) as cluster:
+        old, dead = cluster.followers()[:2]
+        with spare_of(cluster, 5, name=old.id, after=NEVER) as spare:
+            wait_log(spare, "waiting as a spare")
+        wait_for(lambda: old.status()["uptime_ms"] > 1000 and cluster.wait_converged(), what="the node to record its key")
+        old.kill()
+        member(cluster, "remove", old.id)
+        cert("add", cluster.authority.dir, old.id, HOST)
+        with spare_of(cluster, 5, "--requirepass", PASSWORD, name=old.id) as spare:
+            wait_refused(cluster, spare, f"run `lockstep member allow {old.id}`")
+            expect("no certificate of node 9" in member(cluster, "allow", 9, code=1), "an unknown node")
+            member(cluster, "allow", old.id)
+            dead.kill()
+            wait_replaced(spare, dead.id, 5)
+            with spare_of(cluster, 6, name=dead.id) as further:
+                wait_log(further, "waiting as a spare")
+
+
+@test
+def admission_keeps_a_shared_certificate_valid():
+    """As in the chart: one pod is removed, and another loses its volume."""
+    cluster = Cluster(4)
+    authority = Authority(os.path.join(cluster.dir, "ca"))
+    for node in cluster.nodes:
+        secure(node, authority=authority, name=1)
+    with operator(authority=authority), cluster:
+        removed, node = cluster.followers()[:2]
+        member(cluster, "remove", removed.id)
+        removed.kill()
+        lose_disk(node)
+        start_again(node)
+        wait_replaced(node, node.id, 5)
+
+
+@test
+def admission_refuses_a_removed_certificate_in_all_shards():
+    """Until an operator adds a node with it."""
+    with ShardedCluster([2], starts=False) as cluster:
+        first, authority = cluster.first, Authority(os.path.join(cluster.dir, "ca"), 0)
+        first.password, first.authority = None, authority
+        for node in first.nodes:
+            secure(node, authority=authority)
+        first.start()
+        blue = cluster.empty_shard("blue", 3)
+        for node in blue.nodes:
+            secure(node, authority=authority, name=f"{node.id}.blue")
+        blue.start()
+        cluster.admit(blue)
+        old = blue.followers()[0]
+        with operator(authority=authority):
+            member(blue, "remove", old.id)
+            old.kill()
+            with spare_of(first, 3, name=f"{old.id}.blue") as spare:
+                wait_log(spare, f"lockstep member allow {old.id}.blue")
+                member(first, "add", 3, address_of(spare))
+                member(first, "promote", 3)
+            with spare_of(first, 4, name=f"{old.id}.blue", after=NEVER) as spare:
+                wait_log(spare, "waiting as a spare")
+
+
+@test
+def revocation_ends_connections_without_a_restart():
+    with secured_cluster(3, password=None, tls=True) as cluster:
+        authority, leader, (other, revoked) = cluster.authority, cluster.leader(), cluster.followers()
+        for name in ("early", "late"):
+            cert("client", authority.dir, name)
+        early, late = (TlsClient(leader.port, authority.context(name)) for name in ("early", "late"))
+        with early, late, leader.client() as client:
+            cert("revoke", authority.dir, authority.path("early.crt"))
+            for node in cluster.nodes:
+                node.call("CONFIG", "SET", "tls-crl-file", authority.path("ca.crl"))
+            refused(lambda: early)
+            expect("revoked" in refused(lambda: TlsClient(leader.port, authority.context("early"))).lower(), "the reason")
+            expect_equal(late.call("PING"), "PONG", "a client that is not revoked")
+            with spare_of(cluster, 4) as spare:
+                wait_refused(cluster, spare, "give it their tls-crl-file")
+            for name in ("late", f"node-{revoked.id}"):
+                cert("revoke", authority.dir, authority.path(name + ".crt"))
+            for node in (leader, other):
+                node.process.signal(signal.SIGHUP)
+            wait_log(leader, "certificate revoked")
+            wait_log(revoked, "this certificate is revoked")
+            refused(lambda: late)
+            expect_equal(client.call("SET", "k", "v"), "OK", "a write")
+        with open(authority.path(f"node-{revoked.id}.key"), "rb") as file:
+            key = file.read()
+            cert("add", authority.dir, revoked.id, HOST)
+        with open(authority.path(f"node-{revoked.id}.key"), "rb") as file:
+            expect(file.read() != key, "the key of a revoked certificate is used again")
+        revoked.process.signal(signal.SIGHUP)
+        wait_for(lambda: revoked.call("GET", "k") == b"v", what="the node to return with a new certificate")
+
+
+@test
+def revocation_lists_are_checked_when_they_are_read():
+    with secured_cluster(1, password=None, tls=True) as cluster:
+        own, foreign = cluster.authority, Authority(os.path.join(cluster.dir, "foreign"))
+        expect("no certificate that the CA" in run("cert", "revoke", own.dir, foreign.path("app.crt"), code=1), "why")
+        cert("revoke", foreign.dir, foreign.path("app.crt"))
+        cert("client", own.dir, "gone")
+        cert("revoke", own.dir, own.path("gone.crt"))
+        with open(own.path("ca.crl"), "rb") as source, open(own.path("saved.crl"), "wb") as saved:
+            saved.write(b"\xef\xbb\xbf" + source.read().strip().replace(b"\n", b"\r\n"))
+        with cluster.leader().client() as client:
+            client.call("CONFIG", "SET", "tls-crl-file", own.path("saved.crl"))
+            for path, reason in ((foreign.path("ca.crl"), "no trusted CA has signed it"), (own.ca, "no revocation list"),
+                                 (own.path("missing"), "No such file")):
+                expect(reason in expect_error(client, "ERR", "CONFIG", "SET", "tls-crl-file", path), "%s", path)
+        refused(lambda: TlsClient(cluster.leader().port, own.context("gone")))
+
+
+# --- Fitness
+
+
+@test
+def admission_checks_memory_disk_and_reachability_while_a_spare_waits():
+    with secured_cluster(2, password=None) as cluster, spare_of(cluster, 3, "--disk-reserve", "1048576gb") as spare:
+        wait_refused(cluster, spare, "its disk has 0 MB free")
+        port, = free_ports(1)
+        cluster.ports.append(port)
+        wait_refused(cluster, spare.restart(["--disk-reserve", 0, "--peer-port", port]), "does not answer at its peer port")
+        spare.kill()
+        spare.argv = lambda flags=(), argv=spare.argv: ["prlimit", f"--data={1 << 30}", *argv(flags)]
+        wait_refused(cluster, spare.start(["--disk-reserve", 0]), "and maxmemory is")
+        expect("and maxmemory is" in run("status", "--addr", addr(cluster)), "status has no warning")
+        cluster.leader().call("CONFIG", "SET", "maxmemory", "100mb")
+        wait_log(spare, "waiting as a spare")
+        expect_equal(cluster.leader().status().get("refused_spares"), None, "the refused spares")
+
+
+@cluster_test(3, flags=["--spare-after-min", NEVER])
+def admission_waits_for_the_least_spare_after_of_the_cluster(cluster):
+    old = cluster.followers()[0]
+    with Spare(cluster, 4, cluster.leader()) as spare:
+        wait_log(spare, "waiting as a spare")
+        old.kill()
+        since = time.monotonic()
+        cluster.leader().call("CONFIG", "SET", "spare-after-min", 4)
+        wait_for(lambda: "replacement" in cluster.leader().status(), what="the replacement")
+        expect(time.monotonic() - since > 3.5, "the spare's own spare-after has counted")
+        wait_replaced(spare, old.id, 4)
