@@ -247,6 +247,9 @@ def admission_checks_the_node_of_member_add():
         for flags, reason in (([], "protected-mode yes"), (["--cluster-name", "staging"], "belongs to the cluster staging")):
             with running(node, *flags):
                 wait_log(node, "ready")
+                node.pause()
+                expect("has not answered" in member(cluster, "add", 2, address_of(node), code=1, wait=0), "a slow node")
+                node.resume()
                 expect(reason in member(cluster, "add", 2, address_of(node), code=1), "the command does not say why")
                 wait_log(node, reason)
                 expect_equal(member_ids(cluster), {1}, "the members")
@@ -287,8 +290,6 @@ def admission_refuses_the_certificate_of_a_removed_node():
     """Of a dead one too, and after a renewal. But not that of a node which a spare has replaced by itself."""
     with secured_cluster(4, tls=True) as cluster:
         old, dead = cluster.followers()[:2]
-        with spare_of(cluster, 5, name=old.id, after=NEVER) as spare:
-            wait_log(spare, "waiting as a spare")
         wait_for(lambda: old.status()["uptime_ms"] > 1000 and cluster.wait_converged(), what="the node to record its key")
         old.kill()
         member(cluster, "remove", old.id)

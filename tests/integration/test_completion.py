@@ -34,7 +34,7 @@ def completion_offers_real_words():
             "member pro": "promote", "member --wait 5 remove 3.b": "3.blue", "member add ": "", "transfer 1.f": "1.first",
             "shard st": "status stop", "shard remove first ": "first blue", "shard move 1-5 b": "blue",
             "shard rebalance --by ": "memory load", "top --sort=c": "--sort=cpu", "region t": "thaw",
-            "region recover --without 1.blue,2.b": "1.blue,2.blue", "cert ": "init add client", "cert init ": "FILES",
+            "region recover --without 1.blue,2.b": "1.blue,2.blue", "cert ": "init add client revoke", "cert init ": "FILES",
             "verify a ": "FILES", "status --cacert ": "FILES", "ledger find books ": "", "feed --exec ": "",
             "prefix merge p: ": "delete-wins bounded", "member --add=x remove ": ""})
     commands = {"COMMAND LIST": b"*3\r\n" + bulk("get") + bulk("getex") + bulk("get;x")}

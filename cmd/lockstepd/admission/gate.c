@@ -178,6 +178,17 @@ bool gate_is_ready(struct gate *gate, const struct gate_request *request)
     return is_ready;
 }
 
+/* A node that is merely slow must not pass as one that does not run yet. */
+static bool is_settled(struct gate *gate, const struct gate_request *request)
+{
+    bool is = gate_is_ready(gate, request);
+
+    for (unsigned i = 0; i < request->n && is; i++) {
+        is = interviews_result(&gate->interviews, &request->nodes[i], request->since_ms)->outcome != INTERVIEW_LATE;
+    }
+    return is;
+}
+
 /* The first node that is refused; else the first that was checked, or the first. */
 static struct gate_case judge_all(struct gate *gate, const struct gate_request *request)
 {
@@ -193,7 +204,7 @@ static struct gate_case judge_all(struct gate *gate, const struct gate_request *
             shown = c;
         }
     }
-    if (request->kind == APPLICANT_SHARD && shown.result->outcome == INTERVIEW_SILENT) {
+    if (request->kind == APPLICANT_SHARD && shown.result->outcome == INTERVIEW_ABSENT) {
         (void)snprintf(shown.refusal, sizeof shown.refusal,
                        "no node of the shard answers at its peer port: check bind, the member lines and the firewall");
     }
@@ -205,8 +216,8 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
     if (request->n == 0) {
         return true;
     }
-    if (!gate_is_ready(gate, request)) {
-        call_error(call, ERROR_CHANGE_LATER, "the new node could not be checked in time");
+    if (!is_settled(gate, request)) {
+        call_error(call, ERROR_CHANGE_LATER, "the new node has not answered at its peer port in time");
         return false;
     }
     const struct gate_case c = judge_all(gate, request);

@@ -36,11 +36,12 @@ static uint64_t random_cb(void *ctx)
 
 static size_t hello_cb(void *ctx, uint64_t id, void *buf, size_t capacity)
 {
-    const struct interviews *all = ctx;
-    const struct interview *one = &all->list[id - 1];
+    struct interviews *all = ctx;
+    struct interview *one = &all->list[id - 1];
     struct challenge challenge = {.magic = CHALLENGE_MAGIC, .n_groups = all->n_groups};
 
     assert(capacity >= sizeof challenge);
+    one->next.outcome = one->next.outcome == INTERVIEW_ABSENT ? INTERVIEW_LATE : one->next.outcome;
     memcpy(challenge.nonce, one->next.nonce, sizeof challenge.nonce);
     memcpy(challenge.refusal, one->refusal, strlen(one->refusal));
     memcpy(buf, &challenge, sizeof challenge);
@@ -82,8 +83,8 @@ static void failed_cb(void *ctx, uint64_t id, const char *why, bool has_answered
 
     if (has_answered && strstr(why, old_refusal) != NULL) {
         conclude(one, INTERVIEW_OLD);
-    } else if (has_answered && one->next.outcome != INTERVIEW_FAILED) {
-        one->next.outcome = INTERVIEW_FAILED;
+    } else if (one->next.outcome != INTERVIEW_FAILED) {
+        one->next.outcome = has_answered ? INTERVIEW_FAILED : INTERVIEW_ABSENT;
         (void)snprintf(one->next.failure, sizeof one->next.failure, "%s", why);
     }
 }
@@ -178,7 +179,7 @@ void interviews_begin(struct interviews *all, const struct config_member *node, 
     }
     hang_up(all, one);
     one->node = *node;
-    one->next = (struct interview_result){.outcome = INTERVIEW_SILENT, .begun_ms = uv_now(all->loop)};
+    one->next = (struct interview_result){.outcome = INTERVIEW_LATE, .begun_ms = uv_now(all->loop)};
     (void)snprintf(one->refusal, sizeof one->refusal, "%s", refusal);
     if (proof_random(one->next.nonce) && open_peers(all)) {
         const bool has_via = config_find_via(all->config, node->id, &via);

@@ -12,8 +12,9 @@
 #define INTERVIEWS_MAX 48u
 
 enum interview_outcome {
-    INTERVIEW_SILENT, /* nobody answers there */
-    INTERVIEW_FAILED, /* somebody does, with a refusal or an error of TLS */
+    INTERVIEW_ABSENT, /* no connection comes about */
+    INTERVIEW_LATE,   /* somebody is there, and has not answered in time */
+    INTERVIEW_FAILED, /* the answer is a refusal, or an error of TLS */
     INTERVIEW_OLD,    /* a node of a version before 0.5.0 */
     INTERVIEW_ANSWERED
 };
