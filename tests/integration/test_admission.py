@@ -300,6 +300,7 @@ def admission_refuses_the_certificate_of_a_removed_node():
             member(cluster, "allow", old.id)
             dead.kill()
             wait_replaced(spare, dead.id, 5)
+            cluster.nodes = [*cluster.live(), spare]
             with spare_of(cluster, 6, name=dead.id) as further:
                 wait_log(further, "waiting as a spare")
 

@@ -345,7 +345,9 @@ def tls_nodes_join_through_the_tls_port():
         cert("add", cluster.authority.dir, 2, HOST)
         joiner = Joiner(cluster, 2, ports)
         joiner.seed = cluster.nodes[0]
-        joiner.start(["--port", 0, "--tls-port", joiner.port] + cluster.authority.flags("node-2"))
+        argv = ["--tls-port" if word == "--port" else word for word in joiner.argv()]
+        joiner.argv = lambda flags: argv + flags
+        joiner.start(["--port", 0] + cluster.authority.flags("node-2"))
         joiner.client = lambda timeout: TlsClient(joiner.port, cluster.authority.context(), timeout)
         run = lockstep(cluster, "member", "add", "2", "%s:%d:%d" % (HOST, *ports))
         expect_equal(run.returncode, 0, run.stdout + run.stderr + joiner.log_text())
