@@ -643,6 +643,10 @@ uint64_t replica_cluster_time(struct replica *replica)
     (void)replica;
     return 1000;
 }
+uint64_t replica_time_left_from(struct replica *replica)
+{
+    return replica_cluster_time(replica);
+}
 uint64_t replica_term(const struct replica *replica)
 {
     (void)replica;
@@ -750,6 +754,25 @@ enum replica_status replica_change(struct replica *replica, enum replica_change_
 enum replica_status replacement_begin(struct replica *replica, uint64_t id, const char *address, const char **why)
 {
     return replica_change(replica, REPLICA_REMOVE, id, address, why);
+}
+
+uint64_t replacement_offer(struct replica *replica, const struct spare_offer *offer, const char **why)
+{
+    (void)replica, (void)offer, (void)why;
+    return 0;
+}
+
+void replacement_withdraw(struct replica *replica, const char *address)
+{
+    (void)replica, (void)address;
+}
+
+const struct replacement *replacement_newest(struct replica *replica)
+{
+    static const struct replacement none;
+
+    (void)replica;
+    return &none;
 }
 
 void replacement_status(struct replica *replica, struct replacement_status *status)
