@@ -16,7 +16,7 @@ from shards import ShardedCluster
 from test_backup import addr, run
 from test_members import Joiner, member
 from test_spares import Spare, address_of, lose_disk, start_again, voters, wait_log, wait_replaced
-from test_tls import Authority, TlsClient, cert, refused
+from test_tls import Authority, TlsClient, cert, refused, strangers
 
 NEVER = 3600  # as spare-after
 
@@ -114,7 +114,7 @@ def admission_needs_the_password_and_is_audited_once():
             expect_equal(member_ids(cluster), {1, 2, 3}, "the members")
             wait_replaced(spare.restart(["--requirepass", PASSWORD]), old.id, 4)
         wait_for(lambda: ("cluster", "password", "ok") in admissions(cluster), what="the audit line")
-        expect_equal([line for line in admissions(cluster) if line[0] != "refused"], [("cluster", "password", "ok")], "lines")
+        expect_equal([line for line in admissions(cluster) if line[0] != "refused"], [("cluster", "password", "ok")], "all")
         expect(any("no credential" in line[2] for line in admissions(cluster)), "no refusal is audited")
 
 
@@ -270,12 +270,12 @@ def admission_checks_a_new_shard_and_gives_it_the_password():
         node, = shard.nodes
         words = node.once("LOCKSTEP", "SHARD", "SELF")
         with first.client() as client:
-            expect("belongs to the cluster staging" in expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words), "why")
-            expect("no node of the shard answers" in
-                   expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words[:-1], node.redirect_port), "why")
+            for peer_port, reason in ((node.peer_port, "cluster staging"), (node.redirect_port, "no node of the shard")):
+                error = expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words[:-1], peer_port)
+                expect(reason in error, error)
         wait_log(node, "belongs to the cluster staging")
         expect_equal(cluster.status()["shards"], [], "the shards")
-        shard.flags.remove("staging"), shard.flags.remove("--cluster-name")
+        shard.flags[shard.flags.index("staging")] = "production"
         node.restart()
         cluster.admin("ADD", "s1", *wait_for(lambda: node.once("LOCKSTEP", "SHARD", "SELF")))
         wait_for(lambda: secure(node, PASSWORD).call("DBSIZE") == 0, what="the shard to serve with the password")
@@ -296,6 +296,11 @@ def admission_refuses_the_certificate_of_a_removed_node():
         cert("add", cluster.authority.dir, old.id, HOST)
         with spare_of(cluster, 5, "--requirepass", PASSWORD, name=old.id) as spare:
             wait_refused(cluster, spare, f"run `lockstep member allow {old.id}`")
+            leader = cluster.leader()
+            with TlsClient(leader.peer_port, cluster.authority.context(f"node-{old.id}")) as caller:
+                hello = strangers.hello(bytes.fromhex(leader.status()["cluster"]), 5, 1, spare.peer_port)
+                caller.socket.sendall(strangers.frame(strangers.HELLO, hello))
+                expect(b"a removed node" in strangers.read_frame(caller.socket)[1], "it links under the next id")
             expect("no certificate of node 9" in member(cluster, "allow", 9, code=1), "an unknown node")
             member(cluster, "allow", old.id)
             dead.kill()

@@ -42,6 +42,7 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
     struct replica *replica = group_replica(owner->first_group);
     const struct replacement before = *replacement_newest(replica);
     struct refused_spare refused[REPLACEMENT_SPARES_MAX];
+    char text[sizeof *refused + 80];
     const char *why = "";
     const enum replica_status status = replacement_begin(replica, id, address[0] != '\0' ? address : NULL, &why);
     const bool is_new = before.stage != REPLACEMENT_RUNNING || before.old_id != id;
@@ -50,9 +51,9 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
         offers_report_choice(owner->gate, call->session, replacement_newest(replica)->address);
     }
     if (strncmp(why, "no spare waits", strlen("no spare waits")) == 0 && offers_refused(owner->gate, refused) > 0) {
-        call_error(call, "TRYAGAIN no spare waits but the one at %s:%u, which is not admitted: %s", refused->node.host,
-                   refused->node.port, refused->why);
-        return;
+        (void)snprintf(text, sizeof text, "no spare waits but the one at %s:%u, which is not admitted: %s",
+                       refused->node.host, refused->node.port, refused->why);
+        why = text;
     }
     reply_change(call, owner->first_group, status, why);
 }
