@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -149,6 +150,17 @@ void log_write(struct log *log, int level, uint64_t term, const char *text)
         return;
     }
     write_line(to, level, term, text);
+}
+
+void log_printf(struct log *log, int level, const char *format, ...)
+{
+    char text[LOG_LINE_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    log_write(log, level, 0, text);
 }
 
 void log_tick(struct log *log)

@@ -10,7 +10,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <unistd.h>
 
@@ -23,19 +22,6 @@ struct claim {
     int lock_fd;
     struct log *log;
 };
-
-static void dir_log(const struct claim *d, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
-
-static void dir_log(const struct claim *d, int level, const char *format, ...)
-{
-    char text[LOG_LINE_MAX];
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    log_write(d->log, level, 0, text);
-}
 
 static enum start_error fail(const struct claim *d, int error)
 {
@@ -162,10 +148,10 @@ static enum start_error convert(const struct claim *d)
         if (errno != ENOTEMPTY && errno != EEXIST) {
             return fail(d, errno);
         }
-        dir_log(d, LOG_LEVEL_ERROR,
-                "the data directory %s holds data twice: log and snapshots of an older version, and the folder %s. "
-                "Move one of the two to another place, then start this node again",
-                d->path, d->group);
+        log_printf(d->log, LOG_LEVEL_ERROR,
+                   "the data directory %s holds data twice: log and snapshots of an older version, and the folder %s. "
+                   "Move one of the two to another place, then start this node again",
+                   d->path, d->group);
         return START_CONFIG;
     }
     if (error == 0) {
@@ -174,8 +160,8 @@ static enum start_error convert(const struct claim *d)
     if (error != 0) {
         return fail(d, error);
     }
-    dir_log(d, LOG_LEVEL_INFO, "the layout of the data directory is new: the files of this node are now in %s",
-            d->group);
+    log_printf(d->log, LOG_LEVEL_INFO, "the layout of the data directory is new: the files of this node are now in %s",
+               d->group);
     return START_OK;
 }
 
@@ -191,7 +177,8 @@ static enum start_error lock(struct claim *d)
     }
     d->lock_fd = data_dir_lock(d->path, DATA_DIR_WRITE, holder);
     if (d->lock_fd < 0 && errno == EWOULDBLOCK) {
-        dir_log(d, LOG_LEVEL_ERROR, "the data directory %s is in use by another process (pid %s)", d->path, holder);
+        log_printf(d->log, LOG_LEVEL_ERROR, "the data directory %s is in use by another process (pid %s)", d->path,
+                   holder);
         return START_BUSY;
     }
     return d->lock_fd < 0 ? fail(d, errno) : START_OK;

@@ -19,10 +19,7 @@ void dir_release(int lock_fd);
 /* Logs that the directory can't be used because of this errno, and returns what that means for the start. */
 static inline enum start_error dir_refuse(const char *path, struct log *log, int error)
 {
-    char text[LOG_LINE_MAX];
-
-    (void)snprintf(text, sizeof text, "can't use the data directory %.1500s: %s", path, strerror(error));
-    log_write(log, LOG_LEVEL_ERROR, 0, text);
+    log_printf(log, LOG_LEVEL_ERROR, "can't use the data directory %.1500s: %s", path, strerror(error));
     return error == EACCES || error == EPERM || error == EROFS ? START_DENIED : START_IO;
 }
 

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,19 +22,6 @@ struct node_dir {
     int lock;                                                     /* of dir_claim */
     struct log *log;                                              /* borrowed by node_dir_open */
 };
-
-static void dir_log(const struct node_dir *d, int level, const char *format, ...) __attribute__((format(printf, 3, 4)));
-
-static void dir_log(const struct node_dir *d, int level, const char *format, ...)
-{
-    char text[LOG_LINE_MAX];
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    log_write(d->log, level, 0, text);
-}
 
 /* --- Opening ------------------------------------------------------------------------------------------------------ */
 
@@ -61,19 +47,21 @@ static enum start_error find_groups(struct node_dir *d)
     case GROUP_LIST_IO:
         return dir_refuse(d->path, d->log, errno);
     case GROUP_LIST_DAMAGED:
-        dir_log(d, LOG_LEVEL_ERROR,
-                "the file %s/groups is damaged, or a newer version wrote it: copy it from another node of the cluster",
-                d->path);
+        log_printf(
+            d->log, LOG_LEVEL_ERROR,
+            "the file %s/groups is damaged, or a newer version wrote it: copy it from another node of the cluster",
+            d->path);
         return START_CORRUPT;
     case GROUP_LIST_ABSENT:
         break;
     }
     n = folder_groups(d->path, numbers);
     if (n > 1) {
-        dir_log(d, LOG_LEVEL_ERROR,
-                "the data directory %s holds several groups, but not the file `groups`, which names them: copy it from "
-                "another node of the cluster",
-                d->path);
+        log_printf(
+            d->log, LOG_LEVEL_ERROR,
+            "the data directory %s holds several groups, but not the file `groups`, which names them: copy it from "
+            "another node of the cluster",
+            d->path);
         return START_CORRUPT;
     }
     d->is_new = n == 0;
@@ -86,10 +74,10 @@ enum start_error node_dir_name_groups(struct node_dir *d, const char *const *nam
 {
     if (!d->is_new || n == 0) {
         if (n > 0 && d->list.groups[0].name[0] == '\0') {
-            dir_log(d, LOG_LEVEL_WARNING,
-                    "the member lines name regions, but the data directory %s is that of a cluster without regions: "
-                    "`lockstep region name` gives it one",
-                    d->path);
+            log_printf(d->log, LOG_LEVEL_WARNING,
+                       "the member lines name regions, but the data directory %s is that of a cluster without regions: "
+                       "`lockstep region name` gives it one",
+                       d->path);
         }
         return START_OK;
     }

@@ -1,6 +1,7 @@
 #include "tests/sim/groups/folders.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 
 #include "cmd/lockstepd/node/dir_claim.h"
@@ -197,6 +198,7 @@ FILE *small_file_open(const char *dir, const char *name)
 {
     const struct folder_entry *file = find(dir, name);
 
+    errno = ENOENT;
     return file != NULL ? fmemopen(file->text, strlen(file->text), "r") : NULL;
 }
 

@@ -621,8 +621,14 @@ enum start_error renewal_run(struct node_dir *dir, uint64_t id, struct log *log)
     enum start_error error = START_OK;
     long start;
 
-    if (file == NULL) {
+    if (file == NULL && errno == ENOENT) {
         return START_OK;
+    }
+    if (file == NULL) {
+        error = errno == EACCES ? START_DENIED : START_IO;
+        log_printf(log, LOG_LEVEL_ERROR, "can't read %s/%s: %s. Repair that, and start this node again",
+                   node_dir_path(dir), order_name, strerror(errno));
+        return error;
     }
     do {
         struct renewal r = {.dir = dir, .log = log, .id = id, .order = file};
