@@ -1,9 +1,10 @@
 """A cluster exists once: `lockstep init`, empty nodes that yield to a running cluster, twins, and unconfirmed shards."""
 
 import os
+import shutil
 import time
 
-from cluster import wait_for
+from cluster import PATIENCE, wait_for
 from harness import expect, expect_equal, expect_error, test
 from shards import sharded_test
 from sites import Site, configure_founders, down, found, grow, replace, wait_met
@@ -239,3 +240,61 @@ def a_lost_first_shard_is_recovered_after_the_others_have_restarted(cluster):
     run("shard", "confirm", "--addr", address(blue))
     recover(cluster, cluster.first, "--from", first.dir)
     wait_for(lambda: blue.once("MGET", *keys) == [b"1", b"2"], what="both shards to serve")
+
+
+@test
+def a_single_founder_without_options_stops_as_a_twin():
+    with Site(3) as site:
+        first, second, third = site.nodes
+        history = found([first])
+        grow(first, second, 2), grow(first, third, 3)
+        wait_met(site.nodes)
+        wait_next_second(history)
+        expect_equal(first.wipe().start().process.wait(PATIENCE), EXIT_CONFIG, "the exit code of the twin")
+        second.wait_value("balance", b"100")
+
+
+@test
+def a_new_cluster_may_reuse_the_address_of_a_dead_node():
+    """With another name, and with the same one. Its nodes must not become spares of the old cluster."""
+    with Site(5) as site:
+        *old, reused = site.nodes[:3]
+        found(site.nodes[:3])
+        wait_met(site.nodes[:3])
+        new = [*site.nodes[3:], reused]
+        for name in (("--cluster-name", "new"), ()):
+            for host in new:
+                host.wipe()
+            configure_founders(new, *name, spare=True)
+            reused.start().wait_log("belongs to another cluster")
+            if not name:
+                reused.wait_stage("refused")
+            for host in new[:2]:
+                host.start()
+            wait_for(lambda name=name: new[0].once("SET", "balance", len(name)), what="the new cluster")
+            reused.wait_value("balance", b"%d" % len(name))
+        old[0].wait_value("balance", b"100")
+
+
+@sharded_test((1, 1))
+def init_founds_no_emptied_shard_that_others_know(cluster):
+    first = cluster.first.nodes[0]
+    first.kill()
+    shutil.rmtree(first.dir)
+    first.start(WAITS)
+    wait_for(lambda: first.status()["founding"]["stage"] == "refused")
+    expect("lost shard" in run("init", "--addr", address(first), "--wait", 0, code=1), "the advice")
+
+
+@sharded_test((2, 2), regions=["eu", "us"])
+def a_region_confirms_its_shards_while_the_first_one_is_lost(cluster):
+    (first_eu, first_us), (blue_eu, blue_us) = (shard.nodes for shard in cluster.shards)
+    keys = ["us:%d" % i for i in range(20)]
+    for key in keys:
+        blue_us.call("SET", key, 1)
+    for node in (first_us, blue_us):
+        node.call("SAVE")
+    first_eu.kill(), blue_eu.kill(), blue_us.kill()
+    first_us.restart()
+    blue_us.start()
+    wait_for(lambda: all(blue_us.once("SET", key, 2) for key in keys), what="both shards to serve the region")

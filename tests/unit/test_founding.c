@@ -65,7 +65,7 @@ START_TEST(data_in_one_group_stands_for_the_permit)
     struct founding f = founder(true, false);
 
     f.has_data = true;
-    founding_claim(&f, &claimant, START_MS);
+    founding_hear(&f, CLAIM_CERTAIN, &claimant, START_MS);
     ck_assert_int_eq(founding_stage(&f, &linked, START_MS), FOUNDING_ELECTING);
 }
 END_TEST
@@ -75,7 +75,7 @@ START_TEST(a_claim_holds_for_a_while)
     struct founding f = founder(false, false);
     char text[FOUNDING_TEXT_BYTES];
 
-    founding_claim(&f, &claimant, START_MS);
+    founding_hear(&f, CLAIM_CERTAIN, &claimant, START_MS);
     ck_assert_int_eq(founding_stage(&f, &linked, START_MS + FOUNDING_CLAIM_MS - 1), FOUNDING_REFUSED);
     founding_explain(&f, &linked, START_MS, text);
     ck_assert_ptr_nonnull(strstr(text, "node 4 at host-4"));

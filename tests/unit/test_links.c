@@ -473,7 +473,7 @@ START_TEST(a_node_without_its_data_waits_for_the_one_that_has_them)
     ck_assert_uint_eq(node_links_founding(links).is_silent, 3);
     refuse(answer_the_call(), "its data directory is not the one it had: ...");
     ck_assert_uint_eq(node_links_founding(links).objects, 3);
-    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
     ck_assert_int_eq(node_links_lost_data(links, 3), LOST_DATA_HERE);
     ck_assert_int_eq(node_links_lost_data(links, 2), LOST_DATA_NONE);
 }
@@ -484,7 +484,7 @@ START_TEST(an_empty_node_heeds_the_successor_of_a_founder)
 {
     refuse(answer_the_call(), HELLO_OTHER_NODE);
     ck_assert_uint_eq(node_links_founding(links).objects, 3);
-    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
 }
 END_TEST
 
@@ -494,10 +494,18 @@ START_TEST(a_caller_that_has_met_another_disk_claims_the_address)
 
     grown.group[15]++;
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert(!founding_is_claimed(&founding, uv_now(&loop)));
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_NONE);
     grown.peer_copy = 1;
+    grown.group[0]++; /* another name */
     check_refused(&grown, HELLO_OTHER_CLUSTER);
-    ck_assert(founding_is_claimed(&founding, uv_now(&loop)));
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_NONE);
+    grown.group[0]--;
+    grown.peer++; /* its history does not name its founders, and it looks for another id */
+    check_refused(&grown, HELLO_OTHER_CLUSTER);
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_POSSIBLE);
+    grown.peer--;
+    check_refused(&grown, HELLO_OTHER_CLUSTER);
+    ck_assert_int_eq(founding_claim(&founding, uv_now(&loop)), CLAIM_CERTAIN);
     ck_assert_uint_eq(founding.claimant.peer_port, grown.port);
 }
 END_TEST

@@ -100,7 +100,7 @@ static void survey(struct init *init)
     }
 }
 
-/* Founders that come later may have heard of a leader by then, and refuse: the election shows whether it has worked. */
+/* A founder may have heard of a leader by then, also through a concurrent command: the election shows the result. */
 static bool permit(const struct init *init)
 {
     static const char *const words[] = {"LOCKSTEP", "INIT"};
@@ -108,7 +108,7 @@ static bool permit(const struct init *init)
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
         const struct node_founder *founder = &init->plan.founders[i];
-        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && (i == 0 || !strstr(reply, "has data"))) {
+        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && strstr(reply, "has data") == NULL) {
             fprintf(stderr, "lockstep init: node %" PRIu64 ": %s\nRun the command again.\n", founder->id,
                     leader_reason(reply));
             return false;

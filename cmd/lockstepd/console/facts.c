@@ -145,7 +145,7 @@ static void measure_founding(struct sessions *owner, struct facts *facts)
     const enum founding_stage stage = node_founding_stage(owner->node, facts->founding_why);
 
     facts->awaits_init = stage == FOUNDING_INCOMPLETE || stage == FOUNDING_READY;
-    facts->is_claimed = founding_is_claimed(node_founding(owner->node), uv_now(owner->loop));
+    facts->is_claimed = founding_claim(node_founding(owner->node), uv_now(owner->loop)) != CLAIM_NONE;
 }
 
 static void measure_spares(struct sessions *owner, struct facts *facts)

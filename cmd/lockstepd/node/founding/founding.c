@@ -11,17 +11,18 @@ void founding_init(struct founding *f, const struct config *config, bool is_foun
                            .start_ms = now_ms};
 }
 
-void founding_claim(struct founding *f, const struct config_member *claimant, uint64_t now_ms)
+void founding_hear(struct founding *f, enum founding_claim claim, const struct config_member *claimant, uint64_t now_ms)
 {
-    if (f->is_founder && !f->has_data) {
+    if (f->is_founder && !f->has_data && claim != CLAIM_NONE && claim >= founding_claim(f, now_ms)) {
+        f->claim = claim;
         f->claimant = *claimant;
         f->claim_until_ms = now_ms + FOUNDING_CLAIM_MS;
     }
 }
 
-bool founding_is_claimed(const struct founding *f, uint64_t now_ms)
+enum founding_claim founding_claim(const struct founding *f, uint64_t now_ms)
 {
-    return !f->has_data && now_ms < f->claim_until_ms;
+    return !f->has_data && now_ms < f->claim_until_ms ? f->claim : CLAIM_NONE;
 }
 
 void founding_permit(struct founding *f)
@@ -37,7 +38,7 @@ bool founding_needs_init(const struct founding *f)
 
 enum founding_stage founding_stage(const struct founding *f, const struct founding_links *links, uint64_t now_ms)
 {
-    if (links->objects != 0 || founding_is_claimed(f, now_ms)) {
+    if (links->objects != 0 || founding_claim(f, now_ms) != CLAIM_NONE) {
         return FOUNDING_REFUSED;
     }
     if ((f->listens && !f->has_data && now_ms < f->start_ms + FOUNDING_LISTEN_MS) ||
@@ -64,13 +65,19 @@ const char *founding_stage_name(enum founding_stage stage)
     return names[stage];
 }
 
-static void explain_claim(const struct config_member *by, char text[FOUNDING_TEXT_BYTES])
+static void explain_claim(const struct founding *f, char text[FOUNDING_TEXT_BYTES])
 {
+    const struct config_member *by = &f->claimant;
+
     (void)snprintf(text, FOUNDING_TEXT_BYTES,
-                   "node %" PRIu64 "%s%s belongs to a cluster that had a node at this address, so this empty node "
-                   "founds none. To rejoin that cluster, start this node with the option spare. To begin anew, stop "
-                   "that cluster's nodes first",
-                   by->id, by->host[0] != '\0' ? " at " : "", by->host);
+                   "node %" PRIu64 "%s%.64s belongs to a cluster that had a node at this address, so this empty node "
+                   "founds none. %s",
+                   by->id, by->host[0] != '\0' ? " at " : "", by->host,
+                   f->claim == CLAIM_CERTAIN
+                       ? "To rejoin that cluster, start this node with the option spare. To begin anew, stop all its "
+                         "nodes, and empty their directories"
+                       : "If that is this node's cluster, start this node with the options join and spare, or recover "
+                         "its lost shard. If not, remove this address from that cluster, or stop that cluster");
 }
 
 void founding_explain(const struct founding *f, const struct founding_links *links, uint64_t now_ms,
@@ -83,8 +90,8 @@ void founding_explain(const struct founding *f, const struct founding_links *lin
         [FOUNDING_ELECTING] = "the founders elect their first leader"};
     const enum founding_stage stage = founding_stage(f, links, now_ms);
 
-    if (founding_is_claimed(f, now_ms)) {
-        explain_claim(&f->claimant, text);
+    if (founding_claim(f, now_ms) != CLAIM_NONE) {
+        explain_claim(f, text);
     } else if (stage == FOUNDING_REFUSED) {
         (void)snprintf(text, FOUNDING_TEXT_BYTES,
                        "node %" PRIu64 " refuses this empty node, and may have the cluster's data: the log says why",

@@ -36,22 +36,32 @@ struct founding_links {
     uint64_t is_unlinked;
 };
 
+/* What another node's word says of this node's address. */
+enum founding_claim {
+    CLAIM_NONE,
+    CLAIM_POSSIBLE, /* a cluster had a node here. It may be this node's cluster, or the address may have been reused */
+    CLAIM_CERTAIN   /* this node's cluster exists */
+};
+
 struct founding {
     /* public */
     bool has_data; /* in any group */
-    /* A node that knows an earlier disk at this address, or this node's id as removed. Its host is "" if a member line
-     * names it. */
+    /* A node that knows an earlier disk at this address, or this node's id as removed. Its host is "" if that is not
+     * known. */
     struct config_member claimant;
     /* private */
     bool is_founder, listens, needs_init;
+    enum founding_claim claim;
     uint64_t start_ms, claim_until_ms;
 };
 
 /* `is_founder`: this node has not joined a cluster. */
 void founding_init(struct founding *founding, const struct config *config, bool is_founder, uint64_t now_ms);
 /* Ignored unless this node is a founder without data. */
-void founding_claim(struct founding *founding, const struct config_member *claimant, uint64_t now_ms);
-bool founding_is_claimed(const struct founding *founding, uint64_t now_ms);
+void founding_hear(struct founding *founding, enum founding_claim claim, const struct config_member *claimant,
+                   uint64_t now_ms);
+/* The strongest that holds. With any, the node founds nothing. Only a certain one makes it rejoin as a spare. */
+enum founding_claim founding_claim(const struct founding *founding, uint64_t now_ms);
 /* `lockstep init`. It holds until this process ends. */
 void founding_permit(struct founding *founding);
 bool founding_needs_init(const struct founding *founding);

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/files/new_group.h"
+#include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
@@ -227,10 +229,22 @@ static bool has_same_uuid(const struct greeting *g, const struct hello *hello)
     return memcmp(hello->group, group_uuid(g->group), sizeof hello->group) == 0;
 }
 
-/* The uuid of a single founder has a random half. */
+/* The first half of a uuid is a hash of the cluster's name and its founders' ids. Further shards share it. */
 static bool has_same_name(const struct greeting *g, const struct hello *hello)
 {
-    return memcmp(hello->group, group_uuid(g->group), IDENTITY_NAMED_BYTES) == 0;
+    return memcmp(hello->group, group_uuid(g->group), IDENTITY_NAMED_BYTES) == 0 &&
+           shard_uuid_is_further(hello->group) == shard_uuid_is_further(group_uuid(g->group));
+}
+
+/* The second half of a single founder's uuid is random, so the sender's history has to tell who has founded it. One
+ * that began below HISTORY_FEATURE_LEVEL doesn't: then the sender must look for the founder's id here. */
+static bool has_same_founders(const struct greeting *g, const struct hello *hello)
+{
+    const uint32_t own = group_history(g->group)->founders;
+
+    return has_same_uuid(g, hello) ||
+           (g->config->n_members <= 1 && has_same_name(g, hello) &&
+            (hello->founders == 0 ? hello->peer == g->config->id : own == 0 || own == hello->founders));
 }
 
 static bool was_met(const struct greeting *g, uint64_t id)
@@ -238,23 +252,27 @@ static bool was_met(const struct greeting *g, uint64_t id)
     return known_nodes_copy(group_known_nodes(g->group), id) != 0;
 }
 
-/* The sender has met a node here. It can't have been this disk if it looks for another group, or for another id. */
-bool greeting_shows_earlier_disk(const struct greeting *g, const struct hello *hello)
+/* The sender has met a node here. It can't have been this disk if it looks for another group, or for another id. The
+ * uuid of a restored group has no name. */
+enum founding_claim greeting_claim(const struct greeting *g, const struct hello *hello)
 {
     const bool is_for_this_id = hello->peer == g->config->id;
+    const bool is_restored = hello->founders == 0 && new_group_made_ms(hello->group) != 0;
 
-    return hello->peer_copy != 0 &&
-           (has_same_uuid(g, hello) ? !is_for_this_id : is_for_this_id || has_same_name(g, hello));
+    if (hello->peer_copy == 0 || (has_same_uuid(g, hello) && is_for_this_id)) {
+        return CLAIM_NONE;
+    }
+    if (has_same_founders(g, hello)) {
+        return CLAIM_CERTAIN;
+    }
+    return has_same_name(g, hello) || (is_restored && is_for_this_id) ? CLAIM_POSSIBLE : CLAIM_NONE;
 }
 
 struct twin_witness greeting_witness(const struct greeting *g, const struct hello *hello)
 {
-    const uint32_t founders = group_history(g->group)->founders;
-
     return (struct twin_witness){.id = hello->id,
                                  .history = hello->history,
-                                 .has_same_founders = has_same_uuid(g, hello) ||
-                                                      (has_same_name(g, hello) && hello->founders == founders),
+                                 .has_same_founders = has_same_founders(g, hello),
                                  .claims_this_node = hello->peer_copy != 0,
                                  .was_met = was_met(g, hello->id)};
 }

@@ -8,6 +8,7 @@
 #define LOCKSTEP_LOCKSTEPD_NODE_LINKS_GREETING_H
 
 #include "cmd/lockstepd/config/config.h"
+#include "cmd/lockstepd/node/founding/founding.h"
 #include "cmd/lockstepd/node/founding/twin.h"
 #include "cmd/lockstepd/node/groups/group.h"
 #include "cmd/lockstepd/node/links/hello.h"
@@ -66,9 +67,9 @@ bool greeting_removes(const struct greeting *greeting, uint64_t id, const char *
 const char *greeting_refuse_lost(struct greeting *greeting, struct group *witness);
 /* Is this such a refusal? `*by` is who says so, and has id 0 if the text does not tell. */
 bool greeting_says_lost(const char *why, struct known_node *by, const char **words);
-/* Does the sender of this hello, which has dialled, know an earlier disk at this address? False if only its refusal
- * of this node can tell. */
-bool greeting_shows_earlier_disk(const struct greeting *greeting, const struct hello *hello);
+/* Does the sender of this hello, which has dialled, know an earlier disk at this address? CLAIM_NONE also if only its
+ * refusal of this node can tell. */
+enum founding_claim greeting_claim(const struct greeting *greeting, const struct hello *hello);
 /* What the hello of a node that has dialled says of its history. */
 struct twin_witness greeting_witness(const struct greeting *greeting, const struct hello *hello);
 /* The same for the refusal by node `id`. Its history is 0, and `*words` unchanged, if it is about something else. */

@@ -33,6 +33,10 @@ struct node_links {
     struct node_links_config config;
     struct greeting greeting;
     struct peers *peers; /* NULL: closing */
+    /* The only member of a cluster keeps its peer port closed. But after an empty start it takes calls for a while, and
+     * refuses them all, to hear of a cluster that has grown from an earlier disk. NULL: it does not. */
+    struct peers *lookout;
+    uint64_t lookout_until_ms;
     struct linked_nodes nodes;
     bool has_new;      /* strangers that are not dialled yet: they are at the end of the turn */
     uint64_t history;  /* of the group, when `counts` of the nodes was set */
@@ -248,10 +252,8 @@ static void heed_caller(struct node_links *l, const struct hello *hello)
 {
     struct config_member caller = {.id = hello->id, .peer_port = hello->port};
 
-    if (greeting_shows_earlier_disk(&l->greeting, hello)) {
-        (void)snprintf(caller.host, sizeof caller.host, "%.119s", hello->host);
-        founding_claim(l->config.founding, &caller, now_ms(l));
-    }
+    (void)snprintf(caller.host, sizeof caller.host, "%.119s", hello->host);
+    founding_hear(l->config.founding, greeting_claim(&l->greeting, hello), &caller, now_ms(l));
     heed_witness(l, greeting_witness(&l->greeting, hello));
 }
 
@@ -265,7 +267,7 @@ static void heed_refusal(struct node_links *l, struct linked *linked, const char
     linked->was_heard = true;
     linked->objects = shows_cluster(l, why) || (l->config.config->spare != NULL && l->config.config->n_members > 0);
     if (shows_cluster(l, why)) {
-        founding_claim(l->config.founding, &claimant, now_ms(l));
+        founding_hear(l->config.founding, CLAIM_CERTAIN, &claimant, now_ms(l));
     }
 }
 
@@ -335,6 +337,18 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
         restarts_end(l->config.restarts, hello.id);
     }
     return hello.id;
+}
+
+static uint64_t lookout_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
+{
+    struct hello hello;
+
+    (void)expected_id;
+    if (hello_decode(bytes, len, &hello) == NULL) {
+        heed_caller(ctx, &hello);
+    }
+    *why = "this node is the only member of another cluster";
+    return 0;
 }
 
 static const char *certified_cb(void *ctx, const void *hello, size_t len, const struct tls *tls)
@@ -512,7 +526,7 @@ static struct peers *owner_cb(void *ctx, const void *bytes, size_t len)
     return owner != NULL ? owner->peers : NULL;
 }
 
-static struct peers *open_peers(struct node_links *l)
+static struct peers *open_peers(struct node_links *l, bool is_lookout)
 {
     const struct peers_config pc = {.loop = l->config.loop,
                                     .frame_bytes_max = FRAME_BYTES_MAX,
@@ -523,9 +537,9 @@ static struct peers *open_peers(struct node_links *l)
                                     .ctx = l,
                                     .random = random_cb,
                                     .hello = hello_cb,
-                                    .judge = judge_cb,
-                                    .owner = owner_cb,
-                                    .query = l->config.query != NULL ? query_cb : NULL,
+                                    .judge = is_lookout ? lookout_cb : judge_cb,
+                                    .owner = is_lookout ? NULL : owner_cb,
+                                    .query = l->config.query != NULL && !is_lookout ? query_cb : NULL,
                                     .frame = frame_cb,
                                     .arriving = arriving_cb,
                                     .busy = l->config.links_of != NULL ? busy_cb : NULL,
@@ -537,6 +551,26 @@ static struct peers *open_peers(struct node_links *l)
                                     .certified = certified_cb};
 
     return peers_new(&pc);
+}
+
+static void close_lookout(struct node_links *l)
+{
+    if (l->lookout != NULL) {
+        peers_close(l->lookout, NULL, NULL);
+        l->lookout = NULL;
+    }
+}
+
+static void open_lookout(struct node_links *l)
+{
+    const char *error;
+
+    l->lookout = open_peers(l, true);
+    l->lookout_until_ms = now_ms(l) + FOUNDING_CLAIM_MS;
+    if (l->lookout != NULL &&
+        peers_listen(l->lookout, l->config.config->addresses, l->config.config->peer_port, &error) != 0) {
+        close_lookout(l);
+    }
 }
 
 struct node_links *node_links_new(const struct node_links_config *config, const char **error)
@@ -554,7 +588,7 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
                                     .group = config->group,
                                     .first = config->first,
                                     .is_in_further_shard = config->is_in_further_shard};
-    l->peers = open_peers(l);
+    l->peers = open_peers(l, false);
     if (l->peers == NULL) {
         free(l);
         return NULL;
@@ -576,6 +610,8 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     follow_founding(l);
     if (c->wait_for_init || c->spare != NULL) { /* for the nodes of a cluster that has grown from this one */
         node_links_listen(l);
+    } else if (!l->listening && c->n_members == 1 && !config->founding->has_data) {
+        open_lookout(l);
     }
     return l;
 }
@@ -630,6 +666,7 @@ void node_links_listen(struct node_links *l)
     if (l->listening || l->peers == NULL) {
         return;
     }
+    close_lookout(l);
     l->listening = true;
     if (!l->config.shares_port &&
         peers_listen(l->peers, l->config.config->addresses, l->config.config->peer_port, &error) != 0) {
@@ -658,6 +695,9 @@ void node_links_update(struct node_links *l, bool changed)
     }
     if (now_ms(l) >= l->sweep_ms) {
         sweep_strangers(l);
+    }
+    if (l->lookout != NULL && now_ms(l) >= l->lookout_until_ms) {
+        close_lookout(l);
     }
     follow_founding(l);
     if (l->departing || removed) {
@@ -756,6 +796,7 @@ void node_links_close(struct node_links *l, void (*closed)(void *ctx), void *ctx
 {
     struct peers *peers = l->peers;
 
+    close_lookout(l);
     l->peers = NULL;
     peers_close(peers, closed, ctx);
 }

@@ -124,6 +124,17 @@ static size_t hello_cb(void *ctx, uint64_t peer_id, void *buf, size_t capacity)
     return SHARD_HELLO_BYTES;
 }
 
+/* A shard that knows its name is listed, and so is the node that it looks for. If this node is empty, it has lost its
+ * data. Without `wait-for-init` it may have founded its shard before the first call, and finds out later (rollback.h).
+ */
+static void heed_caller(const struct shard_links *l, const struct shard_hello *hello)
+{
+    if (hello->shard_name[0] != '\0' && hello->to.id != 0 && node_config(l->node)->wait_for_init) {
+        founding_hear(node_founding(l->node), CLAIM_POSSIBLE, &(struct config_member){.id = hello->from.id},
+                      uv_now(l->loop));
+    }
+}
+
 static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, size_t len, const char **why)
 {
     struct shard_links *l = ctx;
@@ -138,6 +149,7 @@ static uint64_t judge_cb(void *ctx, uint64_t expected_id, const void *bytes, siz
         *why = "it belongs to another cluster: check the addresses of the shards";
         return 0;
     }
+    heed_caller(l, &hello);
     if (!is_same_node(&hello.to, &own) || is_same_node(&hello.from, &own)) {
         *why = "it looks for another node, or another shard, at this address: check the addresses of the shards";
         return 0;

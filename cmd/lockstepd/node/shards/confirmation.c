@@ -42,11 +42,13 @@ bool confirmation_is_overdue(const struct shards *shards)
     return confirmation_is_awaited(shards) && shards->first->confirmation.ticks_awaited >= OVERDUE_TICKS;
 }
 
+/* Any group will do, so that a region goes on while the first one is lost. Should its list be outdated, the epochs of
+ * its slots are not, and put the old nodes outside (rollback.h). */
 void confirmation_follow(struct shards *shards)
 {
     struct shards *first = shards->first;
 
-    if (!first->confirmation.is_given && first->own == 0 && group_is_current(shards_group(first)) &&
+    if (!first->confirmation.is_given && first->own == 0 && node_count_groups(first->node, group_is_current) > 0 &&
         !directory_is_stale(first)) {
         confirmation_give(first);
     }

@@ -328,8 +328,8 @@ static bool has_data(struct group *group)
 
 bool spare_is_due(struct node *node, uint64_t now_ms)
 {
-    const bool is_refused =
-        replica_is_removed(group_replica(node_first_group(node))) || founding_is_claimed(node_founding(node), now_ms);
+    const bool is_refused = replica_is_removed(group_replica(node_first_group(node))) ||
+                            founding_claim(node_founding(node), now_ms) == CLAIM_CERTAIN;
 
     return node_config(node)->spare != NULL && is_refused && node_count_groups(node, has_data) == 0;
 }
