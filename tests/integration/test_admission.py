@@ -10,7 +10,7 @@ import threading
 import time
 
 from cluster import HOST, Cluster, free_ports, wait_for
-from harness import cluster_test, expect, expect_equal, expect_error, expect_refuses_start, test
+from harness import cluster_test, expect, expect_equal, expect_error, test
 from secured import PASSWORD, operator, secure, stranger
 from shards import ShardedCluster
 from test_backup import addr, run
@@ -81,6 +81,15 @@ def wait_refused(cluster, spare, reason):
 def expect_password(node, authority=None):
     with stranger(node, authority) as client:
         expect_error(client, "NOAUTH", "GET", "k")
+
+
+def lead(cluster, node):
+    if cluster.leader() is not node:
+        run("transfer", node.id, "--addr", addr(cluster))
+
+
+def takes_password(node, password):
+    return secure(node, password).call("DBSIZE") == 0
 
 
 # --- Name and credential
@@ -205,7 +214,131 @@ def admission_by_a_command_that_names_the_spare():
         expect_equal([line for line in admissions(cluster) if line[0] != "refused"], [("cluster", "command", "ok")], "lines")
 
 
+def choose_stopped_spare(cluster, spare, old):
+    """`member replace` chooses the spare, which has stopped and lost its directory."""
+    wait_for(lambda: cluster.leader().status().get("spares"), what="the spare to be listed")
+    lose_disk(spare)
+    wait_for(lambda: cluster.leader().call("LOCKSTEP", "MEMBER", "REPLACE", old.id) == "OK", what="the replacement")
+    wait_for(lambda: 4 in member_ids(cluster), what="the learner")
+
+
+@test
+def admission_checks_each_process_of_a_spare():
+    with secured_cluster() as cluster, spare_of(cluster, 4, "--requirepass", PASSWORD, after=NEVER) as spare:
+        old = cluster.followers()[0]
+        choose_stopped_spare(cluster, spare, old)
+        wait_refused(cluster, spare.start(["--cluster-name", "staging"]), "it belongs to the cluster staging")
+        wait_replaced(spare.restart(["--cluster-name", "lockstep"]), old.id, 4)
+
+
+@test
+def admission_tells_a_chosen_spare_from_a_named_one_under_any_leader():
+    with secured_cluster() as cluster, spare_of(cluster, 4, "--requirepass", PASSWORD, after=NEVER) as spare:
+        first, (old, second) = cluster.leader(), cluster.followers()
+        choose_stopped_spare(cluster, spare, old)
+        lead(cluster, second)
+        del spare.flags[-2:]
+        wait_refused(cluster, spare.start(), "it has no credential")
+        spare.kill()
+        expect_equal(second.call("LOCKSTEP", "MEMBER", "REPLACE", old.id, address_of(spare)), "OK", "the command")
+        second.call("SET", "k", "v")
+        lead(cluster, first)
+        wait_replaced(spare.start(), old.id, 4)
+
+
+@test
+def admission_needs_a_credential_while_a_member_without_the_password_leads():
+    with secured_cluster() as cluster:
+        node = cluster.followers()[0]
+        wait_for(secure(node.restart(["--requirepass", ""])).status, what="the node to start", check=node.check_alive)
+        wait_for(lambda: cluster.leader() is node or cluster.leader().call("LOCKSTEP", "TRANSFER", node.id), what="a transfer")
+        wait_for(lambda: cluster.leader() is node, what="the node to lead")
+        with spare_of(cluster, 4, after=NEVER) as spare:
+            wait_refused(cluster, spare, "it has no credential")
+            node.call("LOCKSTEP", "MEMBER", "ADD", 4, address_of(spare))
+            wait_for(lambda: takes_password(spare, PASSWORD), what="the spare to take the password")
+            expect_password(spare)
+
+
 # --- Protection
+
+
+@test
+def admission_by_a_command_compares_the_password():
+    for password in (PASSWORD, None):
+        with secured_cluster(1, password) as cluster:
+            node = joiner_of(cluster, 2)
+            with running(node, "--requirepass", "staging"), spare_of(cluster, 3, "--requirepass", "staging") as spare:
+                wait_log(node, "ready")
+                wait_log(spare, "can't be used now")
+                for other in (node, spare):
+                    expect("is not that of the other" in member(cluster, "add", 2, address_of(other), code=1), "why")
+                node.restart(["--requirepass", password or ""])
+                member(cluster, "add", 2, address_of(node))
+                member(cluster, "promote", 2)
+
+
+@test
+def admission_checks_a_node_that_was_down_when_it_was_added():
+    """Its directory shows that it has joined already."""
+    with secured_cluster(1) as cluster:
+        founder, node = cluster.nodes[0], joiner_of(cluster, 2)
+        founder.call("SET", "k", "private")
+        with running(node, "--own-default-user", "yes"):
+            wait_log(node, "ready")
+        member(cluster, "add", 2, address_of(node))
+        with running(node, "--own-default-user", "yes"):
+            wait_log(node, "start it without own-default-user")
+            wait_log(founder, "waits for its admission")
+            with stranger(node) as client:
+                expect_equal(json.loads(client.call("LOCKSTEP", "STATUS"))["applied"], 0, "the entries that it has got")
+        with running(node):
+            member(cluster, "promote", 2)
+            expect_password(node)
+
+
+@test
+def admission_passes_a_new_password_on_while_an_heir_leads():
+    """Also the first password, and after CONFIG REWRITE at the heir."""
+    with secured_cluster(2, password=None) as cluster:
+        heir = joiner_of(cluster, 3)
+        path = os.path.join(cluster.dir, "heir.conf")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write("loglevel info\n")
+        heir.argv = lambda flags=(), argv=heir.argv: [argv()[0], path, *argv(flags)[1:]]
+        with running(heir):
+            member(cluster, "add", 3, address_of(heir))
+            member(cluster, "promote", 3)
+            lead(cluster, heir)
+            for password in ("first", "second"):
+                for node in cluster.nodes:
+                    node.stop()
+                    node.start(["--requirepass", password])
+                    wait_for(lambda: takes_password(node, password), what="the founder to serve")
+                wait_for(lambda: takes_password(heir, password), what="the heir to take the password")
+                expect_equal(heir.call("CONFIG", "REWRITE"), "OK", "the reply")
+                with open(path, encoding="utf-8") as file:
+                    expect("requirepass" not in file.read(), "the inherited password is in the file")
+
+
+@test
+def admission_checks_every_node_of_a_new_shard():
+    with ShardedCluster([1], flags=["--requirepass", PASSWORD], starts=False) as cluster, operator(PASSWORD):
+        first = secure(cluster.first.nodes[0], PASSWORD)
+        cluster.first.start()
+        shard = cluster.empty_shard("blue", 3)
+        for node in shard.nodes:
+            secure(node, PASSWORD)
+        shard.start()
+        words, odd = shard.leader().call("LOCKSTEP", "SHARD", "SELF"), shard.followers()[0]
+        odd.kill()
+        with first.client() as client:
+            error = expect_error(client, "TRYAGAIN", "LOCKSTEP", "SHARD", "ADD", "blue", *words)
+            expect(f":{odd.port} does not answer" in error, error)
+            wait_for(secure(odd.start(["--requirepass", "staging"]), "staging").status, what="the node to start")
+            expect("is not that of the other" in expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "blue", *words), "why")
+        secure(odd.restart(["--requirepass", PASSWORD]), PASSWORD)
+        cluster.admit(shard)
 
 
 @test
@@ -255,7 +388,8 @@ def admission_checks_the_node_of_member_add():
                 expect_equal(member_ids(cluster), {1}, "the members")
         late = joiner_of(cluster, 3)
         member(cluster, "add", 3, address_of(late))
-        expect_refuses_start(late.start(), "does not admit this node", "protected-mode yes")
+        with running(late):
+            wait_log(late, "does not admit this node: it would have less protection")
         expect("protected-mode yes" in cluster.nodes[0].log_text(), "the member's log does not say why")
         with running(late, "--protected-mode", "yes"):
             member(cluster, "promote", 3)

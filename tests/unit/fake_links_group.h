@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/admission/newcomer.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/links/handover.h"
@@ -36,6 +37,11 @@ static uint64_t random_of(struct env *env)
 bool removed_keys_refuse(struct group *first, const struct config *c, const struct tls *tls)
 {
     (void)first, (void)c, (void)tls;
+    return false;
+}
+bool newcomer_refuses(struct group *first, const struct hello *hello)
+{
+    (void)first, (void)hello;
     return false;
 }
 bool group_is_retired(const struct group *group)

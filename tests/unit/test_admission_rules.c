@@ -129,6 +129,8 @@ START_TEST(a_spare_without_a_profile_joins_only_an_open_cluster_that_is_not_upgr
     applicant.profile = NULL;
     expect("does not answer");
     terms.feature_level = 9;
+    expect("does not answer");
+    applicant.is_old = true;
     expect(NULL);
     terms.safeguards = SAFEGUARD_PEER_TLS;
     applicant.credential = CREDENTIAL_CERTIFICATE;
@@ -137,6 +139,18 @@ START_TEST(a_spare_without_a_profile_joins_only_an_open_cluster_that_is_not_upgr
     expect(NULL);
     applicant.failure = "no certificate";
     expect("TLS options");
+}
+END_TEST
+
+START_TEST(an_upgraded_cluster_takes_no_member_of_an_old_version)
+{
+    applicant = (struct applicant){.kind = APPLICANT_MEMBER};
+    name_it();
+    expect(NULL);
+    applicant.is_old = true;
+    expect("upgrade it");
+    terms.feature_level = 9;
+    expect(NULL);
 }
 END_TEST
 
@@ -182,6 +196,7 @@ int main(void)
     tcase_add_test(cases, a_node_as_large_as_the_voters_fits_a_cluster_above_its_limit);
     tcase_add_test(cases, disk_and_version_must_suffice);
     tcase_add_test(cases, a_spare_without_a_profile_joins_only_an_open_cluster_that_is_not_upgraded);
+    tcase_add_test(cases, an_upgraded_cluster_takes_no_member_of_an_old_version);
     tcase_add_test(cases, proofs_hold_for_one_challenge_address_and_profile);
     return suite_run(suite);
 }

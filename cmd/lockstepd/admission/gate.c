@@ -4,11 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/admission/protection.h"
 #include "cmd/lockstepd/admission/publish.h"
 #include "cmd/lockstepd/admission/tokens.h"
 #include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/node/admission/newcomer.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
-#include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
@@ -18,23 +19,6 @@
 #define PUBLISH_MS 400u
 
 /* --- What the cluster asks for ------------------------------------------------------------------------------------ */
-
-/* Whoever may add a member may also bring a spare. */
-static bool may_add_members(const struct rights *rights, const struct acl_user *user)
-{
-    return user->enabled && rights_permit(rights, user, "lockstep", "member");
-}
-
-/* Those of this node, as far as they have an effect. */
-static uint32_t wanted_safeguards(const struct sessions *owner, bool needs_credential)
-{
-    const struct acl_user *standard = owner->rights->users.standard;
-
-    return profile_safeguards(owner->config) & ~(standard->no_password ? 0u : SAFEGUARD_LOCAL_ONLY) &
-           ~(needs_credential ? 0u : SAFEGUARD_SHARED_USERS) &
-           ~(owner->config->sentinel_port != 0 ? 0u : SAFEGUARD_SENTINEL) &
-           ~(standard->revision == 0 ? 0u : SAFEGUARD_PASSWORD);
-}
 
 static void measure_data(struct node *node, struct entry_terms *terms)
 {
@@ -50,26 +34,27 @@ static void measure_data(struct node *node, struct entry_terms *terms)
     }
 }
 
-/* `name` gets the text that the terms point to. */
-static struct entry_terms find_terms(const struct sessions *owner, char name[RECORD_BYTES])
+/* `name` and `password` get the texts that the terms point to. */
+static struct entry_terms find_terms(const struct sessions *owner, char name[RECORD_BYTES], char password[RECORD_BYTES])
 {
-    const struct acl_user *standard = owner->rights->users.standard;
     struct entry_terms terms = {.name = profile_cluster_name(owner->config),
-                                .feature_level = replica_feature_level_newest(group_replica(owner->first_group)),
-                                .needs_credential = !standard->no_password ||
-                                                    !may_add_members(owner->rights, standard) ||
-                                                    certificates_are_compulsory(owner->config),
-                                .passes_password = records_read(owner->first_group, RECORD_PASSWORD, name)};
+                                .feature_level = replica_feature_level_newest(group_replica(owner->first_group))};
 
     if (terms.name[0] == '\0') {
         terms.name = records_read(owner->first_group, RECORD_CLUSTER_NAME, name) ? name : owner->config->cluster_name;
     }
-    terms.safeguards = wanted_safeguards(owner, terms.needs_credential);
+    protection_find(owner, &terms, password);
     measure_data(owner->node, &terms);
     return terms;
 }
 
 /* --- What the node has proved ------------------------------------------------------------------------------------- */
+
+/* Whoever may add a member may also bring a spare. */
+static bool may_add_members(const struct rights *rights, const struct acl_user *user)
+{
+    return user->enabled && rights_permit(rights, user, "lockstep", "member");
+}
 
 static bool has_password_of(const struct acl_user *user, struct iovec claim, const struct profile *profile)
 {
@@ -104,12 +89,15 @@ static void verify_proofs(const struct sessions *owner, const struct entry_terms
     const struct profile *profile = &c->result->profile;
     struct profile_claim claim = profile_claim(profile, c->result->nonce, &c->node);
     const struct iovec message = {&claim, sizeof claim};
+    const uint32_t in_force = SAFEGUARD_PASSWORD | SAFEGUARD_SHARED_USERS;
+    const bool is_compared = terms->password != NULL && (profile->safeguards & in_force) == in_force;
+    const bool fits = is_compared && terms->password[0] != '\0' &&
+                      proof_mac_fits(terms->password + 1, message, profile->password_proof);
 
     if (applicant->credential == CREDENTIAL_NONE) {
-        applicant->credential = proved_credential(owner, message, profile);
+        applicant->credential = fits ? CREDENTIAL_PASSWORD : proved_credential(owner, message, profile);
     }
-    applicant->has_other_password = (terms->safeguards & profile->safeguards & SAFEGUARD_PASSWORD) != 0 &&
-                                    !has_password_of(owner->rights->users.standard, message, profile);
+    applicant->has_other_password = is_compared && !fits;
 }
 
 /* --- The step ----------------------------------------------------------------------------------------------------- */
@@ -117,8 +105,8 @@ static void verify_proofs(const struct sessions *owner, const struct entry_terms
 bool gate_judge(struct gate *gate, struct gate_case *c)
 {
     const struct sessions *owner = gate->sessions;
-    char name[RECORD_BYTES], removed_node[RECORD_BYTES];
-    const struct entry_terms terms = find_terms(owner, name);
+    char name[RECORD_BYTES], password[RECORD_BYTES], removed_node[RECORD_BYTES];
+    const struct entry_terms terms = find_terms(owner, name, password);
     const bool is_removed = removed_keys_find(owner->first_group, c->key, removed_node) &&
                             !removed_keys_is_in_use(owner->first_group, owner->config, c->key, 0);
     struct applicant applicant = {.kind = c->kind,
@@ -126,9 +114,10 @@ bool gate_judge(struct gate *gate, struct gate_case *c)
                                   .is_expected = c->is_expected || c->credential == CREDENTIAL_COMMAND,
                                   .profile = c->result->outcome == INTERVIEW_ANSWERED ? &c->result->profile : NULL,
                                   .failure = c->result->outcome == INTERVIEW_FAILED ? c->result->failure : NULL,
+                                  .is_old = c->is_old || c->result->outcome == INTERVIEW_OLD,
                                   .removed_node = is_removed ? removed_node : NULL};
 
-    if (applicant.profile != NULL && c->credential != CREDENTIAL_COMMAND) {
+    if (applicant.profile != NULL) {
         verify_proofs(owner, &terms, c, &applicant);
     }
     c->credential = applicant.credential;
@@ -158,13 +147,24 @@ void gate_report(struct gate *gate, struct session *session, const struct gate_c
     audit_admission(gate->sessions, session, &line);
 }
 
+void gate_notify(struct gate *gate, const struct gate_case *c)
+{
+    struct verdict verdict = {0};
+
+    if (c->result->outcome == INTERVIEW_ANSWERED) {
+        verdict.admitted = c->refusal[0] == '\0' ? c->result->profile.process : 0;
+        memcpy(verdict.refusal, c->refusal, strlen(c->refusal));
+        interviews_begin(&gate->interviews, &c->node, &verdict);
+    }
+}
+
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
 void gate_begin(struct gate *gate, struct gate_request *request)
 {
     for (unsigned i = 0; i < request->n; i++) {
         request->since_ms = uv_now(gate->sessions->loop);
-        interviews_begin(&gate->interviews, &request->nodes[i], "");
+        interviews_begin(&gate->interviews, &request->nodes[i], NULL);
     }
 }
 
@@ -178,15 +178,16 @@ bool gate_is_ready(struct gate *gate, const struct gate_request *request)
     return is_ready;
 }
 
-/* A node that is merely slow must not pass as one that does not run yet. */
-static bool is_settled(struct gate *gate, const struct gate_request *request)
+/* The first node whose interview has ended so; NULL: none. */
+static const struct config_member *find_outcome(struct gate *gate, const struct gate_request *request,
+                                                enum interview_outcome outcome)
 {
-    bool is = gate_is_ready(gate, request);
-
-    for (unsigned i = 0; i < request->n && is; i++) {
-        is = interviews_result(&gate->interviews, &request->nodes[i], request->since_ms)->outcome != INTERVIEW_LATE;
+    for (unsigned i = 0; i < request->n; i++) {
+        if (interviews_result(&gate->interviews, &request->nodes[i], request->since_ms)->outcome == outcome) {
+            return &request->nodes[i];
+        }
     }
-    return is;
+    return NULL;
 }
 
 /* The first node that is refused; else the first that was checked, or the first. */
@@ -216,33 +217,57 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
     if (request->n == 0) {
         return true;
     }
-    if (!is_settled(gate, request)) {
+    if (!gate_is_ready(gate, request) || find_outcome(gate, request, INTERVIEW_LATE) != NULL) {
         call_error(call, ERROR_CHANGE_LATER, "the new node has not answered at its peer port in time");
         return false;
     }
     const struct gate_case c = judge_all(gate, request);
-    gate_report(gate, call->session, &c);
-    if (c.refusal[0] != '\0') {
-        call_error(call, PROFILE_NOT_ADMITTED "%s:%u: %s", c.node.host, c.node.port, c.refusal);
-        interviews_begin(&gate->interviews, &c.node, c.refusal);
+    const struct config_member *absent = find_outcome(gate, request, INTERVIEW_ABSENT);
+    if (request->kind == APPLICANT_SHARD && c.refusal[0] == '\0' && absent != NULL) { /* its shard would give it data */
+        char why[sizeof absent->host + 80];
+        (void)snprintf(why, sizeof why, "%s:%u does not answer: start it, or remove it from the new shard",
+                       absent->host, absent->port);
+        call_error(call, ERROR_CHANGE_LATER, why);
         return false;
     }
-    gate->offers.chosen[0] = '\0';
-    return true;
+    gate_report(gate, call->session, &c);
+    gate_notify(gate, &c);
+    if (c.refusal[0] != '\0') {
+        call_error(call, PROFILE_NOT_ADMITTED "%s:%u: %s", c.node.host, c.node.port, c.refusal);
+    }
+    return c.refusal[0] == '\0';
 }
 
 /* --- This node as an applicant ------------------------------------------------------------------------------------ */
 
-static size_t answer_challenge(const struct sessions *owner, const struct challenge *challenge, void *answer)
+static void heed_verdict(const struct sessions *owner, const struct verdict *verdict)
+{
+    char *logged = owner->gate->logged_refusal;
+
+    if (verdict->admitted == profile_process()) {
+        newcomer_admit();
+    }
+    if (verdict->refusal[0] != '\0' && (newcomer_waits(owner->first_group) || owner->is_outside) &&
+        !rules_is_same_reason(verdict->refusal, logged)) {
+        node_log(owner->node, LOG_LEVEL_WARNING, "the cluster does not admit this node: %s", verdict->refusal);
+        memcpy(logged, verdict->refusal, sizeof verdict->refusal);
+    }
+}
+
+static size_t answer_challenge(const struct sessions *owner, const struct challenge *challenge, const struct tls *tls,
+                               void *answer)
 {
     struct memory_budget budget;
 
-    if (challenge->refusal[0] != '\0' && (owner->rights->is_ignorant || owner->is_outside)) {
-        node_log(owner->node, LOG_LEVEL_WARNING, "the cluster does not admit this node: %s", challenge->refusal);
-    }
+    heed_verdict(owner, &challenge->verdict);
     capacity_measure(&budget, owner->config, (unsigned)challenge->n_groups);
     budget.bytes = owner->config->memory_bytes; /* as measured before the node used any */
-    const struct profile profile = profile_describe(owner->config, &budget);
+    struct profile profile = profile_describe(owner->config, &budget);
+    profile.waits = newcomer_waits(owner->first_group);
+    profile.safeguards &= ~(owner->rights->inherits ? SAFEGUARD_PASSWORD : 0u);
+    if (profile_may_prove(tls)) {
+        profile_prove(&profile, owner->config, challenge->nonce);
+    }
     memcpy(answer, &profile, sizeof profile);
     return sizeof profile;
 }
@@ -255,7 +280,7 @@ size_t gate_query(void *sessions, const void *frame, size_t len, const struct tl
     if (owner->gate == NULL || uv_is_closing((uv_handle_t *)&owner->gate->timer)) {
         return 0;
     }
-    return challenge_decode(frame, len, &challenge) ? answer_challenge(owner, &challenge, answer)
+    return challenge_decode(frame, len, &challenge) ? answer_challenge(owner, &challenge, tls, answer)
                                                     : offers_answer(owner->gate, frame, len, tls, answer);
 }
 
@@ -266,6 +291,7 @@ static void tick_cb(uv_timer_t *timer)
     struct gate *gate = timer->data;
 
     interviews_tick(&gate->interviews);
+    learners_tick(gate);
     if (uv_now(timer->loop) >= gate->publish_ms && group_is_current(gate->sessions->first_group)) {
         gate->publish_ms = uv_now(timer->loop) + PUBLISH_MS;
         publish_tick(gate->sessions);

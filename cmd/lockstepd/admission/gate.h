@@ -3,12 +3,13 @@
  *
  *   interview the node (interviews.h) --> verify its proofs --> apply the rules (rules.h) --> log and audit
  *
- * The caller changes the cluster only after that. Owns the interviews and the list of spares (offers.h), and keeps the
- * records up to date (publish.h). Loop thread only. */
+ * The caller changes the cluster only after that; a member that did not answer then passes later (learners.h). Owns the
+ * interviews and the list of spares (offers.h), and keeps the records up to date (publish.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_GATE_H
 
 #include "cmd/lockstepd/admission/interviews.h"
+#include "cmd/lockstepd/admission/learners.h"
 #include "cmd/lockstepd/admission/offers.h"
 #include "cmd/lockstepd/admission/rules.h"
 
@@ -24,9 +25,11 @@ struct gate {
     struct sessions *sessions;
     struct interviews interviews;
     struct offers offers;
+    struct learners learners;
     /* private */
     uv_timer_t timer;
-    uint64_t publish_ms; /* when to do that next */
+    uint64_t publish_ms;                        /* when to do that next */
+    char logged_refusal[PROFILE_REFUSAL_BYTES]; /* the last one of this node */
 };
 
 /* Sets sessions->gate, which the owner of the sessions frees. False: out of memory. */
@@ -42,6 +45,7 @@ struct gate_case {
     struct config_member node;
     enum credential credential;            /* that the caller has seen; gate_judge adds what the node has proved */
     bool is_expected;                      /* as in struct applicant */
+    bool is_old;                           /* the same, as far as the caller knows */
     const char *key;                       /* of its certificate; "": not known */
     const struct interview_result *result; /* borrowed */
     char refusal[PROFILE_REFUSAL_BYTES];   /* set by gate_judge; "": it may join */
@@ -50,6 +54,8 @@ struct gate_case {
 bool gate_judge(struct gate *gate, struct gate_case *c);
 /* The decision has been carried out: writes it to the log and the audit log. `session` gave the command; NULL: none. */
 void gate_report(struct gate *gate, struct session *session, const struct gate_case *c);
+/* Sends the decision to the node. */
+void gate_notify(struct gate *gate, const struct gate_case *c);
 
 /* The nodes that an operator's command names. */
 struct gate_request {
@@ -60,7 +66,7 @@ struct gate_request {
 };
 void gate_begin(struct gate *gate, struct gate_request *request);
 bool gate_is_ready(struct gate *gate, const struct gate_request *request);
-/* Judges and reports. False: the error of the command has been replied, and the node is notified. */
+/* Judges, reports and notifies. False: the error of the command has been replied. */
 bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request);
 
 #endif

@@ -38,12 +38,11 @@ static size_t hello_cb(void *ctx, uint64_t id, void *buf, size_t capacity)
 {
     struct interviews *all = ctx;
     struct interview *one = &all->list[id - 1];
-    struct challenge challenge = {.magic = CHALLENGE_MAGIC, .n_groups = all->n_groups};
+    struct challenge challenge = {.magic = CHALLENGE_MAGIC, .n_groups = all->n_groups, .verdict = one->verdict};
 
     assert(capacity >= sizeof challenge);
     one->next.outcome = one->next.outcome == INTERVIEW_ABSENT ? INTERVIEW_LATE : one->next.outcome;
     memcpy(challenge.nonce, one->next.nonce, sizeof challenge.nonce);
-    memcpy(challenge.refusal, one->refusal, strlen(one->refusal));
     memcpy(buf, &challenge, sizeof challenge);
     return sizeof challenge;
 }
@@ -165,7 +164,7 @@ void interviews_tick(struct interviews *all)
 }
 
 /* If it can't begin, there is no result, and so no admission. */
-void interviews_begin(struct interviews *all, const struct config_member *node, const char *refusal)
+void interviews_begin(struct interviews *all, const struct config_member *node, const struct verdict *verdict)
 {
     struct interview *one = find(all, node);
     struct config_via via;
@@ -180,7 +179,7 @@ void interviews_begin(struct interviews *all, const struct config_member *node, 
     hang_up(all, one);
     one->node = *node;
     one->next = (struct interview_result){.outcome = INTERVIEW_LATE, .begun_ms = uv_now(all->loop)};
-    (void)snprintf(one->refusal, sizeof one->refusal, "%s", refusal);
+    one->verdict = verdict != NULL ? *verdict : (struct verdict){0};
     if (proof_random(one->next.nonce) && open_peers(all)) {
         const bool has_via = config_find_via(all->config, node->id, &via);
         one->state = INTERVIEW_DIALS;

@@ -42,7 +42,7 @@ struct interviews {
         enum { INTERVIEW_IDLE, INTERVIEW_DIALS, INTERVIEW_ENDS } state;
         bool has_result;
         struct interview_result result, next;
-        char refusal[PROFILE_REFUSAL_BYTES];
+        struct verdict verdict;
     } list[INTERVIEWS_MAX];
 };
 
@@ -53,9 +53,9 @@ void interviews_close(struct interviews *interviews);
 /* Call it every 100 ms or so. */
 void interviews_tick(struct interviews *interviews);
 
-/* Begins one, in the place of one that is under way. `node` has an id if peer-via may name it. `refusal` is for the
- * node's log; "": none. */
-void interviews_begin(struct interviews *interviews, const struct config_member *node, const char *refusal);
+/* Begins one, in the place of one that is under way. `node` has an id if peer-via may name it. `verdict` may be
+ * NULL. */
+void interviews_begin(struct interviews *interviews, const struct config_member *node, const struct verdict *verdict);
 bool interviews_is_under_way(struct interviews *interviews, const struct config_member *node);
 /* The newest result, if its interview began at `since_ms` or later; else NULL. Borrowed until the next event. */
 const struct interview_result *interviews_result(struct interviews *interviews, const struct config_member *node,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/admission/named.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/naming/naming.h"
 #include "cmd/lockstepd/node/spare/offer.h"
@@ -148,36 +149,21 @@ static struct offering_spare *find_place(struct gate *gate, const struct config_
     return oldest;
 }
 
-static struct offering_spare *note_offer(struct gate *gate, const struct config_member *node)
+static struct offering_spare *note_offer(struct gate *gate, const struct config_member *node, uint64_t process)
 {
     struct offering_spare *spare = find_place(gate, node);
 
-    if (!is_offering(gate, spare)) {
-        *spare = (struct offering_spare){.since_ms = uv_now(gate->sessions->loop)};
+    if (!is_offering(gate, spare) || spare->process != process) {
+        *spare = (struct offering_spare){.process = process, .since_ms = uv_now(gate->sessions->loop)};
     }
     spare->node = *node;
     spare->offered_ms = uv_now(gate->sessions->loop);
     return spare;
 }
 
-/* Sizes in a reason change all the time. */
-static bool is_same_reason(const char *a, const char *b)
-{
-    static const char digits[] = "0123456789";
-
-    for (; *a != '\0' && *b != '\0'; a++, b++) {
-        a += strspn(a, digits);
-        b += strspn(b, digits);
-        if (*a != *b || *a == '\0') {
-            break;
-        }
-    }
-    return *a == *b;
-}
-
 static void note_decision(struct gate *gate, struct offering_spare *spare, const struct gate_case *c)
 {
-    if (c->refusal[0] != '\0' && !is_same_reason(c->refusal, spare->refusal)) {
+    if (c->refusal[0] != '\0' && !rules_is_same_reason(c->refusal, spare->refusal)) {
         gate_report(gate, NULL, c);
     }
     spare->credential = c->credential;
@@ -202,7 +188,6 @@ void offers_report_choice(struct gate *gate, struct session *session, const char
 {
     struct gate_case c = {.kind = APPLICANT_SPARE};
 
-    (void)snprintf(gate->offers.chosen, sizeof gate->offers.chosen, "%s", address);
     if (address_parse(address, &c.node)) {
         c.credential = find_place(gate, &c.node)->credential;
         c.result = interviews_result(&gate->interviews, &c.node, 0);
@@ -229,20 +214,23 @@ static uint64_t find_member(struct group *first, const struct replica_info *info
     return 0;
 }
 
-/* Returns NULL if the spare is admitted, else its problem. Each offer begins the interview for the next one. */
-static const char *check(struct gate *gate, const struct replica_info *info, const char *address, const struct tls *tls)
+/* Returns NULL if the spare is admitted, else its problem. Each offer begins the interview for the next one. `address`
+ * is that of `sent`, completed. */
+static const char *check(struct gate *gate, const struct replica_info *info, const struct offer *sent,
+                         const char *address, const struct tls *tls)
 {
-    struct gate_case c = {.kind = APPLICANT_SPARE};
+    struct group *first = gate->sessions->first_group;
+    struct gate_case c = {.kind = APPLICANT_SPARE, .is_old = offer_process(sent) == 0};
     char key[TLS_KEY_ID_BYTES] = "";
 
     (void)address_parse(address, &c.node);
-    c.node.id = find_member(gate->sessions->first_group, info, address, &c.is_expected);
-    struct offering_spare *spare = note_offer(gate, &c.node);
+    c.node.id = find_member(first, info, address, &c.is_expected);
+    struct offering_spare *spare = note_offer(gate, &c.node, offer_process(sent));
     if (tls != NULL) {
         tls_peer_key_id(tls, key);
     }
     if (!interviews_is_under_way(&gate->interviews, &c.node)) {
-        interviews_begin(&gate->interviews, &c.node, "");
+        interviews_begin(&gate->interviews, &c.node, NULL);
     }
     c.result = interviews_result(&gate->interviews, &c.node, spare->since_ms);
     if (c.result == NULL || gate->sessions->rights->is_ignorant ||
@@ -250,11 +238,18 @@ static const char *check(struct gate *gate, const struct replica_info *info, con
         return OFFER_IS_CHECKED;
     }
     c.key = tls != NULL ? key : c.result->key;
-    const bool is_named = c.is_expected && strcmp(gate->offers.chosen, address) != 0;
-    c.credential = is_named ? CREDENTIAL_COMMAND : tls != NULL ? CREDENTIAL_CERTIFICATE : CREDENTIAL_NONE;
-    const bool admits = gate_judge(gate, &c);
+    c.credential = c.is_expected && named_is(first, address) ? CREDENTIAL_COMMAND
+                   : tls != NULL                             ? CREDENTIAL_CERTIFICATE
+                                                             : CREDENTIAL_NONE;
+    const struct profile *profile = c.result->outcome == INTERVIEW_ANSWERED ? &c.result->profile : NULL;
+    if (profile != NULL && (profile->id != 0 || !offer_is_of(sent, profile->process))) {
+        (void)snprintf(c.refusal, sizeof c.refusal, "%s has its address: check the option spare",
+                       profile->id != 0 && profile->id == c.node.id ? "a member that is up" : "another node");
+    } else {
+        (void)gate_judge(gate, &c);
+    }
     note_decision(gate, spare, &c);
-    return admits ? NULL : spare->refusal;
+    return c.refusal[0] == '\0' ? NULL : spare->refusal;
 }
 
 /* Returns the id under which the spare is to start; 0: it waits. */
@@ -274,22 +269,22 @@ static uint64_t pass_on(struct gate *gate, const struct replica_info *info, cons
     return id;
 }
 
-static void note_objection(struct gate *gate, const char *address, const char *objection)
+static void note_objection(struct gate *gate, const char *address, uint64_t process, const char *objection)
 {
     struct gate_case c = {.kind = APPLICANT_SPARE};
 
     if (address_parse(address, &c.node)) {
         (void)snprintf(c.refusal, sizeof c.refusal, "%s", objection);
-        note_decision(gate, note_offer(gate, &c.node), &c);
+        note_decision(gate, note_offer(gate, &c.node, process), &c);
     }
 }
 
-/* A refused spare learns the members, too, so that each of them can warn of it. Returns the problem. */
+/* A refused spare learns the members, too, so that each of them can warn of it. `problem` is what check has
+ * returned. Returns the one for the answer. */
 static const char *consider(struct gate *gate, const struct replica_info *info, const struct offer *offer,
-                            const struct tls *tls, struct offer_answer *answer)
+                            const char *problem, struct offer_answer *answer)
 {
     struct group *first = gate->sessions->first_group;
-    const char *problem = check(gate, info, offer->address, tls);
 
     memcpy(answer->group, group_uuid(first), sizeof answer->group);
     list_members(info, true, answer->members);
@@ -318,14 +313,15 @@ size_t offers_answer(struct gate *gate, const void *bytes, size_t len, const str
         return 0;
     }
     replica_info(group_replica(first), &info);
+    const struct offer sent = offer;
     complete_address(first, &offer);
     const char *problem = objection(&info, offer.address, tls);
     if (problem != NULL) {
-        note_objection(gate, offer.address, problem);
+        note_objection(gate, offer.address, offer_process(&sent), problem);
     } else if (info.leader == 0 || info.role == REPLICA_REMOVED || group_is_retired(first)) {
         problem = "no leader is known, and no node is replaced without a quorum";
     } else {
-        problem = consider(gate, &info, &offer, tls, &answer);
+        problem = consider(gate, &info, &offer, check(gate, &info, &sent, offer.address, tls), &answer);
     }
     (void)snprintf(answer.problem, sizeof answer.problem, "%s", problem);
     memcpy(out, &answer, sizeof answer);

@@ -13,15 +13,12 @@ struct session;
 
 /* Embedded by the gate. */
 struct offers {
-    /* public */
-    /* The address of the spare that this node has last chosen itself. It still needs its credential: another
-     * process may have taken the address. */
-    char chosen[REPLICA_ADDRESS_MAX + 1];
     /* private */
     struct offering_spare {
         struct config_member node;
         uint64_t offered_ms; /* 0: the place is free */
-        uint64_t since_ms;   /* older interviews may have been with another process */
+        uint64_t process;    /* as offer_process gives it */
+        uint64_t since_ms;   /* when that began to offer itself */
         enum credential credential;
         char refusal[PROFILE_REFUSAL_BYTES];
     } list[REPLACEMENT_SPARES_MAX];

@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
+#include "cmd/lockstepd/admission/protection.h"
 #include "cmd/lockstepd/calls/command.h"
 #include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/calls.h"
-#include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/settings.h"
 
@@ -26,16 +26,6 @@ static void publish_name(const struct sessions *owner, bool leads)
     if (name[0] != '\0' && (leads || !records_read(owner->first_group, RECORD_CLUSTER_NAME, known))) {
         const bool is_default = strcmp(name, config_option_find("cluster-name")->fallback) == 0;
         records_write(owner->first_group, RECORD_CLUSTER_NAME, is_default ? "" : name);
-    }
-}
-
-static void publish_password(const struct sessions *owner)
-{
-    const struct rights *rights = owner->rights;
-
-    if (!rights->inherits && !rights->users.own_default && !rights->uses_file) {
-        records_write(owner->first_group, RECORD_PASSWORD,
-                      rights->users.standard->revision == 0 ? owner->config->password : "");
     }
 }
 
@@ -83,9 +73,7 @@ void publish_tick(struct sessions *owner)
     if (is_in_first_shard(owner)) {
         publish_name(owner, leads);
     }
-    if (leads && is_in_first_shard(owner)) {
-        publish_password(owner);
-    }
+    protection_publish(owner);
     if (leads) {
         publish_keys(owner);
     }

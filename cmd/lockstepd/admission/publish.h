@@ -1,5 +1,5 @@
-/* Keeps the records of admission (node/admission/records.h) up to date: this node's key, the cluster's name and
- * password as the configuration has them, and the keys that this shard has removed or allowed. Loop thread only. */
+/* Keeps the records of admission (node/admission/records.h) up to date: this node's key and protection, the
+ * cluster's name and password, and the keys that this shard has removed or allowed. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 #define LOCKSTEP_LOCKSTEPD_ADMISSION_PUBLISH_H
 

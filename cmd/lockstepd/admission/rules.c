@@ -5,8 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The feature level of version 0.4.0, whose spares answer no challenge. */
-#define LEVEL_WITHOUT_PROFILES 9u
 /* Hosts of one size differ by up to this part of their memory. */
 #define MEMORY_TOLERANCE 64u
 
@@ -26,7 +24,7 @@ static uint64_t mb(uint64_t bytes)
     return (bytes + (1u << 20) - 1) >> 20;
 }
 
-/* An operator may add a node before it runs. It is checked when it starts. */
+/* An operator may add a node before it runs. It gets no data until it is checked (learners.h). */
 static bool admit_unknown(const struct entry_terms *t, const struct applicant *a, char *why)
 {
     const bool is_named = a->credential == CREDENTIAL_COMMAND, is_open = !t->needs_credential && t->safeguards == 0;
@@ -34,9 +32,12 @@ static bool admit_unknown(const struct entry_terms *t, const struct applicant *a
     if (a->failure != NULL) {
         return refuse(why, "its TLS options don't fit those of the other nodes: %s", a->failure);
     }
-    return a->kind != APPLICANT_SPARE || (t->feature_level <= LEVEL_WITHOUT_PROFILES && (is_named || is_open)) ||
-           refuse(why, "it does not answer at its peer port: check bind, spare and the firewall, or upgrade it if it "
-                       "runs a version before 0.5.0");
+    if (!a->is_old) {
+        return a->kind != APPLICANT_SPARE ||
+               refuse(why, "it does not answer at its peer port: check bind, spare and the firewall");
+    }
+    return (t->feature_level <= PROFILE_LEVEL_WITHOUT && (is_named || is_open)) ||
+           refuse(why, "it runs a version before 0.5.0: upgrade it");
 }
 
 static bool check_name(const struct entry_terms *t, const struct profile *p, char *why)
@@ -89,7 +90,7 @@ static bool check_protection(const struct entry_terms *t, const struct applicant
             return refuse(why, "it would have less protection than the other nodes: %s", rows[i].remedy);
         }
     }
-    return !a->has_other_password || a->credential == CREDENTIAL_COMMAND ||
+    return !a->has_other_password ||
            refuse(why, "its requirepass is not that of the other nodes: give it theirs, or none");
 }
 
@@ -130,6 +131,20 @@ bool rules_admit(const struct entry_terms *t, const struct applicant *a, char wh
     }
     return check_name(t, a->profile, why) && check_credential(t, a, why) && check_removal(a, why) &&
            check_protection(t, a, why) && check_fitness(t, a, why);
+}
+
+bool rules_is_same_reason(const char *a, const char *b)
+{
+    static const char digits[] = "0123456789";
+
+    for (; *a != '\0' && *b != '\0'; a++, b++) {
+        a += strspn(a, digits);
+        b += strspn(b, digits);
+        if (*a != *b || *a == '\0') {
+            break;
+        }
+    }
+    return *a == *b;
 }
 
 const char *credential_name(enum credential credential)

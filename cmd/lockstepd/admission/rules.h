@@ -13,6 +13,7 @@ struct entry_terms {
     uint32_t
         safeguards; /* enum profile_safeguard; with SAFEGUARD_PASSWORD if that is only in configuration files ... */
     bool passes_password; /* ... and a node without one would get it */
+    const char *password; /* that one, as config/password.h has it; NULL: `requirepass` has no effect */
     /* Of all groups together: */
     uint64_t data_bytes, limit_bytes; /* the limit as far as all voters can hold it */
     uint64_t disk_bytes;
@@ -33,12 +34,15 @@ struct applicant {
     const struct profile *profile; /* NULL: it does not answer, or runs a version before 0.5.0 */
     const char *failure;           /* it answers, but no connection comes about; NULL: not so */
     const char *removed_node;      /* that had its key; NULL: none */
+    bool is_old;                   /* it is known to run such a version */
     bool has_other_password;
     bool is_expected; /* an operator has named it, or its replacement of a member has begun */
 };
 
 /* False: `why` has the reason and the remedy. */
 bool rules_admit(const struct entry_terms *terms, const struct applicant *applicant, char why[PROFILE_REFUSAL_BYTES]);
+/* Compares two such texts but for their numbers, which change all the time. */
+bool rules_is_same_reason(const char *a, const char *b);
 /* NULL for CREDENTIAL_NONE. */
 const char *credential_name(enum credential credential);
 

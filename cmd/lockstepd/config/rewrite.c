@@ -46,6 +46,15 @@ void config_changes_get(const struct config *config, struct config_changes *chan
     }
 }
 
+void config_changes_omit(struct config_changes *changes, const struct config_option *option)
+{
+    for (unsigned i = 0; i < changes->n; i++) {
+        if (changes->at[i].option == option) {
+            memmove(changes->at + i, changes->at + i + 1, (--changes->n - i) * sizeof *changes->at);
+        }
+    }
+}
+
 /* Writes the line at `line` without its end, or with a new value if it has an option whose value is another one now.
  * `*done` gets the option's bit. A line that a later include may overrule becomes a comment. */
 static void rewrite_line(FILE *out, const char *line, const char *end, const struct config_changes *changes,

@@ -22,6 +22,8 @@ struct config_changes {
 };
 
 void config_changes_get(const struct config *config, struct config_changes *changes);
+/* The file keeps what it has of this option, or that it lacks it. */
+void config_changes_omit(struct config_changes *changes, const struct config_option *option);
 /* Gives malloc'd text, free(); NULL: out of memory. Values that are not in `text` yet go to the end, unless they are
  * the defaults or the cluster keeps them. */
 char *config_rewrite(const char *text, const struct config_changes *changes);

@@ -6,10 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "cmd/lockstepd/config/log.h"
-#include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/node/certificates.h"
-#include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/node/question.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/uuid.h"
@@ -132,40 +129,6 @@ bool join_ask_peer_port(const struct config *config, unsigned *port, char *error
         return false;
     }
     return true;
-}
-
-static bool is_line(const char *reply, size_t len)
-{
-    return reply[len - 1] == '\n';
-}
-
-/* A node that was added before it ran could not be checked then. Versions before 0.5.0 answer with another error. */
-static bool apply(const struct config *config, char *error)
-{
-    static const char refused[] = "-" PROFILE_NOT_ADMITTED;
-    struct question q = {.option = "join", .address = config->join, .is_complete = is_line};
-    char request[64 + sizeof(struct profile)], reply[2 * PROFILE_REFUSAL_BYTES];
-    struct memory_budget budget;
-
-    capacity_measure(&budget, config, config->n_joined);
-    const struct profile profile = profile_describe(config, &budget);
-    const int head =
-        snprintf(request, sizeof request, "*3\r\n$8\r\nLOCKSTEP\r\n$5\r\nAPPLY\r\n$%zu\r\n", sizeof profile);
-    memcpy(request + head, &profile, sizeof profile);
-    memcpy(request + head + sizeof profile, "\r\n", sizeof "\r\n");
-    q.request = (struct iovec){request, (size_t)head + sizeof profile + 2};
-    choose_keys(config, &q);
-    if (question_ask(&q, reply, sizeof reply, error) == 0) {
-        return false;
-    }
-    if (strncmp(reply, refused, sizeof refused - 1) != 0) {
-        return true;
-    }
-    reply[strcspn(reply, "\r\n")] = '\0';
-    (void)snprintf(error, CONFIG_ERROR_MAX, "join: the cluster does not admit this node: %s",
-                   reply + sizeof refused - 1);
-    log_clean(error);
-    return false;
 }
 
 /* --- The file ----------------------------------------------------------------------------------------------------- */
@@ -344,5 +307,5 @@ bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned pat
     }
     return ask_patiently(config, (struct question){.option = "join", .address = config->join}, patience_s, text,
                          error) &&
-           apply(config, error) && store(config, node_dir, text, error);
+           store(config, node_dir, text, error);
 }

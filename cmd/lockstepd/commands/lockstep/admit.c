@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/admission/gate.h"
+#include "cmd/lockstepd/admission/named.h"
 #include "cmd/lockstepd/admission/tokens.h"
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
@@ -47,7 +48,9 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
     const enum replica_status status = replacement_begin(replica, id, address[0] != '\0' ? address : NULL, &why);
     const bool is_new = before.stage != REPLACEMENT_RUNNING || before.old_id != id;
 
-    if (status == REPLICA_OK && is_new && address[0] == '\0' && owner->gate != NULL) {
+    if (status == REPLICA_OK && address[0] != '\0') {
+        named_record(owner->first_group);
+    } else if (status == REPLICA_OK && is_new && owner->gate != NULL) {
         offers_report_choice(owner->gate, call->session, replacement_newest(replica)->address);
     }
     if (strncmp(why, "no spare waits", strlen("no spare waits")) == 0 && offers_refused(owner->gate, refused) > 0) {
@@ -288,31 +291,4 @@ void admit_revoke_tokens(struct call *call)
         tokens_revoke(call->session->owner->first_group);
         await_record(call, are_revoked, "");
     }
-}
-
-/* --- LOCKSTEP APPLY ----------------------------------------------------------------------------------------------- */
-
-/* A node that is no member yet is checked when it is added. One that this node has met has passed already. */
-void run_lockstep_apply(struct call *call)
-{
-    const struct sessions *owner = call->session->owner;
-    struct interview_result result = {.outcome = INTERVIEW_ANSWERED};
-    struct gate_case c = {.kind = APPLICANT_MEMBER, .credential = CREDENTIAL_COMMAND, .key = "", .result = &result};
-    struct replica_info info;
-
-    if (!profile_decode(call->argv[2].iov_base, call->argv[2].iov_len, &result.profile)) {
-        call_error(call, "ERR this is not the profile of a node: start the node with --join, and it sends its own");
-        return;
-    }
-    replica_info(group_replica(owner->first_group), &info);
-    for (const struct replica_server *s = info.servers; s < info.servers + info.n_servers && owner->gate != NULL; s++) {
-        if (s->id == result.profile.id && s->id != info.id &&
-            known_nodes_copy(group_known_nodes(owner->first_group), s->id) == 0 && address_parse(s->address, &c.node) &&
-            !gate_judge(owner->gate, &c)) {
-            gate_report(owner->gate, NULL, &c);
-            call_error(call, PROFILE_NOT_ADMITTED "%s", c.refusal);
-            return;
-        }
-    }
-    call_ok(call);
 }

@@ -4,14 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include <uv.h>
 
 #include "cmd/lockstepd/node/limits/capacity.h"
 #include "consensus/members/feature_level.h"
 #include "net/tls/keys.h"
 
-static_assert(sizeof(struct challenge) == 216, "wire format");
-static_assert(sizeof(struct profile) == 240, "wire format");
-static_assert(sizeof(struct profile_claim) == 304, "wire format");
+static_assert(sizeof(struct challenge) == 224, "wire format");
+static_assert(sizeof(struct profile) == 256, "wire format");
+static_assert(sizeof(struct profile_claim) == 320, "wire format");
 
 /* Later versions may append bytes to both. */
 bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge)
@@ -21,7 +22,7 @@ bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge
     }
     memcpy(challenge, bytes, sizeof *challenge);
     return challenge->n_groups >= 1 && challenge->n_groups <= CONFIG_GROUPS_MAX &&
-           memchr(challenge->refusal, 0, sizeof challenge->refusal) != NULL;
+           memchr(challenge->verdict.refusal, 0, sizeof challenge->verdict.refusal) != NULL;
 }
 
 bool profile_decode(const void *bytes, size_t len, struct profile *profile)
@@ -31,6 +32,24 @@ bool profile_decode(const void *bytes, size_t len, struct profile *profile)
     }
     memcpy(profile, bytes, sizeof *profile);
     return memchr(profile->cluster_name, 0, sizeof profile->cluster_name) != NULL;
+}
+
+static uint64_t process;
+
+static void draw_process(void)
+{
+    if (uv_random(NULL, NULL, &process, sizeof process, 0, NULL) != 0) {
+        process = uv_hrtime();
+    }
+    process |= 1;
+}
+
+uint64_t profile_process(void)
+{
+    static uv_once_t once = UV_ONCE_INIT;
+
+    uv_once(&once, draw_process);
+    return process;
 }
 
 uint32_t profile_safeguards(const struct config *c)
@@ -60,6 +79,7 @@ struct profile profile_describe(const struct config *c, const struct memory_budg
     const uint64_t free_bytes = statvfs(c->dir, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
     struct profile profile = {.magic = PROFILE_MAGIC,
                               .id = c->id,
+                              .process = profile_process(),
                               .data_bytes = capacity_data(budget, c),
                               .disk_bytes =
                                   free_bytes > c->space_reserve_bytes ? free_bytes - c->space_reserve_bytes : 0,
@@ -73,12 +93,27 @@ struct profile profile_describe(const struct config *c, const struct memory_budg
 struct profile_claim profile_claim(const struct profile *profile, const uint8_t nonce[PROOF_BYTES],
                                    const struct config_member *address)
 {
-    struct profile_claim claim = {.port = address->port, .peer_port = address->peer_port};
+    struct profile_claim claim = {0};
 
     memcpy(claim.nonce, nonce, sizeof claim.nonce);
-    memcpy(claim.host, address->host, strlen(address->host));
+    if (profile->id == 0) {
+        memcpy(claim.host, address->host, strlen(address->host));
+        claim.port = address->port;
+        claim.peer_port = address->peer_port;
+    }
     memcpy(claim.profile, profile, sizeof claim.profile);
     return claim;
+}
+
+/* Whoever has a proof can try passwords against it. So clients, whose certificates have no names, get none. */
+bool profile_may_prove(const struct tls *tls)
+{
+    char names[8] = "";
+
+    if (tls != NULL) {
+        tls_peer_names(tls, names, sizeof names);
+    }
+    return tls == NULL || names[0] != '\0';
 }
 
 /* If OpenSSL fails, the proof does not fit, and the next challenge tries again. */

@@ -1,6 +1,6 @@
 /* How a node describes itself to a cluster that is to admit it. A member dials the node's peer port and sends a
- * challenge in place of a hello, and the node answers with its profile. A spare's profile also proves that it has the
- * password or a join token, for this challenge and the spare's own address only. Any thread. Format:
+ * challenge in place of a hello, and the node answers with its profile. That also proves that it has the password or
+ * a join token, for this challenge only, and a spare's only for its own address. Any thread. Format:
  * docs/internals/FORMATS.md, section Admission. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_ADMISSION_PROFILE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_ADMISSION_PROFILE_H
@@ -8,18 +8,27 @@
 #include "cmd/lockstepd/config/config.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "net/tls/proof.h"
+#include "net/tls/tls.h"
 
 #define CHALLENGE_MAGIC "LSADMIT1"
 #define PROFILE_MAGIC "LSPROFL1"
 #define PROFILE_REFUSAL_BYTES 168u /* of the reason and the remedy, with the NUL */
+/* The feature level of version 0.4.0, which neither sends nor answers a challenge. */
+#define PROFILE_LEVEL_WITHOUT 9u
 /* Begins the error of a command that the admission refuses. */
 #define PROFILE_NOT_ADMITTED "ERR not admitted: "
+
+/* On the profile in an earlier answer. Zero: there is none. */
+struct verdict {
+    uint64_t admitted;                   /* this process may link to the members (newcomer.h) */
+    char refusal[PROFILE_REFUSAL_BYTES]; /* for the node's log */
+};
 
 struct challenge {
     char magic[8];
     uint8_t nonce[PROOF_BYTES];
-    uint64_t n_groups;                   /* that the node would have */
-    char refusal[PROFILE_REFUSAL_BYTES]; /* of an operator's command, for the node's log; "": none */
+    uint64_t n_groups; /* that the node would have */
+    struct verdict verdict;
 };
 
 enum profile_safeguard {
@@ -36,6 +45,8 @@ enum profile_safeguard {
 struct profile {
     char magic[8];
     uint64_t id;            /* 0: it is a spare */
+    uint64_t process;       /* as profile_process gives it */
+    uint64_t waits;         /* 1: for a verdict (newcomer.h); else 0 */
     uint64_t data_bytes;    /* that it can hold, in all groups together */
     uint64_t disk_bytes;    /* free, above its disk-reserve */
     uint32_t feature_level; /* the highest that it understands */
@@ -50,6 +61,8 @@ struct profile {
 bool challenge_decode(const void *bytes, size_t len, struct challenge *challenge);
 bool profile_decode(const void *bytes, size_t len, struct profile *profile);
 
+/* A random number that tells this process from others at its address. Its lowest byte is not 0. */
+uint64_t profile_process(void);
 /* Bits of enum profile_safeguard. */
 uint32_t profile_safeguards(const struct config *config);
 /* "": the configuration leaves it to the cluster. */
@@ -57,7 +70,7 @@ const char *profile_cluster_name(const struct config *config);
 /* Without proofs. `budget` is as capacity_measure gives it. */
 struct profile profile_describe(const struct config *config, const struct memory_budget *budget);
 
-/* What a spare's proofs are made over. */
+/* What the proofs are made over. Only a spare knows its address, so that of other nodes is left out. */
 struct profile_claim {
     uint8_t nonce[PROOF_BYTES];
     char host[120];
@@ -66,7 +79,9 @@ struct profile_claim {
 };
 struct profile_claim profile_claim(const struct profile *profile, const uint8_t nonce[PROOF_BYTES],
                                    const struct config_member *address);
-/* Adds a spare's proofs, as far as its configuration has secrets. */
+/* May a caller get proofs? `tls` is NULL if it speaks no TLS. */
+bool profile_may_prove(const struct tls *tls);
+/* Adds the proofs, as far as the configuration has secrets. */
 void profile_prove(struct profile *profile, const struct config *config, const uint8_t nonce[PROOF_BYTES]);
 bool profile_has_token(const struct profile *profile);
 

@@ -8,7 +8,7 @@
 /* Records that begin so are written in the first shard, and all others copy them (session/shards/copies/). */
 #define RECORD_SHARED "admission-"
 #define RECORD_CLUSTER_NAME RECORD_SHARED "name"
-/* The `requirepass` in the configuration of the first shard's leader, as config/password.h has it. */
+/* The `requirepass` of the first shard's members (admission/protection.h), as config/password.h has it. */
 #define RECORD_PASSWORD RECORD_SHARED "password"
 
 #define RECORD_BYTES 128u /* of a name or a text, with its NUL */

@@ -9,6 +9,7 @@
 #include "cmd/files/new_group.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/admission/newcomer.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "consensus/members/founding.h"
@@ -440,5 +441,5 @@ const char *greeting_judge(struct greeting *g, uint64_t expected_id, const void 
                        hello->feature_level, level);
         return g->why;
     }
-    return judge_disk(g, hello, expected_id != 0);
+    return newcomer_refuses(g->first, hello) ? NEWCOMER_REFUSAL : judge_disk(g, hello, expected_id != 0);
 }

@@ -14,7 +14,7 @@ struct offer {
     char magic[8];
     uint8_t group[16]; /* uuid of the first group; any other only asks for uuid and members */
     uint64_t after_s;
-    char address[REPLICA_ADDRESS_MAX + 1]; /* node/address.h */
+    char address[REPLICA_ADDRESS_MAX + 1]; /* node/address.h; the sender's process follows the NUL */
 };
 
 struct offer_answer {
@@ -24,6 +24,13 @@ struct offer_answer {
     char problem[168];                 /* for the spare's log; "": none */
     char members[OFFER_MEMBERS_BYTES]; /* lines HOST:PORT:PEERPORT, the leader first; "": no leader is known */
 };
+
+/* `process` is as in a profile (node/admission/profile.h). Version 0.4.0 takes no longer offer, and ignores what
+ * follows the address. So as many of its bytes as fit go there. */
+void offer_set_process(struct offer *offer, uint64_t process);
+/* 0: the sender runs version 0.4.0. */
+uint64_t offer_process(const struct offer *offer);
+bool offer_is_of(const struct offer *offer, uint64_t process);
 
 /* False: the bytes are something else. */
 bool offer_decode(const void *bytes, size_t len, struct offer *offer);

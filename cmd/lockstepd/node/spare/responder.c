@@ -25,17 +25,6 @@ struct responder {
     struct peers *peers;
 };
 
-/* Whoever has a proof can try passwords against it. So clients, whose certificates have no names, get none. */
-static bool may_have_proofs(const struct tls *tls)
-{
-    char names[8] = "";
-
-    if (tls != NULL) {
-        tls_peer_names(tls, names, sizeof names);
-    }
-    return tls == NULL || names[0] != '\0';
-}
-
 static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer)
 {
     struct responder *r = ctx;
@@ -48,7 +37,7 @@ static size_t query_cb(void *ctx, const void *frame, size_t len, const struct tl
     r->budget.n_groups = (unsigned)challenge.n_groups;
     struct profile profile = profile_describe(r->config, &r->budget);
     profile.id = 0;
-    if (may_have_proofs(tls)) {
+    if (profile_may_prove(tls)) {
         profile_prove(&profile, r->config, challenge.nonce);
     }
     memcpy(answer, &profile, sizeof profile);

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/admission/newcomer.h"
+#include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/folder.h"
 #include "cmd/lockstepd/node/join.h"
@@ -240,6 +242,7 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
     (void)sigaction(SIGHUP, &action, NULL);
     log_set_node(config->log, 0);
     address_format(&config->spare_address, w.offer.address);
+    offer_set_process(&w.offer, profile_process());
     (void)small_file_read(config->dir, spare_file, w.members, sizeof w.members);
     for (;; pause_between_rounds(&w)) {
         offer_to_all(&w);
@@ -255,6 +258,7 @@ static bool wait_for_id(struct config *config, struct node_dir *dir)
         }
         log_state(&w);
     }
+    newcomer_admit();
     (void)snprintf(text, sizeof text, "this spare joins the cluster as node %" PRIu64, w.id);
     log_write(config->log, LOG_LEVEL_INFO, 0, text);
     (void)snprintf(text, sizeof text, "%" PRIu64 "\n", w.id);
