@@ -251,7 +251,7 @@ def admission_needs_a_credential_while_a_member_without_the_password_leads():
     with secured_cluster() as cluster:
         node = cluster.followers()[0]
         wait_for(secure(node.restart(["--requirepass", ""])).status, what="the node to start", check=node.check_alive)
-        wait_for(lambda: cluster.leader() is node or cluster.leader().call("LOCKSTEP", "TRANSFER", node.id), what="a transfer")
+        wait_for(lambda: cluster.leader() is node or cluster.leader().call("LOCKSTEP", "TRANSFER", node.id))
         wait_for(lambda: cluster.leader() is node, what="the node to lead")
         with spare_of(cluster, 4, after=NEVER) as spare:
             wait_refused(cluster, spare, "it has no credential")
@@ -336,7 +336,8 @@ def admission_checks_every_node_of_a_new_shard():
             error = expect_error(client, "TRYAGAIN", "LOCKSTEP", "SHARD", "ADD", "blue", *words)
             expect(f":{odd.port} does not answer" in error, error)
             wait_for(secure(odd.start(["--requirepass", "staging"]), "staging").status, what="the node to start")
-            expect("is not that of the other" in expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "blue", *words), "why")
+            error = expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "blue", *words)
+            expect("is not that of the other" in error, error)
         secure(odd.restart(["--requirepass", PASSWORD]), PASSWORD)
         cluster.admit(shard)
 
