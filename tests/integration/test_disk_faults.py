@@ -585,3 +585,13 @@ def a_leader_with_a_slow_disk_hands_over():
         expect(re.search(r"node %d handed leadership to node \d by itself: a write took \d+\.\d ms" % slow.id,
                          " ".join(told.split())), told)
         expect_equal(slow.info("lockstep")["handovers"], "1", "handovers")
+
+
+@test
+def a_renewal_order_that_cannot_be_read_stops_the_start():
+    """Otherwise the node would go on with the copy that the order replaces."""
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        os.symlink("renewal", os.path.join(node.dir, "renewal"))
+        expect_refuses_start(node.start(), "can't read", "renewal")

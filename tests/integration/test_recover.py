@@ -8,7 +8,7 @@ import re
 import shutil
 
 from cluster import HOST, Cluster, free_ports, release_ports, wait_for
-from harness import expect, expect_equal, expect_refuses_start, test
+from harness import expect, expect_equal, test
 from test_cli import lockstep
 from test_groups import damage, refusal, start_without, voters
 from test_hostile_server import HostileServer, bulk
@@ -196,16 +196,6 @@ def keys_that_another_group_has_are_dropped():
         node.stop()
         expect_equal(keys_of(os.path.join(node.dir, "group-4")), {"us:key"}, "keys of the new group")
         expect(os.path.isdir(os.path.join(node.dir, "group-2")), "the old copy is gone")
-
-
-@test
-def an_order_that_cannot_be_read_stops_the_start():
-    """Otherwise the node would go on with the copy that the order replaces."""
-    with Cluster(1) as cluster:
-        node = cluster.nodes[0]
-        node.stop()
-        os.symlink("renewal", os.path.join(node.dir, "renewal"))
-        expect_refuses_start(node.start(), "can't read", "renewal")
 
 
 @test

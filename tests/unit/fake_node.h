@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/wiring.h"
+#include "consensus/members/founding.h"
 #include "consensus/members/replacement.h"
 #include "consensus/entries/export.h"
 #include "store/levels.h"
@@ -444,6 +445,16 @@ uint32_t known_nodes_copy(const struct known_nodes *nodes, uint64_t id)
 {
     (void)nodes, (void)id;
     return 1;
+}
+bool known_nodes_is_empty(const struct known_nodes *nodes)
+{
+    (void)nodes;
+    return false;
+}
+bool replica_is_empty(const struct replica *replica)
+{
+    (void)replica;
+    return false;
 }
 uint32_t replica_copy(const struct replica *replica)
 {

@@ -212,6 +212,15 @@ static struct gate_case judge_all(struct gate *gate, const struct gate_request *
     return shown;
 }
 
+/* Then each node of a new shard must be checked now: later its own shard gives it data. */
+static bool is_protected(const struct sessions *owner)
+{
+    char name[RECORD_BYTES], password[RECORD_BYTES];
+    const struct entry_terms terms = find_terms(owner, name, password);
+
+    return terms.needs_credential || (terms.safeguards & ~(uint32_t)SAFEGUARD_LOCAL_ONLY) != 0;
+}
+
 bool gate_admit(struct gate *gate, struct call *call, const struct gate_request *request)
 {
     if (request->n == 0) {
@@ -223,7 +232,7 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
     }
     const struct gate_case c = judge_all(gate, request);
     const struct config_member *absent = find_outcome(gate, request, INTERVIEW_ABSENT);
-    if (request->kind == APPLICANT_SHARD && c.refusal[0] == '\0' && absent != NULL) { /* its shard would give it data */
+    if (request->kind == APPLICANT_SHARD && c.refusal[0] == '\0' && absent != NULL && is_protected(gate->sessions)) {
         char why[sizeof absent->host + 80];
         (void)snprintf(why, sizeof why, "%s:%u does not answer: start it, or remove it from the new shard",
                        absent->host, absent->port);
