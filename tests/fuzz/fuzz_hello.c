@@ -68,7 +68,8 @@ static void check_profile(const uint8_t *data, size_t size)
     (void)challenge_decode(data, size, &challenge);
     check(!profile_decode(bytes, sizeof bytes, &profile) || strlen(profile.cluster_name) < sizeof profile.cluster_name);
     memcpy(bytes, CHALLENGE_MAGIC, sizeof challenge.magic);
-    check(!challenge_decode(bytes, sizeof bytes, &challenge) || strlen(challenge.refusal) < sizeof challenge.refusal);
+    check(!challenge_decode(bytes, sizeof bytes, &challenge) ||
+          strlen(challenge.verdict.refusal) < sizeof challenge.verdict.refusal);
 }
 
 static void check_address(const uint8_t *data, size_t size)
