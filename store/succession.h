@@ -24,7 +24,10 @@ uint64_t store_succession_drop(struct store *store);
  * also above the revisions of all earlier restores and recoveries, which this copy may know nothing of. Only a group
  * that was ahead of the clock, or a clock that is wrong or unknown, needs a margin of 2^32 instead. */
 uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_t now_ms);
-/* Gives the store that revision, so that none is given a second time. */
+/* Gives the store that revision, so that none is given a second time. The store records `now_ms`: its own time advances
+ * only with the next entry, and until then it would seem to be ahead of the clock. */
 void store_succession_lift(struct store *store, uint64_t now_ms);
+/* `to` has taken the revision of `from`, and now gets that record, too. */
+void store_succession_inherit(struct store *to, const struct store *from);
 
 #endif

@@ -1,7 +1,10 @@
 #include "store/succession.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "store/arg.h"
 #include "store/keyspace/key.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/keyspace.h"
@@ -16,6 +19,8 @@
 #define CLOCK_BEGIN_MS UINT64_C(1577836800000) /* 2020 */
 #define REVISIONS_PER_MS 128u
 #define SKEW_MS 1000u /* between the host that has made a group and its leader */
+/* When the revision was last lifted. Not the store's time: a wrong clock of a tool's host must not expire keys. */
+#define LIFTED_SETTING "lifted-ms"
 
 static bool follows_first_shard(const struct store *store)
 {
@@ -126,7 +131,41 @@ uint64_t store_succession_revision(uint64_t revision, uint64_t known_ms, uint64_
     return by_clock > lifted ? by_clock : lifted;
 }
 
+/* 0: never, or at an unknown time. */
+static uint64_t lifted_ms_of(const struct store *store)
+{
+    uint64_t time_ms;
+
+    return store_setting_number(store, LIFTED_SETTING, &time_ms) ? time_ms : 0;
+}
+
+/* Without room, the next lift may add a margin that it does not need. */
+static void note_lift(struct store *store, uint64_t time_ms)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "%" PRIu64, time_ms);
+    const struct store_setting lifted = {.name = arg_of(LIFTED_SETTING),
+                                         .value = arg_of(text),
+                                         .type = STORE_SETTING_NUMBER,
+                                         .revision = store->revision};
+    settings_remove(&store->settings, lifted.name);
+    if (revision_at(time_ms) > 0 && store->settings.bytes + setting_bytes(&lifted) <= STORE_SETTINGS_BYTES_MAX) {
+        settings_put(&store->settings, &lifted);
+    }
+}
+
 void store_succession_lift(struct store *store, uint64_t now_ms)
 {
-    store->revision = store_succession_revision(store->revision, store->time_ms, now_ms);
+    const uint64_t lifted_ms = lifted_ms_of(store), known_ms = lifted_ms > store->time_ms ? lifted_ms : store->time_ms;
+
+    store->revision = store_succession_revision(store->revision, known_ms, now_ms);
+    note_lift(store, now_ms);
+}
+
+void store_succession_inherit(struct store *to, const struct store *from)
+{
+    if (lifted_ms_of(from) > lifted_ms_of(to)) {
+        note_lift(to, lifted_ms_of(from));
+    }
 }

@@ -10,6 +10,7 @@
 #include "store/plant.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
+#include "store/succession.h"
 #include "store/value/value.h"
 
 bool store_division_has(const struct store *store, const struct slot_set *slots)
@@ -128,6 +129,7 @@ bool store_division_take(struct store *to, struct store *from, const struct slot
     take_scripts(to, from, SCRIPT_LOADED);
     to->revision = revision > from->revision ? revision : from->revision; /* imported keys have kept their own */
     to->time_ms = to->time_ms > from->time_ms ? to->time_ms : from->time_ms;
+    store_succession_inherit(to, from);
     tokens_raise(&to->tokens, from->tokens.last);
     if (to->merge != NULL) {
         merge_entry_end(to);

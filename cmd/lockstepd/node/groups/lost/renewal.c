@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/files/new_group.h"
 #include "cmd/files/point.h"
@@ -18,6 +17,7 @@
 #include "cmd/lockstepd/node/merge/endings.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/uuid.h"
+#include "cmd/lockstepd/util/wall_clock.h"
 #include "consensus/members/region.h"
 #include "consensus/wal/slots.h"
 #include "store/merge.h"
@@ -440,7 +440,7 @@ static bool write_group(const struct renewal *r, struct content *content, char *
         return false;
     }
     memcpy(group.uuid, r->uuid, sizeof group.uuid);
-    group.made_ms = r->is_added ? new_group_made_ms(r->uuid) : (uint64_t)time(NULL) * 1000;
+    group.made_ms = r->is_added ? new_group_made_ms(r->uuid) : wall_clock_us() / 1000;
     group.n_servers = configuration_servers(meta->configuration, servers, REPLICA_SERVERS_MAX);
     for (unsigned i = 0; i < group.n_servers; i++) {
         servers[i].voter = servers[i].id == r->id;
