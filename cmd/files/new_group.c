@@ -7,6 +7,8 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "consensus/members/feature_level.h"
+#include "consensus/replica.h"
 #include "consensus/wal/slots.h"
 #include "store/arg.h"
 #include "store/merge.h"
@@ -49,6 +51,21 @@ bool new_group_take_origin(const uint8_t uuid[16], struct content *content)
     snprintf(text, sizeof text, "%" PRIu32, origin);
     const struct iovec argv[] = {arg_of(STORE_MERGE_COMMAND), arg_of("become"), arg_of(text)};
     return old == 0 || old == origin || content_command(content, argv, 3);
+}
+
+bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_MAX])
+{
+    const struct snapshot_meta *meta = &content->meta;
+    struct configuration_settings settings = {0};
+    const bool is_readable =
+        meta->configuration_len == 0 || configuration_check(meta->configuration, meta->configuration_len,
+                                                            REPLICA_SERVERS_MAX, REPLICA_ADDRESS_MAX, &settings);
+
+    if (is_readable && settings.feature_level <= feature_level_max) {
+        return true;
+    }
+    snprintf(error, NEW_GROUP_ERROR_MAX, "the data's configuration was written by a newer version: use that version");
+    return false;
 }
 
 static bool snapshot_write(const struct new_group *g, struct content *content, struct env *env,

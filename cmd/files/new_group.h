@@ -26,6 +26,9 @@ uint64_t new_group_made_ms(const uint8_t uuid[16]);
  * says why. new_group_write does this, too. */
 bool new_group_take_origin(const uint8_t uuid[16], struct content *content);
 
+/* False: a newer version has written the content, and a group of this one would silently lose some of its rules. */
+bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_MAX]);
+
 /* Writes the snapshot, and then the file `state`, into the empty folder of `env`. Both are durable when this returns
  * true. There is no log: the node creates one that begins after the snapshot (docs/internals/FORMATS.md, section
  * Restored directory).

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/members/feature_level.h"
+#include "store/division.h"
 #include "store/succession.h"
 #include "tests/unit/suite.h"
 #include "tests/unit/temp_dir.h"
@@ -116,6 +118,51 @@ START_TEST(the_margin_protects_where_the_clock_does_not)
 }
 END_TEST
 
+/* Also if the store is not the first source of a new shard. Its time stays, so that no key expires by a tool's clock.
+ */
+START_TEST(a_lifted_store_without_writes_is_not_ahead_of_the_clock)
+{
+    static const struct slot_set none;
+    struct content first, second, shard;
+
+    ck_assert(content_empty(&first) && content_empty(&second) && content_empty(&shard));
+    store_set_time(second.store, MADE_MS - DAY_MS);
+    store_succession_lift(second.store, MADE_MS);
+    ck_assert(store_division_take(shard.store, first.store, &none, true));
+    ck_assert(store_division_take(shard.store, second.store, &none, false));
+    for (uint64_t now_ms = MADE_MS + 1; now_ms <= MADE_MS + 2; now_ms++) {
+        store_succession_lift(shard.store, now_ms);
+        ck_assert_uint_eq(store_revision(shard.store), store_succession_revision(0, 0, now_ms));
+    }
+    ck_assert_uint_eq(store_time_ms(shard.store), MADE_MS - DAY_MS);
+    content_fini(&first);
+    content_fini(&second);
+    content_fini(&shard);
+}
+END_TEST
+
+START_TEST(data_of_a_newer_version_is_refused)
+{
+    struct configuration_settings settings = {
+        .election_timeout_ms = 300, .heartbeat_ms = 30, .rho_ppm = 10000, .feature_level = feature_level_max};
+    const struct configuration_server server = {1, "a:2,a:1", true};
+    uint8_t bytes[1024] = {0};
+    struct content content = {
+        .meta = {.configuration = bytes, .configuration_len = (uint32_t)configuration_bytes(&server, 1, &settings)}};
+    char error[NEW_GROUP_ERROR_MAX];
+
+    configuration_encode(&server, 1, &settings, bytes);
+    ck_assert(new_group_check(&content, error));
+    content.meta.configuration_len += 8; /* settings with a further field */
+    ck_assert(!new_group_check(&content, error));
+    content.meta.configuration_len -= 8;
+    settings.feature_level++;
+    configuration_encode(&server, 1, &settings, bytes);
+    ck_assert(!new_group_check(&content, error));
+    ck_assert_ptr_nonnull(strstr(error, "newer version"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("new_group");
@@ -126,6 +173,8 @@ int main(void)
     tcase_add_test(cases, an_operators_uuid_lifts_the_revision_too);
     tcase_add_test(cases, a_restore_of_a_restored_group_stays_below_later_restores);
     tcase_add_test(cases, the_margin_protects_where_the_clock_does_not);
+    tcase_add_test(cases, a_lifted_store_without_writes_is_not_ahead_of_the_clock);
+    tcase_add_test(cases, data_of_a_newer_version_is_refused);
     suite_add_tcase(suite, cases);
     return suite_run(suite);
 }

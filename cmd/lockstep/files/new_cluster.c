@@ -297,6 +297,11 @@ bool new_cluster_write_groups(const struct new_cluster *c, struct new_cluster_gr
 {
     char first[4200];
 
+    for (unsigned i = 0; i < n; i++) {
+        if (!new_group_check(&groups[i].content, error)) {
+            return false;
+        }
+    }
     if (!new_cluster_dir_ok(dir, error) || !dir_make(dir, error)) {
         return false;
     }
