@@ -14,6 +14,7 @@
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/format.h"
 #include "consensus/env/data_dir.h"
+#include "consensus/members/feature_level.h"
 #include "store/settings.h"
 
 #define RANGES_SHOWN 60 /* bytes */
@@ -89,20 +90,23 @@ static bool choose_uuid(struct recovery *r, unsigned i)
     return true;
 }
 
-/* Homes, and the timeouts that no copy gives, are those of a living shard. */
+/* Homes, the feature level, and the timeouts that no copy gives, are those of a living shard. */
 static void choose_settings(struct recovery *r, unsigned i)
 {
     const struct node_status *model = &r->lost.status;
     struct new_cluster_group *group = &r->groups[i];
     const uint64_t timeout_ms = i == 0 ? model->election_timeout_ms : model->groups[i].election_timeout_ms;
+    const uint32_t level = model->feature_level <= STORE_LEVEL_RECOVERY ? STORE_LEVEL_RECOVERY
+                           : model->feature_level < feature_level_max   ? (uint32_t)model->feature_level
+                                                                        : feature_level_max;
 
     r->nodes.election_timeout_ms = group->content.meta.configuration_len == 0 ? (uint32_t)timeout_ms : 0;
     new_cluster_settings(&r->nodes, &group->content);
     group->settings = r->nodes.settings;
     group->settings.history = r->copies[i].history;
     group->settings.rho_ppm = r->groups[0].settings.rho_ppm;
-    if (group->settings.feature_level < STORE_LEVEL_RECOVERY) {
-        group->settings.feature_level = STORE_LEVEL_RECOVERY;
+    if (group->settings.feature_level < level) {
+        group->settings.feature_level = level;
     }
     if (model->n_groups > 0) {
         const struct node_group *like = &model->groups[i];
