@@ -93,11 +93,48 @@ static bool is_further_shard(const char *text)
     return shard_uuid_is_further(uuid);
 }
 
-/* Do both claim to be the same shard? The second half of a uuid is random if a single node has founded the cluster. */
+static bool are_of_one_cluster(const struct node_status *a, const struct node_status *b)
+{
+    return strncmp(a->cluster, b->cluster, 2 * SHARD_CLUSTER_BYTES) == 0;
+}
+
+/* The second half of a uuid is random if a single node has founded the cluster, and changes when a shard is recovered.
+ */
+static bool are_of_one_shard(const struct node_status *a, const struct node_status *b)
+{
+    if (strcmp(a->cluster, b->cluster) == 0 || (!is_further_shard(a->cluster) && !is_further_shard(b->cluster))) {
+        return true;
+    }
+    return a->shard[0] != '\0' && strcmp(a->shard, b->shard) == 0;
+}
+
+static const struct group_history *history_at(const struct node_status *status, unsigned i)
+{
+    return i == 0 ? &status->history : &status->groups[i].history;
+}
+
+/* Was one made from the data of the other, or were both made from the same data? Any group may have been the source. */
+static bool are_forks(const struct node_status *a, const struct node_status *b)
+{
+    const bool may_be_siblings = !are_of_one_cluster(a, b); /* the shards of a restored cluster have one parent */
+
+    for (unsigned i = 0; i == 0 || i < a->n_groups; i++) {
+        for (unsigned k = 0; k == 0 || k < b->n_groups; k++) {
+            const struct group_history *one = history_at(a, i), *other = history_at(b, k);
+            if (history_compare(one, other->id) == HISTORY_DESCENDANT ||
+                history_compare(other, one->id) == HISTORY_DESCENDANT ||
+                (may_be_siblings && one->parent != 0 && one->parent == other->parent)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Do both claim the same keys? */
 static bool are_akin(const struct node_status *a, const struct node_status *b)
 {
-    return strcmp(a->cluster, b->cluster) == 0 || (strncmp(a->cluster, b->cluster, 2 * SHARD_CLUSTER_BYTES) == 0 &&
-                                                   !is_further_shard(a->cluster) && !is_further_shard(b->cluster));
+    return (are_of_one_cluster(a, b) && are_of_one_shard(a, b)) || are_forks(a, b);
 }
 
 /* Its term, if the node leads the group; otherwise 0. */
@@ -129,14 +166,16 @@ static bool both_lead(const struct search *s, const struct cluster_node *a, cons
            reign_of(&now, group) == reign_of(&earlier->status, group);
 }
 
-/* True: they belong to two clusters, and `found` says so. */
+/* `a` is a member. True: they belong to two clusters, and `found` says so. */
 static bool compare(const struct search *s, const struct cluster_view *view, const struct cluster_node *a,
-                    const struct cluster_node *b)
+                    const struct cluster_node *b, bool is_stray)
 {
     char names[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX], at_a[ADDRESS_TEXT_MAX], at_b[ADDRESS_TEXT_MAX], what[120] = "";
     const unsigned n = cluster_view_groups(view, names);
 
-    if (node_status_histories_differ(&a->status, &b->status)) {
+    /* While a lost group is replaced, members may differ in it. */
+    if (is_stray ? history_ids_differ(a->status.history.id, b->status.history.id)
+                 : node_status_histories_differ(&a->status, &b->status)) {
         (void)snprintf(what, sizeof what, "have different histories, %016" PRIx64 " and %016" PRIx64,
                        a->status.history.id, b->status.history.id);
     }
@@ -152,10 +191,10 @@ static bool compare(const struct search *s, const struct cluster_view *view, con
     address_format(at_a, &a->member.address);
     address_format(at_b, &b->member.address);
     (void)json_array_append_new(
-        s->found,
-        json_sprintf("node %s at %s and node %s at %s %s: these are two clusters, and each lacks the writes "
-                     "of the other. Stop the nodes of the wrong one",
-                     NODE_NAME(a->status.id, view->shard), at_a, NODE_NAME(b->status.id, view->shard), at_b, what));
+        s->found, json_sprintf("node %s at %s and node %s at %s %s: these are two clusters, and each lacks the writes "
+                               "of the other. Stop the nodes of the wrong one",
+                               NODE_NAME(a->status.id, view->shard), at_a,
+                               NODE_NAME(b->status.id, is_stray ? b->status.shard : view->shard), at_b, what));
     return true;
 }
 
@@ -164,12 +203,12 @@ static void search_shard(const struct search *s, const struct cluster_view *view
 {
     for (const struct cluster_node *a = view->nodes; a < view->nodes + view->n; a++) {
         for (const struct cluster_node *b = a + 1; a->up && b < view->nodes + view->n; b++) {
-            if (b->up && compare(s, view, a, b)) {
+            if (b->up && compare(s, view, a, b, false)) {
                 return;
             }
         }
         for (const struct cluster_node *b = s->strays; a->up && b < s->strays + s->n_strays; b++) {
-            if (b->up && are_akin(&a->status, &b->status) && compare(s, view, a, b)) {
+            if (b->up && are_akin(&a->status, &b->status) && compare(s, view, a, b, true)) {
                 return;
             }
         }
