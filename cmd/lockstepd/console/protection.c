@@ -1,7 +1,7 @@
 #include "cmd/lockstepd/console/protection.h"
 
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/node/admission/profile.h"
 #include "cmd/lockstepd/observe/figures.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
@@ -18,14 +18,16 @@ static bool is_open(const struct sessions *owner)
     return is_public && config_client_port(owner->config) != 0 && rights_admit_stranger(owner->rights, address) != NULL;
 }
 
+/* Clients' certificates protect nothing while another port serves clients without TLS. */
 static unsigned protection_of_tls(const struct config *config)
 {
-    const bool has_node_keys = certificates_for_nodes(config->certificates) != NULL;
+    const uint32_t has = profile_safeguards(config);
+    const unsigned of_clients =
+        PROTECTION_CLIENT_TLS | ((has & SAFEGUARD_CLIENT_CERTS) != 0 ? PROTECTION_CLIENT_CERTIFICATES : 0u);
 
-    return (config->port == 0 ? PROTECTION_CLIENT_TLS : 0u) |
-           (config->tls_port != 0 && config->tls_auth_clients == TLS_AUTH_YES ? PROTECTION_CLIENT_CERTIFICATES : 0u) |
-           (has_node_keys && config->peer_auth == TLS_AUTH_YES ? PROTECTION_NODE_CERTIFICATES : 0u) |
-           (has_node_keys && config->peer_auth == TLS_AUTH_OPTIONAL ? PROTECTION_TLS_ROLLOUT : 0u);
+    return ((has & SAFEGUARD_CLIENT_TLS) != 0 ? of_clients : 0u) |
+           ((has & SAFEGUARD_PEER_TLS) != 0 ? PROTECTION_NODE_CERTIFICATES : 0u) |
+           (config->tls_cert_file != NULL && config->peer_auth == TLS_AUTH_OPTIONAL ? PROTECTION_TLS_ROLLOUT : 0u);
 }
 
 uint64_t protection_measure(const struct sessions *owner)

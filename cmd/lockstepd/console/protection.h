@@ -9,7 +9,7 @@
 enum protection {
     PROTECTION_PASSWORD = 1u << 0,            /* the user `default` has one, or is off */
     PROTECTION_CLIENT_TLS = 1u << 1,          /* no port serves clients without TLS */
-    PROTECTION_CLIENT_CERTIFICATES = 1u << 2, /* clients with TLS need one */
+    PROTECTION_CLIENT_CERTIFICATES = 1u << 2, /* all clients need one */
     PROTECTION_NODE_CERTIFICATES = 1u << 3,   /* so do other nodes */
     PROTECTION_TLS_ROLLOUT = 1u << 4,         /* `peer-auth optional`: TLS is being introduced */
     PROTECTION_OPEN = 1u << 5                 /* it serves anybody, at an address that is not private */

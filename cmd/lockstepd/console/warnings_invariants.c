@@ -113,7 +113,7 @@ static const struct {
     {PROTECTION_PASSWORD, "asks for no password",
      "Set the password for all nodes with CONFIG SET requirepass. Remove own-default-user from this node's options."},
     {PROTECTION_CLIENT_TLS, "serves clients without TLS", "Give it a tls-port and port 0, and restart it."},
-    {PROTECTION_CLIENT_CERTIFICATES, "asks clients for no certificate", "Give it a tls-port and tls-auth-clients yes."},
+    {PROTECTION_CLIENT_CERTIFICATES, "asks clients for no certificate", "Give it tls-auth-clients yes."},
     {PROTECTION_NODE_CERTIFICATES, "accepts nodes without a certificate",
      "Give it a certificate and peer-auth yes, and restart it."}};
 
