@@ -259,6 +259,9 @@ static enum feed_outcome check_history(struct feed_reader *f, unsigned number)
         f->warns(stored.message);
         f->may_warn = false;
     }
+    if (f->has_begun && place->history == 0 && source->histories[0].id != 0) {
+        f->at[number].is_adopting = true;
+    }
     place->history = source->histories[0].id != 0 ? source->histories[0].id : place->history;
     f->at[number].connected_ms = now_ms();
     return FEED_SOME;
@@ -460,7 +463,7 @@ static enum feed_outcome ask(struct feed_reader *f, unsigned number)
         return note_outcome(f, number, outcome);
     }
     at->asked = f->round;
-    if (feed_source_ask(&at->source, f->places.at[number].position, !f->once)) {
+    if (feed_source_ask(&at->source, f->places.at[number].position, !f->once && !at->is_adopting)) {
         return FEED_NONE;
     }
     note_error(f, "%s", at->source.error);
@@ -477,7 +480,12 @@ static enum feed_outcome hear(struct feed_reader *f, unsigned number)
     f->n_entries = outcome == FEED_SOME ? feed_entries_begin(&f->entries, data, len) : 0;
     f->has_begun = f->has_begun || outcome == FEED_SOME;
     note_error(f, "%s", f->n_entries < 0 ? "the node sends something else than changes" : source->error);
-    return note_outcome(f, number, f->n_entries < 0 ? FEED_FAILED : outcome);
+    const enum feed_outcome noted = note_outcome(f, number, f->n_entries < 0 ? FEED_FAILED : outcome);
+    if (!f->at[number].is_adopting || (noted != FEED_SOME && noted != FEED_NONE)) {
+        return noted;
+    }
+    f->at[number].is_adopting = false;
+    return FEED_SOME; /* the id is stored now: the next change may be that of another cluster */
 }
 
 void feed_reader_pass(struct feed_reader *f, const struct feed_entry *entry, const struct reply_cursor *after)
@@ -588,7 +596,8 @@ uint64_t feed_reader_current_ms(const struct feed_reader *f, uint64_t *backlog)
     *backlog = 0;
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         if (feed_places_need(&f->places, i)) {
-            const uint64_t ms = current_ms_of(f, i), revision = revision_of(f->places.at[i].position);
+            const uint64_t ms = f->at[i].is_adopting ? 0 : current_ms_of(f, i),
+                           revision = revision_of(f->places.at[i].position);
             oldest_ms = ms < oldest_ms ? ms : oldest_ms;
             *backlog += f->at[i].end > revision ? f->at[i].end - revision : 0;
         }

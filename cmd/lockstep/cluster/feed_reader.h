@@ -11,6 +11,7 @@
 struct feed_shard {
     struct feed_source source;
     uint64_t connected_ms;
+    bool is_adopting;             /* a stored place has got a history id, and no node has accepted its position yet */
     uint64_t retry_ms;            /* it is not asked before */
     uint64_t asked, held, at_end; /* each is true while it equals the reader's `round` */
     uint64_t end, end_ms;         /* its revision at a Unix time */
@@ -60,9 +61,9 @@ void feed_reader_fini(struct feed_reader *reader);
 /* Optional: one attempt to ask the first shard's leader for its end. With FEED_SOME, no place is FEED_NOW any more, and
  * the first shard's source names the cluster. The other outcomes are as below. */
 enum feed_outcome feed_reader_begin(struct feed_reader *reader);
-/* Waits at most about `wait_ms` for a reply, when no entries are left. FEED_SOME: there are entries, or the first
- * places. FEED_LOST, FEED_GONE: `error` says why a node was left; call again. FEED_FAILED: `failure` and `error` say
- * why. */
+/* Waits at most about `wait_ms` for a reply, when no entries are left. FEED_SOME: there are entries, or only new
+ * places to store. FEED_LOST, FEED_GONE: `error` says why a node was left; call again. FEED_FAILED: `failure` and
+ * `error` say why. */
 enum feed_outcome feed_reader_poll(struct feed_reader *reader, unsigned wait_ms);
 /* Advances the places past the next entry, which ends at `after`. A move that has to wait ends the reply instead. */
 void feed_reader_pass(struct feed_reader *reader, const struct feed_entry *entry, const struct reply_cursor *after);

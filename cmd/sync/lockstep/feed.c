@@ -341,7 +341,9 @@ static enum sync_status feed_read(void *source, struct batch *batch, size_t byte
         return copy(f, batch, bytes_max);
     }
     if (f->reader.n_entries == 0 && !f->has_moved) { /* the first position is stored at once */
-        status = judge(f, feed_reader_poll(&f->reader, wait_ms));
+        const enum feed_outcome outcome = feed_reader_poll(&f->reader, wait_ms);
+        f->has_moved = outcome == FEED_SOME;
+        status = judge(f, outcome);
     }
     if (status == SYNC_OK) {
         status = take_entries(f, batch, bytes_max);
