@@ -168,6 +168,19 @@ def a_feed_position_is_refused_by_a_new_cluster():
 
 
 @test
+def an_idle_feed_position_is_adopted_at_once():
+    with Cluster(2, flags=FEED) as cluster:
+        wait_histories(cluster)
+        position, history = Path(cluster.dir, "position"), history_of(cluster.leader())
+        begin(cluster)
+        cluster.leader().call("SET", "k", "v")
+        position.write_text("%d\n" % cluster.leader().status()["revision"])
+        expect(history in feed(cluster), "no word of the adoption")
+        expect(history in position.read_text(), "the adoption is not stored")
+        expect_equal(feed(cluster), "", "the second run")
+
+
+@test
 def a_ledger_archive_that_has_lost_its_files_does_not_begin_again():
     with Cluster(1) as cluster:
         books = Books(cluster).open("KEEP", 0)
@@ -306,6 +319,29 @@ def revisions_rise_over_any_sequence_of_recoveries_and_restores(cluster):
             if len(sizes) == 2:
                 run("backup", path.with_name("second"), "--addr", address(shards[0].leader()))
     expect_equal(revisions, sorted(set(revisions)), "the revisions")
+
+
+@test
+def revisions_rise_if_restored_data_is_restored_before_any_write():
+    """From a backup, and from a data directory. The first backup is older than any skew of clocks."""
+    def made(command, source, name):
+        said = run(command, source, "--to", root / name, "--id", 1, "--nodes", "1=127.0.0.1:21399", "--json",
+                   *["--accept-data-loss"] * (command == "recover"))
+        return json.JSONDecoder().raw_decode(said)[0]["new_revision"]  # standard error follows
+
+    with Cluster(1) as cluster:
+        root = Path(cluster.dir)
+        cluster.leader().call("SET", "k", "v")
+        written_ms = run_json("backup", root / "first", "--addr", addr(cluster))["time_ms"]
+        wait_for(lambda: int(cluster.leader().call("TIME")[0]) * 1000 > written_ms + 1000, what="the backup to age")
+        with RestoredCluster(1, root / "first") as new:
+            history_of(new.leader())
+            run("backup", root / "second", "--addr", addr(new))
+            new.kill_all()
+            revisions = [new.made[0]["new_revision"], made("restore", root / "second", "a"),
+                         made("restore", root / "second", "b"), made("recover", new.nodes[0].dir, "c"),
+                         made("restore", root / "first", "d")]
+        expect_equal(revisions, sorted(set(revisions)), "the revisions")
 
 
 @test

@@ -2,21 +2,24 @@
 `lockstep status` and its exit code, in the console and in the metrics."""
 
 import contextlib
+import itertools
 import json
 import os
 import shutil
 import subprocess
 
-from cluster import HOST, Process, free_ports, release_ports, wait_for
+from cluster import HOST, Cluster, Process, free_ports, release_ports, wait_for
 from harness import expect, expect_equal, test
 from shards import ShardedCluster, sharded_test
 from sites import Site, configure_founders, down, found, grow, wait_met
-from test_backup import LOCKSTEP, run
+from test_backup import LOCKSTEP, RestoredCluster, run
 from test_cli import lockstep
 from test_cluster_health import cluster_info, wait_health, wait_warning
 from test_console import document
+from test_continuity import histories
 from test_founding import WAITS
 from test_health import metrics, page
+from test_shard_backup import restored
 from test_shard_recover import recover
 from test_shard_tools import address
 from test_tls import Authority, cert
@@ -44,11 +47,11 @@ def status(*hosts, code):
     return " ".join(run("status", "--addr", ",".join(host.address for host in hosts), *PATIENT, code=code).split())
 
 
-def wait_status(addr, code, warning):
+def wait_status(addr, code, warning, *options):
     """Until the node that `status` asks has the warning. Gives the report."""
     def warns():
-        done = lockstep("status", "--json", "--addr", addr, *PATIENT)
-        return warning in [each["code"] for each in json.loads(done.stdout)["warnings"]] and done
+        done = lockstep("status", "--json", "--addr", addr, *PATIENT, *options)
+        return done.stdout and warning in [each["code"] for each in json.loads(done.stdout)["warnings"]] and done
 
     done = wait_for(warns, what="status to warn of %s" % warning)
     expect_equal(done.returncode, code, "the exit code of %s" % done.stdout)
@@ -102,6 +105,72 @@ def twins_that_never_meet_are_found_through_their_addresses():
         wait_for(old.history)
         for hosts in ([old, new], [new, old]):
             expect("different histories" in status(*hosts, code=3), "two histories are not named")
+
+
+def expect_two_clusters(*nodes):
+    for node in nodes:
+        histories(node)
+    for pair in (nodes, nodes[::-1]):
+        said = run("status", "--addr", ",".join(f"{HOST}:{node.port}" for node in pair), *PATIENT, code=3)
+        expect("different histories" in " ".join(said.split()), "status: %s", said)
+
+
+@test
+def a_restored_or_recovered_cluster_is_found_beside_its_old_nodes():
+    """Also beside another one from the same data. An unrelated cluster is no violation."""
+    with Cluster(1) as cluster, Cluster(1) as unrelated:
+        old, path = cluster.leader(), os.path.join(cluster.dir, "backup")
+        histories(old)
+        run("backup", path, "--addr", address(cluster))
+        old.kill()
+        with RestoredCluster(1, old.dir, "--accept-data-loss", command="recover") as recovered, RestoredCluster(1, path) as new:
+            old.start()
+            for pair in itertools.combinations([cluster.leader(), recovered.leader(), new.leader()], 2):
+                expect_two_clusters(*pair)
+            run("status", "--addr", address(new) + "," + address(unrelated), *PATIENT)
+
+
+@test
+def a_restored_cluster_with_regions_and_shards_is_found_beside_its_old_nodes():
+    """So is one that was made of a single group."""
+    with Cluster(2, regions=("eu", "us")) as cluster:
+        old, path = cluster.nodes[0], os.path.join(cluster.dir, "backup")
+        histories(old)
+        run("backup", path, "--addr", f"{HOST}:{old.port}")
+        with restored(path, [1, 1], ("eu",)) as shards:
+            expect_two_clusters(old, shards[1].nodes[0])
+            wait_for(lambda: lockstep("status", "--addr", ",".join(map(address, shards))).returncode == 0, what="one cluster")
+        with RestoredCluster(1, os.path.join(path, "us.snap")) as new:
+            expect_two_clusters(old, new.leader())
+
+
+@sharded_test((1, 1))
+def a_recovered_shard_is_found_beside_its_old_nodes(cluster):
+    """Without data it has no parent: it is known by its name, and gets the feature level of the first shard. An old node
+    that has heard of its successor has no name, and is known as the parent."""
+    def recover_to(host, *how):
+        run("shard", "recover", shard.name, *how, "--to", host.dir, "--id", 1, "--nodes", "1=" + host.full_address, "--yes",
+            "--addr", address(cluster.first))
+        histories(host.start().wait_up())
+        wait_for(lambda: lockstep("status", "--addr", address(cluster.first)).returncode == 0, what="the recovery")
+
+    shard, first = cluster.shards[1], cluster.first.nodes[0]
+    old, = shard.nodes
+    histories(old)
+    old.pause()
+    first.kill()  # so that no link holds news for the old node
+    first.start().wait_up()
+    with Site(2) as site:
+        second, third = site.nodes
+        recover_to(second, "--empty")
+        first.kill()
+        old.resume()
+        expect_two_clusters(second, old)
+        shard.kill_all(), second.kill(), first.start().wait_up()
+        recover_to(third, "--from", second.dir)
+        second.start()
+        wait_for(lambda: second.seen().get("shard") == "", what="the old node to hear of its successor")
+        expect_two_clusters(third, second)
 
 
 @test
@@ -190,27 +259,34 @@ def a_node_of_another_shard_lacks_the_password():
 
 @test
 def tls_may_differ_only_while_it_is_introduced():
-    """A script that waits for `status` between two restarts must get through the rollout."""
-    with Site(2) as site, health_port() as first_port, health_port() as second_port:
+    """A script that waits for `status` between two restarts must get through the rollout. A tls-port beside the plain port
+    protects nothing, so it is no difference."""
+    with Site(2) as site, health_port() as tls_port:
         first, second = site.nodes
         authority = Authority(os.path.join(site.dir, "certificates"), 2)
         found(site.nodes)
-        tls = [[*authority.flags("node-%d" % host.id), "--tls-port", port]
-               for host, port in ((first, first_port), (second, second_port))]
 
         def restart(host, *flags):
-            host.restart([*tls[host.id - 1], *flags])
+            host.restart([*authority.flags("node-%d" % host.id), *flags])
             for each in site.nodes:
                 each.wait_value("balance", b"100")
 
-        restart(first, "--peer-auth", "optional")
-        wait_status(first.address, 0, "tls-rollout")
-        restart(second, "--peer-auth", "optional")
-        restart(first), restart(second)
+        restart(first, "--peer-auth", "optional"), restart(second, "--peer-auth", "optional")
+        restart(first, "--tls-port", tls_port)
+        warnings = wait_status(first.address, 0, "tls-rollout")["warnings"]
+        expect_equal([each["title"] for each in warnings if each["code"] == "tls-rollout"],
+                     ["Node 2 accepts nodes without a certificate, unlike other nodes."], "the differences")
+        restart(second)
         wait_for(lambda: [each["code"] for each in json.loads(first.call("LOCKSTEP", "WARNINGS"))] == ["no-spare"])
-        second.call("CONFIG", "SET", "tls-auth-clients", "no")
-        expect_equal(wait_status(first.address, 3, "protection-differs")["problems"],
-                     ["Node 2 asks clients for no certificate, unlike other nodes."], "the problems")
+
+        for host, demands in ((first, "yes"), (second, "no")):
+            host.halt()
+            argv = host.argv([*authority.flags("node-%d" % host.id), "--tls-auth-clients", demands])
+            host.process = Process([*("--tls-port" if word == "--port" else word for word in argv), "--port", 0], host.log_path)
+        certificate, key = authority.pair("app")
+        report = wait_status(first.address, 3, "protection-differs", "--tls", "--cacert", authority.ca, "--cert", certificate,
+                             "--key", key)
+        expect_equal(report["problems"], ["Node 2 asks clients for no certificate, unlike other nodes."], "the problems")
 
 
 @test

@@ -96,6 +96,28 @@ def sync_archive_gets_lost_rows_again():
 
 
 @test
+def sync_archive_refuses_another_journal_that_is_trimmed_up_to_its_position():
+    """No entry is left to compare, but the id of the last trimmed one."""
+    def fill(cluster, client, argv):
+        client.call("LEDGER.CONFIG", "books", "KEEP", 0)
+        transfer(client, 0, 2)
+        succeeds(cluster, *argv)
+        wait_trimmed(client)
+
+    with archive() as (cluster, pg, client, argv), Cluster(1) as other, other.leader().client() as stranger:
+        fill(cluster, client, argv)
+        open_books(stranger)
+        fill(other, stranger, words(pg, "--ledger", "books", "--table", "other", "--name", "other"))
+        stranger.call("LEDGER.CONFIG", "books", "KEEP", 3600)
+        transfer(stranger, 2, 1)
+        stops(other, "lacks entry 4", *argv)
+        expect_equal((pg.sql("SELECT count(*) FROM journal"), NAME in consumers(stranger)), ([("4",)], False), "what it has done")
+        transfer(client, 2, 1)
+        succeeds(cluster, *argv)
+        expect_equal(pg.sql("SELECT count(*) FROM journal"), [("6",)], "the rows of its own journal")
+
+
+@test
 def sync_archive_waits_for_the_synchronous_standby():
     """Also if the server's commits don't, and if the wait is cancelled, after which COMMIT succeeds."""
     with archive(synchronous_commit="local") as (cluster, pg, client, argv):

@@ -383,12 +383,16 @@ def sync_follows_shards_that_come_and_go():
 
 @test
 def sync_notices_a_cluster_that_was_set_up_anew():
-    """It has the uuid of the lost one, and its feed has the stored position."""
+    """It has the uuid of the lost one, and its feed has the stored position. That is of an older release, and gets its
+    history id while no key changes."""
     with Cluster(2, flags=FEED) as cluster, PostgresServer() as pg:
         mirror = words(pg, "--prefix", "k:", "--table", "kv")
         begin(cluster)
         cluster.leader().call("SET", "k:lost", 1)
         succeeds(cluster, *mirror)
+        pg.sql("UPDATE lockstep_sync SET position = regexp_replace(position, ';history[^@]*', '')")
+        expect("no history id" in succeeds(cluster, *mirror), "no word of the adoption")
+        expect("history" in pg.sql("SELECT position FROM lockstep_sync")[0][0], "the adoption is not stored")
         set_up_anew(cluster)
         begin(cluster)
         with cluster.leader().client() as client:
