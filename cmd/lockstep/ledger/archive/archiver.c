@@ -83,12 +83,12 @@ static bool fail_diverged(struct archiver *a)
                  "transfers",
                  segment_name(number, name));
     }
+    const char *cause = a->history.id != 0 ? a->history.message : ""; /* without an id it would tell of an adoption */
     return books_fail(a->books,
                       "the journal does not continue entry %" PRIu64
                       " of %s: the ledger was restored from a backup, or is another one. Check --addr, or start a new "
                       "archive in another place, with another --consumer%s%s%s",
-                      n, a->segments.folder.path, advice, a->history.message[0] != '\0' ? "\n" : "",
-                      a->history.message);
+                      n, a->segments.folder.path, advice, cause[0] != '\0' ? "\n" : "", cause);
 }
 
 static bool acknowledge(struct archiver *a, const struct journal_position *stored)
