@@ -123,7 +123,8 @@ def a_restored_or_recovered_cluster_is_found_beside_its_old_nodes():
         histories(old)
         run("backup", path, "--addr", address(cluster))
         old.kill()
-        with RestoredCluster(1, old.dir, "--accept-data-loss", command="recover") as recovered, RestoredCluster(1, path) as new:
+        with RestoredCluster(1, old.dir, "--accept-data-loss", command="recover") as recovered, \
+                RestoredCluster(1, path) as new:
             old.start()
             for pair in itertools.combinations([cluster.leader(), recovered.leader(), new.leader()], 2):
                 expect_two_clusters(*pair)
@@ -139,7 +140,8 @@ def a_restored_cluster_with_regions_and_shards_is_found_beside_its_old_nodes():
         run("backup", path, "--addr", f"{HOST}:{old.port}")
         with restored(path, [1, 1], ("eu",)) as shards:
             expect_two_clusters(old, shards[1].nodes[0])
-            wait_for(lambda: lockstep("status", "--addr", ",".join(map(address, shards))).returncode == 0, what="one cluster")
+            both = ",".join(map(address, shards))
+            wait_for(lambda: lockstep("status", "--addr", both).returncode == 0, what="one healthy cluster")
         with RestoredCluster(1, os.path.join(path, "us.snap")) as new:
             expect_two_clusters(old, new.leader())
 
@@ -282,10 +284,11 @@ def tls_may_differ_only_while_it_is_introduced():
         for host, demands in ((first, "yes"), (second, "no")):
             host.halt()
             argv = host.argv([*authority.flags("node-%d" % host.id), "--tls-auth-clients", demands])
-            host.process = Process([*("--tls-port" if word == "--port" else word for word in argv), "--port", 0], host.log_path)
+            argv[argv.index("--port")] = "--tls-port"
+            host.process = Process([*argv, "--port", 0], host.log_path)
         certificate, key = authority.pair("app")
-        report = wait_status(first.address, 3, "protection-differs", "--tls", "--cacert", authority.ca, "--cert", certificate,
-                             "--key", key)
+        report = wait_status(first.address, 3, "protection-differs", "--tls", "--cacert", authority.ca,
+                             "--cert", certificate, "--key", key)
         expect_equal(report["problems"], ["Node 2 asks clients for no certificate, unlike other nodes."], "the problems")
 
 
