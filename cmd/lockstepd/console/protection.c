@@ -18,14 +18,12 @@ static bool is_open(const struct sessions *owner)
     return is_public && config_client_port(owner->config) != 0 && rights_admit_stranger(owner->rights, address) != NULL;
 }
 
-/* Clients' certificates protect nothing while another port serves clients without TLS. */
 static unsigned protection_of_tls(const struct config *config)
 {
     const uint32_t has = profile_safeguards(config);
-    const unsigned of_clients =
-        PROTECTION_CLIENT_TLS | ((has & SAFEGUARD_CLIENT_CERTS) != 0 ? PROTECTION_CLIENT_CERTIFICATES : 0u);
 
-    return ((has & SAFEGUARD_CLIENT_TLS) != 0 ? of_clients : 0u) |
+    return ((has & SAFEGUARD_CLIENT_TLS) != 0 ? PROTECTION_CLIENT_TLS : 0u) |
+           ((has & SAFEGUARD_CLIENT_CERTS) != 0 ? PROTECTION_CLIENT_CERTIFICATES : 0u) |
            ((has & SAFEGUARD_PEER_TLS) != 0 ? PROTECTION_NODE_CERTIFICATES : 0u) |
            (config->tls_cert_file != NULL && config->peer_auth == TLS_AUTH_OPTIONAL ? PROTECTION_TLS_ROLLOUT : 0u);
 }

@@ -58,7 +58,7 @@ uint32_t profile_safeguards(const struct config *c)
 
     return (has_certificate && c->peer_auth == TLS_AUTH_YES ? SAFEGUARD_PEER_TLS : 0u) |
            (c->port == 0 ? SAFEGUARD_CLIENT_TLS : 0u) |
-           (c->tls_port != 0 && c->tls_auth_clients == TLS_AUTH_YES ? SAFEGUARD_CLIENT_CERTS : 0u) |
+           (c->port == 0 && c->tls_auth_clients == TLS_AUTH_YES ? SAFEGUARD_CLIENT_CERTS : 0u) |
            (c->tls_crl_file != NULL ? SAFEGUARD_REVOCATIONS : 0u) | (c->protected_mode ? SAFEGUARD_LOCAL_ONLY : 0u) |
            (!c->own_default_user ? SAFEGUARD_SHARED_USERS : 0u) |
            (c->sentinel_port == 0 || c->sentinel_password[0] != '\0' ? SAFEGUARD_SENTINEL : 0u) |

@@ -34,7 +34,7 @@ struct challenge {
 enum profile_safeguard {
     SAFEGUARD_PEER_TLS = 1,      /* other nodes need certificates */
     SAFEGUARD_CLIENT_TLS = 2,    /* clients need TLS ... */
-    SAFEGUARD_CLIENT_CERTS = 4,  /* ... and those that use it need certificates */
+    SAFEGUARD_CLIENT_CERTS = 4,  /* ... and all need certificates */
     SAFEGUARD_REVOCATIONS = 8,   /* tls-crl-file */
     SAFEGUARD_LOCAL_ONLY = 16,   /* protected-mode */
     SAFEGUARD_SHARED_USERS = 32, /* not own-default-user */
