@@ -121,6 +121,7 @@ def a_recovered_shard_waits_for_the_prefixes_that_it_has_missed(cluster):
     heir.start()
     wait_for(heir.status, what="the node to answer")
     run("region", "recover", "--yes", "--without", lost.id, "--addr", address(heir))
+    run("shard", "confirm", "--addr", address(heir))
     try:
         reply = heir.once("SET", "cart:" + tag, "lost")
     except RespError as error:
