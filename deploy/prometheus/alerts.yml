@@ -38,7 +38,7 @@ groups:
 
       # A leader without a quorum steps down within seconds. Nodes of a sharded cluster count only if they have the label.
       - alert: LockstepTwoLeaders
-        expr: sum by (job, shard, group) (lockstep_is_leader unless on (job, instance) lockstep_shards{shard=""}) > 1
+        expr: sum by (job, shard, group) (lockstep_is_leader unless on (job, instance) (lockstep_shards{shard=""} >= 2)) > 1
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -63,6 +63,7 @@ def shards_live_without_the_first(cluster):
         shard.kill_all()
     for shard in (three, one):
         shard.start()
+    wait_for(lambda: asked.call("LOCKSTEP", "SHARD", "CONFIRM"), what="a shard to wait for a confirmation")
     for node in three.nodes + one.nodes:
         wait_for(lambda node=node: node.once("SET", key_three, "after") and node.once("SET", key_one, "after"),
                  what="%r to serve both shards after the restart" % node)

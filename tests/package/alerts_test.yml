@@ -108,6 +108,7 @@ tests:
       - {series: 'lockstep_is_leader{job="l", shard="blue", instance="d"}', values: 1x10 0x60}
       - {series: 'lockstep_is_leader{job="unlabelled", instance="e"}', values: 1x72}
       - {series: 'lockstep_is_leader{job="unlabelled", instance="f"}', values: 1x72}
+      - {series: 'lockstep_shards{job="l", shard="blue", instance="c"}', values: 2x72}
       - {series: 'lockstep_shards{job="unlabelled", instance="e"}', values: 2x72}
       - {series: 'lockstep_shards{job="unlabelled", instance="f"}', values: 2x72}
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="two-histories"}', values: 0 1x9 0x60}
