@@ -131,7 +131,7 @@ static int await_leaders(const struct init *init)
 {
     const uint64_t until_ms = now_ms() + ELECTION_WAIT_MS;
     char error[CONNECTION_ERROR_MAX], history[HISTORY_TEXT_BYTES];
-    struct node_status status;
+    struct node_status status = {0};
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
         while (!node_status_fetch(&init->plan.founders[i].address, TIMEOUT_MS, &status, error) ||

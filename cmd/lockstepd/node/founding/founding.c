@@ -85,8 +85,8 @@ void founding_explain(const struct founding *f, const struct founding_links *lin
 {
     static const char *const texts[] = {
         [FOUNDING_LISTENING] = "this node has no data, and listens for a cluster that knows it",
-        [FOUNDING_READY] = "this node has no data, and waits. If the cluster is new, run `lockstep init`. If it is "
-                           "not, start the nodes that have its data, or restore it",
+        [FOUNDING_READY] = ("this node has no data, and waits. If the cluster is new, run `lockstep init`. If it is "
+                            "not, start the nodes that have its data, or restore it"),
         [FOUNDING_ELECTING] = "the founders elect their first leader"};
     const enum founding_stage stage = founding_stage(f, links, now_ms);
 
