@@ -9,8 +9,8 @@ import socket
 import threading
 import time
 
-from cluster import HOST, Cluster, free_ports, wait_for
-from harness import cluster_test, expect, expect_equal, expect_error, test
+from cluster import HOST, Cluster, free_ports, sanitizer, wait_for
+from harness import Skip, cluster_test, expect, expect_equal, expect_error, test
 from secured import PASSWORD, operator, secure, stranger
 from shards import ShardedCluster
 from test_backup import addr, run
@@ -543,6 +543,8 @@ def revocation_lists_are_checked_when_they_are_read():
 
 @test
 def admission_checks_memory_disk_and_reachability_while_a_spare_waits():
+    if sanitizer():
+        raise Skip("a sanitizer needs terabytes of address space")
     with secured_cluster(2, password=None) as cluster, spare_of(cluster, 3, "--disk-reserve", "1048576gb") as spare:
         wait_refused(cluster, spare, "its disk has 0 MB free")
         port, = free_ports(1)

@@ -84,14 +84,29 @@ static void follow_redirect(struct workload_client *client, const struct workloa
     client->process = client->owners[call->tag] = (unsigned)(shard * s->n_nodes + id - 1);
 }
 
-/* A node tries for 2 s at least to settle the writes of a lost tunnel. Its clock may be fast. A retired node has nobody
- * to ask. */
+/* A bit for each further shard in the list of the client's node. `unknown` counts for all while it has no list. */
+static uint64_t further_shards(const struct workload_client *client, bool unknown)
+{
+    const struct process *process = &client->sharded->processes[client->connected];
+    const bool has_list = process->is_up && shards_get(process->shards, 0) != NULL;
+    uint64_t bits = 0;
+
+    for (unsigned i = 1; i < client->sharded->n_shards; i++) {
+        bits |= (uint64_t)(has_list ? shards_get(process->shards, i) != NULL : unknown) << i;
+    }
+    return bits;
+}
+
+/* A node tries for 2 s at least to settle the writes of a lost tunnel. Its clock may be fast. A removal leaves nobody
+ * to ask. CONSISTENCY.md: "If that shard stays unreachable, or it or the client's own is removed, the write gets
+ * `-UNKNOWN`". */
 static void check_patience(struct workload_client *client, const struct workload_call *call)
 {
     struct sim_world *world = &client->sharded->world;
     const struct process *process = &client->sharded->processes[client->connected];
 
     if (process->is_up && !shards_is_outside(process->shards) &&
+        (client->further_shards & ~further_shards(client, false)) == 0 &&
         sim_reply_is_error(&call->command.request.reply, ERROR_REMOTE_LOST) &&
         world->now_us < call->command.op->invoke_us + 1500000) {
         sim_world_violation(world, "replies", "client %u gets -UNKNOWN at once for a lost tunnel", client->number);
@@ -286,6 +301,7 @@ static void next_cb(struct sim_task *task)
         wait_for(client, 500 + below(client, 20000));
         return;
     }
+    client->further_shards = further_shards(client, true); /* a node that has just started may replay a list */
     client->selects = client->selected != client->database;
     if (client->selects) {
         conn_send(client->conn, (const struct iovec[]){{"SELECT", 6}, {(char[]){(char)('0' + client->database)}, 1}},

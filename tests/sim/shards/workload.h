@@ -37,6 +37,7 @@ struct workload_call {
 struct workload_client {
     struct sharded *sharded;
     unsigned number;
+    uint64_t further_shards; /* that its node may have listed when the calls were sent, as bits */
     bool is_routed;
     unsigned process, database; /* for the calls */
     struct workload_call calls[WORKLOAD_PIPELINE];
