@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cmd/lockstepd/config/log.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/question.h"
 #include "cmd/lockstepd/util/small_file.h"
@@ -88,20 +89,15 @@ static bool is_complete(const char *reply, size_t len)
     return reply[0] == '-' || strstr(reply, "\nend\n") != NULL;
 }
 
-/* The member's port for clients may speak TLS or not. */
-static void choose_keys(const struct config *config, struct question *q)
-{
-    q->keys = certificates_for_nodes(config->certificates);
-    q->keys = q->keys != NULL ? q->keys : certificates_for_clients(config->certificates);
-    q->plain_too = true;
-}
-
-/* `q` has option and address. False: `error` says why, worth another try. */
+/* `q` has option and address. The member's port for clients may speak TLS or not. False: `error` says why, worth
+ * another try. */
 static bool ask_member(const struct config *config, struct question q, char text[JOIN_TEXT_MAX], char *error)
 {
     char request[] = "*2\r\n$8\r\nLOCKSTEP\r\n$4\r\nJOIN\r\n", reply[JOIN_TEXT_MAX + 16];
 
-    choose_keys(config, &q);
+    q.keys = certificates_for_nodes(config->certificates);
+    q.keys = q.keys != NULL ? q.keys : certificates_for_clients(config->certificates);
+    q.plain_too = true;
     q.request = (struct iovec){request, sizeof request - 1};
     q.is_complete = is_complete;
     if (question_ask(&q, reply, sizeof reply, error) == 0) {
