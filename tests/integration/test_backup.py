@@ -13,17 +13,23 @@ from harness import Load, expect, expect_equal, expect_refuses_start, test, undi
 LOCKSTEP = lockstep_path()
 
 
-def run(*args, code=0, timeout=300):
-    """Run `lockstep` and expect its exit status; returns what it printed (stdout, then stderr)."""
+def finished(*args, code=0, timeout=300):
+    """Run `lockstep` and expect its exit status."""
     done = subprocess.run([LOCKSTEP] + [str(arg) for arg in args], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                           timeout=timeout)
     expect(done.returncode == code, "lockstep %s: status %d, not %d:\n%s%s", " ".join(str(arg) for arg in args),
            done.returncode, code, done.stdout[-3000:], done.stderr[-3000:])
+    return done
+
+
+def run(*args, **expected):
+    """Returns what it printed (stdout, then stderr)."""
+    done = finished(*args, **expected)
     return done.stdout + done.stderr
 
 
 def run_json(*args, code=0):
-    return json.loads(run(*args, "--json", code=code))
+    return json.loads(finished(*args, "--json", code=code).stdout)
 
 
 def addr(cluster):
