@@ -8,7 +8,7 @@
 #define POLL_MS 20u
 
 /* Into the scratch directory. `head` gets the header and the trailer. */
-static bool fetch_and_load(struct repository *r, const struct stream_task *task, struct content *head)
+static bool fetch_and_load(struct storage *r, const struct stream_task *task, struct content *head)
 {
     struct fetch fetch = {.group = task->name.group, .timeout_ms = task->timeout_ms};
     char error[FILE_ENV_ERROR_MAX], name[SNAPSHOT_NAME_BYTES];
@@ -17,12 +17,12 @@ static bool fetch_and_load(struct repository *r, const struct stream_task *task,
     uint8_t uuid[16];
 
     if (env == NULL) {
-        return repository_fail(r, "%s", error);
+        return storage_fail(r, "%s", error);
     }
     bool ok = (fetch_take(&fetch, &(struct seeds){{task->leader}, 1}, false) && fetch_run(&fetch, env)) ||
-              repository_fail(r, "%s", fetch.error);
+              storage_fail(r, "%s", fetch.error);
     snapshot_name_format(name, fetch.index, fetch.term, "");
-    ok = ok && (content_read(&content, env, name, CONTENT_LOADED, NULL) || repository_fail(r, "%s", content.error));
+    ok = ok && (content_read(&content, env, name, CONTENT_LOADED, NULL) || storage_fail(r, "%s", content.error));
     const uint64_t history = content_history(&content).id;
     *head = (struct content){.meta = content.meta, .end = content.end};
     content_fini(&content);
@@ -30,21 +30,21 @@ static bool fetch_and_load(struct repository *r, const struct stream_task *task,
     log_name_uuid(&task->name, uuid);
     return ok && ((memcmp(uuid, head->meta.cluster, sizeof uuid) == 0 &&
                    (task->name.history == 0 || history == task->name.history)) ||
-                  repository_fail(r, "the node has another log now"));
+                  storage_fail(r, "the node has another log now"));
 }
 
 /* An idle log has this base backup already. It is read back, and replaced if it has been damaged. */
 static bool store(const struct log_files *f, const struct content *head)
 {
     const size_t n = numbers_up_to(&f->bases, head->meta.index);
-    char name[SNAPSHOT_NAME_BYTES], file[REPOSITORY_FILE_MAX];
+    char name[SNAPSHOT_NAME_BYTES], file[STORAGE_FILE_MAX];
     struct content old;
 
     if (n > 0 && f->bases.at[n - 1] == head->meta.index) {
         const bool is_good = log_files_read_base(f, n - 1, CONTENT_BLOCKS, &old),
                    is_damaged = old.status == SNAPSHOT_DAMAGED;
         content_fini(&old);
-        if (!is_damaged || !repository_remove(f->repository, log_files_file(f, LOG_FILE_BASE, n - 1, file))) {
+        if (!is_damaged || !storage_remove(f->repository, log_files_file(f, LOG_FILE_BASE, n - 1, file))) {
             return is_good;
         }
     }
@@ -53,7 +53,7 @@ static bool store(const struct log_files *f, const struct content *head)
 }
 
 /* Does what a restore of the points since the last base backup would do. */
-static bool rehearse(struct repository *r, struct stream *stream, const struct content *head)
+static bool rehearse(struct storage *r, struct stream *stream, const struct content *head)
 {
     const uint64_t index = head->meta.index, until_ms = now_ms() + TAIL_WAIT_MS;
     struct content content = {0};
@@ -68,15 +68,15 @@ static bool rehearse(struct repository *r, struct stream *stream, const struct c
     if (ok && n > 0 && f.bases.at[n - 1] + 1 >= stream->run) {
         ok = log_files_read_base(&f, n - 1, CONTENT_LOADED, &content) && log_files_replay(&f, &content, index) &&
              (content.meta.index == index ||
-              repository_fail(r, "entry %" PRIu64 " is not archived", content.meta.index + 1)) &&
+              storage_fail(r, "entry %" PRIu64 " is not archived", content.meta.index + 1)) &&
              log_files_compare(&f, &content, head);
     }
     content_fini(&content);
     log_files_fini(&f);
-    return ok || repository_fail(r, "the new backup is good, but the time before it can't be restored: %s", r->error);
+    return ok || storage_fail(r, "the new backup is good, but the time before it can't be restored: %s", r->error);
 }
 
-bool stream_back_up(struct repository *r, void *task)
+bool stream_back_up(struct storage *r, void *task)
 {
     struct stream *stream = ((struct stream_task *)task)->stream;
     const uint64_t begun_ms = wall_ms();

@@ -41,10 +41,10 @@ void batches_add_point(struct service *s)
     if (!s->is_whole) {
         s->survey_at_ms = 0;
         if (s->failed_instants > 1) { /* one failure is how a new leader or shard shows */
-            memcpy(problem, s->survey.error, REPOSITORY_ERROR_MAX);
+            memcpy(problem, s->survey.error, STORAGE_ERROR_MAX);
         }
     } else if (instant.time_ms <= s->taken_point_ms) {
-        (void)snprintf(problem, REPOSITORY_ERROR_MAX,
+        (void)snprintf(problem, STORAGE_ERROR_MAX,
                        "the clock of this host is behind the newest restore point: set it, or give another repository");
     } else {
         problem[0] = '\0';
@@ -94,7 +94,7 @@ void batches_write(struct service *s)
     for (json_t *batch; (batch = json_array_get(s->waiting, 0)) != NULL && settle(s, batch);) {
         if (points_count(batch) > 0) {
             if (!points_write(&s->repository, batch)) {
-                memcpy(s->problems[PROBLEM_POINTS], s->repository.error, REPOSITORY_ERROR_MAX);
+                memcpy(s->problems[PROBLEM_POINTS], s->repository.error, STORAGE_ERROR_MAX);
                 s->write_at_ms = now_ms() + WRITE_RETRY_MS;
                 return;
             }

@@ -20,7 +20,7 @@ static json_t *string_of(const char *text)
 
 void report_event(const struct service *s, const char *event, const char *format, ...)
 {
-    char text[2 * REPOSITORY_ERROR_MAX];
+    char text[2 * STORAGE_ERROR_MAX];
     va_list args;
 
     va_start(args, format);
@@ -39,7 +39,7 @@ void report_event(const struct service *s, const char *event, const char *format
 
 static void add_problem(json_t *problems, const char *what, const char *of, const char *why)
 {
-    char text[REPOSITORY_ERROR_MAX + 2 * LOG_TITLE_MAX];
+    char text[STORAGE_ERROR_MAX + 2 * LOG_TITLE_MAX];
 
     if (why[0] != '\0') {
         (void)snprintf(text, sizeof text, "%s%s: %.1000s", what, of, why);
@@ -95,8 +95,8 @@ static void write_status(struct service *s, bool runs_on)
         "oldest_point_ms", time_of(s->oldest_point_ms), "newest_point_ms", time_of(s->newest_point_ms),
         "point_deadline_ms", time_of(s->newest_point_ms + point_age_ms), "backup_ms", time_of(s->backup_ms),
         "backup_deadline_ms", time_of(s->backup_ms + backup_age_ms), "logs", logs, "problems", s->reported);
-    const bool ok = repository_write(&s->repository, REPOSITORY_STATUS, status);
-    (void)snprintf(s->problems[PROBLEM_STATUS], REPOSITORY_ERROR_MAX, "%s", ok ? "" : s->repository.error);
+    const bool ok = storage_write_json(&s->repository, REPOSITORY_STATUS, status);
+    (void)snprintf(s->problems[PROBLEM_STATUS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
     s->status_at_ms = now_ms() + 2 * o->upload_ms; /* unless new points or problems come first */
 }
 
@@ -167,11 +167,11 @@ static void print_text(const json_t *status, const json_t *problems)
 
 int report_print(const char *repository, bool json)
 {
-    struct repository r;
-    json_t *status = repository_open(&r, repository) ? repository_read(&r, REPOSITORY_STATUS) : NULL;
+    struct storage r;
+    json_t *status = repository_open(&r, repository) ? storage_read_json(&r, REPOSITORY_STATUS) : NULL;
     json_t *problems = json_object_get(status, "problems");
 
-    repository_fini(&r);
+    storage_fini(&r);
     if (status == NULL) {
         fprintf(stderr, "lockstep autobackup: %s\n", r.error);
         return EXIT_FAILED;

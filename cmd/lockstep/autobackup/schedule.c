@@ -24,7 +24,7 @@ bool schedule_is_due(const struct service *s)
     return is_of_another_period(s, s->backup_ms);
 }
 
-static bool prune_task(struct repository *repository, void *service)
+static bool prune_task(struct storage *repository, void *service)
 {
     struct service *s = service;
     uint64_t oldest_ms = s->oldest_point_ms;
@@ -54,7 +54,7 @@ static bool reap(struct service *s)
 static void record_if_complete(struct service *s)
 {
     const uint64_t time_ms = wall_ms();
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
     bool is_complete = s->is_whole && s->backs_up && schedule_is_due(s);
 
     for (const struct stream *stream = s->streams; is_complete && stream < s->streams + s->n_streams; stream++) {
@@ -64,8 +64,8 @@ static void record_if_complete(struct service *s)
     if (!is_complete) {
         return;
     }
-    if (!repository_write(&s->repository, repository_timed_file(file, REPOSITORY_BACKUPS, time_ms), json_object())) {
-        memcpy(s->problems[PROBLEM_RECORD], s->repository.error, REPOSITORY_ERROR_MAX);
+    if (!storage_write_json(&s->repository, repository_timed_file(file, REPOSITORY_BACKUPS, time_ms), json_object())) {
+        memcpy(s->problems[PROBLEM_RECORD], s->repository.error, STORAGE_ERROR_MAX);
         return;
     }
     s->problems[PROBLEM_RECORD][0] = '\0';

@@ -24,9 +24,9 @@ static void stop_cb(int number)
 
 static bool resume(struct service *s)
 {
-    struct repository *r = &s->repository;
+    struct storage *r = &s->repository;
     struct numbers backups = {0}, points = {0};
-    const bool ok = repository_init(r, s->options.repository) && worker_prepare(r) && repository_create(r) &&
+    const bool ok = storage_init(r, s->options.repository) && worker_prepare(r) && repository_create(r) &&
                     repository_list_times(r, REPOSITORY_BACKUPS, &backups) &&
                     repository_list_times(r, REPOSITORY_POINTS, &points);
 
@@ -124,7 +124,7 @@ static bool run(struct service *s)
         point_format_time(when, s->newest_point_ms);
     }
     report_event(s, "stop", "newest restore point: %s", when);
-    return ok || repository_fail(&s->repository, "not everything was done: run the command again");
+    return ok || storage_fail(&s->repository, "not everything was done: run the command again");
 }
 
 int service_run(const struct service_options *options)
@@ -145,7 +145,7 @@ int service_run(const struct service_options *options)
     }
     json_decref(s->waiting);
     json_decref(s->reported);
-    repository_fini(&s->repository);
+    storage_fini(&s->repository);
     (void)munmap(s, sizeof *s);
     return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -22,7 +22,7 @@ enum service_problem { PROBLEM_CLUSTER, PROBLEM_POINTS, PROBLEM_RECORD, PROBLEM_
 /* In memory that is shared with the workers. */
 struct service {
     struct service_options options;
-    struct repository repository;
+    struct storage repository;
     struct survey survey;
     bool is_whole; /* the survey is, and nothing has contradicted it since */
     struct stream streams[SERVICE_STREAMS_MAX];
@@ -39,7 +39,7 @@ struct service {
     _Atomic uint64_t oldest_point_ms;
     /* When these are due (now_ms) */
     uint64_t survey_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms;
-    char problems[SERVICE_PROBLEMS][REPOSITORY_ERROR_MAX];
+    char problems[SERVICE_PROBLEMS][STORAGE_ERROR_MAX];
     json_t *reported; /* the problems in the last status */
 };
 

@@ -59,9 +59,9 @@ struct stream_task {
 };
 
 /* Copies committed entries from the leader until it is told to stop. tail.c */
-bool stream_tail(struct repository *repository, void *task);
+bool stream_tail(struct storage *repository, void *task);
 /* Takes a base backup from a follower, loads it, and stores it. Then checks that the one before and the archived log
  * lead to the same data. base.c */
-bool stream_back_up(struct repository *repository, void *task);
+bool stream_back_up(struct storage *repository, void *task);
 
 #endif

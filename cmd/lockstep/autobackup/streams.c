@@ -28,14 +28,14 @@ static bool is_among(const json_t *uuids, const char *uuid)
 }
 
 /* Without an id, the log's tail decides. */
-static bool may_continue(struct repository *r, const struct surveyed_log *log, uint64_t id)
+static bool may_continue(struct storage *r, const struct surveyed_log *log, uint64_t id)
 {
     struct continuity stored = {.what = "the repository", .remedy = STREAM_REMEDY, .id = id};
 
-    return continuity_holds(continuity_compare(&stored, &log->history)) || repository_fail(r, "%s", stored.message);
+    return continuity_holds(continuity_compare(&stored, &log->history)) || storage_fail(r, "%s", stored.message);
 }
 
-static bool has_stored_log(struct repository *r, const struct surveyed_log *log)
+static bool has_stored_log(struct storage *r, const struct surveyed_log *log)
 {
     struct log_files files;
     struct log_name name = {0};
@@ -51,7 +51,7 @@ static bool has_stored_log(struct repository *r, const struct surveyed_log *log)
 static bool is_same_cluster(struct service *s)
 {
     const struct survey *survey = &s->survey;
-    struct repository *r = &s->repository;
+    struct storage *r = &s->repository;
     bool is_same = survey->n == 0;
 
     for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
@@ -62,7 +62,7 @@ static bool is_same_cluster(struct service *s)
     if (uuids == NULL) {
         return is_same;
     }
-    is_same = json_array_size(uuids) == 0 || repository_fail(r, "the repository is of another cluster. " STREAM_REMEDY);
+    is_same = json_array_size(uuids) == 0 || storage_fail(r, "the repository is of another cluster. " STREAM_REMEDY);
     for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
         is_same = is_among(uuids, log->name.uuid) && has_stored_log(r, log);
     }
@@ -103,7 +103,7 @@ void streams_survey(struct service *s)
     s->is_whole = has_all && is_ours;
     s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
     if (!s->is_whole) {
-        memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->survey.error : s->repository.error, REPOSITORY_ERROR_MAX);
+        memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->survey.error : s->repository.error, STORAGE_ERROR_MAX);
     }
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED || stream->state == STREAM_UNREACHABLE) {

@@ -26,7 +26,7 @@ struct survey {
     unsigned n;
     uint64_t shards;   /* a bit for each shard's number; 0: the cluster is not sharded */
     struct seeds seen; /* leaders of the last whole survey, for when the seeds are gone */
-    char error[REPOSITORY_ERROR_MAX];
+    char error[STORAGE_ERROR_MAX];
 };
 
 /* False: logs are missing, and `error` names them. */

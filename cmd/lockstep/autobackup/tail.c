@@ -17,7 +17,7 @@
 struct tail {
     const struct stream_task *task;
     struct stream *stream;
-    struct repository *repository;
+    struct storage *repository;
     struct log_files files;
     struct connection *connection;
     struct archive_head next; /* of a file that would begin now */
@@ -28,7 +28,7 @@ struct tail {
 
 static bool node_fail(const struct tail *t, const char *why)
 {
-    return repository_fail(t->repository, "%s:%u: %s", t->task->leader.host, t->task->leader.port, why);
+    return storage_fail(t->repository, "%s:%u: %s", t->task->leader.host, t->task->leader.port, why);
 }
 
 /* A group that is recovered keeps its name and its connections, but has another log. */
@@ -53,7 +53,7 @@ static bool store(struct tail *t)
     t->writer = NULL;
     archive_name_format(name, t->stream->stored + 1);
     if (!archive_writer_close(writer, true, error)) {
-        return repository_fail(t->repository, "%s", error);
+        return storage_fail(t->repository, "%s", error);
     }
     if (!log_files_put(&t->files, name)) {
         return false;
@@ -180,7 +180,7 @@ static bool append(struct tail *t, struct log_piece *piece)
     while (log_piece_next(piece, &entry)) {
         if (t->writer == NULL || !archive_writer_add(t->writer, &entry, error)) {
             t->is_spoiled = true;
-            return repository_fail(t->repository, "%s", error);
+            return storage_fail(t->repository, "%s", error);
         }
         t->next.first_index = entry.index + 1;
         t->next.prev_term = entry.term;
@@ -196,7 +196,7 @@ static bool keep(struct tail *t, const struct reply_item *reply, bool *has_more)
     struct log_piece piece = {0};
 
     if (copy == NULL) {
-        return repository_fail(t->repository, "out of memory");
+        return storage_fail(t->repository, "out of memory");
     }
     bool ok = (reply->type == '$' && !reply->is_null &&
                log_piece_open(&piece, memcpy(copy, reply->text, reply->len), reply->len)) ||
@@ -261,7 +261,7 @@ static bool follow(struct tail *t)
     }
 }
 
-bool stream_tail(struct repository *repository, void *task)
+bool stream_tail(struct storage *repository, void *task)
 {
     struct tail t = {.task = task, .stream = ((struct stream_task *)task)->stream, .repository = repository};
     char error[ARCHIVE_ERROR_MAX];

@@ -17,14 +17,14 @@
 #define SCRATCH "lockstep-scratch"
 #define RETRY_MS_MIN 250u
 
-static void scratch_of(const struct repository *r, long pid, char path[REPOSITORY_SCRATCH_MAX])
+static void scratch_of(const struct storage *r, long pid, char path[STORAGE_SCRATCH_MAX])
 {
-    (void)snprintf(path, REPOSITORY_SCRATCH_MAX, "%.990s/worker-%ld", r->scratch, pid);
+    (void)snprintf(path, STORAGE_SCRATCH_MAX, "%.990s/worker-%ld", r->scratch, pid);
 }
 
-static void scratch_remove(const struct repository *r, long pid)
+static void scratch_remove(const struct storage *r, long pid)
 {
-    char path[REPOSITORY_SCRATCH_MAX];
+    char path[STORAGE_SCRATCH_MAX];
 
     scratch_of(r, pid, path);
     DIR *dir = opendir(path);
@@ -38,7 +38,7 @@ static void scratch_remove(const struct repository *r, long pid)
     (void)rmdir(path);
 }
 
-static bool scratch_make(struct repository *r)
+static bool scratch_make(struct storage *r)
 {
     const char *temporary = getenv("TMPDIR");
     const bool is_remote = s3_is_name(r->name);
@@ -51,16 +51,16 @@ static bool scratch_make(struct repository *r)
     } else if (mkdir(r->name, 0700) == 0 || errno == EEXIST) {
         (void)snprintf(r->scratch, sizeof r->scratch, "%s/" SCRATCH, r->name);
     } else {
-        return repository_fail(r, "can't create %s: %s", r->name, strerror(errno));
+        return storage_fail(r, "can't create %s: %s", r->name, strerror(errno));
     }
     if ((mkdir(r->scratch, 0700) != 0 && errno != EEXIST) || lstat(r->scratch, &st) != 0) {
-        return repository_fail(r, "can't create %s: %s", r->scratch, strerror(errno));
+        return storage_fail(r, "can't create %s: %s", r->scratch, strerror(errno));
     }
     return (S_ISDIR(st.st_mode) && (!is_remote || st.st_uid == geteuid())) ||
-           repository_fail(r, "%s is no directory of this user: remove it", r->scratch);
+           storage_fail(r, "%s is no directory of this user: remove it", r->scratch);
 }
 
-bool worker_prepare(struct repository *r)
+bool worker_prepare(struct storage *r)
 {
     char path[PATH_MAX];
     long pid;
@@ -72,13 +72,12 @@ bool worker_prepare(struct repository *r)
     const int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     /* Unlike flock, this lock is not inherited by workers, which may outlive a killed service for a moment. */
     if (lock >= 0 && lockf(lock, F_TLOCK, 0) != 0) {
-        return errno == EAGAIN || errno == EACCES
-                   ? repository_fail(r, "another lockstep autobackup writes to %s", r->name)
-                   : repository_fail(r, "can't lock %s: %s", path, strerror(errno));
+        return errno == EAGAIN || errno == EACCES ? storage_fail(r, "another lockstep autobackup writes to %s", r->name)
+                                                  : storage_fail(r, "can't lock %s: %s", path, strerror(errno));
     }
     DIR *dir = lock >= 0 ? opendir(r->scratch) : NULL;
     if (dir == NULL) {
-        return repository_fail(r, "%s: %s", r->scratch, strerror(errno));
+        return storage_fail(r, "%s: %s", r->scratch, strerror(errno));
     }
     for (const struct dirent *file; (file = readdir(dir)) != NULL;) {
         if (sscanf(file->d_name, "worker-%9ld", &pid) == 1) {
@@ -95,17 +94,17 @@ bool worker_may_start(const struct worker *w)
 }
 
 /* The service tells its workers when to stop, also if a signal goes to all of them. */
-static bool become_worker(struct repository *own, const struct repository *of_service, pid_t service)
+static bool become_worker(struct storage *own, const struct storage *of_service, pid_t service)
 {
     (void)signal(SIGINT, SIG_IGN);
     (void)signal(SIGTERM, SIG_IGN);
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     closefrom(STDERR_FILENO + 1);
-    if (!repository_init(own, of_service->name) || getppid() != service) {
+    if (!storage_init(own, of_service->name) || getppid() != service) {
         return false;
     }
     scratch_of(of_service, getpid(), own->scratch);
-    return mkdir(own->scratch, 0700) == 0 || repository_fail(own, "can't create %s: %s", own->scratch, strerror(errno));
+    return mkdir(own->scratch, 0700) == 0 || storage_fail(own, "can't create %s: %s", own->scratch, strerror(errno));
 }
 
 static void note_failure(struct worker *w, unsigned retry_ms_max)
@@ -117,7 +116,7 @@ static void note_failure(struct worker *w, unsigned retry_ms_max)
     w->retry_ms = now_ms() + (wait_ms < retry_ms_max ? wait_ms : retry_ms_max);
 }
 
-void worker_start(struct worker *w, const struct repository *r, bool (*task)(struct repository *, void *), void *ctx)
+void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct storage *, void *), void *ctx)
 {
     const pid_t service = getpid();
 
@@ -125,7 +124,7 @@ void worker_start(struct worker *w, const struct repository *r, bool (*task)(str
     (void)fflush(stdout);
     const pid_t pid = fork();
     if (pid == 0) {
-        struct repository own;
+        struct storage own;
         const bool ok = become_worker(&own, r, service) && task(&own, ctx);
         memcpy(w->last_words, own.error, sizeof w->last_words);
         _exit(ok ? 0 : 1);
@@ -137,7 +136,7 @@ void worker_start(struct worker *w, const struct repository *r, bool (*task)(str
     w->pid = pid > 0 ? pid : 0;
 }
 
-bool worker_reap(struct worker *w, const struct repository *r, unsigned retry_ms_max)
+bool worker_reap(struct worker *w, const struct storage *r, unsigned retry_ms_max)
 {
     int status = 0;
 
@@ -159,7 +158,7 @@ bool worker_reap(struct worker *w, const struct repository *r, unsigned retry_ms
     return true;
 }
 
-void worker_kill(struct worker *w, const struct repository *r)
+void worker_kill(struct worker *w, const struct storage *r)
 {
     if (w->pid != 0) {
         (void)kill(w->pid, SIGKILL);

@@ -26,7 +26,7 @@
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/backup_shards.h"
 #include "cmd/lockstep/files/fetch.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "cmd/lockstep/s3/transfer.h"
 #include "store/merge.h"
 

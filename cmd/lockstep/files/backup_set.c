@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/repository/repository.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "cmd/lockstep/s3/transfer.h"
 #include "consensus/members/region.h"
 
@@ -118,10 +118,10 @@ static bool list_parse(FILE *list, struct backup_set *set)
 /* Gives the account of a partial backup (json_decref). NULL: it is none. */
 static json_t *partial_read(const char *name)
 {
-    struct repository folder;
-    json_t *partial = repository_init(&folder, name) ? repository_read(&folder, BACKUP_SET_PARTIAL) : NULL;
+    struct storage folder;
+    json_t *partial = storage_init(&folder, name) ? storage_read_json(&folder, BACKUP_SET_PARTIAL) : NULL;
 
-    repository_fini(&folder);
+    storage_fini(&folder);
     return partial;
 }
 
@@ -141,14 +141,13 @@ static void partial_explain(const char *name, char error[S3_ERROR_MAX])
 
 bool backup_set_end_partial(const struct backup_set *set, json_t *saved, json_t *missing, char error[S3_ERROR_MAX])
 {
-    struct repository folder;
-    bool ok = repository_init(&folder, set->name);
+    struct storage folder;
+    bool ok = storage_init(&folder, set->name);
 
-    (void)snprintf(folder.scratch, sizeof folder.scratch, "%s", set->name);
     ok = ok &&
-         repository_write(&folder, BACKUP_SET_PARTIAL, json_pack("{s:O, s:O}", "saved", saved, "missing", missing));
+         storage_write_json(&folder, BACKUP_SET_PARTIAL, json_pack("{s:O, s:O}", "saved", saved, "missing", missing));
     (void)snprintf(error, S3_ERROR_MAX, "%s", folder.error);
-    repository_fini(&folder);
+    storage_fini(&folder);
     return ok;
 }
 

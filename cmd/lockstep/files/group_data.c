@@ -5,7 +5,7 @@
 
 #include "cmd/files/content.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "store/division.h"
 
 /* Returns false. */

@@ -25,7 +25,7 @@
 #include "cmd/lockstep/files/shard_source.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "cmd/files/point.h"
 #include "store/merge.h"
 

@@ -17,7 +17,7 @@
 #include "cmd/lockstep/files/shard_source.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/settings.h"

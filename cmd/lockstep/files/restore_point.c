@@ -37,7 +37,7 @@ bool restore_point_init(struct restore_point *p, const char *repository, uint64_
 void restore_point_fini(struct restore_point *p)
 {
     json_decref(p->batch);
-    repository_fini(&p->repository);
+    storage_fini(&p->repository);
 }
 
 /* False: `content` is ended. */
@@ -68,8 +68,8 @@ static bool take(struct gathering *g, struct content *source, const struct slot_
         }
         if (slot_set_has(&g->taken, slot)) {
             content_fini(source);
-            return repository_fail(&g->point->repository,
-                                   "two shards own slot %u at this restore point: choose another time", slot);
+            return storage_fail(&g->point->repository,
+                                "two shards own slot %u at this restore point: choose another time", slot);
         }
         slot_set_add(&g->taken, slot);
     }
@@ -78,7 +78,7 @@ static bool take(struct gathering *g, struct content *source, const struct slot_
         return true;
     }
     return new_shards_take(g->shards, g->content, source, slots, error) ||
-           repository_fail(&g->point->repository, "%s", error);
+           storage_fail(&g->point->repository, "%s", error);
 }
 
 /* A prepared batch counts if the first shard, which is loaded first, had committed it at the point. */
@@ -154,6 +154,6 @@ bool restore_point_load(struct restore_point *p, const char *group, struct new_s
     }
     *end = (struct point_end){.index = p->time_ms, .digest = g.digest};
     return ok && (slot_set_count(&g.taken) == KEY_SLOTS ||
-                  repository_fail(&p->repository, "%u slots have no owner at this restore point: choose another time",
-                                  KEY_SLOTS - slot_set_count(&g.taken)));
+                  storage_fail(&p->repository, "%u slots have no owner at this restore point: choose another time",
+                               KEY_SLOTS - slot_set_count(&g.taken)));
 }

@@ -7,7 +7,7 @@
 
 struct restore_point {
     /* public, read only */
-    struct repository repository; /* has the error */
+    struct storage repository; /* has the error */
     uint64_t time_ms;
     char groups[NODE_GROUPS_MAX][NODE_GROUP_NAME_MAX]; /* the first one first; "" alone without regions */
     unsigned n_groups;

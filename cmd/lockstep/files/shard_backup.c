@@ -7,7 +7,7 @@
 #include "cmd/lockstep/repository/points.h"
 
 /* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
-static bool find_newest_log(struct repository *r, const struct shard_wanted *wanted, struct log_files *newest)
+static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted, struct log_files *newest)
 {
     json_t *uuids = log_files_uuids(r);
     uint64_t newest_ms = 0;
@@ -36,13 +36,12 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
                             char error[POINT_ERROR_MAX])
 {
     const struct shard_wanted first = {SHARD_FIRST_NAME, 0, wanted->group, wanted->is_first_group};
-    struct repository r;
+    struct storage r;
     struct log_files files = {0};
-    const bool ok =
-        repository_open(&r, source) && find_newest_log(&r, wanted, &files) &&
-        (files.bases.n > 0 || find_newest_log(&r, &first, &files)) &&
-        (files.bases.n > 0 || repository_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
-        log_files_load(&files, UINT64_MAX, content);
+    const bool ok = repository_open(&r, source) && find_newest_log(&r, wanted, &files) &&
+                    (files.bases.n > 0 || find_newest_log(&r, &first, &files)) &&
+                    (files.bases.n > 0 || storage_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
+                    log_files_load(&files, UINT64_MAX, content);
 
     if (ok && numbers_up_to(&files.entries, content->meta.index) < files.entries.n) {
         fprintf(stderr, "lockstep: warning: the archived log of the shard %s has a gap. The data end before it\n",
@@ -50,7 +49,7 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
     }
     (void)snprintf(error, POINT_ERROR_MAX, "%s", r.error);
     log_files_fini(&files);
-    repository_fini(&r);
+    storage_fini(&r);
     return ok;
 }
 
@@ -123,7 +122,7 @@ bool shard_backup_load(const char *source, const struct shard_wanted *wanted, st
 /* A restore point proves that the repository has had all groups. Logs may have been added after the last one. */
 static bool repository_predates(const char *source, const char *group)
 {
-    struct repository r;
+    struct storage r;
     struct log_files files = {0};
     struct log_name name;
     size_t point;
@@ -137,7 +136,7 @@ static bool repository_predates(const char *source, const char *group)
     }
     json_decref(batch);
     log_files_fini(&files);
-    repository_fini(&r);
+    storage_fini(&r);
     return does;
 }
 

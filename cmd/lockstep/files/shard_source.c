@@ -5,7 +5,7 @@
 
 #include "cmd/lockstep/files/data_end.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "store/recovery.h"
 
 bool shard_source_divide(struct new_shards *shards, const char *name, struct content *content,

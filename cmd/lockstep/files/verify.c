@@ -20,7 +20,7 @@
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/repository/check.h"
 #include "cmd/lockstep/repository/repository.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"

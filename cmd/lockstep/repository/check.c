@@ -7,7 +7,7 @@
 
 struct check {
     const struct repository_checker *checker;
-    struct repository repository;
+    struct storage repository;
     json_t *ranges; /* by uuid: an array of [first, last], the indexes that can be restored */
 };
 
@@ -141,5 +141,5 @@ void repository_check(const char *name, const struct repository_checker *checker
     json_decref(uuids);
     json_decref(c.ranges);
     free(times.at);
-    repository_fini(&c.repository);
+    storage_fini(&c.repository);
 }

@@ -56,26 +56,28 @@ const char *log_name_title(const struct log_name *name, char title[LOG_TITLE_MAX
     return title;
 }
 
-static void uuid_cb(void *ctx, const char *name)
+static void uuid_cb(void *ctx, const char *name, uint64_t stamp)
 {
+    (void)stamp;
     if (is_uuid(name)) {
         (void)json_array_append_new(ctx, json_string(name));
     }
 }
 
-json_t *log_files_uuids(struct repository *repository)
+json_t *log_files_uuids(struct storage *repository)
 {
     json_t *uuids = json_array();
 
-    if (!repository_list(repository, REPOSITORY_LOGS, uuid_cb, uuids)) {
+    if (!storage_list(repository, REPOSITORY_LOGS, uuid_cb, uuids)) {
         json_decref(uuids);
         return NULL;
     }
     return uuids;
 }
 
-static void file_cb(void *ctx, const char *name)
+static void file_cb(void *ctx, const char *name, uint64_t stamp)
 {
+    (void)stamp;
     struct log_files *f = ctx;
     char run[ARCHIVE_NAME_BYTES];
     uint64_t index, term;
@@ -92,16 +94,16 @@ static void file_cb(void *ctx, const char *name)
     }
 }
 
-bool log_files_init(struct log_files *f, struct repository *repository, const char *uuid)
+bool log_files_init(struct log_files *f, struct storage *repository, const char *uuid)
 {
-    char folder[REPOSITORY_FILE_MAX];
+    char folder[STORAGE_FILE_MAX];
 
     *f = (struct log_files){.repository = repository};
     (void)snprintf(f->uuid, sizeof f->uuid, "%s", uuid);
     (void)snprintf(folder, sizeof folder, REPOSITORY_LOGS "/%s", f->uuid);
-    return repository_list(repository, folder, file_cb, f) && ((numbers_sort(&f->bases) && numbers_sort(&f->terms) &&
-                                                                numbers_sort(&f->entries) && numbers_sort(&f->runs)) ||
-                                                               repository_fail(repository, "out of memory"));
+    return storage_list(repository, folder, file_cb, f) && ((numbers_sort(&f->bases) && numbers_sort(&f->terms) &&
+                                                             numbers_sort(&f->entries) && numbers_sort(&f->runs)) ||
+                                                            storage_fail(repository, "out of memory"));
 }
 
 void log_files_fini(struct log_files *f)
@@ -113,13 +115,13 @@ void log_files_fini(struct log_files *f)
     *f = (struct log_files){0};
 }
 
-static const char *file_of(const struct log_files *f, const char *name, char file[REPOSITORY_FILE_MAX])
+static const char *file_of(const struct log_files *f, const char *name, char file[STORAGE_FILE_MAX])
 {
-    (void)snprintf(file, REPOSITORY_FILE_MAX, REPOSITORY_LOGS "/%s/%.64s", f->uuid, name);
+    (void)snprintf(file, STORAGE_FILE_MAX, REPOSITORY_LOGS "/%s/%.64s", f->uuid, name);
     return file;
 }
 
-const char *log_files_file(const struct log_files *f, enum log_file kind, size_t i, char file[REPOSITORY_FILE_MAX])
+const char *log_files_file(const struct log_files *f, enum log_file kind, size_t i, char file[STORAGE_FILE_MAX])
 {
     char name[SNAPSHOT_NAME_BYTES] = NAME_FILE;
 
@@ -135,13 +137,13 @@ const char *log_files_file(const struct log_files *f, enum log_file kind, size_t
 
 static bool file_fail(const struct log_files *f, const char *file, const char *why)
 {
-    return repository_fail(f->repository, "%s/%s: %s", f->repository->name, file, why);
+    return storage_fail(f->repository, "%s/%s: %s", f->repository->name, file, why);
 }
 
 bool log_files_read_name(const struct log_files *f, struct log_name *name, uint64_t *since_ms)
 {
-    char file[REPOSITORY_FILE_MAX];
-    json_t *object = repository_read(f->repository, file_of(f, NAME_FILE, file));
+    char file[STORAGE_FILE_MAX];
+    json_t *object = storage_read_json(f->repository, file_of(f, NAME_FILE, file));
 
     *since_ms = shard_number(object, "since_ms");
     const bool ok =
@@ -152,33 +154,33 @@ bool log_files_read_name(const struct log_files *f, struct log_name *name, uint6
 
 bool log_files_write_name(struct log_files *f, const struct log_name *name, uint64_t since_ms)
 {
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
     json_t *object = log_name_pack(name);
 
     (void)json_object_set_new(object, "since_ms", json_integer((json_int_t)since_ms));
-    const bool ok = repository_write(f->repository, file_of(f, NAME_FILE, file), object);
+    const bool ok = storage_write_json(f->repository, file_of(f, NAME_FILE, file), object);
     f->is_named = f->is_named || ok;
     return ok;
 }
 
 bool log_files_begin_run(struct log_files *f, const struct log_name *name, uint64_t first)
 {
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
 
     numbers_add(&f->runs, first);
     if (f->runs.is_incomplete) {
-        return repository_fail(f->repository, "out of memory");
+        return storage_fail(f->repository, "out of memory");
     }
     return (f->is_named || log_files_write_name(f, name, wall_ms())) &&
-           repository_write(f->repository, log_files_file(f, LOG_FILE_RUN, f->runs.n - 1, file), json_object());
+           storage_write_json(f->repository, log_files_file(f, LOG_FILE_RUN, f->runs.n - 1, file), json_object());
 }
 
 bool log_files_put(const struct log_files *f, const char *name)
 {
-    char file[REPOSITORY_FILE_MAX], path[PATH_MAX];
+    char file[STORAGE_FILE_MAX], path[PATH_MAX];
 
     (void)snprintf(path, sizeof path, "%s/%s", f->repository->scratch, name);
-    return repository_put(f->repository, file_of(f, name, file), path);
+    return storage_put(f->repository, file_of(f, name, file), path);
 }
 
 static bool is_ours(const struct log_files *f, const uint8_t cluster[16])
@@ -191,8 +193,8 @@ static bool is_ours(const struct log_files *f, const uint8_t cluster[16])
 
 bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)
 {
-    char file[REPOSITORY_FILE_MAX], error[FILE_ENV_ERROR_MAX];
-    const char *path = repository_get(f->repository, log_files_file(f, LOG_FILE_BASE, i, file));
+    char file[STORAGE_FILE_MAX], error[FILE_ENV_ERROR_MAX];
+    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_BASE, i, file));
 
     *content = (struct content){0};
     if (path == NULL) {
@@ -236,8 +238,8 @@ static const char *apply_all(struct archive_reader *reader, struct content *cont
 
 static bool replay_file(const struct log_files *f, size_t i, struct content *content, uint64_t last)
 {
-    char file[REPOSITORY_FILE_MAX], error[ARCHIVE_ERROR_MAX];
-    const char *path = repository_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file)), *why = error;
+    char file[STORAGE_FILE_MAX], error[ARCHIVE_ERROR_MAX];
+    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file)), *why = error;
 
     if (path == NULL) {
         return false;
@@ -274,10 +276,9 @@ bool log_files_replay(const struct log_files *f, struct content *content, uint64
 
 bool log_files_load(const struct log_files *f, uint64_t last, struct content *content)
 {
-    struct repository *r = f->repository;
+    struct storage *r = f->repository;
     const size_t n = numbers_up_to(&f->bases, last);
-    bool ok =
-        repository_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name, f->uuid);
+    bool ok = storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name, f->uuid);
 
     *content = (struct content){0};
     for (size_t i = n; !ok && i > 0; i--) {
@@ -289,8 +290,8 @@ bool log_files_load(const struct log_files *f, uint64_t last, struct content *co
     }
     return ok && log_files_replay(f, content, last) &&
            (last == UINT64_MAX || content->meta.index == last ||
-            repository_fail(r, "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64 ": choose another time",
-                            r->name, f->uuid, content->meta.index + 1));
+            storage_fail(r, "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64 ": choose another time",
+                         r->name, f->uuid, content->meta.index + 1));
 }
 
 bool log_files_compare(const struct log_files *f, const struct content *replayed, const struct content *base)
@@ -299,8 +300,8 @@ bool log_files_compare(const struct log_files *f, const struct content *replayed
 
     return (replayed->meta.term == base->meta.term &&
             (!has_digests || store_digest(replayed->store) == base->end.digest)) ||
-           repository_fail(f->repository,
-                           "the archived log leads to other data than the base backup up to entry %" PRIu64
-                           ": run lockstep check",
-                           base->meta.index);
+           storage_fail(f->repository,
+                        "the archived log leads to other data than the base backup up to entry %" PRIu64
+                        ": run lockstep check",
+                        base->meta.index);
 }

@@ -30,7 +30,7 @@ const char *log_name_title(const struct log_name *name, char title[LOG_TITLE_MAX
 enum log_file { LOG_FILE_BASE, LOG_FILE_ENTRIES, LOG_FILE_RUN, LOG_FILE_NAME };
 
 struct log_files {
-    struct repository *repository;
+    struct storage *repository;
     char uuid[NODE_GROUP_UUID_BYTES];
     struct numbers bases, terms; /* last entry of each base backup; terms rise with indexes */
     struct numbers entries;      /* first entry of each file */
@@ -39,12 +39,12 @@ struct log_files {
 };
 
 /* Gives an array with the uuids of all logs (json_decref). */
-json_t *log_files_uuids(struct repository *repository);
+json_t *log_files_uuids(struct storage *repository);
 /* Lists the files. Borrows the repository. Call log_files_fini in any case. */
-bool log_files_init(struct log_files *files, struct repository *repository, const char *uuid);
+bool log_files_init(struct log_files *files, struct storage *repository, const char *uuid);
 void log_files_fini(struct log_files *files);
 /* The name in the repository of file `i` of that kind. Returns `file`. */
-const char *log_files_file(const struct log_files *files, enum log_file kind, size_t i, char file[REPOSITORY_FILE_MAX]);
+const char *log_files_file(const struct log_files *files, enum log_file kind, size_t i, char file[STORAGE_FILE_MAX]);
 
 /* `since_ms`: when the repository got the log. */
 bool log_files_read_name(const struct log_files *files, struct log_name *name, uint64_t *since_ms);

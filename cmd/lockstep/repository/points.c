@@ -74,28 +74,28 @@ static json_int_t checksum_of(json_t *batch)
     return sum;
 }
 
-bool points_write(struct repository *r, json_t *batch)
+bool points_write(struct storage *r, json_t *batch)
 {
     const json_int_t sum = checksum_of(batch);
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
 
     if (sum < 0 || json_object_set_new(batch, "checksum", json_integer(sum)) != 0) {
-        return repository_fail(r, "out of memory");
+        return storage_fail(r, "out of memory");
     }
-    return repository_write(r, repository_timed_file(file, REPOSITORY_POINTS, points_time_ms(batch, 0)),
-                            json_incref(batch));
+    return storage_write_json(r, repository_timed_file(file, REPOSITORY_POINTS, points_time_ms(batch, 0)),
+                              json_incref(batch));
 }
 
-json_t *points_read(struct repository *r, uint64_t time_ms)
+json_t *points_read(struct storage *r, uint64_t time_ms)
 {
-    char file[REPOSITORY_FILE_MAX];
-    json_t *batch = repository_read(r, repository_timed_file(file, REPOSITORY_POINTS, time_ms));
+    char file[STORAGE_FILE_MAX];
+    json_t *batch = storage_read_json(r, repository_timed_file(file, REPOSITORY_POINTS, time_ms));
     const json_int_t sum = json_integer_value(json_object_get(batch, "checksum"));
     struct log_name first;
 
     if (batch != NULL && (checksum_of(batch) != sum || points_count(batch) == 0 ||
                           points_time_ms(batch, 0) != time_ms || !points_log(batch, 0, &first))) {
-        (void)repository_fail(r, "%s/%s: it is damaged", r->name, file);
+        (void)storage_fail(r, "%s/%s: it is damaged", r->name, file);
         json_decref(batch);
         return NULL;
     }
@@ -103,31 +103,29 @@ json_t *points_read(struct repository *r, uint64_t time_ms)
 }
 
 /* `before_ms` and `after_ms` are the nearest points; 0: there is none. */
-static bool is_covered(struct repository *r, uint64_t time_ms, uint64_t before_ms, uint64_t after_ms)
+static bool is_covered(struct storage *r, uint64_t time_ms, uint64_t before_ms, uint64_t after_ms)
 {
     char before[40], after[40];
 
     point_format_time(before, before_ms);
     point_format_time(after, after_ms);
     if (before_ms == 0) {
-        return after_ms == 0
-                   ? repository_fail(r, "%s has no restore point yet: see lockstep autobackup --status", r->name)
-                   : repository_fail(r, "the oldest restore point of %s is %s", r->name, after);
+        return after_ms == 0 ? storage_fail(r, "%s has no restore point yet: see lockstep autobackup --status", r->name)
+                             : storage_fail(r, "the oldest restore point of %s is %s", r->name, after);
     }
     if (time_ms == UINT64_MAX || time_ms == before_ms) {
         return true;
     }
     if (after_ms == 0) {
-        return repository_fail(r,
-                               "the newest restore point of %s is %s. Wait for the next upload, or leave --to-time out",
-                               r->name, before);
+        return storage_fail(r, "the newest restore point of %s is %s. Wait for the next upload, or leave --to-time out",
+                            r->name, before);
     }
     return time_ms - before_ms <= AGE_MS_MAX ||
-           repository_fail(r, "%s has no restore point between %s and %s: choose one of these two", r->name, before,
-                           after);
+           storage_fail(r, "%s has no restore point between %s and %s: choose one of these two", r->name, before,
+                        after);
 }
 
-json_t *points_find(struct repository *r, uint64_t time_ms, size_t *point)
+json_t *points_find(struct storage *r, uint64_t time_ms, size_t *point)
 {
     struct numbers times = {0};
     bool ok = repository_list_times(r, REPOSITORY_POINTS, &times);

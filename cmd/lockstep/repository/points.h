@@ -18,11 +18,11 @@ uint64_t points_time_ms(const json_t *batch, size_t point);
 uint64_t points_index(const json_t *batch, size_t point, size_t log);
 
 /* Borrows a batch that is not empty. */
-bool points_write(struct repository *repository, json_t *batch);
+bool points_write(struct storage *repository, json_t *batch);
 /* Gives the batch that begins at this time (json_decref). */
-json_t *points_read(struct repository *repository, uint64_t time_ms);
+json_t *points_read(struct storage *repository, uint64_t time_ms);
 /* Gives the batch with the last point that is not after `time_ms`; UINT64_MAX: with the newest. Refuses a time that the
  * points don't cover. */
-json_t *points_find(struct repository *repository, uint64_t time_ms, size_t *point);
+json_t *points_find(struct storage *repository, uint64_t time_ms, size_t *point);
 
 #endif

@@ -21,7 +21,7 @@ static uint64_t index_in(const json_t *batch, const char *uuid)
 }
 
 /* Without the fallback to older base backups, which are about to go. */
-static bool is_intact(struct repository *r, const json_t *oldest)
+static bool is_intact(struct storage *r, const json_t *oldest)
 {
     struct log_name name;
     bool ok = true;
@@ -34,20 +34,20 @@ static bool is_intact(struct repository *r, const json_t *oldest)
         const size_t n = numbers_up_to(&f.bases, index);
         ok = ok && (n == 0 || (log_files_read_base(&f, n - 1, CONTENT_BLOCKS, &content) &&
                                log_files_replay(&f, &content, index)));
-        ok = ok && (content.meta.index == index || repository_fail(r, "files of the log %s are missing", name.uuid));
+        ok = ok && (content.meta.index == index || storage_fail(r, "files of the log %s are missing", name.uuid));
         content_fini(&content);
         log_files_fini(&f);
     }
     return ok;
 }
 
-static bool remove_times(struct repository *r, const char *folder, const struct numbers *times, size_t n)
+static bool remove_times(struct storage *r, const char *folder, const struct numbers *times, size_t n)
 {
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
     bool ok = true;
 
     for (size_t i = 0; ok && i < n; i++) {
-        ok = repository_remove(r, repository_timed_file(file, folder, times->at[i]));
+        ok = storage_remove(r, repository_timed_file(file, folder, times->at[i]));
     }
     return ok;
 }
@@ -55,11 +55,11 @@ static bool remove_times(struct repository *r, const char *folder, const struct 
 /* Removes the first `n` files of a kind, but for the last `spared` of them. */
 static bool remove_files(const struct log_files *f, enum log_file kind, size_t n, size_t spared)
 {
-    char file[REPOSITORY_FILE_MAX];
+    char file[STORAGE_FILE_MAX];
     bool ok = true;
 
     for (size_t i = 0; ok && i + spared < n; i++) {
-        ok = repository_remove(f->repository, log_files_file(f, kind, i, file));
+        ok = storage_remove(f->repository, log_files_file(f, kind, i, file));
     }
     return ok;
 }
@@ -93,7 +93,7 @@ static bool remove_if_ended(const struct log_files *f, const struct numbers *kep
                                 remove_files(f, LOG_FILE_RUN, f->runs.n, 0) && remove_files(f, LOG_FILE_NAME, 1, 0)));
 }
 
-static bool prune_logs(struct repository *r, const json_t *oldest, const struct numbers *kept)
+static bool prune_logs(struct storage *r, const json_t *oldest, const struct numbers *kept)
 {
     json_t *uuids = log_files_uuids(r);
     bool ok = uuids != NULL;
@@ -110,7 +110,7 @@ static bool prune_logs(struct repository *r, const json_t *oldest, const struct 
     return ok;
 }
 
-bool prune_run(struct repository *r, unsigned keep, uint64_t *oldest_ms)
+bool prune_run(struct storage *r, unsigned keep, uint64_t *oldest_ms)
 {
     struct numbers backups = {0}, points = {0};
     bool ok =

@@ -6,6 +6,6 @@
 
 /* Keeps the newest `keep` backups, at least 1, and the restore points since the oldest of them. Deletes nothing unless
  * the oldest kept point loads. It may be interrupted anywhere. If it deletes points, it sets `*oldest_ms`. */
-bool prune_run(struct repository *repository, unsigned keep, uint64_t *oldest_ms);
+bool prune_run(struct storage *repository, unsigned keep, uint64_t *oldest_ms);
 
 #endif

@@ -23,6 +23,7 @@ struct s3 {
     const char *key, *secret, *region;
     const char *token; /* NULL: none */
     CURL *curl;
+    struct s3_outcome last;
     char error[S3_ERROR_MAX];
 };
 
@@ -83,6 +84,12 @@ void s3_free(struct s3 *s3)
 void s3_select(struct s3 *s3, const char *key)
 {
     (void)snprintf(s3->name.key, sizeof s3->name.key, "%s", key);
+    s3->last.refusal = S3_OTHER;
+}
+
+const struct s3_outcome *s3_last(const struct s3 *s3)
+{
+    return &s3->last;
 }
 
 const char *s3_error(const struct s3 *s3)
@@ -358,6 +365,24 @@ static void advise(struct s3 *s3, struct s3_request *r)
     }
 }
 
+static void note_outcome(struct s3 *s3, const struct s3_request *r)
+{
+    struct curl_header *date;
+
+    s3->last.refusal = r->status == 404                                   ? S3_ABSENT
+                       : r->status == 412                                 ? S3_EXISTS
+                       : r->status == 507 || has_code(r, "QuotaExceeded") ? S3_FULL
+                       : has_code(r, "ExpiredToken")                      ? S3_EXPIRED
+                                                                          : S3_OTHER;
+    if (!s3_xml_find(r->text, "ETag", s3->last.etag, sizeof s3->last.etag)) {
+        memcpy(s3->last.etag, r->etag, sizeof r->etag);
+    }
+    if (curl_easy_header(s3->curl, "date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK) {
+        const time_t time_s = curl_getdate(date->value, NULL);
+        s3->last.clock_ahead_ms = time_s > 0 ? (int64_t)time_s * 1000 - (int64_t)wall_ms() : 0;
+    }
+}
+
 bool s3_try(struct s3 *s3, struct s3_request *r)
 {
     void *body_data[] = {r, s3->curl};
@@ -385,6 +410,7 @@ bool s3_try(struct s3 *s3, struct s3_request *r)
     (void)curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, NULL);
     curl_slist_free_all(headers);
     r->size = size > 0 ? (uint64_t)size : 0;
+    note_outcome(s3, r);
     /* The end of an upload can fail although its status is 200. */
     const bool ok = result == CURLE_OK && r->status >= 200 && r->status < 300 && strstr(r->text, "<Error>") == NULL;
     if (!ok) {

@@ -53,6 +53,20 @@ bool s3_call(struct s3 *s3, struct s3_request *request);
 /* Why the last request failed. */
 const char *s3_error(const struct s3 *s3);
 
+enum s3_refusal {
+    S3_OTHER, /* or none */
+    S3_ABSENT,
+    S3_EXISTS,
+    S3_FULL,
+    S3_EXPIRED /* the credentials have, and can't be renewed */
+};
+struct s3_outcome {
+    enum s3_refusal refusal; /* of the last call or transfer since s3_select */
+    char etag[S3_ETAG_MAX];  /* of the object that it has stored; "": unknown */
+    int64_t clock_ahead_ms;  /* of the storage, to a second */
+};
+const struct s3_outcome *s3_last(const struct s3 *s3);
+
 /* From a signal handler: the request that is under way fails, and so do all others but DELETE. */
 void s3_interrupt(void);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TEXT_BYTES_MAX ((size_t)64 << 20)
+#define TEXT_BYTES_MAX ((size_t)128 << 20)
 #define TOKEN_MAX 2048u
 
 struct text {
@@ -27,7 +27,7 @@ static bool take_cb(void *ctx, const void *bytes, size_t len)
     return true;
 }
 
-static char *get(struct s3 *s3, const char *key, const char *query)
+static char *get(struct s3 *s3, const char *key, const char *query, size_t *len)
 {
     struct text text = {0};
     struct s3_request request = {.method = "GET", .query = query, .take = take_cb, .ctx = &text};
@@ -37,6 +37,7 @@ static char *get(struct s3 *s3, const char *key, const char *query)
     do {
         text.len = 0;
         if (s3_try(s3, &request) && take_cb(&text, "", 0)) {
+            *len = text.len;
             return text.data;
         }
     } while (s3_waits(&request, ++attempts));
@@ -44,28 +45,28 @@ static char *get(struct s3 *s3, const char *key, const char *query)
     return NULL;
 }
 
-char *s3_read(struct s3 *s3, const char *key)
+char *s3_read(struct s3 *s3, const char *key, size_t *len)
 {
-    return get(s3, key, NULL);
+    return get(s3, key, NULL, len);
 }
 
-static void list_elements(const char *xml, const char *element, const char *prefix, void (*each)(void *, const char *),
-                          void *ctx)
+static void list_elements(const char *xml, const char *element, const char *prefix,
+                          void (*each)(void *, const char *, const char *), void *ctx)
 {
     const size_t len = strlen(prefix);
-    char tag[16], key[S3_KEY_MAX + 1];
+    char tag[16], etag[S3_ETAG_MAX], key[S3_KEY_MAX + 1];
 
     snprintf(tag, sizeof tag, "<%s>", element);
     for (const char *at = strstr(xml, tag); at != NULL; at = strstr(at + 1, tag)) {
         if (s3_xml_find(at, element, key, sizeof key) && strncmp(key, prefix, len) == 0 && key[len] != '\0') {
             key[len + strcspn(key + len, "/")] = '\0';
-            each(ctx, key + len);
+            each(ctx, key + len, strcmp(element, "Key") == 0 && s3_xml_find(at, "ETag", etag, sizeof etag) ? etag : "");
         }
     }
 }
 
 /* ListObjectsV2. */
-bool s3_list(struct s3 *s3, const char *prefix, void (*each)(void *ctx, const char *name), void *ctx)
+bool s3_list(struct s3 *s3, const char *prefix, void (*each)(void *ctx, const char *name, const char *etag), void *ctx)
 {
     char token[TOKEN_MAX] = "", encoded_token[3 * TOKEN_MAX + 4], encoded[3 * S3_KEY_MAX + 4];
     char query[sizeof encoded_token + sizeof encoded + 64];
@@ -75,7 +76,7 @@ bool s3_list(struct s3 *s3, const char *prefix, void (*each)(void *ctx, const ch
         (void)s3_encode(token, false, encoded_token, sizeof encoded_token);
         snprintf(query, sizeof query, "%s%s%sdelimiter=%%2F&list-type=2&prefix=%s",
                  token[0] != '\0' ? "continuation-token=" : "", encoded_token, token[0] != '\0' ? "&" : "", encoded);
-        char *xml = get(s3, "", query);
+        char *xml = get(s3, "", query, &(size_t){0});
         if (xml == NULL) {
             return false;
         }

@@ -274,7 +274,7 @@ static bool add_from(struct shard_copy *copy, struct lost_shard *lost, const str
 struct donors {
     struct backup_set set;
     bool is_set;
-    struct repository repository;
+    struct storage repository;
     json_t *points; /* the batch with its newest restore point; NULL: there is none */
     size_t point;
     struct content unsharded;
@@ -388,6 +388,6 @@ bool shard_copy_load(struct shard_copy *copy, struct lost_shard *lost)
     const bool ok = load(copy, lost, &d);
     content_fini(&d.unsharded);
     json_decref(d.points);
-    repository_fini(&d.repository);
+    storage_fini(&d.repository);
     return ok;
 }

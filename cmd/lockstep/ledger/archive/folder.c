@@ -192,8 +192,9 @@ enum folder_status folder_create(struct folder *folder, const char *name, const 
     return folder_settle(folder, name) ? FOLDER_OK : FOLDER_FAILED;
 }
 
-static void add_name(void *names, const char *name)
+static void add_name(void *names, const char *name, const char *etag)
 {
+    (void)etag;
     lines_add(names, name, strcspn(name, "/\n"));
     lines_add(names, "\n", 1);
 }
@@ -206,7 +207,7 @@ static bool list_files(const char *path, struct lines *names)
         return false;
     }
     for (int i = 0; i < n; i++) {
-        add_name(names, files[i]->d_name);
+        add_name(names, files[i]->d_name, "");
         free(files[i]);
     }
     free((void *)files);

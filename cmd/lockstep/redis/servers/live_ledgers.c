@@ -6,7 +6,7 @@
 #include "cmd/lockstep/ledger/copy/extract.h"
 #include "cmd/lockstep/ledger/copy/upload.h"
 #include "cmd/lockstep/redis/servers/live.h"
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 
 struct wanted {
     const struct name *name;

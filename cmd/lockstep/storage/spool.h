@@ -1,7 +1,7 @@
 /* A temporary file for a backup that comes from object storage, or goes there. It is in $TMPDIR, or in /var/tmp, and
  * only its owner can read it. A signal that ends the process deletes it. One at a time; one thread only. */
-#ifndef LOCKSTEP_LOCKSTEP_S3_SPOOL_H
-#define LOCKSTEP_LOCKSTEP_S3_SPOOL_H
+#ifndef LOCKSTEP_LOCKSTEP_STORAGE_SPOOL_H
+#define LOCKSTEP_LOCKSTEP_STORAGE_SPOOL_H
 
 #include <limits.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "cmd/lockstep/s3/spool.h"
+#include "cmd/lockstep/storage/spool.h"
 
 #include <errno.h>
 #include <signal.h>

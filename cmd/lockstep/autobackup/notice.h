@@ -1,0 +1,24 @@
+/* Tells the nodes of a cluster its newest restore point, so that they notice a service that has died. They also
+ * remember where the repository is, which an empty place can't say of itself. Blocks. */
+#ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_NOTICE_H
+#define LOCKSTEP_LOCKSTEP_AUTOBACKUP_NOTICE_H
+
+#include "cmd/lockstep/client/connection.h"
+
+struct notice {
+    const char *place;   /* of the repository: an absolute path, or s3://BUCKET/PREFIX */
+    uint64_t history;    /* of the first group of the first shard at that point; 0: it has no id */
+    uint64_t point_ms;   /* the newest point that can be restored, since 1970; 0: none is left */
+    uint64_t age_ms_max; /* when that point is older, the next one is overdue */
+};
+
+/* True: a node has taken it, or the nodes are of a release that takes none. */
+bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
+                 char error[CONNECTION_ERROR_MAX]);
+
+enum notice_memory { NOTICE_NONE, NOTICE_KNOWN, NOTICE_UNANSWERED /* `error` says why */ };
+/* Has the cluster had a repository at this place? Nodes of a release that takes no notices know of none. */
+enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
+                                 char error[CONNECTION_ERROR_MAX]);
+
+#endif

@@ -1,0 +1,132 @@
+#include "cmd/lockstep/storage/storage.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/storage/backend.h"
+
+bool storage_fail(struct storage *s, const char *format, ...)
+{
+    char text[STORAGE_ERROR_MAX];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    memcpy(s->error, text, sizeof text);
+    s->failure = STORAGE_FAILED;
+    return false;
+}
+
+bool storage_fail_file(struct storage *s, enum storage_failure failure, const char *file, const char *why)
+{
+    (void)storage_fail(s, "%s/%s: %s", s->name, file, why);
+    s->failure = failure;
+    return false;
+}
+
+char *storage_path(struct storage *s, const char *file)
+{
+    (void)snprintf(s->path, sizeof s->path, "%s/%s", s->name, file);
+    return s->path;
+}
+
+bool storage_init(struct storage *s, const char *name)
+{
+    char error[S3_ERROR_MAX] = "write a directory, or s3://BUCKET/PREFIX/";
+    struct s3_name any;
+    size_t len = strlen(name);
+
+    *s = (struct storage){.backend = &storage_directory};
+    while (len > 1 && name[len - 1] == '/') {
+        len--;
+    }
+    if (len == 0 || len >= sizeof s->name) {
+        return storage_fail(s, "the name of a directory or prefix has 1 to %zu bytes", sizeof s->name - 1);
+    }
+    memcpy(s->name, name, len);
+    if (strstr(name, "://") == NULL) {
+        return true;
+    }
+    s->backend = &storage_bucket;
+    s->s3 = s3_name_parse(storage_path(s, "file"), &any) ? s3_new(&any, error) : NULL;
+    return s->s3 != NULL || storage_fail(s, "%s: %s", name, error);
+}
+
+void storage_fini(struct storage *s)
+{
+    spool_close(&s->spool);
+    s3_free(s->s3);
+    s->s3 = NULL;
+}
+
+bool storage_is_remote(const struct storage *s)
+{
+    return s->backend == &storage_bucket;
+}
+
+uint64_t storage_time_ms(const struct storage *s)
+{
+    return wall_ms() + (s->s3 != NULL ? (uint64_t)s3_last(s->s3)->clock_ahead_ms : 0);
+}
+
+static bool may_change(struct storage *s)
+{
+    return s->lease_until_ms == NULL || now_ms() < *s->lease_until_ms ||
+           storage_fail(s, "%s: the writer's lease has not been renewed in time", s->name);
+}
+
+bool storage_list(struct storage *s, const char *folder, storage_each *each, void *ctx)
+{
+    return s->backend->list(s, folder, each, ctx);
+}
+
+bool storage_has(struct storage *s, const char *file)
+{
+    return s->backend->has(s, file);
+}
+
+bool storage_remove(struct storage *s, const char *file)
+{
+    return may_change(s) && (s->backend->remove(s, file) || s->failure == STORAGE_ABSENT);
+}
+
+const char *storage_get(struct storage *s, const char *file)
+{
+    return s->backend->get(s, file);
+}
+
+bool storage_put(struct storage *s, const char *file, const char *path)
+{
+    return may_change(s) && s->backend->put(s, file, path);
+}
+
+json_t *storage_read_json(struct storage *s, const char *file)
+{
+    size_t len;
+    char *text = s->backend->read(s, file, &len);
+    json_t *object = text != NULL ? json_loadb(text, len, 0, NULL) : NULL;
+
+    if (text != NULL && object == NULL) {
+        (void)storage_fail_file(s, STORAGE_DAMAGED, file, "it is damaged");
+    }
+    free(text);
+    return object;
+}
+
+bool storage_write_json(struct storage *s, const char *file, json_t *object)
+{
+    char *text = json_dumps(object, JSON_COMPACT);
+    const bool ok = (text != NULL || storage_fail(s, "out of memory")) && may_change(s) &&
+                    s->backend->write(s, file, text, text != NULL ? strlen(text) : 0);
+
+    free(text);
+    json_decref(object);
+    return ok;
+}
+
+bool storage_touch(struct storage *s, const char *file)
+{
+    return may_change(s) && s->backend->write(s, file, "", 0);
+}

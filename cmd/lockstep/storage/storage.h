@@ -1,0 +1,82 @@
+/* Files under a directory or a prefix in object storage, for all backups and archives. A file appears whole and
+ * durably, or not at all. Names are relative. Knows nothing of what the files mean.
+ *
+ * Folders are made as needed, but the directory itself never is: it may be on a volume that has been unmounted.
+ *
+ * A function that returns false or NULL has set `error` and `failure`. Blocks. One thread only. */
+#ifndef LOCKSTEP_LOCKSTEP_STORAGE_STORAGE_H
+#define LOCKSTEP_LOCKSTEP_STORAGE_STORAGE_H
+
+#include <jansson.h>
+#include <stdatomic.h>
+
+#include "cmd/lockstep/storage/spool.h"
+
+#define STORAGE_ERROR_MAX 1000u
+#define STORAGE_FILE_MAX 128u /* a relative name */
+#define STORAGE_SCRATCH_MAX 1024u
+
+enum storage_failure {
+    STORAGE_FAILED, /* proves nothing about the file */
+    STORAGE_ABSENT,
+    STORAGE_EXISTS,
+    STORAGE_DAMAGED,
+    STORAGE_FULL,
+    STORAGE_EXPIRED /* the credentials have, and only a new process can get others: a service should end */
+};
+
+struct storage {
+    /* public, read only */
+    char name[S3_KEY_MAX - STORAGE_FILE_MAX]; /* without a slash at its end */
+    char error[STORAGE_ERROR_MAX];
+    enum storage_failure failure;
+    uint64_t stamp; /* of the file that was stored last */
+    /* public; a service sets these (scratch.h, claim.h) */
+    char scratch[STORAGE_SCRATCH_MAX];      /* a local directory of this process alone; "": a spool is used */
+    char staging[STORAGE_SCRATCH_MAX];      /* for a directory's unfinished files; "": they are beside their targets */
+    const _Atomic uint64_t *lease_until_ms; /* nothing is written or removed after this time (now_ms); NULL: no limit */
+    /* private */
+    const struct storage_backend *backend;
+    struct s3 *s3;
+    struct spool spool;
+    char path[PATH_MAX];
+};
+
+/* A stamp changes when its file is written to. 0: a folder, or the storage does not tell. */
+typedef void storage_each(void *ctx, const char *name, uint64_t stamp);
+
+/* Reads nothing. Call storage_fini in any case. */
+bool storage_init(struct storage *storage, const char *name);
+void storage_fini(struct storage *storage);
+bool storage_is_remote(const struct storage *storage);
+/* Time since 1970, by the clock of the object storage as of its last answer, or else by that of this host. */
+uint64_t storage_time_ms(const struct storage *storage);
+
+/* Both return false. The arguments may point into `error`. */
+bool storage_fail(struct storage *storage, const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool storage_fail_file(struct storage *storage, enum storage_failure failure, const char *file, const char *why);
+
+/* `folder` "" is the top. A folder that does not exist is empty. The order is unspecified. */
+bool storage_list(struct storage *storage, const char *folder, storage_each *each, void *ctx);
+/* False with STORAGE_ABSENT: it does not exist. */
+bool storage_has(struct storage *storage, const char *file);
+/* Succeeds also if there is no such file. Needs no free space. */
+bool storage_remove(struct storage *storage, const char *file);
+
+/* --- Data files, which are written once --- */
+
+/* The path of the file or of a local copy, which is valid until the next call of any function here. */
+const char *storage_get(struct storage *storage, const char *file);
+/* Moves a synced local file there. For a directory, it is in the same file system. Fails if `file` exists. */
+bool storage_put(struct storage *storage, const char *file, const char *path);
+
+/* --- Control files, which hold no keys or values --- */
+
+/* Gives the object that the file holds (json_decref). */
+json_t *storage_read_json(struct storage *storage, const char *file);
+/* Takes `object`, also after a failure. Replaces the file. */
+bool storage_write_json(struct storage *storage, const char *file, json_t *object);
+/* Creates an empty file, which most storages allow even when they are full. It may not survive a power cut. */
+bool storage_touch(struct storage *storage, const char *file);
+
+#endif
