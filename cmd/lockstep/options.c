@@ -335,6 +335,7 @@ static const struct {
     {"lockstep shard", "together"},
     {"lockstep prefix", "with-keys"},
     {NULL, "adopt"},
+    {NULL, "encryption-key-file"},
 };
 
 /* The lowest rank gets an abbreviation. */

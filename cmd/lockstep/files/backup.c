@@ -164,7 +164,7 @@ static bool upload(const struct backup *b)
     if (b->s3 == NULL) {
         return true;
     }
-    spool_keep_on_signal();
+    spool_keep_on_signal(true);
     if (!s3_upload(b->s3, b->file, b->fetch.quiet, error)) {
         fprintf(stderr, "lockstep backup: %s: %s\n", b->name, error);
         return false;

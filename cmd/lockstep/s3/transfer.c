@@ -43,6 +43,7 @@ struct upload {
     int fd;
     uint64_t size, part_bytes;
     bool quiet;
+    const char *condition; /* a header */
     unsigned char *part;
     char id[3 * 1024]; /* of the upload, encoded for queries */
     char *list;        /* the parts, for the last step */
@@ -60,7 +61,7 @@ static bool was_done(const struct upload *u, const struct s3_request *r)
 /* The request that makes the object appear. */
 static bool create_object(const struct upload *u, struct s3_request *r, char *error)
 {
-    r->header = ONLY_NEW;
+    r->header = u->condition;
     r->connects = true;
     bool ok = s3_call(u->s3, r);
     if (!ok && r->status == 501) { /* the storage knows no conditional writes */
@@ -164,9 +165,9 @@ static bool upload_whole(const struct upload *u, char *error)
     return read_part(u, 0, (size_t)u->size, error) && create_object(u, &put, error);
 }
 
-bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+static bool upload(struct s3 *s3, const char *path, bool quiet, const char *condition, char *error)
 {
-    struct upload u = {.s3 = s3, .quiet = quiet, .fd = open(path, O_RDONLY | O_CLOEXEC)};
+    struct upload u = {.s3 = s3, .quiet = quiet, .condition = condition, .fd = open(path, O_RDONLY | O_CLOEXEC)};
     struct stat st;
 
     if (u.fd < 0 || fstat(u.fd, &st) != 0) {
@@ -187,6 +188,23 @@ bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_
     free(u.part);
     (void)close(u.fd);
     return ok;
+}
+
+bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+{
+    return upload(s3, path, quiet, ONLY_NEW, error);
+}
+
+bool s3_replace(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+{
+    char same[S3_ETAG_MAX + 16];
+    struct s3_request head = {.method = "HEAD"};
+
+    if (!s3_call(s3, &head)) {
+        return fail(error, "%s", s3_error(s3));
+    }
+    (void)snprintf(same, sizeof same, "if-match: %s", head.etag);
+    return upload(s3, path, quiet, head.etag[0] != '\0' ? same : NULL, error);
 }
 
 /* --- Downloading -------------------------------------------------------------------------------------------------- */

@@ -9,7 +9,14 @@ struct storage_backend {
     bool (*has)(struct storage *storage, const char *file);
     bool (*remove)(struct storage *storage, const char *file);
     const char *(*get)(struct storage *storage, const char *file);
-    bool (*put)(struct storage *storage, const char *file, const char *path);
+    bool (*peek)(struct storage *storage, const char *file, void *start,
+                 size_t *len); /* the first *len bytes at most */
+    bool (*can_put)(struct storage *storage, const char *file);
+    /* Creates a local file that `put` can take. */
+    FILE *(*stage)(struct storage *storage, const char *file, enum storage_mode mode, char path[PATH_MAX]);
+    bool (*put)(struct storage *storage, const char *file, const char *path, enum storage_mode mode);
+    bool (*create)(struct storage *storage, const char *file, const void *data, size_t len);
+    bool (*settle)(struct storage *storage, const char *file);             /* NULL: not needed */
     char *(*read)(struct storage *storage, const char *file, size_t *len); /* gives the content (free) */
     bool (*write)(struct storage *storage, const char *file, const void *data, size_t len);
 };
@@ -18,5 +25,11 @@ extern const struct storage_backend storage_directory, storage_bucket;
 
 /* The whole name of a file, in storage->path. */
 char *storage_path(struct storage *storage, const char *file);
+/* The path of a local file with this name, which is needed for `file`: in the scratch directory, or in a spool. */
+bool storage_temporary(struct storage *storage, const char *file, const char *name, char path[PATH_MAX]);
+/* Fails if the writer's lease has ended. */
+bool storage_may_change(struct storage *storage);
+/* For a failed call about the directory. Returns false. */
+bool storage_fail_errno(struct storage *storage, const char *file);
 
 #endif

@@ -1,8 +1,10 @@
 /* The backend for a prefix in object storage. */
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "cmd/files/private_file.h"
 #include "cmd/lockstep/s3/read.h"
 #include "cmd/lockstep/s3/transfer.h"
 #include "cmd/lockstep/storage/backend.h"
@@ -54,7 +56,7 @@ static void object_cb(void *ctx, const char *name, const char *etag)
 
 static bool bucket_list(struct storage *s, const char *folder, storage_each *each, void *ctx)
 {
-    char prefix[STORAGE_FILE_MAX];
+    char prefix[PATH_MAX];
 
     (void)snprintf(prefix, sizeof prefix, "%s%s", folder, folder[0] != '\0' ? "/" : "");
     return s3_list(s->s3, key_of(s, prefix), object_cb, &(struct listing){each, ctx}) ||
@@ -71,27 +73,94 @@ static bool bucket_remove(struct storage *s, const char *file)
     return call(s, file, &(struct s3_request){.method = "DELETE"});
 }
 
-static const char *bucket_get(struct storage *s, const char *file)
+/* A user may have named a prefix. */
+static bool is_object(struct storage *s, const char *file)
 {
-    char error[S3_ERROR_MAX];
-
-    if (s->scratch[0] != '\0') {
-        (void)snprintf(s->spool.path, sizeof s->spool.path, "%s/download", s->scratch);
-    } else if (s->spool.path[0] == '\0' && !spool_open(&s->spool, "download", error)) {
-        (void)storage_fail_file(s, STORAGE_FAILED, file, error);
-        return NULL;
-    }
-    (void)unlink(s->spool.path);
-    return s3_download(object_of(s, file), s->spool.path, error) || fail(s, file, error) ? s->spool.path : NULL;
+    return s3_name_parse(storage_path(s, file), &(struct s3_name){0}) ||
+           storage_fail_file(s, STORAGE_FAILED, file, S3_NAME_RULE);
 }
 
-static bool bucket_put(struct storage *s, const char *file, const char *path)
+static const char *bucket_get(struct storage *s, const char *file)
+{
+    char error[S3_ERROR_MAX], path[PATH_MAX];
+    const bool ok = is_object(s, file) && storage_temporary(s, file, "download", path) &&
+                    (s3_download(object_of(s, file), path, error) || fail(s, file, error));
+
+    return ok ? memcpy(s->path, path, strlen(path) + 1) : NULL;
+}
+
+struct start {
+    char *data;
+    size_t len, wanted;
+};
+
+/* Ends the transfer when it has enough. */
+static bool start_cb(void *ctx, const void *bytes, size_t len)
+{
+    struct start *start = ctx;
+    const size_t n = len < start->wanted - start->len ? len : start->wanted - start->len;
+
+    memcpy(start->data + start->len, bytes, n);
+    start->len += n;
+    return n > 0 || len == 0;
+}
+
+static bool bucket_peek(struct storage *s, const char *file, void *data, size_t *len)
+{
+    struct start start = {.data = data, .wanted = *len};
+    struct s3_request get = {.method = "GET", .take = start_cb, .ctx = &start};
+    unsigned attempts = 0;
+
+    do {
+        start.len = 0;
+        if (s3_try(object_of(s, file), &get) || start.len == start.wanted) {
+            *len = start.len;
+            return true;
+        }
+    } while (s3_waits(&get, ++attempts));
+    return fail(s, file, s3_error(s->s3));
+}
+
+static bool bucket_can_put(struct storage *s, const char *file)
 {
     char error[S3_ERROR_MAX];
-    const bool ok = s3_upload(object_of(s, file), path, true, error) || fail(s, file, error);
 
+    return is_object(s, file) && (s3_can_create(object_of(s, file), error) || fail(s, file, error));
+}
+
+static FILE *bucket_stage(struct storage *s, const char *file, enum storage_mode mode, char path[PATH_MAX])
+{
+    (void)mode;
+    if (!storage_temporary(s, file, "upload", path)) {
+        return NULL;
+    }
+    FILE *out = private_file_create(path);
+    if (out == NULL) {
+        (void)storage_fail(s, "can't create %s: %s", path, strerror(errno));
+    }
+    return out;
+}
+
+static bool bucket_put(struct storage *s, const char *file, const char *path, enum storage_mode mode)
+{
+    char error[S3_ERROR_MAX];
+
+    spool_keep_on_signal(true);
+    const bool ok =
+        (mode == STORAGE_OLD ? s3_replace : s3_upload)(object_of(s, file), path, !s->shows_progress, error) ||
+        fail(s, file, error);
+    spool_keep_on_signal(false);
     s->stamp = stamp_of(s3_last(s->s3)->etag);
     (void)unlink(path);
+    return ok;
+}
+
+static bool bucket_create(struct storage *s, const char *file, const void *data, size_t len)
+{
+    const bool ok = call(
+        s, file, &(struct s3_request){.method = "PUT", .header = "if-none-match: *", .body = data, .body_bytes = len});
+
+    s->stamp = stamp_of(s3_last(s->s3)->etag);
     return ok;
 }
 
@@ -114,6 +183,10 @@ const struct storage_backend storage_bucket = {.list = bucket_list,
                                                .has = bucket_has,
                                                .remove = bucket_remove,
                                                .get = bucket_get,
+                                               .peek = bucket_peek,
+                                               .can_put = bucket_can_put,
+                                               .stage = bucket_stage,
                                                .put = bucket_put,
+                                               .create = bucket_create,
                                                .read = bucket_read,
                                                .write = bucket_write};

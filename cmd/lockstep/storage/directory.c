@@ -10,10 +10,12 @@
 
 #include "cmd/lockstep/redis/files/temporary.h"
 #include "cmd/lockstep/storage/backend.h"
+#include "cmd/lockstep/storage/durable.h"
 
 #define READ_BYTES_MAX ((off_t)128 << 20)
+#define PART "part-"
 
-static bool fail(struct storage *s, const char *file)
+bool storage_fail_errno(struct storage *s, const char *file)
 {
     const enum storage_failure failure = errno == ENOENT                      ? STORAGE_ABSENT
                                          : errno == ENOSPC || errno == EDQUOT ? STORAGE_FULL
@@ -36,7 +38,7 @@ static bool directory_list(struct storage *s, const char *folder, storage_each *
     struct stat st;
 
     if (dir == NULL) {
-        return errno == ENOENT || fail(s, folder);
+        return errno == ENOENT || storage_fail_errno(s, folder);
     }
     for (errno = 0; (file = readdir(dir)) != NULL; errno = 0) {
         if (strcmp(file->d_name, ".") != 0 && strcmp(file->d_name, "..") != 0) {
@@ -44,20 +46,20 @@ static bool directory_list(struct storage *s, const char *folder, storage_each *
             each(ctx, file->d_name, fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? stamp_of(&st) : 1);
         }
     }
-    const bool ok = errno == 0 || fail(s, folder);
+    const bool ok = errno == 0 || storage_fail_errno(s, folder);
     (void)closedir(dir);
     return ok;
 }
 
 static bool directory_has(struct storage *s, const char *file)
 {
-    return access(storage_path(s, file), F_OK) == 0 || fail(s, file);
+    return access(storage_path(s, file), F_OK) == 0 || storage_fail_errno(s, file);
 }
 
 static bool directory_remove(struct storage *s, const char *file)
 {
     if (unlink(storage_path(s, file)) != 0) {
-        return fail(s, file);
+        return storage_fail_errno(s, file);
     }
     if (strchr(file, '/') != NULL) {
         (void)rmdir(dirname(s->path)); /* as in object storage, a folder ends with its last file */
@@ -67,20 +69,32 @@ static bool directory_remove(struct storage *s, const char *file)
 
 static const char *directory_get(struct storage *s, const char *file)
 {
-    return access(storage_path(s, file), R_OK) == 0 || fail(s, file) ? s->path : NULL;
+    return access(storage_path(s, file), R_OK) == 0 || storage_fail_errno(s, file) ? s->path : NULL;
 }
 
-static bool sync_parent(const char *path)
+static bool directory_peek(struct storage *s, const char *file, void *start, size_t *len)
 {
-    char copy[PATH_MAX];
+    const int fd = open(storage_path(s, file), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
-    (void)snprintf(copy, sizeof copy, "%s", path);
-    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
-        return false;
+        return storage_fail_errno(s, file);
     }
-    const bool ok = fsync(fd) == 0;
-    return close(fd) == 0 && ok;
+    const ssize_t n = pread(fd, start, *len, 0);
+    const bool ok = n >= 0 || storage_fail_errno(s, file);
+    *len = ok ? (size_t)n : 0;
+    (void)close(fd);
+    return ok;
+}
+
+static bool fail_exists(struct storage *s, const char *file)
+{
+    return storage_fail_file(s, STORAGE_EXISTS, file, "it exists");
+}
+
+static bool directory_can_put(struct storage *s, const char *file)
+{
+    return directory_has(s, file) ? fail_exists(s, file)
+                                  : access(dirname(s->path), W_OK | X_OK) == 0 || storage_fail_errno(s, file);
 }
 
 /* Leaves the file's path in s->path. */
@@ -89,29 +103,82 @@ static bool make_folders(struct storage *s, const char *file)
     char *path = storage_path(s, file);
     bool ok = true;
 
-    for (char *slash = path + strlen(s->name); ok && (slash = strchr(slash + 1, '/')) != NULL;) {
+    for (char *slash = path + strlen(s->name); ok && s->name[0] != '\0' && (slash = strchr(slash + 1, '/')) != NULL;) {
         *slash = '\0';
-        ok = mkdir(path, 0700) == 0 ? sync_parent(path) : errno == EEXIST;
+        ok = mkdir(path, s->is_for_group ? 0750 : 0700) == 0 ? durable_sync_parent(path) : errno == EEXIST;
         *slash = '/';
     }
-    return ok || fail(s, file);
+    return ok || storage_fail_errno(s, file);
 }
 
-static bool move_in(struct storage *s, const char *file, const char *from)
+static FILE *directory_stage(struct storage *s, const char *file, enum storage_mode mode, char part[PATH_MAX])
 {
+    const bool is_staged = s->staging[0] != '\0';
+
+    if (!make_folders(s, file)) {
+        return NULL;
+    }
+    (void)snprintf(part, PATH_MAX, "%.4080s%c" PART "XXXXXX", is_staged ? s->staging : s->path, is_staged ? '/' : '.');
+    const int fd = mkostemp(part, O_CLOEXEC);
+    const bool ok =
+        fd >= 0 && (mode == STORAGE_OLD ? durable_inherit(fd, s->path) : !s->is_for_group || fchmod(fd, 0640) == 0);
+    FILE *out = ok ? fdopen(fd, "w") : NULL;
+    if (out == NULL) {
+        (void)storage_fail_errno(s, file);
+    }
+    if (out == NULL && fd >= 0) {
+        (void)close(fd);
+        (void)unlink(part);
+    }
+    return out;
+}
+
+static bool move_in(struct storage *s, const char *file, const char *from, enum storage_mode mode, bool may_lock)
+{
+    const char *to = storage_path(s, file);
     struct stat st;
 
-    if (stat(from, &st) != 0 || rename(from, s->path) != 0 || !sync_parent(s->path)) {
-        return fail(s, file);
+    if (!(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
+          : mode == STORAGE_OLD ? durable_rename_over(from, to)
+                                : rename(from, to) == 0)) {
+        (void)storage_fail_errno(s, file);
+        /* Not by errno: the winner may have deleted `from`. */
+        return mode == STORAGE_NEW && access(to, F_OK) == 0 && fail_exists(s, file);
+    }
+    if (stat(to, &st) != 0 || !durable_sync_parent(to)) {
+        return storage_fail_errno(s, file);
     }
     s->stamp = stamp_of(&st);
     return true;
 }
 
-static bool directory_put(struct storage *s, const char *file, const char *path)
+static bool directory_put(struct storage *s, const char *file, const char *path, enum storage_mode mode)
 {
-    return directory_has(s, file) ? storage_fail_file(s, STORAGE_EXISTS, file, "it exists")
-                                  : make_folders(s, file) && move_in(s, file, path);
+    return make_folders(s, file) && move_in(s, file, path, mode, true);
+}
+
+/* Once a file exists, no unfinished one can become it, whether its writer is dead or not. */
+static bool directory_settle(struct storage *s, const char *file)
+{
+    const char *slash = strrchr(file, '/');
+    char prefix[NAME_MAX + sizeof PART + 1];
+
+    if (!durable_sync_parent(storage_path(s, file))) {
+        return storage_fail_errno(s, file);
+    }
+    const char *folder = dirname(s->path);
+    DIR *dir = opendir(folder);
+    if (dir != NULL) {
+        (void)snprintf(prefix, sizeof prefix, "%s." PART, slash != NULL ? slash + 1 : file);
+        for (const struct dirent *other; (other = readdir(dir)) != NULL;) {
+            if (strncmp(other->d_name, prefix, strlen(prefix)) == 0 &&
+                strlen(other->d_name) == strlen(prefix) + strlen("XXXXXX")) {
+                (void)unlinkat(dirfd(dir), other->d_name, 0);
+            }
+        }
+        (void)closedir(dir);
+    }
+    return s->name[0] == '\0' || durable_sync_parent(folder) || storage_fail_errno(s, file);
 }
 
 static char *directory_read(struct storage *s, const char *file, size_t *len)
@@ -126,7 +193,7 @@ static char *directory_read(struct storage *s, const char *file, size_t *len)
         *len = data != NULL ? fread(data, 1, (size_t)st.st_size, in) : 0;
     }
     if (data == NULL || ferror(in)) {
-        (void)fail(s, file);
+        (void)storage_fail_errno(s, file);
         free(data);
         data = NULL;
     }
@@ -136,36 +203,50 @@ static char *directory_read(struct storage *s, const char *file, size_t *len)
     return data;
 }
 
-static bool directory_write(struct storage *s, const char *file, const void *data, size_t len)
+static bool store(struct storage *s, const char *file, const void *data, size_t len, enum storage_mode mode)
 {
-    const bool is_staged = s->staging[0] != '\0';
-    char part[PATH_MAX + 16];
+    char part[PATH_MAX];
+    FILE *out = directory_stage(s, file, mode, part);
 
-    if (!make_folders(s, file)) {
+    if (out == NULL) {
         return false;
     }
-    if (len == 0) {
-        const int empty = open(s->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-        return (empty >= 0 && close(empty) == 0) || fail(s, file);
-    }
-    (void)snprintf(part, sizeof part, "%s%cpart-XXXXXX", is_staged ? s->staging : s->path, is_staged ? '/' : '.');
-    const int fd = mkostemp(part, O_CLOEXEC);
-    if (fd < 0) {
-        return fail(s, file);
-    }
-    bool ok = (temporary_append(fd, data, len) && fsync(fd) == 0) || fail(s, file);
-    (void)close(fd);
-    ok = ok && move_in(s, file, part);
+    bool ok = (temporary_append(fileno(out), data, len) && fsync(fileno(out)) == 0) || storage_fail_errno(s, file);
+    (void)fclose(out);
+    ok = ok && move_in(s, file, part, mode, false);
     if (!ok) {
         (void)unlink(part);
     }
     return ok;
 }
 
+static bool directory_create(struct storage *s, const char *file, const void *data, size_t len)
+{
+    return store(s, file, data, len, STORAGE_NEW) ? directory_settle(s, file)
+                                                  : access(storage_path(s, file), F_OK) == 0 && fail_exists(s, file);
+}
+
+static bool directory_write(struct storage *s, const char *file, const void *data, size_t len)
+{
+    if (len > 0) {
+        return store(s, file, data, len, STORAGE_ANY);
+    }
+    if (!make_folders(s, file)) {
+        return false;
+    }
+    const int empty = open(s->path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    return (empty >= 0 && close(empty) == 0) || storage_fail_errno(s, file);
+}
+
 const struct storage_backend storage_directory = {.list = directory_list,
                                                   .has = directory_has,
                                                   .remove = directory_remove,
                                                   .get = directory_get,
+                                                  .peek = directory_peek,
+                                                  .can_put = directory_can_put,
+                                                  .stage = directory_stage,
                                                   .put = directory_put,
+                                                  .create = directory_create,
+                                                  .settle = directory_settle,
                                                   .read = directory_read,
                                                   .write = directory_write};

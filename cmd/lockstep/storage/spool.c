@@ -1,6 +1,9 @@
 #include "cmd/lockstep/storage/spool.h"
 
+#include <assert.h>
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,24 +12,61 @@
 
 #include "cmd/lockstep/s3/transfer.h"
 
-/* What a signal deletes. */
-static struct {
-    char path[PATH_MAX], part[PATH_MAX], dir[PATH_MAX / 2];
-    volatile sig_atomic_t keeps;
-} open_spool;
+#define SPOOLS_MAX 8u
 
-static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+/* What a signal deletes; "": a free place. */
+static char open_dirs[SPOOLS_MAX][PATH_MAX / 2];
+static unsigned n_open;
+static volatile sig_atomic_t is_kept;
+
+static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
+
+/* Unlike readdir, this is safe in a signal handler. */
+static void remove_directory(const char *dir)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct dirent64 files[16];
+
+    if (fd < 0) {
+        return;
+    }
+    for (ssize_t len; (len = getdents64(fd, files, sizeof files)) > 0;) {
+        for (ssize_t at = 0; at < len;) {
+            const struct dirent64 *file = (const void *)((const char *)files + at);
+            (void)unlinkat(fd, file->d_name, 0);
+            at += file->d_reclen;
+        }
+    }
+    (void)close(fd);
+    (void)rmdir(dir);
+}
 
 static void signal_cb(int number)
 {
-    if (open_spool.keeps) {
+    if (is_kept) {
         s3_interrupt();
         return;
     }
-    (void)unlink(open_spool.path);
-    (void)unlink(open_spool.part);
-    (void)rmdir(open_spool.dir);
+    for (unsigned i = 0; i < SPOOLS_MAX; i++) {
+        remove_directory(open_dirs[i]);
+    }
     _exit(128 + number);
+}
+
+/* The handler must never see half a name. */
+static void replace_open(const char *old, const char *dir)
+{
+    sigset_t all, before;
+    unsigned i = 0;
+
+    while (strcmp(open_dirs[i], old) != 0) {
+        i++;
+        assert(i < SPOOLS_MAX);
+    }
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_BLOCK, &all, &before);
+    (void)snprintf(open_dirs[i], sizeof open_dirs[i], "%s", dir);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 }
 
 bool spool_open(struct spool *spool, const char *name, char error[S3_ERROR_MAX])
@@ -44,10 +84,8 @@ bool spool_open(struct spool *spool, const char *name, char error[S3_ERROR_MAX])
         return false;
     }
     (void)snprintf(spool->path, sizeof spool->path, "%s/%.200s", spool->dir, slash != NULL ? slash + 1 : name);
-    memcpy(open_spool.path, spool->path, sizeof open_spool.path);
-    memcpy(open_spool.dir, spool->dir, sizeof open_spool.dir);
-    (void)snprintf(open_spool.part, sizeof open_spool.part, "%.4000s.part", spool->path);
-    open_spool.keeps = 0;
+    replace_open("", spool->dir);
+    n_open++;
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
         struct sigaction old;
         if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN) { /* nohup ignores SIGHUP */
@@ -57,9 +95,9 @@ bool spool_open(struct spool *spool, const char *name, char error[S3_ERROR_MAX])
     return true;
 }
 
-void spool_keep_on_signal(void)
+void spool_keep_on_signal(bool keeps)
 {
-    open_spool.keeps = 1;
+    is_kept = keeps;
 }
 
 void spool_close(struct spool *spool)
@@ -67,10 +105,10 @@ void spool_close(struct spool *spool)
     if (spool->dir[0] == '\0') {
         return;
     }
-    (void)unlink(open_spool.path);
-    (void)unlink(open_spool.part);
-    (void)rmdir(open_spool.dir);
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
+    remove_directory(spool->dir);
+    replace_open(spool->dir, "");
+    n_open--;
+    for (size_t i = 0; n_open == 0 && i < sizeof signals / sizeof signals[0]; i++) {
         struct sigaction old;
         if (sigaction(signals[i], NULL, &old) == 0 && old.sa_handler == signal_cb) {
             (void)signal(signals[i], SIG_DFL);

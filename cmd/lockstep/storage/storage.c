@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/storage/backend.h"
@@ -21,15 +22,27 @@ bool storage_fail(struct storage *s, const char *format, ...)
 
 bool storage_fail_file(struct storage *s, enum storage_failure failure, const char *file, const char *why)
 {
-    (void)storage_fail(s, "%s/%s: %s", s->name, file, why);
+    (void)(s->name[0] != '\0' ? storage_fail(s, "%s/%s: %s", s->name, file, why) : storage_fail(s, "%s", why));
     s->failure = failure;
     return false;
 }
 
 char *storage_path(struct storage *s, const char *file)
 {
-    (void)snprintf(s->path, sizeof s->path, "%s/%s", s->name, file);
+    (void)snprintf(s->path, sizeof s->path, "%s%s%s", s->name, s->name[0] != '\0' ? "/" : "", file);
     return s->path;
+}
+
+bool storage_temporary(struct storage *s, const char *file, const char *name, char path[PATH_MAX])
+{
+    char error[S3_ERROR_MAX];
+
+    if (s->scratch[0] == '\0' && s->spool.dir[0] == '\0' && !spool_open(&s->spool, name, error)) {
+        return storage_fail_file(s, STORAGE_FAILED, file, error);
+    }
+    (void)snprintf(path, PATH_MAX, "%s/%s", s->scratch[0] != '\0' ? s->scratch : s->spool.dir, name);
+    (void)unlink(path);
+    return true;
 }
 
 bool storage_init(struct storage *s, const char *name)
@@ -54,6 +67,25 @@ bool storage_init(struct storage *s, const char *name)
     return s->s3 != NULL || storage_fail(s, "%s: %s", name, error);
 }
 
+bool storage_name_is_remote(const char *name)
+{
+    return s3_is_name(name);
+}
+
+bool storage_init_absolute(struct storage *s, const char *name)
+{
+    char error[S3_ERROR_MAX] = S3_NAME_RULE;
+    struct s3_name any;
+
+    *s = (struct storage){.backend = s3_is_name(name) ? &storage_bucket : &storage_directory};
+    if (!storage_is_remote(s)) {
+        return true;
+    }
+    (void)snprintf(s->path, sizeof s->path, "%s%s", name, name[strlen(name) - 1] == '/' ? "file" : "");
+    s->s3 = s3_name_parse(s->path, &any) ? s3_new(&any, error) : NULL;
+    return s->s3 != NULL || storage_fail(s, "%s", error);
+}
+
 void storage_fini(struct storage *s)
 {
     spool_close(&s->spool);
@@ -71,7 +103,7 @@ uint64_t storage_time_ms(const struct storage *s)
     return wall_ms() + (s->s3 != NULL ? (uint64_t)s3_last(s->s3)->clock_ahead_ms : 0);
 }
 
-static bool may_change(struct storage *s)
+bool storage_may_change(struct storage *s)
 {
     return s->lease_until_ms == NULL || now_ms() < *s->lease_until_ms ||
            storage_fail(s, "%s: the writer's lease has not been renewed in time", s->name);
@@ -89,17 +121,27 @@ bool storage_has(struct storage *s, const char *file)
 
 bool storage_remove(struct storage *s, const char *file)
 {
-    return may_change(s) && (s->backend->remove(s, file) || s->failure == STORAGE_ABSENT);
+    return storage_may_change(s) && (s->backend->remove(s, file) || s->failure == STORAGE_ABSENT);
 }
 
-const char *storage_get(struct storage *s, const char *file)
+bool storage_can_put(struct storage *s, const char *file)
 {
-    return s->backend->get(s, file);
+    return s->backend->can_put(s, file);
 }
 
-bool storage_put(struct storage *s, const char *file, const char *path)
+bool storage_settle(struct storage *s, const char *file)
 {
-    return may_change(s) && s->backend->put(s, file, path);
+    return s->backend->settle == NULL || s->backend->settle(s, file);
+}
+
+char *storage_read(struct storage *s, const char *file, size_t *len)
+{
+    return s->backend->read(s, file, len);
+}
+
+bool storage_put_plain(struct storage *s, const char *file, const char *path)
+{
+    return storage_may_change(s) && s->backend->put(s, file, path, STORAGE_NEW);
 }
 
 json_t *storage_read_json(struct storage *s, const char *file)
@@ -118,7 +160,7 @@ json_t *storage_read_json(struct storage *s, const char *file)
 bool storage_write_json(struct storage *s, const char *file, json_t *object)
 {
     char *text = json_dumps(object, JSON_COMPACT);
-    const bool ok = (text != NULL || storage_fail(s, "out of memory")) && may_change(s) &&
+    const bool ok = (text != NULL || storage_fail(s, "out of memory")) && storage_may_change(s) &&
                     s->backend->write(s, file, text, text != NULL ? strlen(text) : 0);
 
     free(text);
@@ -128,5 +170,5 @@ bool storage_write_json(struct storage *s, const char *file, json_t *object)
 
 bool storage_touch(struct storage *s, const char *file)
 {
-    return may_change(s) && s->backend->write(s, file, "", 0);
+    return storage_may_change(s) && s->backend->write(s, file, "", 0);
 }

@@ -10,6 +10,7 @@
 #include <jansson.h>
 #include <stdatomic.h>
 
+#include "cmd/lockstep/storage/cipher.h"
 #include "cmd/lockstep/storage/spool.h"
 
 #define STORAGE_ERROR_MAX 1000u
@@ -22,6 +23,7 @@ enum storage_failure {
     STORAGE_EXISTS,
     STORAGE_DAMAGED,
     STORAGE_FULL,
+    STORAGE_KEY,    /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
     STORAGE_EXPIRED /* the credentials have, and only a new process can get others: a service should end */
 };
 
@@ -30,7 +32,12 @@ struct storage {
     char name[S3_KEY_MAX - STORAGE_FILE_MAX]; /* without a slash at its end */
     char error[STORAGE_ERROR_MAX];
     enum storage_failure failure;
-    uint64_t stamp; /* of the file that was stored last */
+    uint64_t stamp;                  /* of the file that was stored last */
+    char key_id[KEY_ID_DIGITS + 1];  /* of the data file that was read last; "": it is plain */
+    char start[CIPHER_HEADER_BYTES]; /* its first bytes, after storage_check_key */
+    /* public */
+    bool is_for_group;   /* the owner's group may read new folders, and the files of storage_put_bytes */
+    bool shows_progress; /* of uploads */
     /* public; a service sets these (scratch.h, claim.h) */
     char scratch[STORAGE_SCRATCH_MAX];      /* a local directory of this process alone; "": a spool is used */
     char staging[STORAGE_SCRATCH_MAX];      /* for a directory's unfinished files; "": they are beside their targets */
@@ -39,7 +46,7 @@ struct storage {
     const struct storage_backend *backend;
     struct s3 *s3;
     struct spool spool;
-    char path[PATH_MAX];
+    char path[PATH_MAX], copy[PATH_MAX];
 };
 
 /* A stamp changes when its file is written to. 0: a folder, or the storage does not tell. */
@@ -47,6 +54,11 @@ typedef void storage_each(void *ctx, const char *name, uint64_t stamp);
 
 /* Reads nothing. Call storage_fini in any case. */
 bool storage_init(struct storage *storage, const char *name);
+/* For files that are named in full, as `name` is, and are in the same bucket if that is an object or a prefix. No
+ * folders are made, and errors don't name the file. */
+bool storage_init_absolute(struct storage *storage, const char *name);
+/* Is this the name of an object or a prefix? */
+bool storage_name_is_remote(const char *name);
 void storage_fini(struct storage *storage);
 bool storage_is_remote(const struct storage *storage);
 /* Time since 1970, by the clock of the object storage as of its last answer, or else by that of this host. */
@@ -65,13 +77,55 @@ bool storage_remove(struct storage *storage, const char *file);
 
 /* --- Data files, which are written once --- */
 
+/* Has this process a key file (keys.h)? Then data files are encrypted, and plain copies are only in `scratch` or a
+ * spool. */
+bool storage_encrypts(void);
+
 /* The path of the file or of a local copy, which is valid until the next call of any function here. */
 const char *storage_get(struct storage *storage, const char *file);
 /* Moves a synced local file there. For a directory, it is in the same file system. Fails if `file` exists. */
 bool storage_put(struct storage *storage, const char *file, const char *path);
 
+enum storage_mode {
+    STORAGE_NEW, /* fails if the file exists: of several processes that create it, one succeeds */
+    STORAGE_ANY, /* replaces a file, but never an object */
+    STORAGE_OLD  /* replaces the file, and keeps its owner and mode; fails if it is gone */
+};
+/* If the storage encrypts, `path` may be in any file system, and need not be synced. */
+bool storage_put_as(struct storage *storage, const char *file, const char *path, enum storage_mode mode);
+struct storage_filler {
+    /* Writes the content. False: it has set the storage's error, or a write has failed. */
+    bool (*fill)(struct storage *storage, const char *file, void *ctx, FILE *out);
+    void *ctx;
+};
+/* Stores a file without a plain copy. Only if the storage encrypts. */
+bool storage_put_stream(struct storage *storage, const char *file, const struct storage_filler *filler,
+                        enum storage_mode mode);
+/* Fails early where storage_put would, as far as this process may know that. */
+bool storage_can_put(struct storage *storage, const char *file);
+/* Writes the content to a local file, which is absent after a failure. */
+bool storage_copy(struct storage *storage, const char *file, const char *path);
+
+/* Gives the content (free) of a file of at most 128 MiB. */
+char *storage_get_bytes(struct storage *storage, const char *file, size_t *len);
+/* As STORAGE_NEW, but fails on a storage that says that it can't exclude other hosts. STORAGE_EXISTS may also mean that
+ * the answer to a first attempt was lost. */
+bool storage_put_bytes(struct storage *storage, const char *file, const void *data, size_t len);
+/* For a file that exists: makes its name durable, since its creator may have died, and deletes unfinished copies beside
+ * it. */
+bool storage_settle(struct storage *storage, const char *file);
+
+/* Reads only the header, and sets `key_id` and `start`. Fails as storage_get would for that header. */
+bool storage_check_key(struct storage *storage, const char *file);
+/* Encrypts a file anew with the first key, atomically. Its stamp changes. Only if the storage encrypts. */
+bool storage_rewrap(struct storage *storage, const char *file);
+
 /* --- Control files, which hold no keys or values --- */
 
+/* Gives the content (free). */
+char *storage_read(struct storage *storage, const char *file, size_t *len);
+/* As storage_put, but never encrypts. */
+bool storage_put_plain(struct storage *storage, const char *file, const char *path);
 /* Gives the object that the file holds (json_decref). */
 json_t *storage_read_json(struct storage *storage, const char *file);
 /* Takes `object`, also after a failure. Replaces the file. */

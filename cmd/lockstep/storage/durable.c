@@ -1,0 +1,76 @@
+#include "cmd/lockstep/storage/durable.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static int open_parent(const char *path)
+{
+    char copy[PATH_MAX];
+
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    return open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+bool durable_sync_parent(const char *path)
+{
+    const int fd = open_parent(path);
+
+    if (fd < 0) {
+        return false;
+    }
+    const bool ok = fsync(fd) == 0;
+    return close(fd) == 0 && ok;
+}
+
+bool durable_inherit(int fd, const char *path)
+{
+    struct stat old, own;
+
+    return stat(path, &old) == 0 && fstat(fd, &own) == 0 &&
+           ((old.st_uid == own.st_uid && old.st_gid == own.st_gid) || fchown(fd, old.st_uid, old.st_gid) == 0) &&
+           (old.st_mode == own.st_mode || fchmod(fd, old.st_mode & 0777) == 0);
+}
+
+static bool is_unsupported(void)
+{
+    return errno == EINVAL || errno == ENOSYS || errno == EOPNOTSUPP || errno == EPERM;
+}
+
+static bool rename_locked(const char *from, const char *to)
+{
+    const int fd = open_parent(to);
+
+    if (fd < 0) {
+        return false;
+    }
+    errno = EEXIST;
+    const bool ok = flock(fd, LOCK_EX) == 0 && access(to, F_OK) != 0 && errno == ENOENT && rename(from, to) == 0;
+    return close(fd) == 0 && ok;
+}
+
+/* NFS has no flags for rename, and FAT has no links. */
+bool durable_rename_new(const char *from, const char *to, bool may_lock)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {
+        return true;
+    }
+    if (is_unsupported() && link(from, to) == 0) {
+        (void)unlink(from);
+        return true;
+    }
+    return is_unsupported() && may_lock && rename_locked(from, to);
+}
+
+bool durable_rename_over(const char *from, const char *to)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE) == 0) {
+        return unlink(from) == 0 || errno == ENOENT;
+    }
+    return is_unsupported() && access(to, F_OK) == 0 && rename(from, to) == 0;
+}
