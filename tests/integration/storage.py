@@ -4,6 +4,7 @@ import hashlib
 import hmac
 import html
 import http.server
+import itertools
 import json
 import os
 import re
@@ -74,11 +75,16 @@ def signature_of(handler):
     return words["Signature"], key.hex()
 
 
+def etag_of(content):
+    return '"%s"' % hashlib.md5(content).hexdigest()
+
+
 class Storage(http.server.BaseHTTPRequestHandler):
     """Keeps objects in memory, and checks signatures. `faults` are functions that get the handler, and may answer in its
     place."""
 
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def log_message(self, *unused):
         pass
@@ -122,62 +128,104 @@ class Storage(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = handle_any
 
-    def list_objects(self):
-        """ListObjectsV2 with the delimiter /, in pages of two."""
+    def listing(self):
+        """A page of ListObjectsV2 with the delimiter /."""
         prefix, start = self.query["prefix"][0], self.query.get("continuation-token", ["+/="])[0][3:]
-        names = sorted({"".join(name.removeprefix(self.name + prefix).partition("/")[:2])
-                        for name in list(self.server.objects) if name.startswith(self.name + prefix)})
-        names = [name for name in names if name >= start]
-        items = ["<Prefix>%s</Prefix>" % html.escape(prefix)]
-        items += [("<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>" if name.endswith("/") else
-                   "<Contents><Key>%s</Key></Contents>") % html.escape(prefix + name) for name in names[:2]]
-        if names[2:]:
-            items.append("<NextContinuationToken>+/=%s</NextContinuationToken>" % html.escape(names[2]))
-        self.answer(200, ("<ListBucketResult>%s</ListBucketResult>" % "".join(items)).encode())
+        objects, page, folder = self.server.objects.copy(), self.server.page, self.name + prefix
+        names = {"".join(name.removeprefix(folder).partition("/")[:2]) for name in objects if name.startswith(folder)}
+        names = sorted(name for name in names if name >= start)
+        items = ["<Prefix>%s</Prefix><IsTruncated>%s</IsTruncated>" % (html.escape(prefix), json.dumps(len(names) > page))]
+        for name in names[:page]:
+            if name.endswith("/"):
+                items.append("<CommonPrefixes><Prefix>%s</Prefix></CommonPrefixes>" % html.escape(prefix + name))
+            else:
+                content = objects[folder + name]
+                items.append("<Contents><Key>%s</Key><ETag>%s</ETag><Size>%d</Size></Contents>" %
+                             (html.escape(prefix + name), html.escape(etag_of(content)), len(content)))
+        if names[page:]:
+            items.append("<NextContinuationToken>+/=%s</NextContinuationToken>" % html.escape(names[page]))
+        return ("<ListBucketResult>%s</ListBucketResult>" % "".join(items)).encode()
 
-    def serve(self):
-        objects, uploads = self.server.objects, self.server.uploads
+    def exceeds_quota(self, growth):
+        server = self.server
+        return server.quota is not None and growth > 0 and server.used() + growth > server.quota
+
+    def store(self, upload):
+        """PutObject, or CompleteMultipartUpload."""
+        objects = self.server.objects
+        if self.name in objects and self.headers["If-None-Match"] == "*":
+            self.refuse(412, "PreconditionFailed")
+        elif upload is not None:
+            content = objects[self.name] = b"".join(upload[n] for n in sorted(upload))
+            del self.server.uploads[self.query["uploadId"][0]]
+            self.answer(200, b"<CompleteMultipartUploadResult><ETag>%s</ETag></CompleteMultipartUploadResult>" %
+                        html.escape(etag_of(content)).encode())
+        elif self.exceeds_quota(len(self.body) - len(objects.get(self.name, b""))):
+            self.refuse(403, "QuotaExceeded")
+        else:
+            objects[self.name] = self.body
+            self.answer(200, ETag=etag_of(self.body))
+
+    def change(self):
+        uploads = self.server.uploads
         upload = uploads.get(self.query.get("uploadId", [""])[0])
         if "uploadId" in self.query and upload is None:
             self.refuse(404, "NoSuchUpload")
-        elif self.command == "PUT" and upload is not None:
-            upload[int(self.query["partNumber"][0])] = self.body
-            self.answer(200, ETag='"part%s"' % self.query["partNumber"][0])
-        elif self.command == "POST" and upload is None:
-            uploads["a/b+c"] = {}
-            self.answer(200, b"<X><UploadId>a/b+c</UploadId></X>")
-        elif self.command == "DELETE" and upload is None:
-            objects.pop(self.name, None)
-            self.answer(204)
-        elif self.command == "DELETE":
-            del uploads["a/b+c"]
-            self.answer(204)
-        elif self.command in ("PUT", "POST"):
-            if self.name in objects and self.headers["If-None-Match"] == "*":
-                self.refuse(412, "PreconditionFailed")
+        elif "partNumber" in self.query:
+            number = int(self.query["partNumber"][0])
+            if self.exceeds_quota(len(self.body) - len(upload.get(number, b""))):
+                self.refuse(403, "QuotaExceeded")
                 return
-            objects[self.name] = self.body if upload is None else b"".join(upload[n] for n in sorted(upload))
-            if upload is not None:
-                del uploads["a/b+c"]
-            self.answer(200, b"" if upload is None else b"<X><ETag>x</ETag></X>", ETag='"whole"')
+            upload[number] = self.body
+            self.answer(200, ETag=etag_of(self.body))
+        elif "uploads" in self.query:
+            name = "a/b+c%d" % next(self.server.numbers)
+            uploads[name] = {}
+            self.answer(200, b"<InitiateMultipartUploadResult><UploadId>%s</UploadId></InitiateMultipartUploadResult>" %
+                        name.encode())
+        elif self.command != "DELETE":
+            self.store(upload)
+        elif upload is None:
+            self.server.objects.pop(self.name, None)
+            self.answer(204)
+        else:
+            del uploads[self.query["uploadId"][0]]
+            self.answer(204)
+
+    def serve(self):
+        content = self.server.objects.get(self.name)
+        if self.command not in ("GET", "HEAD"):
+            with self.server.lock:
+                self.change()
         elif "list-type" in self.query:
-            self.list_objects()
-        elif self.name not in objects:
+            self.answer(200, self.listing())
+        elif content is None:
             self.refuse(404, "NoSuchKey")
+        elif self.headers["If-Match"] not in (None, etag_of(content)):
+            self.refuse(412, "PreconditionFailed")
         else:
             begin = int((self.headers["Range"] or "bytes=0-")[6:-1])
-            body = objects[self.name][begin:]
-            self.answer(206 if begin else 200, body, ETag='"whole"', Content_Length=str(len(body)))
+            self.answer(206 if begin else 200, content[begin:], ETag=etag_of(content))
 
 
 class FakeStorage(socketserver.ThreadingMixIn, http.server.HTTPServer):
+    """Tests may change `objects` ("/BUCKET/KEY": content), `faults`, `page` and `quota` at any time."""
+
     daemon_threads = True
+    request_queue_size = 128
+    page = 2  # names in a page of a listing
+    quota = None  # bytes of all objects and parts
 
     def __init__(self, *faults):
         (self.port,) = free_ports(1)
         super().__init__((HOST, self.port), Storage)
         self.objects, self.uploads, self.requests, self.faults = {}, {}, [], list(faults)
+        self.lock, self.numbers = threading.RLock(), itertools.count()
         self.thread = threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
+
+    def used(self):
+        """The bytes that count for the quota."""
+        return sum(len(content) for held in (self.objects, *self.uploads.values()) for content in held.copy().values())
 
     def handle_error(self, *unused):
         pass  # clients that are killed

@@ -6,7 +6,7 @@ import tempfile
 
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, test
-from storage import FakeStorage, SeaweedFS, environment, once
+from storage import FakeStorage, SeaweedFS, environment, etag_of, once
 from test_backup import LOCKSTEP, addr, wait_settings
 
 MIB = 1 << 20
@@ -80,7 +80,7 @@ def cut_in_half(handler):
     body = handler.server.objects[handler.name]
     handler.send_response(200)
     handler.send_header("Content-Length", str(len(body)))
-    handler.send_header("ETag", '"whole"')
+    handler.send_header("ETag", etag_of(body))
     handler.end_headers()
     handler.wfile.write(body[:len(body) // 2])
     handler.drop()
