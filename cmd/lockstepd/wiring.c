@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/merge/list_snapshot.h"
 #include "cmd/lockstepd/node/shards/balancer/balancer.h"
 #include "cmd/lockstepd/node/shards/move/move.h"
@@ -31,17 +32,30 @@ static bool attach_cb(struct sessions *sessions)
     }
     sessions->balancer = balancer_attach(sessions->node);
     sessions->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
-    return sessions->balancer != NULL && sessions->overview->poll != NULL && redirects_attach(sessions) &&
-           copies_attach(sessions) && relay_attach(sessions) && forward_attach(sessions) &&
-           list_snapshot_attach(sessions->node);
+    sessions->notices = notices_new(sessions->node, sessions->loop);
+    return sessions->notices != NULL && sessions->balancer != NULL && sessions->overview->poll != NULL &&
+           redirects_attach(sessions) && copies_attach(sessions) && relay_attach(sessions) &&
+           forward_attach(sessions) && list_snapshot_attach(sessions->node);
+}
+
+static void tick_cb(struct sessions *sessions)
+{
+    notices_tick(sessions->notices);
+    overview_tick(sessions);
+}
+
+static bool figures_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
+{
+    return *(const uint8_t *)frame == REPOSITORIES_CHANNEL ? notices_receive(sessions->notices, frame, len)
+                                                           : overview_hear(sessions, id, frame, len);
 }
 
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
 {
     struct sessions *sessions = sessions_new(&(struct sessions_hooks){.commands = &own_commands,
                                                                       .attach = attach_cb,
-                                                                      .tick = overview_tick,
-                                                                      .figures = overview_hear,
+                                                                      .tick = tick_cb,
+                                                                      .figures = figures_cb,
                                                                       .close_when_answered = acl_close_when_answered,
                                                                       .stop = stop,
                                                                       .stop_ctx = ctx});
@@ -62,6 +76,7 @@ void wiring_free(struct sessions *sessions)
 {
     hotkeys_free(sessions);
     free(sessions->gate);
+    free(sessions->notices);
     free(sessions->overview);
     snapshot_holds_free(sessions->snapshot_holds);
     sessions_free(sessions);

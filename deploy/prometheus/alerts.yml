@@ -83,6 +83,14 @@ groups:
           summary: "the certificate of a node expires within 14 days, or has expired"
           description: "lockstep status names the node. It reads a new certificate without a restart."
 
+      - alert: LockstepRestorePointOverdue
+        expr: max by (job) (lockstep_warnings_by_code{code="restore-point"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "the backup service has stored no new restore point in time"
+          description: "Start lockstep autobackup, or read its log. lockstep status shows the age of the newest point."
+
       - alert: LockstepNodeNotAdmitted
         expr: lockstep_warnings_by_code{code=~"waiting-for-init|refused|shard-unconfirmed"} > 0
         for: 1m

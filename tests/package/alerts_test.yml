@@ -138,3 +138,17 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="LockstepTlsRolloutUnfinished"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'lockstep_warnings_by_code{job="dead", instance="a", code="restore-point"}', values: 0 1x9 0x9}
+      - {series: 'lockstep_warnings_by_code{job="dead", instance="b", code="restore-point"}', values: 0x20}
+      - {series: 'lockstep_warnings_by_code{job="late", instance="c", code="restore-point"}', values: 0x4 1 0x14}
+      - {series: 'lockstep_warnings_by_code{job="never", instance="d", code="restore-point"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="LockstepRestorePointOverdue", job="dead"}', value: 1}
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples: []

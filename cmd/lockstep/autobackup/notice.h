@@ -9,7 +9,7 @@ struct notice {
     const char *place;   /* of the repository: an absolute path, or s3://BUCKET/PREFIX */
     uint64_t history;    /* of the first group of the first shard at that point; 0: it has no id */
     uint64_t point_ms;   /* the newest point that can be restored, since 1970; 0: none is left */
-    uint64_t age_ms_max; /* when that point is older, the next one is overdue */
+    uint64_t age_ms_max; /* when that point is older, the next one is overdue; 0: never */
 };
 
 /* True: a node has taken it, or the nodes are of a release that takes none. */

@@ -341,6 +341,7 @@ static void write_head(struct resp_buffer *out, const struct sessions *owner, co
     number(out, "time_s", facts->now_s);
     number(out, "point_s", HISTORY_POINT_S);
     number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : FIGURE_UNKNOWN);
+    number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : FIGURE_UNKNOWN);
     if (rights->user != NULL) {
         string(out, "user", rights->user);
     }
@@ -462,7 +463,8 @@ void document_write_report(void *sessions, struct resp_buffer *out, bool with_vi
     }
     facts_measure(&found->facts, sessions);
     warnings_find_in_shard(&found->facts, &found->warnings);
-    health_report_write(out, &found->warnings, facts_levels(&found->facts), found->facts.protection_of_shard);
+    health_report_write(out, &found->warnings, facts_levels(&found->facts), found->facts.protection_of_shard,
+                        found->facts.restore_point_s);
     if (with_view) {
         text(out, "{");
         write_view(out, sessions, &found->facts);

@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/console/overview.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/links/greeting.h"
 #include "cmd/lockstepd/node/members.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
@@ -196,6 +197,8 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->protection_of_shard = owner->overview->protection_of_shard;
     facts->protection_of_any = owner->overview->protection_of_any;
     facts->backup_s = owner->overview->backup_s;
+    facts->restore_point_s = notices_point_s(owner->notices);
+    facts->repository = repositories_newest(notices_list(owner->notices));
 }
 
 struct fact_name facts_name(uint64_t id, const char *shard)

@@ -81,6 +81,7 @@ struct fact_merge {
 };
 
 struct health_report;
+struct known_repository;
 
 /* Another shard. */
 struct fact_shard {
@@ -131,7 +132,9 @@ struct facts {
     uint64_t replaced_id;          /* the member that is being replaced; 0: none is */
     const char *replacement_waits; /* what that waits for; "": not known */
     struct fact_merge merge;
-    uint64_t backup_s; /* when the last backup was fetched, since 1970; 0: not known */
+    uint64_t backup_s;                         /* when the last backup was fetched, since 1970; 0: not known */
+    uint64_t restore_point_s;                  /* the newest one, likewise */
+    const struct known_repository *repository; /* that has it; NULL: none is known, or this is a further shard */
 };
 
 struct sessions;

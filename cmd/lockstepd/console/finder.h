@@ -2,6 +2,7 @@
  *
  *   warnings.c              this node's shard
  *   warnings_invariants.c   its histories, slots and protection
+ *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
@@ -177,6 +178,7 @@ static inline void recover_shard_step(struct warning *w)
 
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
+void finder_check_backups(struct finder *f);
 void finder_check_shards(struct finder *f);
 /* Call it after finder_check_shards. */
 void finder_check_levels(struct finder *f);

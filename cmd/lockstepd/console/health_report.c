@@ -8,7 +8,8 @@
 struct wire_report {
     uint32_t warning_bytes, level, level_max;
     uint16_t counts[WARNING_SEVERITIES];
-    uint8_t is_checked, protection, unused[6];
+    uint8_t is_checked, protection, unused[2];
+    uint32_t restore_point_s;
 };
 static_assert(sizeof(struct wire_report) == 24, "wire format");
 
@@ -41,12 +42,13 @@ static void write_warning(struct resp_buffer *out, const struct warning *w)
 }
 
 void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct fact_levels levels,
-                         unsigned protection)
+                         unsigned protection, uint64_t restore_point_s)
 {
     struct wire_report head = {.level = levels.used,
                                .level_max = levels.known,
                                .is_checked = warnings->is_checked,
-                               .protection = (uint8_t)protection};
+                               .protection = (uint8_t)protection,
+                               .restore_point_s = (uint32_t)restore_point_s};
     const size_t start = out->len;
 
     for (unsigned i = 0; i < WARNING_SEVERITIES; i++) {
@@ -138,6 +140,7 @@ bool health_report_read(struct health_report *report, struct iovec bytes)
     *report = (struct health_report){.is_checked = head.is_checked != 0,
                                      .levels = {.used = head.level, .known = head.level_max},
                                      .protection = head.protection,
+                                     .restore_point_s = head.restore_point_s,
                                      .warnings = {bytes.iov_base, head.warning_bytes},
                                      .view = bytes};
     skip(&report->view, head.warning_bytes);

@@ -14,14 +14,15 @@ struct health_report {
     unsigned counts[WARNING_SEVERITIES];
     bool is_checked; /* see warnings.is_checked */
     struct fact_levels levels;
-    unsigned protection;   /* facts.protection_of_shard; 0 from versions before 0.5.0 */
-    struct iovec warnings; /* for health_report_next */
-    struct iovec view;     /* groups, nodes and events, as a JSON object; may be empty */
+    unsigned protection;      /* facts.protection_of_shard; 0 from versions before 0.5.0 */
+    uint64_t restore_point_s; /* as in facts; 0 from those versions, too */
+    struct iovec warnings;    /* for health_report_next */
+    struct iovec view;        /* groups, nodes and events, as a JSON object; may be empty */
 };
 
 /* Appends a report without a view. The caller may append one. */
 void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct fact_levels levels,
-                         unsigned protection);
+                         unsigned protection, uint64_t restore_point_s);
 /* The report borrows the bytes. False: they are malformed. */
 bool health_report_read(struct health_report *report, struct iovec bytes);
 /* Takes the first warning off `rest`. Its `shard` is empty. False: there is none. */

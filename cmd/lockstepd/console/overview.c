@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/console/protection.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/table.h"
+#include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/util/wall_clock.h"
 
@@ -276,7 +277,7 @@ static bool is_past(uint64_t time_s)
 }
 
 /* A shard reports its own events, but can't report that it has fallen silent. */
-static void follow_shards(struct overview *o)
+static void follow_shards(struct overview *o, struct notices *notices)
 {
     struct fact_shard shard;
 
@@ -291,6 +292,9 @@ static void follow_shards(struct overview *o)
         }
         o->is_shard_down[number] = is_down;
         o->protection_of_others |= shard.report != NULL ? shard.report->protection : 0u;
+        if (number == 0 && shard.report != NULL) {
+            notices_set_reported(notices, shard.report->restore_point_s);
+        }
     }
 }
 
@@ -356,7 +360,7 @@ void overview_tick(struct sessions *owner)
     follow_members(owner, now_ms);
     follow_leaders(owner, now_ms);
     follow_replacement(owner);
-    follow_shards(o);
+    follow_shards(o, owner->notices);
     crossing_tick(&owner->observer.crossing, shard_requests(owner));
     follow_ledgers(owner, now_ms);
     follow_owners(owner);

@@ -9,7 +9,6 @@
 /* Fewer are no reason to wake anybody, though they may be a large share of few requests. */
 #define FAILURES_MIN 10u
 #define CERTIFICATE_DAYS 14u
-#define BACKUP_DAYS 7u
 #define FULL_PERCENT 90u
 #define HOUR_S 3600u
 #define CONSUMER_LAG_MS 600000u
@@ -789,19 +788,6 @@ static bool is_checked(const struct facts *facts)
     return all;
 }
 
-static void look_for_backup(struct finder *f)
-{
-    const uint64_t at_s = f->facts->backup_s, now_s = f->facts->now_s;
-
-    if (at_s == 0 || now_s < at_s + BACKUP_DAYS * (uint64_t)DAY_S) {
-        return;
-    }
-    struct warning *w = add(f, WARNING_NORMAL, "backup", 0);
-    title(w, "The last backup%s is %s old.", of_group(f->facts, NULL).text, span_of(now_s - at_s).text);
-    explain(w, "The nodes protect the data from failures, but not from a mistaken FLUSHALL.");
-    step(w, "Take one now.", NULL, "lockstep backup FILE %s", f->addresses);
-}
-
 static void find_address(struct finder *f)
 {
     const struct fact_node *node = f->facts->self;
@@ -863,7 +849,7 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
         look_at_node(&f, i);
     }
     finder_check_exposure(&f);
-    look_for_backup(&f);
+    finder_check_backups(&f);
     if (in_all_shards) {
         finder_check_levels(&f);
     }

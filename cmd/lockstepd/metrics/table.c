@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/metrics/merge.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/metrics/status.h"
+#include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
@@ -71,6 +72,13 @@ static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
         least = g[i].ledgers.count > 0 && g[i].ledgers.full_s < least ? g[i].ledgers.full_s : least;
     }
     return least != LEDGERS_NEVER ? (int64_t)least : -1;
+}
+
+static int64_t restore_point_age_s(const struct sample *s)
+{
+    const uint64_t point_s = notices_point_s(s->owner->notices);
+
+    return point_s != 0 ? (int64_t)minus(s->now_us / 1000000, point_s) : -1;
 }
 
 static const char *os_name(struct sample *s)

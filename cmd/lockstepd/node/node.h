@@ -42,7 +42,7 @@ struct node_sessions {
     const char *(*check_user)(void *ctx, uint64_t user, const struct iovec *argv, unsigned argc);
     /* executor_config.compare_user */
     enum executor_rules (*compare_user)(void *ctx, uint64_t user, uint16_t mark, uint64_t since_us);
-    /* A member tells its figures (observe/figures.h). False: the frame is malformed. */
+    /* A member tells its figures (observe/figures.h) or repositories (backups/notices.h). False: malformed. */
     bool (*figures)(void *ctx, uint64_t peer, const void *frame, size_t len);
     /* A member tells of clients that wait for keys (links/waiter_message.h) or messages (census.h). False: malformed.
      */
@@ -108,7 +108,7 @@ uint64_t node_last_leader(struct node *node, const struct group *group);
 /* Of this node or another one. 0: it has none, or this node does not know it. */
 unsigned node_sentinel_port(struct node *node, uint64_t id);
 
-/* Send figures to all members that take them. */
+/* Send figures or the known repositories to all members that take them. */
 void node_tell(struct node *node, const void *frame, size_t len);
 /* As node_links_send_waiter, on the links of this group. */
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);

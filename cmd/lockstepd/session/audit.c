@@ -179,10 +179,17 @@ static const struct {
     {"lockstep|init", "cluster", NULL},
 };
 
+/* A backup service reports every few seconds. */
+static bool is_notice(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
+{
+    return strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 2 &&
+           (arg_is(argv[2], "note") || arg_is(argv[2], "repositories"));
+}
+
 /* The event of a change; NULL: the command is none. */
 static const char *event_of(const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    if ((entry->row->flags & COMMAND_ADMIN) == 0) {
+    if ((entry->row->flags & COMMAND_ADMIN) == 0 || is_notice(entry, argv, argc)) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
@@ -200,7 +207,8 @@ static const struct group *group_of(const struct sessions *owner, const struct i
     return arg_is(argv[argc - 2], "group") ? node_group_named(owner->node, argv[argc - 1]) : owner->first_group;
 }
 
-/* A snapshot is read in many pieces, and an archive reads the log for ever. They need one line in a connection. */
+/* A snapshot is read in many pieces, an archive reads the log for ever, and a backup service marks its end every
+ * second. They need one line in a connection. */
 static struct audit_read read_of(const struct session *s, const struct command_entry *entry, const struct iovec *argv,
                                  unsigned argc)
 {
@@ -210,6 +218,8 @@ static struct audit_read read_of(const struct session *s, const struct command_e
         (strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 4 && arg_is(argv[2], "read") &&
          arg_integer(argv[3], &read.index) && arg_integer(argv[4], &read.term))) {
         read.group = group_of(s->owner, argv, argc);
+    } else if (strcmp(entry->name, "lockstep|snapshot") == 0 && argc > 2 && arg_is(argv[2], "mark")) {
+        read = (struct audit_read){.group = group_of(s->owner, argv, argc), .index = -1, .term = 0};
     }
     return read;
 }

@@ -20,6 +20,7 @@
 
 struct client_request;
 struct collection;
+struct notices;
 struct overview;
 struct own_commands;
 struct rights;
@@ -91,6 +92,7 @@ struct sessions {
     bool restarts; /* the node stops in order to start again */
     /* State of the layers above, which create and free it. */
     struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
+    struct notices *notices;               /* of backup services: node/backups/notices.h */
     struct overview *overview;             /* of all nodes: console/overview.h */
     struct gate *gate;                     /* admission/gate.h; NULL: there is no peer port, as in the simulator */
     struct collection *collection;         /* of HOTKEYS; NULL: there is none */

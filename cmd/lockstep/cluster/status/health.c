@@ -150,3 +150,17 @@ struct levels health_levels(const struct census *census)
     levels.known_by_all = all_up ? levels.known_by_all : 0;
     return levels;
 }
+
+/* Further shards repeat what the first one has reported, so they count only while it is down. */
+const struct node_status *health_restore_point(const struct census *census)
+{
+    const bool has_first = cluster_view_speaker(&census->shards[0].view) != NULL;
+    const struct node_status *newest = NULL;
+
+    for (struct census_cursor at = {0}; census_next(census, &at) && (at.shard == 0 || !has_first);) {
+        if (at.node->up && at.node->status.restore_point_s > (newest != NULL ? newest->restore_point_s : 0)) {
+            newest = &at.node->status;
+        }
+    }
+    return newest;
+}

@@ -16,4 +16,7 @@ struct levels {
 };
 struct levels health_levels(const struct census *census);
 
+/* The status with the newest restore point, borrowed from the census. NULL: no node knows one. */
+const struct node_status *health_restore_point(const struct census *census);
+
 #endif

@@ -69,6 +69,13 @@ static json_t *shard_json(const struct cluster_view *view)
     return shard;
 }
 
+static json_t *restore_point_json(const struct node_status *status)
+{
+    return status == NULL ? json_null()
+                          : json_pack("{s:I, s:I}", "time_s", (json_int_t)status->restore_point_s, "age_s",
+                                      (json_int_t)status->restore_point_age_s);
+}
+
 /* `leader` and `nodes` are those of the shard that was asked, since programs look nodes up there by their ids. */
 json_t *status_report_json(const struct status_report *report)
 {
@@ -88,5 +95,6 @@ json_t *status_report_json(const struct status_report *report)
                                                  "warnings", report->warnings, "feature_level",
                                                  number_or_null(levels.used), "feature_level_max",
                                                  number_or_null(levels.known_by_all), "sharding", sharding));
+    (void)json_object_set_new(root, "restore_point", restore_point_json(health_restore_point(census)));
     return root;
 }

@@ -7,31 +7,33 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_print.h"
+#include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/cluster/status/warnings.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/table.h"
 #include "store/merge.h"
 
 #define DAY_MS 86400000u
+#define SPAN_BYTES 32u
 
-static void uptime_add(struct table *table, uint64_t uptime_ms)
+static const char *span_format(char text[SPAN_BYTES], uint64_t s)
 {
-    const uint64_t s = uptime_ms / 1000;
     if (s < 60) {
-        table_add(table, "%" PRIu64 "s", s);
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "s", s);
     } else if (s < 3600) {
-        table_add(table, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
     } else if (s < 86400) {
-        table_add(table, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
     } else {
-        table_add(table, "%" PRIu64 "d%02" PRIu64 "h", s / 86400, s / 3600 % 24);
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "d%02" PRIu64 "h", s / 86400, s / 3600 % 24);
     }
+    return text;
 }
 
 static void row_add(struct table *table, const struct cluster_view *view, const struct cluster_node *node)
 {
     const struct node_status *status = &node->status;
-    char address[ADDRESS_TEXT_MAX];
+    char address[ADDRESS_TEXT_MAX], span[SPAN_BYTES];
 
     address_format(address, &node->member.address);
     table_add(table, "%s", NODE_NAME(node->member.id, view->shard));
@@ -47,7 +49,7 @@ static void row_add(struct table *table, const struct cluster_view *view, const 
             table_add(table, "-");
         }
         table_add(table, "%s", strcmp(status->local_reads, "yes") == 0 ? "local" : status->local_reads);
-        uptime_add(table, status->uptime_ms);
+        table_add(table, "%s", span_format(span, status->uptime_ms / 1000));
         table_add(table, "%s", status->version[0] != '\0' ? status->version : "-");
     }
     table_end_row(table);
@@ -169,6 +171,15 @@ static void founding_advice_print(const struct census *census)
     }
 }
 
+static void restore_point_print(const struct node_status *status)
+{
+    char span[SPAN_BYTES];
+
+    if (status != NULL) {
+        printf("newest restore point: %s old\n", span_format(span, status->restore_point_age_s));
+    }
+}
+
 void status_report_print(const struct status_report *report)
 {
     const struct census *census = report->census;
@@ -185,6 +196,7 @@ void status_report_print(const struct status_report *report)
         shard_print_status(census->list);
         crossing_print(census);
     }
+    restore_point_print(health_restore_point(census));
     founding_advice_print(census);
     warnings_print(report->warnings);
 }

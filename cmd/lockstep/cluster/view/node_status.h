@@ -70,6 +70,7 @@ struct node_status {
     bool is_unconfirmed;          /* its shard waits for another one to confirm it */
     uint64_t routed, crossing;    /* requests of plain clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
+    uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
     char version[32];
     uint64_t feature_level, feature_level_max; /* level of the cluster; highest level that the node knows; 0: unknown */
 };

@@ -1,5 +1,5 @@
 /* LOCKSTEP SNAPSHOT: TAKE makes a snapshot on demand, and is answered when it is on stable storage of this node. LIST
- * names the finished ones. READ is in snapshot_read.c, the rest in snapshot_shards.c. */
+ * names the finished ones. READ is in snapshot_read.c, and snapshot.h names the files of the rest. */
 #include "cmd/lockstepd/commands/lockstep/snapshot.h"
 
 #include <inttypes.h>
@@ -129,8 +129,15 @@ void run_lockstep_snapshot(struct call *call)
         run_lockstep_snapshot_release(call);
     } else if (arg_is(call->argv[2], "mark") && call->argc <= 4) {
         run_lockstep_snapshot_mark(call);
+    } else if (arg_is(call->argv[2], "note") && call->argc == 7) {
+        run_lockstep_snapshot_note(call);
+    } else if (arg_is(call->argv[2], "repositories") && call->argc == 3) {
+        run_lockstep_snapshot_repositories(call);
+    } else if (arg_is(call->argv[2], "forget") && call->argc == 4) {
+        run_lockstep_snapshot_forget(call);
     } else {
         call_error(call, "ERR usage: LOCKSTEP SNAPSHOT TAKE | LIST | READ index term offset bytes [SHARD] | SHARDS | "
-                         "HOLD | CUT index term | RELEASE | MARK [ms]");
+                         "HOLD | CUT index term | RELEASE | MARK [ms] | NOTE place history point-ms max-age-ms | "
+                         "REPOSITORIES | FORGET place");
     }
 }

@@ -15,4 +15,9 @@ void run_lockstep_snapshot_cut(struct call *call);
 void run_lockstep_snapshot_release(struct call *call);
 void run_lockstep_snapshot_mark(struct call *call);
 
+/* NOTE, REPOSITORIES and FORGET: snapshot_notice.c. */
+void run_lockstep_snapshot_note(struct call *call);
+void run_lockstep_snapshot_repositories(struct call *call);
+void run_lockstep_snapshot_forget(struct call *call);
+
 #endif

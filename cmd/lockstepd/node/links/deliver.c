@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "cmd/lockstepd/node/backups/repositories.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
@@ -12,6 +13,7 @@ bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t c
     assert(frame.iov_len > 0);
     switch (*(const uint8_t *)frame.iov_base) {
     case FIGURES_CHANNEL:
+    case REPOSITORIES_CHANNEL:
         return to->figures(to->ctx, peer, frame.iov_base, frame.iov_len);
     case WAITERS_CHANNEL:
     case CENSUS_CHANNEL:

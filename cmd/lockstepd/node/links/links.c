@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/node/backups/repositories.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/links/deliver.h"
@@ -723,9 +724,10 @@ bool node_links_send(struct node_links *l, uint64_t peer, const struct iovec *pi
 void node_links_tell(struct node_links *l, const void *frame, size_t len)
 {
     const struct iovec piece = {(void *)(uintptr_t)frame, len};
+    const uint32_t needs = *(const uint8_t *)frame == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES : HELLO_FIGURES;
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
-        if ((l->nodes.list[i].takes & HELLO_FIGURES) != 0 && greeting_is_member(&l->greeting, l->nodes.list[i].id)) {
+        if ((l->nodes.list[i].takes & needs) != 0 && greeting_is_member(&l->greeting, l->nodes.list[i].id)) {
             (void)peers_send(l->peers, l->nodes.list[i].id, &piece, 1);
         }
     }

@@ -1,0 +1,118 @@
+/* One node suffices, since it informs the others. So a notice usually takes one connection, and one login. */
+#include "cmd/lockstep/autobackup/notice.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/view/leader.h"
+#include "cmd/lockstep/format.h"
+#include "consensus/members/history.h"
+
+#define RETRY_MS 200u
+
+/* In the order of how much they say. */
+enum outcome { FAILED, UNSUPPORTED, NOT_READY, REFUSED, ANSWERED };
+
+struct question {
+    const char *const *words;
+    int n_words;
+    unsigned timeout_ms;
+    const char *place;
+    bool is_listed;               /* the reply names the place */
+    char reply[LEADER_REPLY_MAX]; /* an error, as leader_ask gives it */
+};
+
+static enum outcome read_reply(struct question *q, const char *data, size_t len)
+{
+    struct reply_cursor cursor;
+    struct reply_item item;
+
+    reply_begin(&cursor, data, len);
+    while (reply_read(&cursor, &item)) {
+        if (reply_is_error(&item)) {
+            (void)snprintf(q->reply, sizeof q->reply, "-%.*s", (int)item.len, item.text);
+            return strncmp(q->reply, "-ERR usage", 10) == 0 ? UNSUPPORTED
+                   : strncmp(q->reply, "-TRYAGAIN", 9) == 0 ? NOT_READY
+                                                            : REFUSED;
+        }
+        if (item.type == '$' && item.len == strlen(q->place) && memcmp(item.text, q->place, item.len) == 0) {
+            q->is_listed = true;
+        }
+    }
+    return ANSWERED;
+}
+
+static enum outcome ask_node(struct question *q, const struct address *address)
+{
+    char error[CONNECTION_ERROR_MAX];
+    struct connection *connection = connection_open(address, q->timeout_ms, true, error);
+    enum outcome outcome = FAILED;
+    const char *data;
+    size_t len;
+
+    if (connection != NULL && connection_send(connection, q->n_words, q->words, NULL) &&
+        connection_read(connection, &data, &len)) {
+        outcome = read_reply(q, data, len);
+    } else {
+        (void)snprintf(q->reply, sizeof q->reply, "!%.290s", connection != NULL ? connection_error(connection) : error);
+    }
+    connection_close(connection);
+    return outcome;
+}
+
+static enum outcome ask_seeds(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
+{
+    enum outcome best = FAILED;
+    char name[ADDRESS_TEXT_MAX];
+
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "no node is known");
+    for (unsigned i = 0; i < seeds->n && best != ANSWERED; i++) {
+        struct address address = seeds->at[i];
+        enum outcome outcome = ask_node(q, &address);
+        if (outcome == REFUSED && leader_named(q->reply, &address)) {
+            outcome = ask_node(q, &address);
+        }
+        if (outcome >= best) {
+            best = outcome;
+            address_format(name, &address);
+            (void)snprintf(error, CONNECTION_ERROR_MAX, "%.90s: %.200s", name, leader_reason(q->reply));
+        }
+    }
+    return best;
+}
+
+static bool ask(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
+{
+    const uint64_t until_ms = now_ms() + q->timeout_ms;
+    enum outcome outcome;
+
+    while ((outcome = ask_seeds(q, seeds, error)) == NOT_READY && now_ms() < until_ms) {
+        pause_ms(RETRY_MS);
+    }
+    return outcome == ANSWERED || outcome == UNSUPPORTED;
+}
+
+bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
+                 char error[CONNECTION_ERROR_MAX])
+{
+    char history[HISTORY_TEXT_BYTES] = "0", point[24], age[24];
+    const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "NOTE", notice->place, history, point, age};
+    struct question q = {.words = words, .n_words = 7, .timeout_ms = timeout_ms, .place = notice->place};
+
+    if (notice->history != 0) {
+        history_id_format(notice->history, history);
+    }
+    (void)snprintf(point, sizeof point, "%" PRIu64, notice->point_ms);
+    (void)snprintf(age, sizeof age, "%" PRIu64, notice->age_ms_max);
+    return ask(&q, seeds, error);
+}
+
+enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
+                                 char error[CONNECTION_ERROR_MAX])
+{
+    static const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "REPOSITORIES"};
+    struct question q = {.words = words, .n_words = 3, .timeout_ms = timeout_ms, .place = place};
+
+    return !ask(&q, seeds, error) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
+}

@@ -1,0 +1,159 @@
+#include "cmd/lockstepd/node/backups/repositories.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define HEAD "lockstep-repositories 1\n"
+#define END "end\n"
+
+static const char digits[] = "0123456789abcdef";
+
+/* A total order, since two nodes may give out the same version. */
+static bool is_later(const struct known_repository *a, const struct known_repository *b)
+{
+    const uint64_t x[] = {a->version, a->is_forgotten, a->point_ms, a->age_ms_max};
+    const uint64_t y[] = {b->version, b->is_forgotten, b->point_ms, b->age_ms_max};
+
+    for (size_t i = 0; i < sizeof x / sizeof x[0]; i++) {
+        if (x[i] != y[i]) {
+            return x[i] > y[i];
+        }
+    }
+    return strcmp(a->place, b->place) > 0;
+}
+
+static unsigned index_of(const struct repositories *list, const char *place)
+{
+    unsigned i = 0;
+
+    while (i < list->n && strcmp(list->at[i].place, place) != 0) {
+        i++;
+    }
+    return i;
+}
+
+/* It replaces the entry of its place, or the last one of a full list. False: that one is later. */
+static bool insert(struct repositories *list, const struct known_repository *entry)
+{
+    unsigned i = index_of(list, entry->place);
+
+    i -= i == REPOSITORIES_MAX;
+    if (i < list->n && !is_later(entry, &list->at[i])) {
+        return false;
+    }
+    list->n += i == list->n;
+    for (; i > 0 && is_later(entry, &list->at[i - 1]); i--) {
+        list->at[i] = list->at[i - 1];
+    }
+    list->at[i] = *entry;
+    return true;
+}
+
+void repositories_set(struct repositories *list, const struct known_repository *change, uint64_t now_ms)
+{
+    struct known_repository entry = *change;
+
+    entry.version = list->n > 0 && list->at[0].version >= now_ms ? list->at[0].version + 1 : now_ms;
+    (void)insert(list, &entry);
+}
+
+bool repositories_merge(struct repositories *list, const struct repositories *other)
+{
+    bool has_changed = false;
+
+    for (unsigned i = 0; i < other->n && other->history == list->history; i++) {
+        has_changed = insert(list, &other->at[i]) || has_changed;
+    }
+    return has_changed;
+}
+
+const struct known_repository *repositories_find(const struct repositories *list, const char *place)
+{
+    const unsigned i = index_of(list, place);
+
+    return i < list->n && !list->at[i].is_forgotten ? &list->at[i] : NULL;
+}
+
+const struct known_repository *repositories_newest(const struct repositories *list)
+{
+    const struct known_repository *newest = NULL;
+
+    for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
+        if (!r->is_forgotten && (newest == NULL || r->point_ms > newest->point_ms)) {
+            newest = r;
+        }
+    }
+    return newest;
+}
+
+size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES])
+{
+    size_t len = (size_t)snprintf(text, REPOSITORIES_TEXT_BYTES, HEAD "%" PRIu64 "\n", list->history);
+
+    for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
+        len += (size_t)snprintf(text + len, REPOSITORIES_TEXT_BYTES - len, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %d ",
+                                r->version, r->point_ms, r->age_ms_max, r->is_forgotten);
+        for (const unsigned char *c = (const unsigned char *)r->place; *c != '\0'; c++) {
+            text[len++] = digits[*c >> 4];
+            text[len++] = digits[*c & 15];
+        }
+        text[len++] = '\n';
+    }
+    memcpy(text + len, END, sizeof END);
+    return len + strlen(END);
+}
+
+static bool take_number(const char **at, char separator, uint64_t max, uint64_t *number)
+{
+    const size_t len = strspn(*at, "0123456789");
+
+    if (len == 0 || (*at)[len] != separator) {
+        return false;
+    }
+    *number = strtoull(*at, NULL, 10);
+    *at += len + 1;
+    return *number <= max;
+}
+
+static bool take_place(const char **at, char place[REPOSITORIES_PLACE_BYTES])
+{
+    const char *text = *at;
+    const size_t len = strspn(text, digits) / 2;
+
+    if (len == 0 || len >= REPOSITORIES_PLACE_BYTES || text[2 * len] != '\n') {
+        return false;
+    }
+    for (size_t i = 0; i < len; i++) {
+        place[i] = (char)strtoul((const char[]){text[2 * i], text[2 * i + 1], '\0'}, NULL, 16);
+    }
+    place[len] = '\0';
+    *at += 2 * len + 1;
+    return strlen(place) == len;
+}
+
+bool repositories_parse(struct repositories *list, const char *text)
+{
+    bool ok = strncmp(text, HEAD, strlen(HEAD)) == 0;
+
+    list->n = 0;
+    text += ok ? strlen(HEAD) : 0;
+    ok = ok && take_number(&text, '\n', UINT64_MAX, &list->history);
+    while (ok && strcmp(text, END) != 0) {
+        struct known_repository r = {0};
+        uint64_t is_forgotten;
+        ok = take_number(&text, ' ', INT64_MAX, &r.version) && take_number(&text, ' ', INT64_MAX, &r.point_ms) &&
+             take_number(&text, ' ', INT64_MAX, &r.age_ms_max) && take_number(&text, ' ', 1, &is_forgotten) &&
+             take_place(&text, r.place);
+        if (ok) {
+            r.is_forgotten = is_forgotten != 0;
+            (void)insert(list, &r);
+        }
+    }
+    if (!ok) {
+        list->n = 0;
+        list->history = 0;
+    }
+    return ok;
+}

@@ -1,0 +1,44 @@
+/* The backup repositories of a cluster, each with its newest restore point. Nodes exchange whole lists, and converge:
+ * the last change of a place wins, and the places that changed last stay. Pure. Format: docs/internals/FORMATS.md,
+ * section Known repositories. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_REPOSITORIES_H
+#define LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_REPOSITORIES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define REPOSITORIES_CHANNEL 10u
+#define REPOSITORIES_MAX 8u
+#define REPOSITORIES_PLACE_BYTES 4096u /* with the NUL */
+#define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (80u + 2u * REPOSITORIES_PLACE_BYTES))
+
+struct known_repository {
+    uint64_t version;    /* ms since 1970, or above all earlier versions */
+    uint64_t point_ms;   /* since 1970; 0: it has no restore point */
+    uint64_t age_ms_max; /* 0: the next point is never overdue */
+    bool is_forgotten;   /* a tombstone, for nodes that are down */
+    char place[REPOSITORIES_PLACE_BYTES];
+};
+
+struct repositories {
+    uint64_t history; /* of the first group; 0: it has no id */
+    unsigned n;
+    struct known_repository at[REPOSITORIES_MAX]; /* the last change first */
+};
+
+/* Records a change, under a new version. */
+void repositories_set(struct repositories *list, const struct known_repository *change, uint64_t now_ms);
+/* True: `list` has changed. A list of another history changes nothing. */
+bool repositories_merge(struct repositories *list, const struct repositories *other);
+/* NULL: it is unknown or forgotten. */
+const struct known_repository *repositories_find(const struct repositories *list, const char *place);
+/* The one with the newest restore point. NULL: no repository is known. */
+const struct known_repository *repositories_newest(const struct repositories *list);
+
+/* Returns the length, without the NUL. */
+size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES]);
+/* False: the text is malformed, and the list is empty. */
+bool repositories_parse(struct repositories *list, const char *text);
+
+#endif
