@@ -59,28 +59,26 @@ static void load_failed(struct reading *r, enum store_status status)
     r->done = true;
 }
 
-static void keep_meta(struct reading *r, const struct snapshot_meta *meta, const struct snapshot_end *end)
+bool content_set_header(struct content *content, const struct snapshot_meta *meta)
 {
-    struct content *content = r->content;
     content->meta = *meta;
-    content->end = *end;
     content->configuration = malloc(meta->configuration_len > 0 ? meta->configuration_len : 1);
-    if (content->configuration == NULL) {
-        fail(content, SNAPSHOT_NO_MEMORY, "%s: out of memory", r->name);
-        r->done = true;
-        return;
-    }
-    if (meta->configuration_len > 0) {
+    if (content->configuration != NULL && meta->configuration_len > 0) {
         memcpy(content->configuration, meta->configuration, meta->configuration_len);
     }
     content->meta.configuration = content->configuration;
+    return content->configuration != NULL;
 }
 
 static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct snapshot_end *end)
 {
     struct reading *r = ctx;
     struct content *content = r->content;
-    keep_meta(r, meta, end);
+    content->end = *end;
+    if (!content_set_header(content, meta)) {
+        fail(content, SNAPSHOT_NO_MEMORY, "%s: out of memory", r->name);
+        r->done = true;
+    }
     if (r->depth == CONTENT_HEADERS) {
         r->done = true;
     }

@@ -37,6 +37,8 @@ struct store *content_store_new(const uint8_t cluster[16]);
  * (may be NULL) is called with the bytes done and their total. */
 bool content_read(struct content *content, struct env *env, const char *name, enum content_depth depth,
                   void (*progress)(uint64_t bytes, uint64_t of_bytes));
+/* Copies the fields of a header into a content that has none. False: out of memory. */
+bool content_set_header(struct content *content, const struct snapshot_meta *meta);
 /* Of the group that the data is from, as of its last entry. */
 struct group_history content_history(const struct content *content);
 /* Begins with no data, before log entry 1. False: out of memory. */

@@ -41,7 +41,7 @@ struct file_env {
 /* Gives the path of a name, relative to dir_fd. False: the path is too long. */
 static bool path_of(const struct file_env *env, const char *name, char path[PATH_MAX])
 {
-    const char *dot = strrchr(name, '.');
+    const char *dot = env->config.ignores_endings ? NULL : strrchr(name, '.');
     const char *ending = dot != NULL && (strcmp(dot, ".part") == 0 || strcmp(dot, ".tmp") == 0) ? dot : "";
     const int n =
         env->file != NULL ? snprintf(path, PATH_MAX, "%s%s", env->file, ending) : snprintf(path, PATH_MAX, "%s", name);

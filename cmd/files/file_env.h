@@ -19,6 +19,7 @@ struct file_env_config {
     const char *dir; /* NULL: only `file` */
     /* If set, every name means this one path; a name that ends in .part or .tmp means the path with that ending. */
     const char *file;
+    bool ignores_endings; /* those names mean `file`, too */
     enum file_env_mode mode;
     /* Lock the data directory. */
     bool lock;

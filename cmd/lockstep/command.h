@@ -51,6 +51,7 @@ int command_import(int argc, char **argv);
 int command_export(int argc, char **argv);
 int command_ledger(int argc, char **argv);
 int command_feed(int argc, char **argv);
+int command_key(int argc, char **argv);
 int command_cert(int argc, char **argv);
 
 #endif

@@ -33,6 +33,7 @@ static const struct subcommand subcommands[] = {
     {"support", command_support, "write a support bundle, without keys or secrets"},
     {"bench", command_bench, "measure throughput and latency"},
     {"cert", command_cert, "make certificates for TLS"},
+    {"key", command_key, "make and rotate keys for encrypted backups"},
     {"dev", command_dev, "run a cluster on this machine, to try things out"},
 };
 #define N_SUBCOMMANDS (sizeof(subcommands) / sizeof(subcommands[0]))

@@ -18,6 +18,7 @@ import clients  # noqa: E402
 import compare  # noqa: E402
 import cost  # noqa: E402
 import documents  # noqa: E402
+import encryption  # noqa: E402
 import expiry  # noqa: E402
 import failover  # noqa: E402
 import gigabyte  # noqa: E402
@@ -44,7 +45,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    documents)}
+    documents, encryption)}
 
 
 def arguments():
@@ -58,6 +59,7 @@ def arguments():
                         "regions: three regions with delayed links, kills and moves; "
                         "values: CPU time of all types, and eviction; "
                         "documents: CPU time and memory of JSON beside strings; "
+                        "encryption: CPU time of backups with and without a key file; "
                         "expiry: 10 million keys expire together, then a restart; "
                         "cost: how each command's cost grows with the data; "
                         "sweep: each command's CPU time beside Valkey's, with 1000 elements; "

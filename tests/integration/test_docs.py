@@ -348,6 +348,11 @@ def guide_backup():
 
 
 @test
+def guide_encrypt_backups():
+    return run_guide("encrypt-backups")
+
+
+@test
 def guide_upgrade():
     """Upgrade, one node after the other."""
     return run_guide("upgrade")

@@ -32,3 +32,13 @@ def backup_pod_is_ready_while_it_backs_up():
         expect_equal(service.stop(), 0, "the exit code")
     run = subprocess.run([HELM, "template", CHART, "--set", "backup.repository=/mnt"], capture_output=True, text=True)
     expect(run.returncode != 0 and "claimName" in run.stderr, "a path without a volume: %s", run.stderr)
+
+
+@test
+def backup_pod_gets_its_key_file():
+    (deployment,) = of_kind(render(HELM, CHART, "backup.claimName=nfs", "backup.encryptionSecretName=keys")[1], "Deployment")
+    pod = deployment["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
+    (volume,) = [volume["name"] for volume in pod["volumes"] if volume.get("secret", {}).get("secretName") == "keys"]
+    (folder,) = [mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] == volume]
+    expect({"name": "LOCKSTEP_ENCRYPTION_KEY_FILE", "value": folder + "/backup.keys"} in container["env"], "the variable")

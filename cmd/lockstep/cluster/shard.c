@@ -13,6 +13,7 @@
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/storage/keys.h"
 #include "cmd/lockstep/terminal.h"
 
 #define NAMES_MAX 63
@@ -63,7 +64,7 @@ static const char usage_text[] =
     "                          it were their hash tag. Up to 16 times. The list is\n"
     "                          fixed when the second shard is added\n"
     "  --yes                   add, recover: don't ask first\n"
-    "  --wait SECONDS          how long to wait for a shard that is down (default 60)\n"
+    "  --wait SECONDS          how long to wait for a shard that is down (default 60)\n" KEYS_TEXT
     "  --json                  print one JSON object; after a change, the status\n"
     "  --help                  show this help\n"
     "\n"
@@ -455,6 +456,7 @@ int command_shard(int argc, char **argv)
                                         {.name = "together", .take = take_together, .ctx = &o.together},
                                         {.name = "yes", .flag = &o.yes},
                                         {.name = "wait", .u32 = &o.asker.wait_s, .min = 0, .max = 86400},
+                                        KEYS_RULE,
                                         {.name = "json", .flag = &o.json},
                                         {.name = NULL}};
     const struct command_line line = {

@@ -1,14 +1,11 @@
 /* `lockstep backup`: copies the data of a running cluster to one file. */
-#include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -26,8 +23,7 @@
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/backup_shards.h"
 #include "cmd/lockstep/files/fetch.h"
-#include "cmd/lockstep/storage/spool.h"
-#include "cmd/lockstep/s3/transfer.h"
+#include "cmd/lockstep/storage/storage.h"
 #include "store/merge.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
@@ -40,7 +36,7 @@ static const char usage_text[] =
     "must not exist. It appears when the backup is complete and verified. After an\n"
     "interruption, run the same command again: it continues the partial file FILE.part,\n"
     "if a node still has the snapshot. The backup is then as old as the first attempt.\n"
-    "For a newer backup, delete FILE.part first.\n"
+    "For a newer backup, delete FILE.part first. An encrypted backup begins again.\n"
     "\n"
     "Of a cluster with several groups, FILE becomes a directory with a backup of each\n"
     "group, which restore and verify take as a whole. It is complete when it has the\n"
@@ -65,7 +61,7 @@ static const char usage_text[] =
     "  --exactly               take the backup from the node at --addr itself, not from a\n"
     "                          follower\n" CONTINUITY_ADOPT_TEXT
     "  --timeout-ms T          timeout to connect and for each reply (default 5000); the\n"
-    "                          first answer may take as long as a snapshot\n"
+    "                          first answer may take as long as a snapshot\n" KEYS_TEXT
     "  --json                  print one JSON object\n"
     "  --quiet                 don't show the progress\n"
     "  --help                  show this help\n"
@@ -76,8 +72,6 @@ static const char usage_text[] =
 
 struct backup {
     const char *name; /* as it was given */
-    const char *file; /* the same, or a temporary one */
-    struct s3 *s3;    /* NULL: `name` is a file */
     struct seeds seeds;
     struct fetch fetch;
     bool exactly, one_shard, json, adopts;
@@ -90,12 +84,10 @@ struct backup {
 };
 
 /* Reads index and term of the snapshot in FILE.part. False: the file has no complete header. */
-static bool part_of(const char *file, uint64_t *index, uint64_t *term)
+static bool part_of(const char *path, uint64_t *index, uint64_t *term)
 {
-    char path[PATH_MAX];
     struct snapshot_meta meta;
     bool ok = false;
-    snprintf(path, sizeof path, "%s.part", file);
     FILE *part = fopen(path, "re");
     uint8_t *header = malloc(SNAPSHOT_HEADER_BYTES_MAX);
     if (part != NULL && header != NULL) {
@@ -114,25 +106,19 @@ static bool part_of(const char *file, uint64_t *index, uint64_t *term)
 }
 
 /* Prints what the finished file holds. */
-static int done_print(const struct backup *b, struct env *env)
+static void done_print(const struct backup *b, const struct content *head)
 {
-    struct content content;
     const struct fetch *f = &b->fetch;
-    if (!content_read(&content, env, "snapshot", CONTENT_HEADERS, NULL)) {
-        fprintf(stderr, "lockstep backup: %s\n", content.error);
-        content_fini(&content);
-        return EXIT_FAILED;
-    }
-    const struct snapshot_meta *m = &content.meta;
+    const struct snapshot_meta *m = &head->meta;
     char digest[17], history[HISTORY_TEXT_BYTES];
-    history_id_format(content_history(&content).id, history);
-    snprintf(digest, sizeof digest, "%016" PRIx64, content.end.digest);
+    history_id_format(content_history(head).id, history);
+    snprintf(digest, sizeof digest, "%016" PRIx64, head->end.digest);
     if (b->json) {
         json_t *result = json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:I, s:b, s:s}", "file", b->name, "index",
                                    (json_int_t)m->index, "term", (json_int_t)m->term, "revision",
                                    (json_int_t)m->revision, "time_ms", (json_int_t)m->cluster_time_ms, "bytes",
-                                   (json_int_t)content.end.file_bytes, "digest", digest, "host", f->address.host,
-                                   "port", (json_int_t)f->address.port, "resumed", f->resumed, "history", history);
+                                   (json_int_t)head->end.file_bytes, "digest", digest, "host", f->address.host, "port",
+                                   (json_int_t)f->address.port, "resumed", f->resumed, "history", history);
         if (b->results != NULL) {
             (void)json_object_update_new(
                 result, json_pack("{s:s*, s:s*}", "shard", b->shard, "group", f->group[0] != '\0' ? f->group : NULL));
@@ -142,34 +128,9 @@ static int done_print(const struct backup *b, struct env *env)
         }
     } else {
         printf("%s: revision %" PRIu64 ", entry %" PRIu64 ", %" PRIu64 " bytes, digest %s, from %s:%u%s\n", b->name,
-               m->revision, m->index, content.end.file_bytes, digest, f->address.host, f->address.port,
+               m->revision, m->index, head->end.file_bytes, digest, f->address.host, f->address.port,
                f->resumed ? " (continued)" : "");
     }
-    content_fini(&content);
-    return EXIT_OK;
-}
-
-/* Asked before the node takes a snapshot. False: errno says why not. */
-static bool can_create(const char *file)
-{
-    char copy[PATH_MAX];
-    snprintf(copy, sizeof copy, "%s", file);
-    return access(dirname(copy), W_OK | X_OK) == 0;
-}
-
-static bool upload(const struct backup *b)
-{
-    char error[S3_ERROR_MAX];
-
-    if (b->s3 == NULL) {
-        return true;
-    }
-    spool_keep_on_signal(true);
-    if (!s3_upload(b->s3, b->file, b->fetch.quiet, error)) {
-        fprintf(stderr, "lockstep backup: %s: %s\n", b->name, error);
-        return false;
-    }
-    return true;
 }
 
 /* A shard that was removed, or has lost its disks, names no other shards. */
@@ -185,8 +146,9 @@ static bool is_outside(const struct fetch *f)
     return is;
 }
 
-/* Chooses the node and its snapshot. False: b->fetch.error says why not. */
-static bool snapshot_choose(struct backup *b)
+/* Chooses the node and its snapshot: that of the partial file `part` (may be NULL), if a node still has it. False:
+ * b->fetch.error says why not. */
+static bool snapshot_choose(struct backup *b, const char *part)
 {
     struct fetch *f = &b->fetch;
     uint64_t index, term;
@@ -195,7 +157,7 @@ static bool snapshot_choose(struct backup *b)
     if (b->is_cut) {
         return true;
     }
-    const bool found = part_of(b->file, &index, &term) && fetch_find(f, &b->seeds, index, term);
+    const bool found = part != NULL && part_of(part, &index, &term) && fetch_find(f, &b->seeds, index, term);
     if (!found && !fetch_take(f, &b->seeds, b->exactly)) {
         return false;
     }
@@ -213,58 +175,101 @@ static bool snapshot_choose(struct backup *b)
     return true;
 }
 
-static int backup_run(struct backup *b)
+/* The backup of one group, on its way into the storage. */
+struct copy {
+    struct backup *backup;
+    struct storage storage;
+    enum storage_mode mode;
+    char part[PATH_MAX]; /* FILE.part */
+    struct content head;
+};
+
+static bool fetch_to_file(struct copy *c, const char *path)
 {
-    const struct file_env_config config = {.file = b->file, .mode = FILE_ENV_WRITE};
-    char error[FILE_ENV_ERROR_MAX];
-    struct stat st;
-    int code = EXIT_FAILED;
-    if (b->results == NULL && stat(b->file, &st) == 0) {
-        fprintf(stderr, "lockstep backup: %s exists: a backup never replaces a file; give another name\n", b->file);
-        return EXIT_FAILED;
-    }
-    if (!can_create(b->file)) {
-        fprintf(stderr, "lockstep backup: can't create %s: %s\n", b->file, strerror(errno));
-        return EXIT_FAILED;
-    }
-    struct env *env = file_env_new(&config, error);
-    if (env == NULL) {
-        fprintf(stderr, "lockstep backup: %s\n", error);
-        return EXIT_FAILED;
-    }
-    if (snapshot_choose(b) && fetch_run(&b->fetch, env)) {
-        code = upload(b) ? done_print(b, env) : EXIT_FAILED;
-    } else {
-        fprintf(stderr, "lockstep backup: %s\n", b->fetch.error);
-    }
+    const struct file_env_config config = {.file = path, .ignores_endings = true, .mode = FILE_ENV_WRITE};
+    struct fetch *f = &c->backup->fetch;
+    struct env *env = file_env_new(&config, f->error);
+    const bool ok = ((env != NULL && snapshot_choose(c->backup, path) && fetch_run(f, env)) ||
+                     storage_fail(&c->storage, "%s", f->error)) &&
+                    (content_read(&c->head, env, "snapshot", CONTENT_HEADERS, NULL) ||
+                     storage_fail(&c->storage, "%s", c->head.error));
+
     file_env_free(env);
-    return code;
+    return ok;
 }
 
-/* To object storage. */
-static int object_run(struct backup *b)
+static bool copy_plain(struct copy *c)
 {
-    struct s3_name name;
+    const bool is_remote = storage_is_remote(&c->storage);
     struct spool spool = {.dir = ""};
-    char error[S3_ERROR_MAX] = S3_NAME_RULE;
-    int code = EXIT_FAILED;
+    char error[S3_ERROR_MAX];
+    const char *path = is_remote ? spool.path : c->part;
+    const bool ok = (!is_remote || spool_open(&spool, "backup", error) || storage_fail(&c->storage, "%s", error)) &&
+                    fetch_to_file(c, path) && storage_put_as(&c->storage, c->backup->name, path, c->mode);
 
-    if (s3_name_parse(b->name, &name) && (b->s3 = s3_new(&name, error)) != NULL && s3_can_create(b->s3, error) &&
-        spool_open(&spool, b->name, error)) {
-        b->file = spool.path;
-        code = backup_run(b);
-    } else {
-        fprintf(stderr, "lockstep backup: %s: %s\n", b->name, error);
-    }
-    b->file = b->name;
     spool_close(&spool);
-    s3_free(b->s3);
-    return code;
+    return ok;
+}
+
+static bool stream_cb(struct storage *storage, const char *file, void *ctx, FILE *out)
+{
+    struct copy *c = ctx;
+    struct fetch *f = &c->backup->fetch;
+
+    (void)file;
+    return (snapshot_choose(c->backup, NULL) && fetch_stream(f, out, &c->head)) ||
+           storage_fail(storage, "%s", f->error);
+}
+
+/* No plain data reach any disk. What earlier attempts have left is deleted. */
+static bool copy_encrypted(struct copy *c)
+{
+    struct storage *storage = &c->storage;
+    const bool ok = storage_put_stream(storage, c->backup->name, &(struct storage_filler){stream_cb, c}, c->mode) &&
+                    storage_settle(storage, c->backup->name);
+
+    if (ok && !storage_is_remote(storage)) {
+        (void)unlink(c->part);
+    }
+    return ok;
+}
+
+/* Asked before the node takes a snapshot. False: the reason was printed. */
+static bool copy_begin(struct copy *c)
+{
+    struct storage *storage = &c->storage;
+    const char *name = c->backup->name;
+
+    if (storage_init_absolute(storage, name) && storage_can_put(storage, name)) {
+        return true;
+    }
+    if (storage_is_remote(storage) || storage->failure != STORAGE_EXISTS) {
+        fprintf(stderr, "lockstep backup: %s%s: %s\n", storage_is_remote(storage) ? "" : "can't create ", name,
+                storage->error);
+        return false;
+    }
+    if (c->mode == STORAGE_NEW) {
+        fprintf(stderr, "lockstep backup: %s exists: a backup never replaces a file; give another name\n", name);
+    }
+    return c->mode != STORAGE_NEW;
 }
 
 static int group_run(struct backup *b)
 {
-    return s3_is_name(b->name) ? object_run(b) : backup_run(b);
+    struct copy c = {.backup = b, .mode = b->results != NULL ? STORAGE_ANY : STORAGE_NEW};
+    const bool is_begun = copy_begin(&c);
+
+    (void)snprintf(c.part, sizeof c.part, "%s.part", b->name);
+    c.storage.shows_progress = !b->fetch.quiet;
+    const bool ok = is_begun && (storage_encrypts() ? copy_encrypted(&c) : copy_plain(&c));
+    if (ok) {
+        done_print(b, &c.head);
+    } else if (is_begun) {
+        fprintf(stderr, "lockstep backup: %s: %s\n", b->name, c.storage.error);
+    }
+    content_fini(&c.head);
+    storage_fini(&c.storage);
+    return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* `what` is "" for all of the shard or group that `b` is about. */
@@ -285,9 +290,9 @@ static bool member_run(struct backup *b, const struct backup_set *set, unsigned 
     char path[PATH_MAX];
 
     backup_set_member(set, i, path);
-    b->name = b->file = path;
+    b->name = path;
     const bool is_saved = group_run(b) == EXIT_OK;
-    b->name = b->file = top;
+    b->name = top;
     if (is_saved) {
         (void)json_array_append_new(b->saved, json_string(path + strlen(top) + (path[strlen(top)] == '/')));
     }
@@ -499,6 +504,7 @@ int command_backup(int argc, char **argv)
                                         {.name = "exactly", .flag = &b.exactly},
                                         {.name = "adopt", .flag = &b.adopts},
                                         {.name = "timeout-ms", .u32 = &b.fetch.timeout_ms, .min = 1, .max = 3600000},
+                                        KEYS_RULE,
                                         {.name = "json", .flag = &b.json},
                                         {.name = "quiet", .flag = &b.fetch.quiet},
                                         {.name = NULL}};
@@ -509,9 +515,9 @@ int command_backup(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    b.name = b.file = argv[optind];
+    b.name = argv[optind];
     b.fetch.group = group;
-    if (strlen(b.file) + 64 >= PATH_MAX) {
+    if (strlen(b.name) + 64 >= PATH_MAX) {
         fprintf(stderr, "lockstep backup: the path of FILE is too long\n");
         return EXIT_USAGE;
     }

@@ -8,6 +8,8 @@
 #include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/continuity.h"
+#include "cmd/lockstep/files/data_files.h"
+#include "cmd/lockstep/files/source.h"
 
 struct replacing {
     const struct backup_set *set;
@@ -32,6 +34,29 @@ static bool read_file(const char *path, struct continuity *stored)
     stored->end = log_end_of_snapshot(&head.meta);
     content_fini(&head);
     file_env_free(env);
+    return ok;
+}
+
+/* Also keeps an encrypted set from being completed in plain. */
+static bool key_cb(void *ctx, struct storage *storage, const char *file, bool is_readable)
+{
+    const bool ok = is_readable || storage->failure == STORAGE_ABSENT || storage->failure == STORAGE_DAMAGED;
+
+    (void)ctx;
+    if (!ok) {
+        fprintf(stderr, "lockstep backup: %s: %s\n", file, storage->error);
+    }
+    return ok;
+}
+
+/* False: the file may be of use, but can't be decrypted now. The reason was printed. */
+static bool read_member(const char *path, struct continuity *stored, bool *is_of_use)
+{
+    struct source source;
+    const bool is_readable = source_init(&source, path), ok = key_cb(NULL, &source.storage, path, is_readable);
+
+    *is_of_use = is_readable && read_file(source.path, stored);
+    source_fini(&source);
     return ok;
 }
 
@@ -64,7 +89,11 @@ static bool check_group(const struct replacing *r, const struct census_shard *sh
     } else {
         (void)snprintf(path, sizeof path, "%s/%s.snap", r->set->name, group);
     }
-    if (node == NULL || !read_file(path, &stored)) {
+    bool is_of_use;
+    if (!read_member(path, &stored, &is_of_use)) {
+        return false;
+    }
+    if (node == NULL || !is_of_use) {
         return true;
     }
     const enum continuity_verdict verdict = continuity_ask(&stored, &node->member.address, group, r->fetch->timeout_ms);
@@ -83,6 +112,9 @@ bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fe
 
     if (!backup_set_is_local(set->name)) {
         return true;
+    }
+    if (!data_files_visit(set->name, key_cb, NULL)) {
+        return false;
     }
     bool ok = census_take(&census, seeds, fetch->timeout_ms);
     if (!ok) {

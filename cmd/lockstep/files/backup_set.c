@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,9 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/repository/repository.h"
-#include "cmd/lockstep/storage/spool.h"
-#include "cmd/lockstep/s3/transfer.h"
+#include "cmd/lockstep/files/source.h"
+#include "cmd/lockstep/storage/durable.h"
 #include "consensus/members/region.h"
 
 /* Marks a directory as this command's, and becomes the list. */
@@ -46,12 +44,13 @@ static bool has_file(const char *dir, const char *file)
 
 bool backup_set_is_local(const char *name)
 {
-    return !s3_is_name(name) && (has_file(name, BACKUP_SET_LIST) || has_file(name, UNFINISHED_LIST));
+    return !storage_name_is_remote(name) && (has_file(name, BACKUP_SET_LIST) || has_file(name, UNFINISHED_LIST));
 }
 
 bool backup_set_is_named(const char *name)
 {
-    return backup_set_is_local(name) || (s3_is_name(name) && name[strlen(name) - 1] == '/');
+    return backup_set_is_local(name) ||
+           (storage_name_is_remote(name) && name[strlen(name) - 1] == '/' && !source_is_remote_archive(name));
 }
 
 bool backup_set_names(const struct backup_set *set, unsigned i, const struct snapshot_meta *meta,
@@ -154,24 +153,25 @@ bool backup_set_end_partial(const struct backup_set *set, json_t *saved, json_t 
 bool backup_set_read(struct backup_set *set, const char *name, char error[S3_ERROR_MAX])
 {
     char path[PATH_MAX];
-    struct spool spool;
+    struct storage storage;
+    size_t len = 0;
     bool ok = false;
 
     *set = (struct backup_set){.name = name};
     path_in(name, BACKUP_SET_LIST, "", path);
-    if (spool_get(&spool, path, error)) {
-        FILE *list = fopen(spool.path, "re");
-        if (list != NULL) {
-            ok = list_parse(list, set);
-            (void)snprintf(error, S3_ERROR_MAX, "its file " BACKUP_SET_LIST " is damaged, or of a newer version");
-            (void)fclose(list);
-        } else if (has_file(name, UNFINISHED_LIST)) {
-            (void)snprintf(error, S3_ERROR_MAX, "this backup is incomplete: run the same lockstep backup again");
-        } else {
-            (void)fail(path, error);
-        }
+    char *text = storage_init_absolute(&storage, path) ? storage_read(&storage, path, &len) : NULL;
+    FILE *list = text != NULL ? fmemopen(text, len, "r") : NULL;
+    if (list != NULL) {
+        ok = list_parse(list, set);
+        (void)snprintf(error, S3_ERROR_MAX, "its file " BACKUP_SET_LIST " is damaged, or of a newer version");
+        (void)fclose(list);
+    } else if (has_file(name, UNFINISHED_LIST)) {
+        (void)snprintf(error, S3_ERROR_MAX, "this backup is incomplete: run the same lockstep backup again");
+    } else {
+        (void)snprintf(error, S3_ERROR_MAX, "%.400s: %.590s", path, text != NULL ? "out of memory" : storage.error);
     }
-    spool_close(&spool);
+    free(text);
+    storage_fini(&storage);
     if (!ok) {
         partial_explain(name, error);
     }
@@ -248,15 +248,6 @@ static bool list_write(const struct backup_set *set, const char *path, char erro
     return ok;
 }
 
-/* NULL: `error` says why. */
-static struct s3 *object_of(const char *path, char error[S3_ERROR_MAX])
-{
-    struct s3_name name;
-
-    (void)snprintf(error, S3_ERROR_MAX, S3_NAME_RULE);
-    return s3_name_parse(path, &name) ? s3_new(&name, error) : NULL;
-}
-
 /* The file that a backup writes before all others. */
 static void first_file(const struct backup_set *set, char path[PATH_MAX])
 {
@@ -268,14 +259,14 @@ static void first_file(const struct backup_set *set, char path[PATH_MAX])
 static bool objects_begin(const struct backup_set *set, char error[S3_ERROR_MAX])
 {
     char path[PATH_MAX];
+    struct storage storage;
 
     path_in(set->name, BACKUP_SET_LIST, "", path);
-    struct s3 *list = object_of(path, error);
+    const bool has_no_list = storage_init_absolute(&storage, path) && storage_can_put(&storage, path);
+    (void)snprintf(error, S3_ERROR_MAX, "%s", storage.error);
     first_file(set, path);
-    struct s3 *first = list != NULL && s3_can_create(list, error) ? object_of(path, error) : NULL;
-    json_t *partial = first != NULL ? partial_read(set->name) : NULL;
-    const bool is_begun = partial != NULL || (first != NULL && s3_call(first, &(struct s3_request){.method = "HEAD"}));
-    const bool ok = first != NULL && !is_begun;
+    json_t *partial = has_no_list ? partial_read(set->name) : NULL;
+    const bool is_begun = partial != NULL || (has_no_list && storage_has(&storage, path));
 
     if (is_begun) {
         (void)snprintf(error, S3_ERROR_MAX,
@@ -283,16 +274,15 @@ static bool objects_begin(const struct backup_set *set, char error[S3_ERROR_MAX]
                        "object: give another name, or first delete all objects under this one");
     }
     json_decref(partial);
-    s3_free(first);
-    s3_free(list);
-    return ok;
+    storage_fini(&storage);
+    return has_no_list && !is_begun;
 }
 
 bool backup_set_begin(const struct backup_set *set, char error[S3_ERROR_MAX])
 {
     char path[PATH_MAX];
 
-    if (s3_is_name(set->name)) {
+    if (storage_name_is_remote(set->name)) {
         return objects_begin(set, error);
     }
     if (has_file(set->name, UNFINISHED_LIST)) {
@@ -315,39 +305,27 @@ void backup_set_reopen(const char *name)
 
     path_in(name, UNFINISHED_LIST, "", unfinished);
     path_in(name, BACKUP_SET_LIST, "", path);
-    if (!s3_is_name(name)) {
+    if (!storage_name_is_remote(name)) {
         (void)rename(path, unfinished);
     }
 }
 
-static bool directory_sync(const char *dir, const char *which, char error[S3_ERROR_MAX])
-{
-    char path[PATH_MAX];
-
-    path_in(dir, which, "", path);
-    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool ok = (fd >= 0 && fsync(fd) == 0) || fail(path, error);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return ok;
-}
-
 bool backup_set_end(const struct backup_set *set, char error[S3_ERROR_MAX])
 {
+    const bool is_remote = storage_name_is_remote(set->name);
     char unfinished[PATH_MAX], path[PATH_MAX];
+    struct spool spool = {.dir = ""};
+    struct storage storage = {0};
+    const char *list = is_remote ? spool.path : unfinished;
 
     path_in(set->name, BACKUP_SET_LIST, "", path);
-    if (s3_is_name(set->name)) {
-        struct spool spool = {.dir = ""};
-        struct s3 *s3 = object_of(path, error);
-        const bool ok = s3 != NULL && spool_open(&spool, BACKUP_SET_LIST, error) &&
-                        list_write(set, spool.path, error) && s3_upload(s3, spool.path, true, error);
-        spool_close(&spool);
-        s3_free(s3);
-        return ok;
-    }
     path_in(set->name, UNFINISHED_LIST, "", unfinished);
-    return list_write(set, unfinished, error) && (rename(unfinished, path) == 0 || fail(path, error)) &&
-           directory_sync(set->name, ".", error) && directory_sync(set->name, "..", error);
+    bool ok = (!is_remote || spool_open(&spool, BACKUP_SET_LIST, error)) && list_write(set, list, error);
+    if (ok) {
+        ok = storage_init_absolute(&storage, path) && storage_put_plain(&storage, path, list);
+        (void)snprintf(error, S3_ERROR_MAX, "%s", storage.error);
+    }
+    storage_fini(&storage);
+    spool_close(&spool);
+    return ok && (is_remote || durable_sync_parent(set->name) || fail(set->name, error));
 }

@@ -18,46 +18,53 @@
 #include "cmd/lockstep/client/reply.h"
 #include "consensus/members/configuration.h"
 #include "cmd/lockstep/files/backup_set.h"
+#include "cmd/lockstep/files/source.h"
 #include "consensus/replica.h"
 #include "store/division.h"
 #include "store/merge.h"
 #include "store/parts.h"
 
-static const char usage_text[] = "Usage: lockstep dump [OPTION]... PATH\n"
-                                 "Print log entries, snapshots and backups as text.\n"
-                                 "\n"
-                                 "PATH is the data directory of a stopped node, a backup, an archive, or a single\n"
-                                 "file of one of these. Changes nothing.\n"
-                                 "\n"
-                                 "  --group N  print folder group-N, if a data directory has several groups\n"
-                                 "  --from I   begin with log entry I\n"
-                                 "  --to J     end with log entry J\n"
-                                 "  --keys     print the keys of a backup or snapshot: type, revision, expiry (ms\n"
-                                 "             since 1970) and value. Of a merge group, also its origins\n"
-                                 "  --json     print one JSON object per line; bytes that are not UTF-8 become\n"
-                                 "             \\u00XX, and \"binary\" is true\n"
-                                 "  --help     show this help\n"
-                                 "\n"
-                                 "The last entries in the log of a node may not be committed: the files don't tell.\n"
-                                 "\n"
-                                 "Exit codes:\n"
-                                 "  0  everything was printed\n"
-                                 "  1  something can't be read; the message says what\n"
-                                 "  2  wrong command line\n"
-                                 "  3  a write was cut short, or entries are missing; the message says where\n";
+static const char usage_text[] =
+    "Usage: lockstep dump [OPTION]... PATH\n"
+    "Print log entries, snapshots and backups as text.\n"
+    "\n"
+    "PATH is the data directory of a stopped node, a backup, an archive, or a single\n"
+    "file of one of these. Changes nothing.\n"
+    "\n"
+    "  --group N  print folder group-N, if a data directory has several groups\n"
+    "  --from I   begin with log entry I\n"
+    "  --to J     end with log entry J\n"
+    "  --keys     print the keys of a backup or snapshot: type, revision, expiry (ms\n"
+    "             since 1970) and value. Of a merge group, also its origins\n" KEYS_TEXT_AT(
+        "             ") "  --json     print one JSON object per line; bytes that are not UTF-8 become\n"
+                         "             \\u00XX, and \"binary\" is true\n"
+                         "  --help     show this help\n"
+                         "\n"
+                         "The last entries in the log of a node may not be committed: the files don't tell.\n"
+                         "\n"
+                         "Exit codes:\n"
+                         "  0  everything was printed\n"
+                         "  1  something can't be read; the message says what\n"
+                         "  2  wrong command line\n"
+                         "  3  a write was cut short, or entries are missing; the message says where\n";
 
 struct dump {
     uint32_t group;
     uint64_t from, to;
     bool keys, json;
     const struct backup_shard *shard; /* what the list of a backup of all shards says of the file; else NULL */
+    const struct source *source;      /* that is being printed; NULL: none */
     int code;                         /* exit code so far */
 };
 
 static void trouble(struct dump *d, int code, const char *path, const char *text)
 {
+    char shown[PATH_MAX];
+
+    snprintf(shown, sizeof shown, "%s", path);
+    source_reword(d->source, shown, sizeof shown);
     (void)fflush(stdout);
-    fprintf(stderr, "lockstep dump: %s: %s\n", path, text);
+    fprintf(stderr, "lockstep dump: %s: %s\n", shown, text);
     d->code = d->code == EXIT_FAILED ? d->code : code;
 }
 
@@ -358,7 +365,7 @@ static void snapshot_file_print(struct dump *d, const char *path)
         return;
     }
     snprintf(name, sizeof name, "%s", artifact_basename(path));
-    snapshot_print(d, env, name, path);
+    snapshot_print(d, env, name, d->source->name);
     file_env_free(env);
 }
 
@@ -459,7 +466,7 @@ static void entries_file_print(struct dump *d, enum artifact kind, const char *p
     entries_close(&entries);
 }
 
-static void path_print(struct dump *d, const char *given)
+static void local_print(struct dump *d, const char *given)
 {
     char path[DATADIR_PATH_MAX], error[DATADIR_ERROR_MAX];
     if (!datadir_folder(given, d->group, path, error)) {
@@ -496,6 +503,20 @@ static void path_print(struct dump *d, const char *given)
     }
 }
 
+static void path_print(struct dump *d, const char *name)
+{
+    struct source source;
+
+    d->source = &source;
+    if (source_init_any(&source, name)) {
+        local_print(d, source.path);
+    } else {
+        trouble(d, EXIT_FAILED, name, source.storage.error);
+    }
+    d->source = NULL;
+    source_fini(&source);
+}
+
 static void member_cb(void *ctx, const struct backup_set *set, unsigned i, const char *path)
 {
     struct dump *d = ctx;
@@ -522,6 +543,7 @@ int command_dump(int argc, char **argv)
                                         {.name = "from", .u64 = &d.from, .min = 0, .max = INT64_MAX},
                                         {.name = "to", .u64 = &d.to, .min = 0, .max = INT64_MAX},
                                         {.name = "keys", .flag = &d.keys},
+                                        KEYS_RULE,
                                         {.name = "json", .flag = &d.json},
                                         {.name = NULL}};
     const struct command_line line = {
@@ -531,6 +553,6 @@ int command_dump(int argc, char **argv)
     if (code != OPTIONS_OK) {
         return code;
     }
-    (backup_set_is_local(argv[optind]) ? set_print : path_print)(&d, argv[optind]);
+    (backup_set_is_named(argv[optind]) ? set_print : path_print)(&d, argv[optind]);
     return d.code;
 }

@@ -1,8 +1,10 @@
 /* Asks the node for one window of the file after the other, cuts pieces out of it, and gives them to the receiver that
  * nodes use among themselves (consensus/snapshot/file/snapshot.h). The receiver checks each piece, continues a partial
- * file, and reads the whole file back. */
+ * file, and reads the whole file back. A stream can be neither continued nor read back, and gets the checked pieces
+ * directly. */
 #include "cmd/lockstep/files/fetch.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -245,6 +247,13 @@ bool fetch_find(struct fetch *f, const struct seeds *seeds, uint64_t index, uint
 
 /* --- Pulling ----------------------------------------------------------------------------------------------------- */
 
+/* Outlasts a broken connection. */
+struct stream {
+    FILE *out;
+    struct content *head;
+    struct snapshot_position next; /* offset 0: nothing is written yet */
+};
+
 struct pull {
     struct fetch *fetch;
     struct env *env;
@@ -354,10 +363,9 @@ static size_t piece_in_window(const struct pull *p, const struct snapshot_positi
     return *from + len <= p->window_offset + p->window_len ? len : 0;
 }
 
-/* Gives the receiver the next piece. */
-static bool piece_give(struct pull *p)
+/* Borrows the block or the trailer at `at` from the window. NULL: it can't be read. */
+static const uint8_t *piece_read(struct pull *p, struct snapshot_position at, size_t *piece_len)
 {
-    const struct snapshot_position at = snapshot_receiver_next(p->receiver);
     uint64_t from;
     size_t len = piece_in_window(p, &at, &from);
     if (len == 0) {
@@ -366,7 +374,7 @@ static bool piece_give(struct pull *p)
             progress_show(at.offset, p->fetch->bytes);
         }
         if (!window_read(p, at.offset)) {
-            return false;
+            return NULL;
         }
         len = piece_in_window(p, &at, &from);
         if (len == 0 && trailer && window_read(p, snapshot_trailer_offset(at.offset))) {
@@ -376,18 +384,36 @@ static bool piece_give(struct pull *p)
     }
     if (len == 0) {
         p->damaged = true;
-        return fail(p->fetch,
-                    "%s:%u: block %" PRIu64 " of its snapshot is damaged: back up from another node, and verify "
-                    "the files of this one",
-                    p->fetch->address.host, p->fetch->address.port, at.number);
+        (void)fail(p->fetch,
+                   "%s:%u: block %" PRIu64 " of its snapshot is damaged: back up from another node, and verify "
+                   "the files of this one",
+                   p->fetch->address.host, p->fetch->address.port, at.number);
+        return NULL;
+    }
+    *piece_len = len;
+    return p->window + (from - p->window_offset);
+}
+
+static bool fail_damaged(struct pull *p, uint64_t number)
+{
+    p->damaged = true;
+    return fail(p->fetch, "%s:%u: block %" PRIu64 " of its snapshot is damaged", p->fetch->address.host,
+                p->fetch->address.port, number);
+}
+
+/* Gives the receiver the next piece. */
+static bool piece_give(struct pull *p)
+{
+    const struct snapshot_position at = snapshot_receiver_next(p->receiver);
+    size_t len;
+    const uint8_t *bytes = piece_read(p, at, &len);
+    if (bytes == NULL) {
+        return false;
     }
     p->ready = false;
-    const uint8_t *bytes = p->window + (from - p->window_offset);
     const enum snapshot_status status = snapshot_receiver_put(p->receiver, &at, bytes, len);
     if (status == SNAPSHOT_DAMAGED) {
-        p->damaged = true;
-        return fail(p->fetch, "%s:%u: block %" PRIu64 " of its snapshot is damaged", p->fetch->address.host,
-                    p->fetch->address.port, at.number);
+        return fail_damaged(p, at.number);
     }
     while (status == SNAPSHOT_BUSY && !p->ready && !p->done && file_env_turn(p->env)) {
     }
@@ -413,11 +439,80 @@ static bool body_pull(struct pull *p)
     return p->ok;
 }
 
-static bool attempt(struct fetch *f, struct env *env, bool *again)
+static bool fail_header(struct pull *p)
 {
-    struct pull p = {.fetch = f, .env = env};
+    p->damaged = true;
+    return fail(p->fetch, "%s:%u: the header of its snapshot is damaged", p->fetch->address.host,
+                p->fetch->address.port);
+}
+
+static bool pull_to_env(struct pull *p, void *env)
+{
+    const struct snapshot_receiver_events events = {.opened = opened_cb, .ready = ready_cb, .done = done_cb, .ctx = p};
+    const struct snapshot_receiver_config config = {.env = env, .header = p->header, .header_len = p->header_len};
+    p->env = env;
+    const bool ok =
+        snapshot_receiver_open(&config, &events, &p->receiver) == SNAPSHOT_OK ? body_pull(p) : fail_header(p);
+    snapshot_receiver_close(p->receiver, true);
+    while (file_env_turn(env)) {
+    }
+    return ok;
+}
+
+static bool stream_write(struct pull *p, const struct stream *s, const void *bytes, size_t len)
+{
+    p->done = fwrite(bytes, 1, len, s->out) != len;
+    return !p->done || fail(p->fetch, "can't write the backup: %s", strerror(errno));
+}
+
+static bool stream_begin(struct pull *p, struct stream *s)
+{
+    struct snapshot_meta meta;
+    if (snapshot_header_decode(p->header, p->header_len, &meta, &s->next.check) != SNAPSHOT_OK) {
+        return fail_header(p);
+    }
+    if (!content_set_header(s->head, &meta)) {
+        return fail(p->fetch, "out of memory");
+    }
+    s->next.offset = p->header_len;
+    return stream_write(p, s, p->header, p->header_len);
+}
+
+static bool stream_end(struct pull *p, const struct stream *s, const uint8_t *bytes)
+{
+    static const uint8_t padding[ENV_BLOCK];
+    struct snapshot_trailer trailer;
+    if (!snapshot_trailer_decode(bytes, &trailer) || !snapshot_trailer_fits(&trailer, &s->head->meta, &s->next)) {
+        return fail_damaged(p, s->next.number);
+    }
+    s->head->end = trailer.end;
+    return stream_write(p, s, padding, (size_t)(snapshot_trailer_offset(s->next.offset) - s->next.offset)) &&
+           stream_write(p, s, bytes, SNAPSHOT_TRAILER_BYTES);
+}
+
+static bool pull_to_stream(struct pull *p, void *stream)
+{
+    struct stream *s = stream;
+    struct snapshot_block block;
+    const uint8_t *bytes;
+    size_t len;
+    bool ok = s->next.offset > 0 || stream_begin(p, s);
+    while (ok && (bytes = piece_read(p, s->next, &len)) != NULL) {
+        if (!snapshot_block_decode(bytes, &s->next, &block)) {
+            return stream_end(p, s, bytes);
+        }
+        ok = snapshot_block_bytes(block.stored_len) == len && snapshot_block_body_ok(bytes, &block)
+                 ? stream_write(p, s, bytes, len)
+                 : fail_damaged(p, s->next.number);
+        snapshot_position_advance(&s->next, &block);
+    }
+    return false;
+}
+
+static bool attempt(struct fetch *f, bool (*pull)(struct pull *p, void *to), void *to, bool *again)
+{
+    struct pull p = {.fetch = f};
     char error[CONNECTION_ERROR_MAX];
-    const struct snapshot_receiver_events events = {.opened = opened_cb, .ready = ready_cb, .done = done_cb, .ctx = &p};
     f->error[0] = '\0';
     p.connection = connection_open(&f->address, f->timeout_ms, true, error);
     if (p.connection == NULL) {
@@ -425,36 +520,36 @@ static bool attempt(struct fetch *f, struct env *env, bool *again)
         return fail(f, "%s:%u: %s", f->address.host, f->address.port, error);
     }
     connection_limit(p.connection, f->timeout_ms, 2 * WINDOW_BYTES);
-    bool ok = header_read(&p);
-    const struct snapshot_receiver_config config = {.env = env, .header = p.header, .header_len = p.header_len};
-    if (ok && snapshot_receiver_open(&config, &events, &p.receiver) != SNAPSHOT_OK) {
-        p.damaged = true;
-        ok = fail(f, "%s:%u: the header of its snapshot is damaged", f->address.host, f->address.port);
-    }
-    ok = ok && body_pull(&p);
+    const bool ok = header_read(&p) && pull(&p, to);
     *again = !ok && !p.damaged && !p.done;
-    if (p.receiver != NULL) {
-        snapshot_receiver_close(p.receiver, true);
-    }
-    while (file_env_turn(env)) {
-    }
     connection_close(p.connection);
     free(p.header);
     return ok;
 }
 
-bool fetch_run(struct fetch *f, struct env *env)
+static bool attempts_run(struct fetch *f, bool (*pull)(struct pull *p, void *to), void *to)
 {
     bool again = true;
     for (unsigned i = 0; i < ATTEMPTS && again; i++) {
         if (i > 0) {
             pause_ms(500);
         }
-        const bool done = attempt(f, env, &again);
+        const bool done = attempt(f, pull, to, &again);
         progress_clear();
         if (done) {
             return true;
         }
     }
     return false;
+}
+
+bool fetch_run(struct fetch *f, struct env *env)
+{
+    return attempts_run(f, pull_to_env, env);
+}
+
+bool fetch_stream(struct fetch *f, FILE *out, struct content *head)
+{
+    *head = (struct content){0};
+    return attempts_run(f, pull_to_stream, &(struct stream){.out = out, .head = head});
 }

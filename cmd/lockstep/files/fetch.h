@@ -2,8 +2,10 @@
 #ifndef LOCKSTEP_LOCKSTEP_FILES_FETCH_H
 #define LOCKSTEP_LOCKSTEP_FILES_FETCH_H
 
+#include <stdio.h>
+
 #include "cmd/lockstep/cluster/view/view.h"
-#include "cmd/files/file_env.h"
+#include "cmd/files/content.h"
 
 #define FETCH_ERROR_MAX 800
 
@@ -34,5 +36,8 @@ bool fetch_find(struct fetch *fetch, const struct seeds *seeds, uint64_t index, 
  * file of the same snapshot. Verifies, syncs and renames it at the end. After an error the received part stays, and can
  * be continued. */
 bool fetch_run(struct fetch *fetch, struct env *env);
+/* Writes the snapshot to a stream instead, and verifies each piece before that. `head` becomes what content_read gives
+ * for CONTENT_HEADERS; call content_fini in any case. */
+bool fetch_stream(struct fetch *fetch, FILE *out, struct content *head);
 
 #endif

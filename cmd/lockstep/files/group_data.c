@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "cmd/files/content.h"
+#include "cmd/lockstep/files/source.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/storage/spool.h"
 #include "store/division.h"
 
 /* Returns false. */
@@ -127,20 +127,24 @@ static bool load_file(struct group_data *d, unsigned i, const char *path, bool (
 
 static bool load_if_wanted(struct group_data *d, unsigned i, bool (*use)(void *, struct store *), void *ctx)
 {
-    char path[PATH_MAX], error[S3_ERROR_MAX];
-    struct spool spool;
+    char path[PATH_MAX];
+    struct source source;
     if (!is_wanted(d, i)) {
         return true;
     }
     if (d->backup[0] == '\0') {
         snapshot_path(d, i, "", path);
-    } else if (d->set.is_sharded) {
+        return load_file(d, i, path, use, ctx);
+    }
+    if (d->set.is_sharded) {
         backup_set_member(&d->set, i, path);
     } else {
         snprintf(path, sizeof path, "%s", d->backup);
     }
-    const bool ok = spool_get(&spool, path, error) ? load_file(d, i, spool.path, use, ctx) : refuse(d, path, error);
-    spool_close(&spool);
+    const bool ok =
+        source_init(&source, path) ? load_file(d, i, source.path, use, ctx) : refuse(d, path, source.storage.error);
+    source_reword(&source, d->error, sizeof d->error);
+    source_fini(&source);
     return ok;
 }
 

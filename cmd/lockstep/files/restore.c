@@ -25,8 +25,8 @@
 #include "cmd/lockstep/files/shard_source.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/storage/spool.h"
 #include "cmd/files/point.h"
+#include "cmd/lockstep/files/source.h"
 #include "store/merge.h"
 
 /* As for the server's option. */
@@ -52,7 +52,7 @@ static const char restore_usage[] =
     "\n"
     "FILE may also be s3://BUCKET/NAME. Then it is copied to a temporary file in $TMPDIR\n"
     "or /var/tmp. lockstep backup --help names the variables with the credentials.\n"
-    "For a repository or a backup of all shards, write s3://BUCKET/NAME/ with a slash.\n"
+    "For a repository, an archive or a backup of all shards, write s3://BUCKET/NAME/.\n"
     "\n"
     "  --to DATADIR     directory to make; it must be empty or not exist\n"
     "  --id N           id of this node; 3.blue stands for --id 3 --shard blue\n"
@@ -72,14 +72,14 @@ static const char restore_usage[] =
     "  --to-revision R  archive only: the data at revision R. R can't lie inside one\n"
     "                   command or transaction; the message then names the nearest two\n"
     "  --to-time T      the data at time T, written as YYYY-MM-DDTHH:MM:SS[.mmm]Z or in\n"
-    "                   ms since 1970. Of a repository: its last restore point up to T\n"
-    "  --json           print one JSON object\n"
-    "  --help           show this help\n"
-    "\n"
-    "Exit codes:\n"
-    "  0  the directory is complete\n"
-    "  1  refused or failed; the message says why\n"
-    "  2  wrong command line\n";
+    "                   ms since 1970. Of a repository: its last restore point up to T\n" KEYS_TEXT_AT(
+        "                   ") "  --json           print one JSON object\n"
+                               "  --help           show this help\n"
+                               "\n"
+                               "Exit codes:\n"
+                               "  0  the directory is complete\n"
+                               "  1  refused or failed; the message says why\n"
+                               "  2  wrong command line\n";
 
 static const char recover_usage[] =
     "Usage: lockstep recover OLDDIR --to DATADIR --id N --nodes LIST [OPTION]...\n"
@@ -118,7 +118,6 @@ static const char recover_usage[] =
 struct restore {
     bool recover;
     const char *from;              /* as it was given ... */
-    const char *path;              /* ... and where it is now */
     uint32_t group;                /* of a data directory */
     const struct backup_set *set;  /* `from` is a backup of all shards; else NULL */
     struct restore_point *instant; /* `from` is a repository; else NULL */
@@ -189,8 +188,8 @@ static void again_format(const struct restore *r, char *text, size_t size)
     if (r->cluster.election_timeout_ms > 0) {
         snprintf(timeout, sizeof timeout, " --election-timeout-ms %u", r->cluster.election_timeout_ms);
     }
-    snprintf(text, size, "lockstep %s %s --nodes %s --uuid %s --data %s%s%s%s%s", r->recover ? "recover" : "restore",
-             r->recover ? "COPY" : r->from, r->node_list, uuid, data, point, group, timeout,
+    snprintf(text, size, "lockstep %s %s --nodes %s --uuid %s --data %s%s%s%s%s%s", r->recover ? "recover" : "restore",
+             r->recover ? "COPY" : r->from, r->node_list, uuid, data, point, group, timeout, keys_given(),
              r->accept ? " --accept-data-loss" : "");
 }
 
@@ -262,11 +261,11 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
         fprintf(stderr, "lockstep: %s\n", why);
         return false;
     }
-    if (access(r->path, R_OK) != 0) {
+    if (!storage_name_is_remote(r->from) && access(r->from, R_OK) != 0) {
         fprintf(stderr, "lockstep: %s: %s\n", r->from, strerror(errno));
         return false;
     }
-    if (!datadir_folder(r->path, r->group, source, no_group)) {
+    if (!datadir_folder(r->from, r->group, source, no_group)) {
         fprintf(stderr, "lockstep: %s: %s\n", r->from, no_group);
         return false;
     }
@@ -286,7 +285,8 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
 static bool load_one(struct restore *r, const char *source, struct content *content, char error[POINT_ERROR_MAX])
 {
     r->point.end = r->wanted.n > 0 ? &r->wanted.at[0] : NULL;
-    if (!point_load(source, &r->point, content, error, progress_show)) {
+    if (!(r->recover ? point_load(source, &r->point, content, error, progress_show)
+                     : source_load(source, &r->point, content, error))) {
         return false;
     }
     progress_clear();
@@ -360,24 +360,6 @@ static int restore_run(struct restore *r)
     }
     content_fini(&content);
     return ok ? EXIT_OK : EXIT_FAILED;
-}
-
-/* The backup may be in object storage. */
-static int restore_anywhere(struct restore *r)
-{
-    struct spool spool;
-    char error[S3_ERROR_MAX];
-    int code = EXIT_FAILED;
-
-    if (spool_get(&spool, r->from, error)) {
-        r->path = spool.path;
-        code = restore_run(r);
-        r->path = r->from;
-    } else {
-        fprintf(stderr, "lockstep: %s: %s\n", r->from, error);
-    }
-    spool_close(&spool);
-    return code;
 }
 
 /* False: a message was printed. */
@@ -511,7 +493,7 @@ static int set_run(struct restore *r)
 
     if (!backup_set_read(&set, r->from, error)) {
         fprintf(stderr, "lockstep: %s is no backup of all groups: %s\n", r->from, error);
-        if (s3_is_name(r->from)) {
+        if (storage_name_is_remote(r->from)) {
             fputs("For a backup of one group, an object is named s3://BUCKET/NAME, with no / at its end.\n", stderr);
         }
         return EXIT_FAILED;
@@ -589,7 +571,7 @@ static int command_run(struct restore *r, const struct command_line *line, int a
     if (!r->recover && repository_is_named(r->from)) {
         return repository_run(r, argv + optind);
     }
-    if (!r->recover && (backup_set_is_named(r->from) || (regions && s3_is_name(r->from)))) {
+    if (!r->recover && (backup_set_is_named(r->from) || (regions && storage_name_is_remote(r->from)))) {
         return set_run(r);
     }
     if (regions) {
@@ -598,7 +580,7 @@ static int command_run(struct restore *r, const struct command_line *line, int a
             "lockstep: a cluster with regions is made from a backup of all groups, or of each group: GROUP=FILE...\n");
         return EXIT_USAGE;
     }
-    return restore_anywhere(r);
+    return restore_run(r);
 }
 
 int command_restore(int argc, char **argv)
@@ -616,6 +598,7 @@ int command_restore(int argc, char **argv)
                                          .max = ELECTION_TIMEOUT_MS_MAX},
                                         {.name = "to-revision", .take = revision_take, .ctx = &r},
                                         {.name = "to-time", .take = time_take, .ctx = &r},
+                                        KEYS_RULE,
                                         {.name = "json", .flag = &r.json},
                                         {.name = NULL}};
     const struct command_line line = {.usage = restore_usage,

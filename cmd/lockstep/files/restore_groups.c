@@ -15,9 +15,9 @@
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/files/restore_password.h"
 #include "cmd/lockstep/files/shard_source.h"
+#include "cmd/lockstep/files/source.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/storage/spool.h"
 #include "store/arg.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
@@ -105,18 +105,11 @@ static bool load_file(struct work *w, unsigned i, const char *path)
 {
     struct content *content = &w->groups[i].content;
     struct point point = *w->r->point;
-    struct spool spool;
-    char error[S3_ERROR_MAX];
-    bool ok = spool_get(&spool, path, error);
 
     point.end = i < w->r->data->n ? &w->r->data->at[i] : NULL;
-    if (ok) {
-        ok = point_load(spool.path, &point, content, w->error, progress_show);
-        progress_clear();
-    } else {
-        (void)snprintf(w->error, sizeof w->error, "%.100s: %s", path, error);
-    }
-    spool_close(&spool);
+    const bool ok = w->r->old_dir != NULL ? point_load(path, &point, content, w->error, progress_show)
+                                          : source_load(path, &point, content, w->error);
+    progress_clear();
     if (!ok) {
         return false;
     }
@@ -528,8 +521,8 @@ static void report(const struct work *w)
         len = len < sizeof again ? len : sizeof again - 1;
     }
     printf("node %" PRIu64 " of the new cluster %s\n", r->cluster->id, uuid);
-    len +=
-        (size_t)snprintf(again + len, sizeof again - len, " --nodes %s --uuid %s --data %s", r->node_list, uuid, data);
+    len += (size_t)snprintf(again + len, sizeof again - len, " --nodes %s --uuid %s --data %s%s", r->node_list, uuid,
+                            data, keys_given());
     if (r->cluster->election_timeout_ms > 0 && len < sizeof again) {
         len += (size_t)snprintf(again + len, sizeof again - len, " --election-timeout-ms %u",
                                 r->cluster->election_timeout_ms);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/files/backup_set.h"
-#include "cmd/lockstep/progress.h"
+#include "cmd/lockstep/files/source.h"
 #include "cmd/lockstep/repository/points.h"
 
 /* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
@@ -53,22 +53,6 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
     return ok;
 }
 
-static bool from_file(const char *path, struct content *content, char error[POINT_ERROR_MAX])
-{
-    char why[S3_ERROR_MAX];
-    struct spool spool;
-    bool ok = spool_get(&spool, path, why);
-
-    if (ok) {
-        ok = point_load(spool.path, &(struct point){0}, content, error, progress_show);
-        progress_clear();
-    } else {
-        (void)snprintf(error, POINT_ERROR_MAX, "%.300s: %.800s", path, why);
-    }
-    spool_close(&spool);
-    return ok;
-}
-
 /* Applies the file's prepared batch if the list beside the file knows it as committed. Otherwise the first shard
  * decides, after the recovery. */
 static void apply_committed(const char *path, struct content *content)
@@ -103,7 +87,7 @@ static bool from_set(const char *source, const struct shard_wanted *wanted, stru
         (void)snprintf(path, sizeof path, "%s%s%s%sshard-%u.snap", source, slash, folder, folder[0] != '\0' ? "/" : "",
                        wanted->number);
     }
-    const bool ok = from_file(path, content, error);
+    const bool ok = source_load(path, &(struct point){0}, content, error);
     if (ok && store_prepared(content->store) != NULL) {
         apply_committed(path, content);
     }
@@ -116,7 +100,7 @@ bool shard_backup_load(const char *source, const struct shard_wanted *wanted, st
     *content = (struct content){0};
     return repository_is_named(source)   ? from_repository(source, wanted, content, error)
            : backup_set_is_named(source) ? from_set(source, wanted, content, error)
-                                         : from_file(source, content, error);
+                                         : source_load(source, &(struct point){0}, content, error);
 }
 
 /* A restore point proves that the repository has had all groups. Logs may have been added after the last one. */

@@ -4,8 +4,7 @@
 #include <xxhash.h>
 
 #include "cmd/lockstep/files/data_end.h"
-#include "cmd/lockstep/progress.h"
-#include "cmd/lockstep/storage/spool.h"
+#include "cmd/lockstep/files/source.h"
 #include "store/recovery.h"
 
 bool shard_source_divide(struct new_shards *shards, const char *name, struct content *content,
@@ -37,17 +36,13 @@ bool shard_source_divide(struct new_shards *shards, const char *name, struct con
 static bool load_member(const struct backup_set *set, unsigned i, struct content *shard, char error[POINT_ERROR_MAX])
 {
     char path[PATH_MAX], why[S3_ERROR_MAX];
-    struct spool spool;
 
     backup_set_member(set, i, path);
-    const bool is_there = spool_get(&spool, path, why);
-    const bool is_loaded = is_there && point_load(spool.path, &(struct point){0}, shard, error, progress_show);
-    spool_close(&spool);
-    progress_clear();
+    const bool is_loaded = source_load(path, &(struct point){0}, shard, error);
     if (is_loaded && backup_set_names(set, i, &shard->meta, why)) {
         return true;
     }
-    if (!is_there || is_loaded) {
+    if (is_loaded) {
         snprintf(error, POINT_ERROR_MAX, "%.300s: %.800s", path, why);
     }
     content_fini(shard);

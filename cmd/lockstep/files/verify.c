@@ -18,44 +18,45 @@
 #include "cmd/files/entries.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/files/backup_set.h"
+#include "cmd/lockstep/files/source.h"
 #include "cmd/lockstep/repository/check.h"
 #include "cmd/lockstep/repository/repository.h"
-#include "cmd/lockstep/storage/spool.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"
 #include "store/slots.h"
 
-static const char usage_text[] = "Usage: lockstep verify [OPTION]... PATH...\n"
-                                 "Check the files of a stopped node, backups and archives.\n"
-                                 "\n"
-                                 "Checks every checksum and that no log entry is missing, then loads the data and\n"
-                                 "compares its digest. Changes nothing. PATH is a data directory, a backup (also\n"
-                                 "s3://BUCKET/NAME), an archive, a repository of lockstep autobackup, or a single\n"
-                                 "file of one of these. For a repository, or a backup of all groups or shards, in\n"
-                                 "object storage, write s3://BUCKET/NAME/ with the last slash.\n"
-                                 "\n"
-                                 "  --group N  check folder group-N, if a data directory has several groups\n"
-                                 "  --quick    don't load the data: needs little memory\n"
-                                 "  --json     print one JSON object\n"
-                                 "  --help     show this help\n"
-                                 "\n"
-                                 "Results:\n"
-                                 "  ok          good\n"
-                                 "  torn        a crash cut the last write short; nothing acknowledged is missing\n"
-                                 "  gap         log entries are missing that only a later backup covers\n"
-                                 "  absent      there is no such file\n"
-                                 "  unreadable  the system does not let it be read, or there is too little memory\n"
-                                 "  in-use      a running node uses it\n"
-                                 "  unknown     not a file of Lockstep, or its beginning is destroyed\n"
-                                 "  damaged     the message says what is wrong\n"
-                                 "\n"
-                                 "Exit codes:\n"
-                                 "  0  everything is ok\n"
-                                 "  1  something is damaged or unknown\n"
-                                 "  2  wrong command line\n"
-                                 "  3  torn or gap\n"
-                                 "  4  nothing is damaged, but not everything could be checked\n";
+static const char usage_text[] =
+    "Usage: lockstep verify [OPTION]... PATH...\n"
+    "Check the files of a stopped node, backups and archives.\n"
+    "\n"
+    "Checks every checksum and that no log entry is missing, then loads the data and\n"
+    "compares its digest. Changes nothing. PATH is a data directory, a backup (also\n"
+    "s3://BUCKET/NAME), an archive, a repository of lockstep autobackup, or a single\n"
+    "file of one of these. For a repository, an archive or a backup of several files in\n"
+    "object storage, write s3://BUCKET/NAME/ with the last slash.\n"
+    "\n"
+    "  --group N  check folder group-N, if a data directory has several groups\n"
+    "  --quick    don't load the data: needs little memory\n" KEYS_TEXT_AT(
+        "             ") "  --json     print one JSON object\n"
+                         "  --help     show this help\n"
+                         "\n"
+                         "Results:\n"
+                         "  ok          good\n"
+                         "  torn        a crash cut the last write short; nothing acknowledged is missing\n"
+                         "  gap         log entries are missing that only a later backup covers\n"
+                         "  absent      there is no such file\n"
+                         "  unreadable  it can't be read, for lack of permission, memory or its key\n"
+                         "  in-use      a running node uses it\n"
+                         "  unknown     not a file of Lockstep, or its beginning is destroyed\n"
+                         "  damaged     the message says what is wrong\n"
+                         "\n"
+                         "Exit codes:\n"
+                         "  0  everything is ok\n"
+                         "  1  something is damaged or unknown\n"
+                         "  2  wrong command line\n"
+                         "  3  torn or gap\n"
+                         "  4  nothing is damaged, but not everything could be checked\n";
 
 /* In ascending order: the worst result decides the exit code. */
 enum result {
@@ -77,6 +78,7 @@ struct verify {
     /* The set whose member is being checked; NULL: none. */
     const struct backup_set *set;
     unsigned member;
+    const struct source *source; /* that is being checked; NULL: none */
 };
 
 static void row(struct verify *v, enum result result, enum artifact kind, const char *path, const char *format, ...)
@@ -84,17 +86,20 @@ static void row(struct verify *v, enum result result, enum artifact kind, const 
 static void row(struct verify *v, enum result result, enum artifact kind, const char *path, const char *format, ...)
 {
     static const char *const names[] = {"ok", "torn", "gap", "absent", "unreadable", "in-use", "unknown", "damaged"};
-    char text[1600];
+    char text[1600], shown[PATH_MAX];
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    snprintf(shown, sizeof shown, "%s", path);
+    source_reword(v->source, shown, sizeof shown);
+    source_reword(v->source, text, sizeof text);
     v->worst = result > v->worst ? result : v->worst;
     if (v->json) {
-        json_array_append_new(v->rows, json_pack("{s:s, s:s, s:s, s:s}", "path", path, "kind", artifact_name(kind),
+        json_array_append_new(v->rows, json_pack("{s:s, s:s, s:s, s:s}", "path", shown, "kind", artifact_name(kind),
                                                  "result", names[result], "detail", text));
     } else {
-        printf("%-10s  %-14s  %s: %s\n", names[result], artifact_name(kind), path, text);
+        printf("%-10s  %-14s  %s: %s\n", names[result], artifact_name(kind), shown, text);
         (void)fflush(stdout);
     }
 }
@@ -139,19 +144,18 @@ static bool snapshot_check(struct verify *v, struct content *content, struct env
     return true;
 }
 
-/* `shown` is how the user has named it. */
-static void snapshot_file(struct verify *v, const char *path, const char *shown)
+static void snapshot_file(struct verify *v, const char *path)
 {
     const struct file_env_config config = {.file = path, .mode = FILE_ENV_FROZEN};
     char error[FILE_ENV_ERROR_MAX], name[SNAPSHOT_NAME_BYTES];
     struct env *env = file_env_new(&config, error);
     struct content content;
     if (env == NULL) {
-        row(v, RESULT_UNREADABLE, ARTIFACT_SNAPSHOT, shown, "%s", error);
+        row(v, RESULT_UNREADABLE, ARTIFACT_SNAPSHOT, path, "%s", error);
         return;
     }
     snprintf(name, sizeof name, "%s", artifact_basename(path));
-    (void)snapshot_check(v, &content, env, name, shown);
+    (void)snapshot_check(v, &content, env, name, path);
     content_fini(&content);
     file_env_free(env);
 }
@@ -553,29 +557,9 @@ static void slots_file(struct verify *v, const char *path)
     }
 }
 
-/* A backup in object storage. */
-static void verify_object(struct verify *v, const char *name)
-{
-    struct spool spool;
-    char error[S3_ERROR_MAX];
-
-    if (!spool_get(&spool, name, error)) {
-        row(v, RESULT_UNREADABLE, ARTIFACT_NONE, name, "%s", error);
-    } else if (artifact_of(spool.path) != ARTIFACT_SNAPSHOT) {
-        row(v, RESULT_UNKNOWN, ARTIFACT_UNKNOWN, name, "it is not a backup, or its beginning is destroyed");
-    } else {
-        snapshot_file(v, spool.path, name);
-    }
-    spool_close(&spool);
-}
-
-static void verify_path(struct verify *v, const char *given)
+static void verify_local(struct verify *v, const char *given)
 {
     char path[DATADIR_PATH_MAX], error[DATADIR_ERROR_MAX];
-    if (s3_is_name(given)) {
-        verify_object(v, given);
-        return;
-    }
     if (!datadir_folder(given, v->group, path, error)) {
         row(v, RESULT_UNREADABLE, ARTIFACT_DATADIR, given, "%s", error);
         return;
@@ -587,7 +571,8 @@ static void verify_path(struct verify *v, const char *given)
             strerror(errno));
         break;
     case ARTIFACT_UNKNOWN:
-        row(v, RESULT_UNKNOWN, kind, path, "it is not a file of Lockstep, or its beginning is destroyed");
+        row(v, RESULT_UNKNOWN, kind, path, "it is not a %s, or its beginning is destroyed",
+            storage_name_is_remote(v->source->name) ? "backup" : "file of Lockstep");
         break;
     case ARTIFACT_DATADIR:
         data_directory(v, path);
@@ -596,7 +581,7 @@ static void verify_path(struct verify *v, const char *given)
         archive_directory(v, path);
         break;
     case ARTIFACT_SNAPSHOT:
-        snapshot_file(v, path, path);
+        snapshot_file(v, path);
         break;
     case ARTIFACT_ENTRIES:
     case ARTIFACT_SEGMENT:
@@ -611,6 +596,26 @@ static void verify_path(struct verify *v, const char *given)
     }
 }
 
+static void verify_path(struct verify *v, const char *name)
+{
+    struct source source;
+
+    v->source = &source;
+    if ((v->set != NULL ? source_init : source_init_any)(&source, name)) {
+        verify_local(v, source.path);
+    } else {
+        const enum storage_failure failure = source.storage.failure;
+        const bool is_absent = failure == STORAGE_ABSENT && !storage_name_is_remote(name);
+        row(v,
+            failure == STORAGE_DAMAGED ? RESULT_DAMAGED
+            : is_absent                ? RESULT_ABSENT
+                                       : RESULT_UNREADABLE,
+            ARTIFACT_NONE, name, "%s", source.storage.error);
+    }
+    v->source = NULL;
+    source_fini(&source);
+}
+
 static void member_cb(void *ctx, const struct backup_set *set, unsigned i, const char *path)
 {
     struct verify *v = ctx;
@@ -623,7 +628,7 @@ static void member_cb(void *ctx, const struct backup_set *set, unsigned i, const
 
 static void list_fault_cb(void *ctx, const char *name, const char *error)
 {
-    row(ctx, s3_is_name(name) ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_NONE, name, "%s", error);
+    row(ctx, storage_name_is_remote(name) ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_NONE, name, "%s", error);
 }
 
 static void repository_cb(void *ctx, bool is_good, const char *name, const char *text)
@@ -636,6 +641,7 @@ int command_verify(int argc, char **argv)
     struct verify v = {0};
     const struct option_rule rules[] = {{.name = "group", .u32 = &v.group, .min = 1, .max = UINT32_MAX},
                                         {.name = "quick", .flag = &v.quick},
+                                        KEYS_RULE,
                                         {.name = "json", .flag = &v.json},
                                         {.name = NULL}};
     const struct command_line line = {

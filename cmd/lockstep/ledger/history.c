@@ -64,7 +64,7 @@ bool history_init(struct history *h, struct books *books, const char *archive, u
     if (archive == NULL) {
         return true;
     }
-    if (!folder_init(&h->segments.folder, books, archive) || !segments_read_label(&h->segments)) {
+    if (!segments_init(&h->segments, books, archive) || !segments_read_label(&h->segments)) {
         return false;
     }
     if (h->segments.consumer[0] == '\0') {
@@ -76,7 +76,7 @@ bool history_init(struct history *h, struct books *books, const char *archive, u
 
 void history_fini(struct history *h)
 {
-    folder_fini(&h->segments.folder);
+    segments_fini(&h->segments);
     free(h->segment.content.data);
     free(h->page.data);
     free(h->room.data);
@@ -115,7 +115,7 @@ static enum history_status load_segment(struct history *h)
     if (previous[0] != '\0' && strcmp(previous, h->segment.previous) != 0) {
         books_fail(h->books,
                    "%s/%s does not name the checksum of the file before it: one of them was edited or replaced",
-                   h->segments.folder.path, segment_name(number, name));
+                   h->segments.storage.name, segment_name(number, name));
         return HISTORY_FAULT;
     }
     return HISTORY_ENTRY;

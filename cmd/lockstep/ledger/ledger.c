@@ -46,7 +46,7 @@ static const char usage_text[] =
     "  --once                  archive: exit when the present entries are stored\n"
     "  --backup BACKUP         export: read this backup, not a snapshot of the cluster\n"
     "  --edited                import: accept a file without a matching checksum\n"
-    "  --csv                   list, accounts, statement, find: print CSV\n"
+    "  --csv                   list, accounts, statement, find: print CSV\n" KEYS_TEXT
     "  --json                  print one JSON object (not for archive)\n"
     "  --timeout-ms T          time to connect (default 5000)\n"
     "  --quiet                 don't show the progress\n"
@@ -78,7 +78,7 @@ static const struct action {
     {"export", "KEY FILE", 2, " backup json ", action_export},
     {"import", "KEY FILE", 2, " edited json ", action_import},
 };
-#define COMMON_RULES 4u
+#define COMMON_RULES 5u
 
 /* NULL: books->error says what is wrong. */
 static const struct action *choose_action(struct books *books, int argc, char **argv)
@@ -143,6 +143,7 @@ int command_ledger(int argc, char **argv)
                                         {.name = "db", .u32 = &o.database, .max = STORE_DATABASES - 1},
                                         {.name = "timeout-ms", .u32 = &target.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "quiet", .flag = &o.quiet},
+                                        KEYS_RULE,
                                         [COMMON_RULES] = {.name = "match", .text = &o.match},
                                         {.name = "from", .text = &o.from},
                                         {.name = "to", .text = &o.to},

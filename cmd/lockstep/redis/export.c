@@ -14,6 +14,7 @@
 #include "cmd/lockstep/files/group_data.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
+#include "cmd/lockstep/storage/keys.h"
 #include "store/export.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
@@ -34,7 +35,7 @@ static const char usage_text[] =
     "                          machine)\n"
     "  --backup BACKUP         take the data from this backup, not from a cluster\n"
     "  --group NAME            in a cluster with regions: write the keys of this group\n"
-    "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
+    "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n" KEYS_TEXT
     "  --json                  print one JSON object\n"
     "  --quiet                 don't show the progress\n"
     "  --help                  show this help\n"
@@ -173,6 +174,7 @@ int command_export(int argc, char **argv)
         {.name = "backup", .text = &backup},
         {.name = "group", .text = &group},
         {.name = "timeout-ms", .u32 = &export.dataset.fetch.timeout_ms, .min = 1, .max = 3600000},
+        KEYS_RULE,
         {.name = "json", .flag = &export.json},
         {.name = "quiet", .flag = &export.dataset.fetch.quiet},
         {.name = NULL}};

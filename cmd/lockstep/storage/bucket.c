@@ -111,6 +111,9 @@ static bool bucket_peek(struct storage *s, const char *file, void *data, size_t 
     struct s3_request get = {.method = "GET", .take = start_cb, .ctx = &start};
     unsigned attempts = 0;
 
+    if (!is_object(s, file)) {
+        return false;
+    }
     do {
         start.len = 0;
         if (s3_try(object_of(s, file), &get) || start.len == start.wanted) {

@@ -123,7 +123,7 @@ static FILE *open_stored(struct storage *s, const char *file)
     return in;
 }
 
-bool storage_copy(struct storage *s, const char *file, const char *path)
+static bool copy_out(struct storage *s, const char *file, const char *path)
 {
     FILE *in = open_stored(s, file);
     const bool ok = in != NULL && decrypt_and_close(s, file, in, private_file_create(path));
@@ -137,7 +137,7 @@ bool storage_copy(struct storage *s, const char *file, const char *path)
 const char *storage_get(struct storage *s, const char *file)
 {
     if (storage_encrypts()) {
-        return storage_temporary(s, file, "plain", s->copy) && storage_copy(s, file, s->copy) ? s->copy : NULL;
+        return storage_temporary(s, file, "plain", s->copy) && copy_out(s, file, s->copy) ? s->copy : NULL;
     }
     const char *path = s->backend->get(s, file);
     FILE *in = open_got(s, file, path);
@@ -148,6 +148,15 @@ const char *storage_get(struct storage *s, const char *file)
     const bool ok = ferror(in) ? judge(s, file, CIPHER_READ_FAILED) : check(s, file, s->start, len);
     (void)fclose(in);
     return ok ? path : NULL;
+}
+
+bool storage_copy(struct storage *s, const char *file, const char *path)
+{
+    if (storage_is_remote(s) && !storage_encrypts()) {
+        const char *download = storage_get(s, file);
+        return download != NULL && (rename(download, path) == 0 || judge(s, file, CIPHER_WRITE_FAILED));
+    }
+    return copy_out(s, file, path);
 }
 
 char *storage_get_bytes(struct storage *s, const char *file, size_t *len)

@@ -153,6 +153,13 @@ const struct key *keys_find(const struct keys *keys, const char *id)
     return NULL;
 }
 
+static char given[PATH_MAX];
+
+const char *keys_given(void)
+{
+    return given;
+}
+
 bool keys_take(void *ctx, char *path)
 {
     char error[KEYS_ERROR_MAX] = "out of memory";
@@ -160,6 +167,7 @@ bool keys_take(void *ctx, char *path)
     const bool ok = keys_init(&keys, path, error) && setenv(KEYS_VARIABLE, path, 1) == 0;
 
     (void)ctx;
+    (void)snprintf(given, sizeof given, " --" KEYS_OPTION " '%s'", path);
     keys_fini(&keys);
     if (!ok) {
         fprintf(stderr, "lockstep: %s\n", error);

@@ -42,6 +42,8 @@ struct keys {
 bool keys_take(void *ctx, char *path);
 /* NULL: this process has no key file. */
 const char *keys_path(void);
+/* The option with a blank before it, for commands that are printed as advice; "": it was not given. */
+const char *keys_given(void);
 
 /* `path` NULL gives no keys, and allows plain files. Call keys_fini in any case. */
 bool keys_init(struct keys *keys, const char *path, char error[KEYS_ERROR_MAX]);

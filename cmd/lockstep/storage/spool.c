@@ -10,8 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/lockstep/s3/transfer.h"
-
 #define SPOOLS_MAX 8u
 
 /* What a signal deletes; "": a free place. */
@@ -115,24 +113,4 @@ void spool_close(struct spool *spool)
         }
     }
     spool->dir[0] = '\0';
-}
-
-bool spool_get(struct spool *spool, const char *name, char error[S3_ERROR_MAX])
-{
-    struct s3_name object;
-    struct s3 *s3;
-
-    *spool = (struct spool){.dir = ""};
-    if (!s3_is_name(name)) {
-        (void)snprintf(spool->path, sizeof spool->path, "%s", name);
-        return true;
-    }
-    if (!s3_name_parse(name, &object)) {
-        (void)snprintf(error, S3_ERROR_MAX, S3_NAME_RULE);
-        return false;
-    }
-    s3 = s3_new(&object, error);
-    const bool ok = s3 != NULL && spool_open(spool, name, error) && s3_download(s3, spool->path, error);
-    s3_free(s3);
-    return ok;
 }

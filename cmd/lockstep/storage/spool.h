@@ -21,8 +21,4 @@ void spool_keep_on_signal(bool keeps);
 /* Deletes the directory with its files. All zero is fine. */
 void spool_close(struct spool *spool);
 
-/* If `name` is one of an object, copies the object to a temporary file. Otherwise `path` becomes `name` itself. Call
- * spool_close in any case. */
-bool spool_get(struct spool *spool, const char *name, char error[S3_ERROR_MAX]);
-
 #endif

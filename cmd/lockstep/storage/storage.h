@@ -103,7 +103,7 @@ bool storage_put_stream(struct storage *storage, const char *file, const struct 
                         enum storage_mode mode);
 /* Fails early where storage_put would, as far as this process may know that. */
 bool storage_can_put(struct storage *storage, const char *file);
-/* Writes the content to a local file, which is absent after a failure. */
+/* Writes the content to a file in a spool. That is absent after a failure. */
 bool storage_copy(struct storage *storage, const char *file, const char *path);
 
 /* Gives the content (free) of a file of at most 128 MiB. */

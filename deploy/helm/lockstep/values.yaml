@@ -81,6 +81,7 @@ backup:
   repository: "" # s3://BUCKET/PREFIX/
   claimName: "" # a PersistentVolumeClaim that you have made
   secretName: "" # its keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL
+  encryptionSecretName: "" # its key backup.keys is a file from lockstep key new: docs/guides/encrypt-backups.md
   options: {} # for example {every: 6h, keep: 28}
   resources: {} # default: those of a node, since each backup is loaded to verify it
 

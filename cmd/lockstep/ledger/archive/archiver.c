@@ -65,7 +65,7 @@ static bool fail_acknowledged(struct archiver *a, const char *consumer)
         "the consumer \"%s\" has acknowledged entries up to %" PRIu64
         ", which %s lacks. Check the path, and restore lost files. A second archive needs another --consumer. To "
         "archive again what the journal still has, remove the consumer with LEDGER.CONSUMER DESTROY",
-        consumer, a->acknowledged.n, a->segments.folder.path);
+        consumer, a->acknowledged.n, a->segments.storage.name);
 }
 
 /* The restored consumer stands at the end of a segment, and the restored journal has everything after that. */
@@ -88,7 +88,7 @@ static bool fail_diverged(struct archiver *a)
                       "the journal does not continue entry %" PRIu64
                       " of %s: the ledger was restored from a backup, or is another one. Check --addr, or start a new "
                       "archive in another place, with another --consumer%s%s%s",
-                      n, a->segments.folder.path, advice, cause[0] != '\0' ? "\n" : "", cause);
+                      n, a->segments.storage.name, advice, cause[0] != '\0' ? "\n" : "", cause);
 }
 
 static bool acknowledge(struct archiver *a, const struct journal_position *stored)
@@ -116,7 +116,7 @@ static bool claim(struct archiver *a)
     }
     return segments_write_label(&a->segments, labelled[0] != '\0' ? labelled : name) &&
            (given == NULL || strcmp(given, labelled) == 0 ||
-            books_fail(a->books, "%s belongs to the consumer \"%s\": leave out --consumer", a->segments.folder.path,
+            books_fail(a->books, "%s belongs to the consumer \"%s\": leave out --consumer", a->segments.storage.name,
                        labelled));
 }
 
@@ -143,7 +143,7 @@ static enum step read_page(struct archiver *a)
             "the entries after %" PRIu64
             " are neither in %s nor in the journal: files were lost, the consumer was removed, or this is another "
             "ledger. Restore the files, or start a new archive in another place, with another --consumer",
-            a->stored_n, a->segments.folder.path);
+            a->stored_n, a->segments.storage.name);
     }
     return status == JOURNAL_OK ? STEP_CONTINUE : STEP_FAILED;
 }
@@ -181,11 +181,9 @@ static void compare_history(struct archiver *a)
 static enum step resume(struct archiver *a)
 {
     struct segments *segments = &a->segments;
-    char name[SEGMENT_NAME_MAX];
     a->open = (struct segment){.content = a->open.content};
-    if (!segments_list(segments) ||
-        (segments->last > 0 && !(segment_read(segments, segments->last, &a->open) &&
-                                 folder_settle(&segments->folder, segment_name(segments->last, name))))) {
+    if (!segments_list(segments) || (segments->last > 0 && !(segment_read(segments, segments->last, &a->open) &&
+                                                             segment_settle(segments, segments->last)))) {
         return STEP_FAILED;
     }
     const struct journal_position stored = a->open.last;
@@ -219,9 +217,11 @@ static enum step store(struct archiver *a)
     if (step != STEP_CONTINUE) {
         return step;
     }
-    const enum folder_status status = segment_write(&a->segments, &a->open);
-    if (status != FOLDER_OK || !acknowledge(a, &a->open.last)) {
-        return status == FOLDER_EXISTS ? STEP_RESUME : STEP_FAILED;
+    if (!segment_write(&a->segments, &a->open)) {
+        return a->segments.storage.failure == STORAGE_EXISTS ? STEP_RESUME : STEP_FAILED;
+    }
+    if (!acknowledge(a, &a->open.last)) {
+        return STEP_FAILED;
     }
     if (!a->options->quiet) {
         printf("%s: up to entry %" PRIu64 "\n", segment_name(a->open.number, name), a->open.last.n);
@@ -250,6 +250,14 @@ static enum step advance(struct archiver *a, uint64_t goal)
     return step == STEP_CONTINUE && is_done ? STEP_DONE : step;
 }
 
+/* A key file is read again, so it can be mended while the archiver runs. Expired credentials need a new process. */
+static bool may_pass(const struct archiver *a)
+{
+    const enum storage_failure failure = a->segments.storage.failure;
+    return a->books->is_transient && failure != STORAGE_EXPIRED &&
+           (failure != STORAGE_KEY || (a->is_registered && storage_encrypts()));
+}
+
 /* Only an archiver that has started waits for the end of an outage: before that, a wrong option is more likely. */
 static bool run(struct archiver *a)
 {
@@ -257,7 +265,7 @@ static bool run(struct archiver *a)
     enum step step = STEP_RESUME;
     while (step == STEP_CONTINUE || step == STEP_RESUME) {
         step = step == STEP_RESUME ? resume(a) : advance(a, goal);
-        if (step == STEP_FAILED && a->books->is_transient && !a->options->once) {
+        if (step == STEP_FAILED && may_pass(a) && !a->options->once) {
             fprintf(stderr, "lockstep ledger archive: %s; retrying\n", a->books->error);
             pause_ms(RETRY_MS);
             a->books->target->seeds = a->seeds;
@@ -283,8 +291,8 @@ int action_archive(struct books *books, const struct ledger_options *options)
         (void)signal(SIGINT, stop_cb);
         (void)signal(SIGTERM, stop_cb);
     }
-    const bool ok = folder_init(&a.segments.folder, books, options->operand) && claim(&a) && run(&a);
-    folder_fini(&a.segments.folder);
+    const bool ok = segments_init(&a.segments, books, options->operand) && claim(&a) && run(&a);
+    segments_fini(&a.segments);
     free(a.open.content.data);
     return ok ? EXIT_OK : EXIT_FAILED;
 }

@@ -1,8 +1,10 @@
 #include "cmd/lockstep/ledger/archive/segments.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "consensus/members/history.h"
 
@@ -13,16 +15,62 @@
 #define FILE_DIGITS 9
 #define SUFFIX ".jsonl"
 
+/* Passes on an error of the storage that proves nothing about the archive. */
+static bool fail_storage(struct segments *s)
+{
+    books_fail(s->books, "%s", s->storage.error);
+    s->books->is_transient = true;
+    return false;
+}
+
+bool segments_init(struct segments *s, struct books *books, const char *place)
+{
+    *s = (struct segments){.books = books};
+    const bool ok = storage_init(&s->storage, place) || books_fail(books, "%s", s->storage.error);
+    s->storage.is_for_group = true;
+    return ok;
+}
+
+void segments_fini(struct segments *s)
+{
+    storage_fini(&s->storage);
+}
+
+/* Overwrites `content`. */
+static bool read_file(struct segments *s, const char *name, struct lines *content)
+{
+    size_t len;
+    char *data = storage_get_bytes(&s->storage, name, &len);
+    if (data == NULL) {
+        const bool is_lost = s->storage.failure == STORAGE_ABSENT || s->storage.failure == STORAGE_DAMAGED;
+        return is_lost ? books_fail(s->books, "%s", s->storage.error) : fail_storage(s);
+    }
+    free(content->data);
+    *content = (struct lines){data, len, len};
+    return true;
+}
+
+static bool create_file(struct segments *s, const char *name, const struct lines *content)
+{
+    return storage_put_bytes(&s->storage, name, content->data, content->len) || fail_storage(s);
+}
+
+/* A volume that is unmounted leaves nothing, or an empty directory. Neither is an archive without entries. */
+static bool check_mounted(struct segments *s)
+{
+    return storage_is_remote(&s->storage) || storage_has(&s->storage, LABEL) || fail_storage(s);
+}
+
 static bool check_label(struct segments *s, const struct record *label)
 {
-    struct books *books = s->folder.books;
+    struct books *books = s->books;
     const struct iovec key = record_get(label, "ledger"), consumer = record_get(label, "consumer");
     if (!record_has(label, "format", FORMAT) || consumer.iov_len == 0) {
-        return books_fail(books, "%s/" LABEL " is damaged, or from a newer version of lockstep", s->folder.path);
+        return books_fail(books, "%s/" LABEL " is damaged, or from a newer version of lockstep", s->storage.name);
     }
     if (record_compare(key, books->key) != 0 || record_number(label, "database") != books->database) {
         return books_fail(books, "%s is the archive of \"%.*s\" in database %" PRIu64 ": each ledger needs its own",
-                          s->folder.path, RECORD_SHOWN(key), record_number(label, "database"));
+                          s->storage.name, RECORD_SHOWN(key), record_number(label, "database"));
     }
     snprintf(s->consumer, sizeof s->consumer, "%.*s", RECORD_SHOWN(consumer));
     s->trimmed = record_number(label, "trimmed");
@@ -34,11 +82,11 @@ bool segments_read_label(struct segments *s)
     struct lines content = {0}, room = {0};
     char error[RECORD_ERROR_MAX];
     struct record label;
-    const enum folder_status status = folder_read(&s->folder, LABEL, &content);
-    if (status != FOLDER_OK || !record_from_json(&label, (struct iovec){content.data, content.len}, &room, error)) {
+    const bool is_read = read_file(s, LABEL, &content);
+    if (!is_read || !record_from_json(&label, (struct iovec){content.data, content.len}, &room, error)) {
         label.n = 0;
     }
-    const bool ok = status == FOLDER_ABSENT || (status == FOLDER_OK && check_label(s, &label));
+    const bool ok = is_read ? check_label(s, &label) : s->storage.failure == STORAGE_ABSENT;
     free(content.data);
     free(room.data);
     return ok;
@@ -46,28 +94,31 @@ bool segments_read_label(struct segments *s)
 
 bool segments_write_label(struct segments *s, const char *consumer)
 {
-    struct books *books = s->folder.books;
+    struct books *books = s->books;
     char digits[RECORD_DIGITS_MAX], trimmed[RECORD_DIGITS_MAX];
     struct lines content = {0};
     struct record label = {0};
+    if (!storage_is_remote(&s->storage) && s->consumer[0] == '\0' && mkdir(s->storage.name, 0750) != 0 &&
+        errno != EEXIST) {
+        return books_fail(books, "can't create %s: %s", s->storage.name, strerror(errno));
+    }
     record_append(&label, "format", request_word(FORMAT));
     record_append(&label, "ledger", books->key);
     record_append(&label, "database", record_digits(digits, books->database));
     record_append(&label, "consumer", request_word(consumer));
     record_append(&label, "trimmed", record_digits(trimmed, s->trimmed));
     record_to_json(&content, &label);
-    enum folder_status status = folder_create(&s->folder, LABEL, &content);
-    if (status == FOLDER_OK) {
-        status = folder_create(&s->folder, LABEL, &content);
-    }
+    const bool is_created = create_file(s, LABEL, &content),
+               is_replaced = is_created && create_file(s, LABEL, &content);
     free(content.data);
-    if (status == FOLDER_OK) {
+    if (is_replaced) {
         return books_fail(books,
                           "%s: the storage ignores If-None-Match, so archived entries could be overwritten. Use one "
                           "with conditional writes, or a directory",
-                          s->folder.path);
+                          s->storage.name);
     }
-    return status == FOLDER_EXISTS && folder_settle(&s->folder, LABEL) && segments_read_label(s);
+    return s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, LABEL) || fail_storage(s)) &&
+           segments_read_label(s);
 }
 
 const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX])
@@ -95,17 +146,29 @@ static int64_t nearest(const struct lines *names, bool of_files, int64_t from, i
     return best;
 }
 
+static void name_cb(void *names, const char *name, uint64_t stamp)
+{
+    (void)stamp;
+    lines_add(names, name, strcspn(name, "\n"));
+    lines_add(names, "\n", 1);
+}
+
+static bool list(struct segments *s, const char *folder, struct lines *names)
+{
+    return (storage_list(&s->storage, folder, name_cb, names) || fail_storage(s)) && check_mounted(s);
+}
+
 static bool find(struct segments *s, int64_t from, int step, uint64_t *number)
 {
     struct lines directories = {0}, files = {0};
-    bool ok = folder_list(&s->folder, "", &directories);
+    bool ok = list(s, "", &directories);
     int64_t found = -1;
     for (int64_t at = from / PER_DIRECTORY; ok && found < 0 && (at = nearest(&directories, false, at, step)) >= 0;
          at += step) {
         char name[SEGMENT_NAME_MAX];
-        snprintf(name, sizeof name, "%0*" PRId64 "/", DIRECTORY_DIGITS, at);
+        snprintf(name, sizeof name, "%0*" PRId64, DIRECTORY_DIGITS, at);
         files.len = 0;
-        ok = folder_list(&s->folder, name, &files);
+        ok = list(s, name, &files);
         found = nearest(&files, true, from, step);
     }
     *number = found > 0 ? (uint64_t)found : 0;
@@ -133,7 +196,7 @@ bool segments_seek(struct segments *s, uint64_t ms, uint64_t *number)
         const uint64_t middle = high - (high - *number) / 2;
         uint64_t at = middle;
         while (ok && at != 0 && at <= high && !segment_read(s, at, &probe)) {
-            ok = !s->folder.books->is_transient && segments_next(s, at + 1, &at);
+            ok = !s->books->is_transient && segments_next(s, at + 1, &at);
         }
         if (at != 0 && at <= high && journal_id_ms(request_word(probe.first.id)) < ms) {
             *number = at;
@@ -181,15 +244,14 @@ bool segment_read(struct segments *s, uint64_t number, struct segment *segment)
     char name[SEGMENT_NAME_MAX];
     struct lines room = {0};
     *segment = (struct segment){.number = number, .content = segment->content};
-    const enum folder_status status = folder_read(&s->folder, segment_name(number, name), &segment->content);
-    if (status != FOLDER_OK) {
-        return status == FOLDER_ABSENT &&
-               books_fail(s->folder.books, "%s/%s is missing: restore it from a copy", s->folder.path, name);
+    if (!read_file(s, segment_name(number, name), &segment->content)) {
+        return s->storage.failure == STORAGE_ABSENT && check_mounted(s) &&
+               books_fail(s->books, "%s/%s is missing: restore it from a copy", s->storage.name, name);
     }
     const char *fault = parse(segment, &room);
     free(room.data);
-    return fault == NULL || books_fail(s->folder.books, "%s/%s is damaged or was edited (%s): restore it from a copy",
-                                       s->folder.path, name, fault);
+    return fault == NULL || books_fail(s->books, "%s/%s is damaged or was edited (%s): restore it from a copy",
+                                       s->storage.name, name, fault);
 }
 
 void segment_begin_next(struct segment *segment, uint64_t history)
@@ -209,10 +271,16 @@ void segment_begin_next(struct segment *segment, uint64_t history)
     segment->entries_at = segment->content.len;
 }
 
-enum folder_status segment_write(struct segments *s, struct segment *segment)
+bool segment_write(struct segments *s, struct segment *segment)
 {
     char name[SEGMENT_NAME_MAX];
     trailer_digest_of(&segment->content, segment->digest);
     trailer_write(&segment->content, segment->digest);
-    return folder_create(&s->folder, segment_name(segment->number, name), &segment->content);
+    return check_mounted(s) && create_file(s, segment_name(segment->number, name), &segment->content);
+}
+
+bool segment_settle(struct segments *s, uint64_t number)
+{
+    char name[SEGMENT_NAME_MAX];
+    return storage_settle(&s->storage, segment_name(number, name)) || fail_storage(s);
 }

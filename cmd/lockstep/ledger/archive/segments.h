@@ -4,15 +4,17 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_SEGMENTS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_SEGMENTS_H
 
-#include "cmd/lockstep/ledger/archive/folder.h"
+#include "cmd/lockstep/ledger/books.h"
 #include "cmd/lockstep/ledger/journal.h"
 #include "cmd/lockstep/ledger/trailer.h"
+#include "cmd/lockstep/storage/storage.h"
 
 #define SEGMENT_NAME_MAX 64u
 #define SEGMENTS_CONSUMER_MAX 129u
 
 struct segments {
-    struct folder folder;
+    struct books *books; /* gets the errors */
+    struct storage storage;
     char consumer[SEGMENTS_CONSUMER_MAX]; /* from the label; "": there is no label */
     uint64_t trimmed;                     /* from the label: so many entries were gone when the archive began */
     uint64_t first, last;                 /* as of segments_list; 0: there are none */
@@ -28,10 +30,13 @@ struct segment {
     char previous[TRAILER_DIGEST_MAX], digest[TRAILER_DIGEST_MAX];
 };
 
+/* Call segments_fini in any case; all zero is fine for that. */
+bool segments_init(struct segments *segments, struct books *books, const char *place);
+void segments_fini(struct segments *segments);
 /* Reads the label, if there is one. Fails if that is of another ledger. */
 bool segments_read_label(struct segments *segments);
-/* Writes the label, with `trimmed`, unless there is one, and then reads it. Fails if the storage would let files be
- * replaced. */
+/* Makes the directory and writes the label, with `trimmed`, unless there is one, and then reads it. Fails if the
+ * storage would let files be replaced. */
 bool segments_write_label(struct segments *segments, const char *consumer);
 bool segments_list(struct segments *segments);
 /* Finds the lowest number from `from` on that has a file; 0: none has. */
@@ -44,6 +49,9 @@ const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX]);
 bool segment_read(struct segments *segments, uint64_t number, struct segment *segment);
 /* Turns a segment into its successor, without entries. The caller appends them, and advances `last`. */
 void segment_begin_next(struct segment *segment, uint64_t history);
-enum folder_status segment_write(struct segments *segments, struct segment *segment);
+/* False with STORAGE_EXISTS: another archiver has been faster. */
+bool segment_write(struct segments *segments, struct segment *segment);
+/* Completes the creation of a segment that exists: its writer may have died before the name was durable. */
+bool segment_settle(struct segments *segments, uint64_t number);
 
 #endif

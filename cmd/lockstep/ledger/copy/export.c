@@ -11,6 +11,7 @@
 #include "cmd/lockstep/ledger/copy/extract.h"
 #include "cmd/lockstep/ledger/trailer.h"
 #include "cmd/lockstep/redis/files/temporary.h"
+#include "cmd/lockstep/storage/storage.h"
 
 #define WRITE_BYTES ((size_t)1 << 20)
 
@@ -88,7 +89,7 @@ static bool read_groups(struct exporter *e)
     }
     for (unsigned i = 0; ok && i < set.n; i++) {
         backup_set_member(&set, i, path);
-        if (set.has_sets && s3_is_name(path) && !backup_set_is_named(path)) {
+        if (set.has_sets && storage_name_is_remote(path) && !backup_set_is_named(path)) {
             snprintf(path + strlen(path), sizeof path - strlen(path), "/");
         }
         ok = read_group(e, path);
@@ -111,7 +112,7 @@ static bool finish(struct exporter *e, char digest[TRAILER_DIGEST_MAX])
 static bool begin(struct exporter *e)
 {
     const char *path = e->options->operand;
-    if (s3_is_name(path) || strcmp(path, "-") == 0 || strlen(path) + 32 >= PATH_MAX) {
+    if (storage_name_is_remote(path) || strcmp(path, "-") == 0 || strlen(path) + 32 >= PATH_MAX) {
         return books_fail(e->books, "FILE must be the path of a local file");
     }
     if (access(path, F_OK) == 0) {

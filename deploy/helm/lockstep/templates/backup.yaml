@@ -24,6 +24,9 @@ spec:
         - name: backup
           {{- include "lockstep.clientContainer" $ | nindent 10 }}
             - {name: TMPDIR, value: /scratch}
+            {{- if .encryptionSecretName }}
+            - {name: LOCKSTEP_ENCRYPTION_KEY_FILE, value: /encryption/backup.keys}
+            {{- end }}
           {{- with .secretName }}
           envFrom:
             - secretRef: {name: {{ toJson . }}}
@@ -38,12 +41,15 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           # The pod is not ready while backups fail. A restart would not mend that, so there is no liveness probe.
           readinessProbe:
-            exec: {command: [lockstep, autobackup, {{ toJson $repository }}, --status]}
+            exec: {command: [lockstep, autobackup, {{ toJson $repository }}, --status, --quick]}
             periodSeconds: 20
             timeoutSeconds: 15
           resources: {{- toYaml (.resources | default $.Values.resources | default dict) | nindent 12 }}
           volumeMounts:
             - {name: scratch, mountPath: /scratch}
+            {{- if .encryptionSecretName }}
+            - {name: encryption, mountPath: /encryption, readOnly: true} # no subPath, so that a new key arrives
+            {{- end }}
             {{- if .claimName }}
             - {name: backup, mountPath: /backup}
             {{- end }}
@@ -52,6 +58,10 @@ spec:
             {{- end }}
       volumes:
         - {name: scratch, emptyDir: {}}
+        {{- with .encryptionSecretName }}
+        - name: encryption
+          secret: {secretName: {{ toJson . }}, defaultMode: 0440}
+        {{- end }}
         {{- with .claimName }}
         - name: backup
           persistentVolumeClaim: {claimName: {{ toJson . }}}
