@@ -335,6 +335,7 @@ static const struct {
     {"lockstep shard", "together"},
     {"lockstep prefix", "with-keys"},
     {NULL, "adopt"},
+    {"lockstep autobackup", "prune"},
     {NULL, "encryption-key-file"},
 };
 

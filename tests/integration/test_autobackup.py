@@ -235,9 +235,9 @@ def autobackup_survives_kills_leaders_and_a_failing_storage():
 def pruning_keeps_what_restore_points_need_and_foreign_files(cluster):
     node, tag, numbers = cluster.first.leader(), cluster.key_in(cluster.first), itertools.count()
 
-    def back_up(code=0):
+    def back_up():
         node.call("SET", "{%s}%d" % (tag, next(numbers)), "v")
-        return once(cluster, "--every", "10ms", "--keep", 2, code=code)
+        return once(cluster, "--every", "10ms", "--keep", 2)
 
     repository = back_up()
     first, retired = (repository / "logs" / shard.leader().status()["cluster"] for shard in cluster.shards)
@@ -250,15 +250,16 @@ def pruning_keeps_what_restore_points_need_and_foreign_files(cluster):
         back_up()
         expect_equal([len(keys_at(repository, time_ms)) for time_ms in points_of(repository)], counts, "keys of the points")
     bases = sorted(first.glob("snapshot-*"))
-    expect_equal((len(bases), list(retired.iterdir())), (2, foreign[-1:]), "base backups, and files of the retired shard")
+    expect_equal((len(bases), len(list(retired.glob("snapshot-0*")))), (2, 1), "base backups, also of the retired shard")
     expect(all(path.exists() for path in foreign), "a foreign file was deleted")
     run("verify", repository)
 
     flip(bases[1], 4200)
-    said = back_up(code=1)
-    expect("can't be restored" in said and "can't prune" in said and bases[0].exists(), "with a damaged backup: %s", said)
+    expect(bases[1].name in run("autobackup", repository, "--status", code=3), "the status misses a damaged backup")
+    back_up()
+    expect(bases[0].exists(), "the backup before the damaged one was pruned")
     expect("damaged" in run("verify", repository, code=1), "verify misses a damaged backup")
-    restore_revision(repository, repository.with_name("older"), "--to-time", points_of(repository)[1])
+    restore_revision(repository, repository.with_name("older"), "--to-time", points_of(repository)[0])
     expect_equal(len(keys_of(repository.with_name("older"))), 4, "keys from the backup before the damaged one")
 
 

@@ -2,7 +2,9 @@
 #include <getopt.h>
 #include <inttypes.h>
 
+#include "cmd/lockstep/autobackup/cleanup.h"
 #include "cmd/lockstep/autobackup/service.h"
+#include "cmd/lockstep/autobackup/status.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/continuity/continuity.h"
 
@@ -22,14 +24,21 @@ static const char usage_text[] =
     "\n" SEEDS_TEXT "  --every TIME            between backups (default 1d), counted from 00:00 UTC\n"
     "  --offset TIME           take them so much later: 3h for 03:00 UTC\n"
     "  --keep N                keep N backups, and the restore points since the oldest of\n"
-    "                          them (default 7)\n"
+    "                          them. The repository records N (default: as recorded, or 7)\n"
     "  --point-every TIME      between restore points (default 1s)\n"
     "  --pause-percent N       take fewer points if writes would pause for more of the\n"
     "                          time (default 1)\n"
     "  --upload-every TIME     how often new entries and points are stored (default 10s)\n"
     "  --once                  do what is due, record one restore point, and exit\n"
-    "  --status                only show what the repository covers, and any problems\n" CONTINUITY_ADOPT_TEXT
-    "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
+    "  --new                   begin a new repository where the cluster has had one\n"
+    "  --status                only show what the files can restore, and any problems\n"
+    "  --quick                 with --status: rely on the service's last check of the files\n"
+    "  --verify                first read all files, also those that seem unchanged\n"
+    "  --prune                 only delete what is beyond the retention. Needs neither the\n"
+    "                          cluster nor free space\n"
+    "  --forget HISTORY        only delete the last backup of a history that has ended\n"
+    "  --dry-run               with --prune or --forget: list the files, and change nothing\n" CONTINUITY_ADOPT_TEXT
+        KEYS_TEXT "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --json                  print a JSON object for each event, or for the status\n"
     "  --help                  show this help\n"
     "\n"
@@ -68,8 +77,9 @@ static bool duration_take(void *ctx, char *text)
 int command_autobackup(int argc, char **argv)
 {
     struct service_options o = {
-        .every_ms = DAY_MS, .point_ms = 1000, .upload_ms = 10000, .keep = 7, .pause_percent = 1, .timeout_ms = 5000};
-    bool status = false;
+        .every_ms = DAY_MS, .point_ms = 1000, .upload_ms = 10000, .pause_percent = 1, .timeout_ms = 5000};
+    struct cleanup_options cleanup = {0};
+    bool status = false, quick = false, prunes = false;
     const struct option_rule rules[] = {
         {.name = "addr", .seeds = &o.seeds},
         {.name = "every", .take = duration_take, .ctx = &(struct duration){"--every", &o.every_ms, 10}},
@@ -80,7 +90,14 @@ int command_autobackup(int argc, char **argv)
         {.name = "upload-every", .take = duration_take, .ctx = &(struct duration){"--upload-every", &o.upload_ms, 10}},
         {.name = "once", .flag = &o.once},
         {.name = "status", .flag = &status},
+        {.name = "new", .flag = &o.begins_anew},
+        {.name = "quick", .flag = &quick},
+        {.name = "verify", .flag = &o.verifies},
+        {.name = "prune", .flag = &prunes},
+        {.name = "forget", .text = &cleanup.history},
+        {.name = "dry-run", .flag = &cleanup.is_dry},
         {.name = "adopt", .flag = &o.adopts},
+        KEYS_RULE,
         {.name = "timeout-ms", .u32 = &o.timeout_ms, .min = 1, .max = 3600000},
         {.name = "json", .flag = &o.json},
         {.name = NULL}};
@@ -92,5 +109,20 @@ int command_autobackup(int argc, char **argv)
         return code;
     }
     o.repository = argv[optind];
-    return status ? report_print(o.repository, o.json) : service_run(&o);
+    const int cleanups = prunes + (cleanup.history != NULL);
+    const char *mistake = cleanups + (status || o.once) > 1  ? "give only one of --once, --status, --prune and --forget"
+                          : cleanup.is_dry && cleanups == 0  ? "--dry-run belongs to --prune or --forget"
+                          : quick && (!status || o.verifies) ? "--quick belongs to --status, without --verify"
+                                                             : NULL;
+    if (mistake != NULL) {
+        fprintf(stderr, "lockstep autobackup: %s\n", mistake);
+        return EXIT_USAGE;
+    }
+    if (status) {
+        return status_print(o.repository, quick ? STATUS_QUICK : o.verifies ? STATUS_VERIFIED : STATUS_LISTED, o.json);
+    }
+    cleanup.keep = o.keep;
+    cleanup.verifies = o.verifies;
+    cleanup.json = o.json;
+    return cleanups > 0 ? cleanup_run(o.repository, &cleanup) : service_run(&o);
 }

@@ -34,64 +34,72 @@ static bool fetch_and_load(struct storage *r, const struct stream_task *task, st
 }
 
 /* An idle log has this base backup already. It is read back, and replaced if it has been damaged. */
-static bool store(const struct log_files *f, const struct content *head)
+static bool store(const struct log_files *f, const struct content *head, uint64_t *stamp)
 {
-    const size_t n = numbers_up_to(&f->bases, head->meta.index);
+    const size_t n = listing_up_to(&f->bases, head->meta.index);
     char name[SNAPSHOT_NAME_BYTES], file[STORAGE_FILE_MAX];
     struct content old;
 
-    if (n > 0 && f->bases.at[n - 1] == head->meta.index) {
-        const bool is_good = log_files_read_base(f, n - 1, CONTENT_BLOCKS, &old),
-                   is_damaged = old.status == SNAPSHOT_DAMAGED;
+    if (n > 0 && f->bases.at[n - 1].key == head->meta.index) {
+        const bool is_good = log_files_read_base(f, n - 1, CONTENT_BLOCKS, &old);
         content_fini(&old);
-        if (!is_damaged || !storage_remove(f->repository, log_files_file(f, LOG_FILE_BASE, n - 1, file))) {
+        *stamp = f->bases.at[n - 1].stamp;
+        if (is_good || !log_files_is_loss(f->repository) ||
+            !storage_remove(f->repository, log_files_file(f, LOG_FILE_BASE, n - 1, file))) {
             return is_good;
         }
     }
     snapshot_name_format(name, head->meta.index, head->meta.term, "");
-    return log_files_put(f, name);
+    const bool ok = log_files_put(f, name);
+    *stamp = f->repository->stamp;
+    return ok;
 }
 
-/* Does what a restore of the points since the last base backup would do. */
-static bool rehearse(struct storage *r, struct stream *stream, const struct content *head)
+/* Does what a restore of the points since the last base backup would do. An audit finds out which file is to blame. */
+static bool rehearse(struct storage *r, const struct stream_task *task, const struct content *head)
 {
     const uint64_t index = head->meta.index, until_ms = now_ms() + TAIL_WAIT_MS;
     struct content content = {0};
     struct log_files f;
 
-    stream->base_goal = index;
-    while (stream->stored < index && now_ms() < until_ms) {
+    task->stream->base_goal = index;
+    while (task->stream->stored < index && now_ms() < until_ms) {
         pause_ms(POLL_MS);
     }
-    bool ok = log_files_init(&f, r, stream->name.uuid);
-    const size_t n = numbers_up_to(&f.bases, index - 1);
-    if (ok && n > 0 && f.bases.at[n - 1] + 1 >= stream->run) {
-        ok = log_files_read_base(&f, n - 1, CONTENT_LOADED, &content) && log_files_replay(&f, &content, index) &&
-             (content.meta.index == index ||
-              storage_fail(r, "entry %" PRIu64 " is not archived", content.meta.index + 1)) &&
-             log_files_compare(&f, &content, head);
-    }
+    bool ok = log_files_init(&f, r, task->name.folder);
+    const size_t n = listing_up_to(&f.bases, task->base);
+    ok =
+        ok &&
+        (n > 0 ? log_files_read_base(&f, n - 1, CONTENT_LOADED, &content)
+               : storage_fail(r, "the previous one is missing")) &&
+        log_files_replay(&f, &content, index) &&
+        (content.meta.index == index || storage_fail(r, "entry %" PRIu64 " is not archived", content.meta.index + 1)) &&
+        log_files_compare(&f, &content, head);
     content_fini(&content);
     log_files_fini(&f);
+    if (!ok) {
+        worker_send(
+            &task->stream->backup,
+            &(struct note){.kind = NOTE_DOUBT, .name = task->name, .span = {.first = task->base, .end = index}});
+    }
     return ok || storage_fail(r, "the new backup is good, but the time before it can't be restored: %s", r->error);
 }
 
-bool stream_back_up(struct storage *r, void *task)
+bool stream_back_up(struct storage *r, void *ctx)
 {
-    struct stream *stream = ((struct stream_task *)task)->stream;
-    const uint64_t begun_ms = wall_ms();
+    const struct stream_task *task = ctx;
     struct log_files f = {0};
     struct content head = {0};
-    const bool ok = log_files_init(&f, r, stream->name.uuid) && fetch_and_load(r, task, &head) && store(&f, &head);
+    struct listed file = {0};
+    const bool ok =
+        log_files_init(&f, r, task->name.folder) && fetch_and_load(r, task, &head) && store(&f, &head, &file.stamp);
 
     log_files_fini(&f);
     if (!ok) {
         return false;
     }
-    stream->base_ms = begun_ms;
-    if (stream_has_base(stream)) {
-        return rehearse(r, stream, &head);
-    }
-    stream->base = head.meta.index;
-    return true;
+    file.key = head.meta.index;
+    worker_send(&task->stream->backup,
+                &(struct note){.kind = NOTE_BASE, .name = task->name, .span = span_of_file(&file, file.key)});
+    return task->base == 0 || task->base >= file.key || rehearse(r, task, &head);
 }

@@ -30,7 +30,7 @@ void batches_add_point(struct service *s)
     struct instant instant = {0};
 
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
-        if (stream->state == STREAM_LED && !(stream_is_current(stream) && stream_has_base(stream))) {
+        if (stream->state == STREAM_LED && !streams_can_restore(s, stream)) {
             return;
         }
     }
@@ -57,7 +57,7 @@ void batches_close(struct service *s)
     struct log_name name;
 
     for (size_t i = 0; points_log(s->batch, i, &name); i++) {
-        streams_find(s, name.uuid)->point_goal = points_index(s->batch, points_count(s->batch) - 1, i);
+        streams_find(s, name.folder)->point_goal = points_index(s->batch, points_count(s->batch) - 1, i);
     }
     if (s->batch != NULL && json_array_size(s->waiting) < WAITING_MAX) {
         (void)json_array_append(s->waiting, s->batch);
@@ -73,13 +73,13 @@ static bool settle(struct service *s, json_t *batch)
     bool is_settled = true;
 
     for (size_t i = 0; points_log(batch, i, &name); i++) {
-        const struct stream *stream = streams_find(s, name.uuid);
+        const struct stream *stream = streams_find(s, name.folder);
         const bool goes_on = stream->state != STREAM_ENDED || stream->tail.pid != 0;
-        const uint64_t stored = stream->stored; /* is read first: a new run may begin meanwhile */
-        const uint64_t base = stream_has_base(stream) ? stream->base : UINT64_MAX;
+        const struct catalog_log *log = catalog_find(&s->catalog, name.folder);
+        const uint64_t stored = stream->stored, last = points_index(batch, points_count(batch) - 1, i);
         for (size_t point = points_count(batch); point-- > 0;) {
             const uint64_t index = points_index(batch, point, i);
-            if (index < base || (index > stored && !goes_on)) {
+            if (catalog_reach(log, index) < (last < stored ? last : stored) || (index > stored && !goes_on)) {
                 points_remove(batch, point);
             } else if (index > stored) {
                 is_settled = false;
@@ -93,16 +93,17 @@ void batches_write(struct service *s)
 {
     for (json_t *batch; (batch = json_array_get(s->waiting, 0)) != NULL && settle(s, batch);) {
         if (points_count(batch) > 0) {
-            if (!points_write(&s->repository, batch)) {
+            if (!points_write(&s->repository, batch, s->newest_point_ms)) {
                 memcpy(s->problems[PROBLEM_POINTS], s->repository.error, STORAGE_ERROR_MAX);
                 s->write_at_ms = now_ms() + WRITE_RETRY_MS;
                 return;
             }
             s->newest_point_ms = points_time_ms(batch, points_count(batch) - 1);
-            if (s->oldest_point_ms == 0) {
-                s->oldest_point_ms = points_time_ms(batch, 0);
+            keeper_note(s, &(struct note){.kind = NOTE_POINTS, .span = span_of_batch(batch, s->repository.stamp)});
+            if (s->awaits_point && points_time_ms(batch, 0) > s->backup_ms) {
+                s->awaits_point = false;
+                s->keeper.due_ms = 0;
             }
-            s->batch_ms = points_time_ms(batch, 0);
             s->status_at_ms = 0;
         }
         s->problems[PROBLEM_POINTS][0] = '\0';

@@ -1,15 +1,16 @@
-/* The service's log, and its status in the repository. The status has deadlines, so that its reader also notices a
- * service that hangs, is dead, or can't write. */
-#include <inttypes.h>
+/* The service's log, its status in the repository, and its notices to the cluster. The last two have deadlines, so that
+ * their readers also notice a service that hangs, is dead, or can't write. */
 #include <stdarg.h>
 
-#include "cmd/files/point.h"
+#include "cmd/lockstep/autobackup/notice.h"
 #include "cmd/lockstep/autobackup/service.h"
+#include "cmd/lockstep/autobackup/status.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/lockstep/repository/audit.h"
+#include "cmd/lockstep/storage/scratch.h"
 
+#define NOTICE_MS_MIN 1000u
 #define POINT_GRACE_MS 60000u
 #define BACKUP_GRACE_MS 3600000u
 
@@ -29,22 +30,12 @@ void report_event(const struct service *s, const char *event, const char *format
     if (s->options.json) {
         json_print_line(
             json_pack("{s:I, s:s, s:o}", "time_ms", (json_int_t)wall_ms(), "event", event, "message", string_of(text)));
-    } else if (strcmp(event, "problem") == 0) {
+    } else if (strcmp(event, "problem") == 0 || strcmp(event, "warning") == 0) {
         fprintf(stderr, "lockstep autobackup: %s\n", text);
     } else {
         puts(text);
     }
     (void)fflush(stdout);
-}
-
-static void add_problem(json_t *problems, const char *what, const char *of, const char *why)
-{
-    char text[STORAGE_ERROR_MAX + 2 * LOG_TITLE_MAX];
-
-    if (why[0] != '\0') {
-        (void)snprintf(text, sizeof text, "%s%s: %.1000s", what, of, why);
-        (void)json_array_append_new(problems, string_of(text));
-    }
 }
 
 static const char *error_of(const struct worker *worker)
@@ -58,13 +49,18 @@ static json_t *problems_of(const struct service *s)
     char title[LOG_TITLE_MAX];
 
     for (unsigned i = 0; i < SERVICE_PROBLEMS; i++) {
-        add_problem(problems, i == PROBLEM_CLUSTER ? "no new restore points" : "can't write", "", s->problems[i]);
+        status_add_problem(problems,
+                           i == PROBLEM_CLUSTER      ? "no new restore points"
+                           : i == PROBLEM_UNREADABLE ? "can't read"
+                                                     : "can't write",
+                           "", s->problems[i]);
     }
-    add_problem(problems, "can't prune", "", error_of(&s->pruner));
+    status_add_problem(problems, "can't prune or check the repository", "", error_of(&s->keeper.worker));
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED) {
-            add_problem(problems, "log of ", log_name_title(&stream->name, title), error_of(&stream->tail));
-            add_problem(problems, "backup of ", title, error_of(&stream->backup));
+            status_add_problem(problems, "log of ", log_name_title(&stream->name, title), error_of(&stream->tail));
+            status_add_problem(problems, "backup of ", title, error_of(&stream->backup));
+            status_add_problem(problems, "a new backup is needed of ", title, stream->has_loss ? s->keeper.loss : "");
         }
     }
     return problems;
@@ -75,27 +71,31 @@ static json_t *time_of(uint64_t time_ms)
     return time_ms != 0 ? json_integer((json_int_t)time_ms) : json_null();
 }
 
+static uint64_t backup_age_ms_max(const struct service_options *o)
+{
+    return 2 * o->every_ms + BACKUP_GRACE_MS;
+}
+
+static uint64_t point_age_ms_max(const struct service_options *o)
+{
+    return o->once ? backup_age_ms_max(o) : 2 * (o->point_ms + o->upload_ms) + POINT_GRACE_MS;
+}
+
 static void write_status(struct service *s, bool runs_on)
 {
     const struct service_options *o = &s->options;
-    const uint64_t backup_age_ms = 2 * o->every_ms + BACKUP_GRACE_MS;
-    const uint64_t point_age_ms = o->once ? backup_age_ms : 2 * (o->point_ms + o->upload_ms) + POINT_GRACE_MS;
     json_t *logs = json_array();
 
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED || stream->state == STREAM_UNREACHABLE) {
-            json_t *log = log_name_pack(&stream->name);
-            (void)json_object_set_new(log, "index",
-                                      json_integer(stream_has_base(stream) ? (json_int_t)stream->stored : 0));
-            (void)json_array_append_new(logs, log);
+            (void)json_array_append_new(logs, log_name_pack(&stream->name));
         }
     }
     json_t *status = json_pack(
-        "{s:o, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:O}", "time_ms", time_of(wall_ms()), "stopped", !runs_on && !o->once,
-        "oldest_point_ms", time_of(s->oldest_point_ms), "newest_point_ms", time_of(s->newest_point_ms),
-        "point_deadline_ms", time_of(s->newest_point_ms + point_age_ms), "backup_ms", time_of(s->backup_ms),
-        "backup_deadline_ms", time_of(s->backup_ms + backup_age_ms), "logs", logs, "problems", s->reported);
-    const bool ok = storage_write_json(&s->repository, REPOSITORY_STATUS, status);
+        "{s:o, s:b, s:o, s:o, s:o, s:o, s:O}", "time_ms", time_of(wall_ms()), "stopped", !runs_on && !o->once,
+        "point_deadline_ms", time_of(s->newest_point_ms + point_age_ms_max(o)), "backup_ms", time_of(s->backup_ms),
+        "backup_deadline_ms", time_of(s->backup_ms + backup_age_ms_max(o)), "logs", logs, "problems", s->reported);
+    const bool ok = audit_write_status(&s->repository, status, &s->settings, &s->catalog);
     (void)snprintf(s->problems[PROBLEM_STATUS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
     s->status_at_ms = now_ms() + 2 * o->upload_ms; /* unless new points or problems come first */
 }
@@ -133,63 +133,51 @@ bool report_update(struct service *s, bool runs_on)
     return is_healthy;
 }
 
-static void print_time(const json_t *status, const char *label, const char *member)
-{
-    char when[40] = "none";
+struct notification {
+    struct seeds seeds;
+    unsigned timeout_ms;
+    struct notice notice;
+};
 
-    if (shard_number(status, member) != 0) {
-        point_format_time(when, shard_number(status, member));
-    }
-    printf("%-21s %s\n", label, when);
+static bool notify_task(struct storage *r, void *ctx)
+{
+    struct notification *n = ctx;
+    char error[CONNECTION_ERROR_MAX];
+
+    return notice_send(&n->seeds, n->timeout_ms, &n->notice, error) || storage_fail(r, "%s", error);
 }
 
-static void print_text(const json_t *status, const json_t *problems)
+void report_notify(struct service *s, bool is_last)
 {
-    const json_t *logs = json_object_get(status, "logs");
-    char title[LOG_TITLE_MAX];
-    struct log_name name;
+    const struct span *newest = catalog_newest(&s->catalog);
+    const uint64_t point_ms = newest != NULL ? newest->end : 0;
+    const char *error = NULL;
+    char place[PATH_MAX];
 
-    print_time(status, "oldest restore point", "oldest_point_ms");
-    print_time(status, "newest restore point", "newest_point_ms");
-    print_time(status, "last backup", "backup_ms");
-    for (size_t i = 0; log_name_unpack(json_array_get(logs, i), &name); i++) {
-        printf("%-21s up to entry %" PRIu64 " in " REPOSITORY_LOGS "/%s%s\n", log_name_title(&name, title),
-               shard_number(json_array_get(logs, i), "index"), name.uuid,
-               name.history == 0 ? " (no history id before `lockstep upgrade`)" : "");
+    if (worker_reap(&s->notifier, &s->repository, POINT_GRACE_MS) && s->notifier.failures == 1) {
+        error = s->notifier.error;
     }
-    for (size_t i = 0; json_is_string(json_array_get(problems, i)); i++) {
-        printf("PROBLEM: %s\n", json_string_value(json_array_get(problems, i)));
+    const bool is_new = point_ms != s->notified_point_ms || s->notifier.failures > 0 || s->notifier.pid != 0;
+    if (is_last) {
+        worker_kill(&s->notifier, &s->repository);
     }
-    if (json_is_true(json_object_get(status, "ok"))) {
-        puts("No problems.");
+    if (is_new && s->is_whole && s->is_confirmed &&
+        (is_last || (now_ms() >= s->notice_at_ms && worker_may_start(&s->notifier)))) {
+        struct notification n = {s->survey.seen,
+                                 s->options.timeout_ms,
+                                 {.place = scratch_place(&s->repository, place),
+                                  .history = s->survey.logs[0].name.history,
+                                  .point_ms = point_ms,
+                                  .age_ms_max = point_age_ms_max(&s->options)}};
+        s->notified_point_ms = point_ms;
+        s->notice_at_ms = now_ms() + NOTICE_MS_MIN;
+        if (!is_last) {
+            worker_start(&s->notifier, &s->repository, notify_task, &n);
+        } else if (!notify_task(&s->repository, &n)) {
+            error = s->repository.error;
+        }
     }
-}
-
-int report_print(const char *repository, bool json)
-{
-    struct storage r;
-    json_t *status = repository_open(&r, repository) ? storage_read_json(&r, REPOSITORY_STATUS) : NULL;
-    json_t *problems = json_object_get(status, "problems");
-
-    storage_fini(&r);
-    if (status == NULL) {
-        fprintf(stderr, "lockstep autobackup: %s\n", r.error);
-        return EXIT_FAILED;
+    if (error != NULL) {
+        report_event(s, "warning", "the cluster has not learned its newest restore point: %s", error);
     }
-    if (json_is_true(json_object_get(status, "stopped"))) {
-        add_problem(problems, "the service was stopped", "", "start it again");
-    } else if (wall_ms() > shard_number(status, "point_deadline_ms")) {
-        add_problem(problems, "no recent restore point", "", "see whether the service runs, and read its log");
-    } else if (wall_ms() > shard_number(status, "backup_deadline_ms")) {
-        add_problem(problems, "no recent backup of the whole cluster", "", "read the service's log");
-    }
-    const bool ok = json_is_array(problems) && json_array_size(problems) == 0;
-    (void)json_object_set_new(status, "ok", json_boolean(ok));
-    if (json) {
-        json_print(json_incref(status));
-    } else {
-        print_text(status, problems);
-    }
-    json_decref(status);
-    return ok ? EXIT_OK : EXIT_PARTLY;
 }

@@ -7,12 +7,9 @@
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/command.h"
-#include "cmd/lockstep/repository/points.h"
 
 #define TICK_MS 20u
 #define STOP_MS 20000u
-/* With --once, problems that last for so many timeouts end the command. */
-#define ONCE_TIMEOUTS 6u
 
 static volatile sig_atomic_t stopping;
 
@@ -22,28 +19,17 @@ static void stop_cb(int number)
     stopping = 1;
 }
 
-static bool resume(struct service *s)
+bool service_is_stopping(void)
 {
-    struct storage *r = &s->repository;
-    struct numbers backups = {0}, points = {0};
-    const bool ok = storage_init(r, s->options.repository) && worker_prepare(r) && repository_create(r) &&
-                    repository_list_times(r, REPOSITORY_BACKUPS, &backups) &&
-                    repository_list_times(r, REPOSITORY_POINTS, &points);
-
-    s->backup_ms = backups.n > 0 ? backups.at[backups.n - 1] : 0;
-    if (ok && points.n > 0) {
-        json_t *batch = points_read(r, points.at[points.n - 1]); /* a damaged one must not prevent new ones */
-        s->oldest_point_ms = points.at[0];
-        s->newest_point_ms = batch != NULL ? points_time_ms(batch, points_count(batch) - 1) : points.at[points.n - 1];
-        s->taken_point_ms = s->newest_point_ms;
-        json_decref(batch);
-    }
-    free(backups.at);
-    free(points.at);
-    return ok;
+    return stopping != 0;
 }
 
-/* True: a backup or the pruning runs. */
+static bool goes_on(struct service *s)
+{
+    return !stopping && claim_holds(&s->lease, &s->repository);
+}
+
+/* True: a backup or an audit runs. */
 static bool tick(struct service *s, bool takes_points)
 {
     if (now_ms() >= s->survey_at_ms) {
@@ -62,20 +48,20 @@ static bool tick(struct service *s, bool takes_points)
     return schedule_tend(s);
 }
 
-/* The backup if one is due, then one restore point, then the pruning. */
+/* An audit, the backup if one is due, one restore point, then the pruning. */
 static bool run_once(struct service *s)
 {
     const uint64_t point_ms = s->newest_point_ms;
     uint64_t healthy_ms = now_ms();
 
     s->backs_up = schedule_is_due(s);
-    while (!stopping) {
-        const bool is_busy =
-            tick(s, !s->backs_up && s->newest_point_ms == point_ms && json_array_size(s->waiting) == 0);
+    while (goes_on(s)) {
+        const bool is_busy = tick(s, s->keeper.has_audited && !s->backs_up && s->newest_point_ms == point_ms &&
+                                         json_array_size(s->waiting) == 0);
         const bool is_healthy = report_update(s, true);
         healthy_ms = is_healthy ? now_ms() : healthy_ms;
         if (!is_busy && (s->newest_point_ms != point_ms ||
-                         now_ms() - healthy_ms > (uint64_t)ONCE_TIMEOUTS * s->options.timeout_ms)) {
+                         now_ms() - healthy_ms > (uint64_t)SERVICE_ONCE_TIMEOUTS * s->options.timeout_ms)) {
             return is_healthy;
         }
         pause_ms(TICK_MS);
@@ -89,16 +75,18 @@ static void finish(struct service *s)
     const uint64_t until_ms = now_ms() + STOP_MS;
 
     batches_close(s);
-    while (streams_tend(s, false) > 0 && now_ms() < until_ms) {
+    while (streams_tend(s, false) > 0 && now_ms() < until_ms && claim_holds(&s->lease, &s->repository)) {
         pause_ms(TICK_MS);
     }
-    worker_kill(&s->pruner, &s->repository);
+    keeper_stop(s);
     for (unsigned i = 0; i < s->n_streams; i++) {
         worker_kill(&s->streams[i].tail, &s->repository);
         worker_kill(&s->streams[i].backup, &s->repository);
+        streams_receive(s, &s->streams[i]);
     }
     batches_write(s);
     (void)report_update(s, false);
+    report_notify(s, true);
     survey_disconnect(&s->survey);
 }
 
@@ -111,20 +99,25 @@ static bool run(struct service *s)
     (void)sigaction(SIGTERM, &stop, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL);
+    if (!startup_run(s)) {
+        return stopping && !s->options.once;
+    }
     s->backs_up = true;
     report_event(s, "start", "backing up to %s", s->repository.name);
     const bool ok = !s->options.once || run_once(s);
-    while (!s->options.once && !stopping) {
+    while (!s->options.once && goes_on(s)) {
         (void)tick(s, true);
         (void)report_update(s, true);
+        report_notify(s, false);
         pause_ms(TICK_MS);
     }
     finish(s);
-    if (s->newest_point_ms != 0) {
-        point_format_time(when, s->newest_point_ms);
+    if (catalog_newest(&s->catalog) != NULL) {
+        point_format_time(when, catalog_newest(&s->catalog)->end);
     }
     report_event(s, "stop", "newest restore point: %s", when);
-    return ok || storage_fail(&s->repository, "not everything was done: run the command again");
+    return claim_holds(&s->lease, &s->repository) &&
+           (ok || storage_fail(&s->repository, "not everything was done: run the command again"));
 }
 
 int service_run(const struct service_options *options)
@@ -139,12 +132,14 @@ int service_run(const struct service_options *options)
     s->survey.seeds = options->seeds;
     s->survey.timeout_ms = options->timeout_ms;
     s->waiting = json_array();
-    const bool ok = resume(s) && run(s);
+    const bool ok = run(s);
     if (!ok) {
         fprintf(stderr, "lockstep autobackup: %s\n", s->repository.error);
     }
     json_decref(s->waiting);
     json_decref(s->reported);
+    catalog_fini(&s->catalog);
+    claim_release(&s->lease);
     storage_fini(&s->repository);
     (void)munmap(s, sizeof *s);
     return ok ? EXIT_OK : EXIT_FAILED;

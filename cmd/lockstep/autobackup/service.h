@@ -1,64 +1,114 @@
 /* The state of `lockstep autobackup` (docs/internals/BACKUPS.md). One loop surveys the cluster, keeps a tail running
- * for each log, takes restore points, and runs one backup or pruning at a time. All that must survive is in the
+ * for each log, takes restore points, and runs one backup or audit at a time. All that must survive is in the
  * repository. */
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 
 #include "cmd/lockstep/autobackup/instant.h"
 #include "cmd/lockstep/autobackup/stream.h"
+#include "cmd/lockstep/storage/claim.h"
 
 #define SERVICE_STREAMS_MAX (2 * SURVEY_LOGS_MAX)
+/* With --once, problems that last for so many timeouts end the command. */
+#define SERVICE_ONCE_TIMEOUTS 6u
+#define KEEPER_REPORT_MAX ((size_t)64 << 20)
 
 struct service_options {
     const char *repository;
     struct seeds seeds;
     uint64_t every_ms, offset_ms, point_ms, upload_ms;
-    uint32_t keep, pause_percent, timeout_ms;
-    bool once, json, adopts;
+    uint32_t keep; /* 0: as the repository says */
+    uint32_t pause_percent, timeout_ms;
+    bool once, json, adopts, verifies, begins_anew;
 };
 
-enum service_problem { PROBLEM_CLUSTER, PROBLEM_POINTS, PROBLEM_RECORD, PROBLEM_STATUS, SERVICE_PROBLEMS };
+enum service_problem {
+    PROBLEM_CLUSTER,
+    PROBLEM_UNREADABLE,
+    PROBLEM_SETTINGS,
+    PROBLEM_POINTS,
+    PROBLEM_RECORD,
+    PROBLEM_STATUS,
+    SERVICE_PROBLEMS
+};
+
+/* Audits and prunes the repository in a worker. */
+struct keeper {
+    struct worker worker;
+    uint64_t due_ms, begun_ms; /* now_ms */
+    bool has_audited, prunes;
+    bool is_auditing;
+    struct note *notes; /* since the audit began */
+    size_t n_notes;
+    char loss[STORAGE_ERROR_MAX]; /* the last one that was found */
+    /* The worker sets it, and deletes nothing until the service has published the report and cleared it. */
+    _Atomic size_t report_bytes;
+    char report[KEEPER_REPORT_MAX];
+};
 
 /* In memory that is shared with the workers. */
 struct service {
     struct service_options options;
     struct storage repository;
+    struct repository_settings settings;
+    struct claim lease;
+    struct catalog catalog;
     struct survey survey;
-    bool is_whole; /* the survey is, and nothing has contradicted it since */
+    bool is_confirmed; /* the cluster has been found to be the repository's, so the service may set its retention */
+    bool is_whole;     /* the survey is, and nothing has contradicted it since */
     struct stream streams[SERVICE_STREAMS_MAX];
     unsigned n_streams;
-    bool backs_up; /* on schedule; with `once` that ends with the first backup */
-    struct worker pruner;
+    bool backs_up;     /* on schedule; with `once` that ends with the first backup */
+    bool awaits_point; /* a backup displaces older ones when there is a restore point after it */
+    struct worker notifier;
     unsigned failed_instants; /* in a row */
     json_t *batch;            /* gets the next restore point; NULL: none */
     json_t *waiting;          /* closed batches whose entries are not stored yet, the oldest first */
     /* Since 1970; 0: there is none */
     uint64_t backup_ms;
-    uint64_t batch_ms, pruned_batch_ms;       /* first point of the newest stored batch; as of the last pruning */
     uint64_t taken_point_ms, newest_point_ms; /* the second one is stored */
-    _Atomic uint64_t oldest_point_ms;
+    uint64_t notified_point_ms;
     /* When these are due (now_ms) */
-    uint64_t survey_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms;
+    uint64_t survey_at_ms, point_at_ms, upload_at_ms, write_at_ms, status_at_ms, notice_at_ms;
     char problems[SERVICE_PROBLEMS][STORAGE_ERROR_MAX];
     json_t *reported; /* the problems in the last status */
+    struct keeper keeper;
 };
 
 /* Until SIGINT or SIGTERM, or with `once` until the work is done. Returns the exit code. */
 int service_run(const struct service_options *options);
+bool service_is_stopping(void);
+
+/* --- startup.c --- */
+
+/* False: service->repository has the error. */
+bool startup_run(struct service *service);
 
 /* --- streams.c --- */
 
 /* NULL: there is none. */
-struct stream *streams_find(struct service *service, const char *uuid);
+struct stream *streams_find(struct service *service, const char *folder);
 /* Takes a survey, and makes the streams follow it. */
 void streams_survey(struct service *service);
 /* Reaps the tails, and with `restarts` starts those that are missing. Returns how many run. */
 unsigned streams_tend(struct service *service, bool restarts);
 struct stream_task streams_task(const struct service *service, struct stream *stream);
+/* Takes the notes of the stream's workers. */
+void streams_receive(struct service *service, struct stream *stream);
+/* Is it current, and does a base backup lead to the end of its archived log? */
+bool streams_can_restore(const struct service *service, const struct stream *stream);
+
+/* --- keeper.c --- */
+
+/* Enters a change into the catalog. Takes note->span.needs. */
+void keeper_note(struct service *service, const struct note *note);
+/* Advances audits and pruning. True: backups should wait. */
+bool keeper_tend(struct service *service, bool may_start);
+void keeper_stop(struct service *service);
 
 /* --- schedule.c --- */
 
-/* Advances backups and pruning. True: one of them runs. */
+/* Advances backups and audits. True: one of them runs. */
 bool schedule_tend(struct service *service);
 bool schedule_is_due(const struct service *service);
 
@@ -78,7 +128,7 @@ void report_event(const struct service *service, const char *event, const char *
     __attribute__((format(printf, 3, 4)));
 /* Logs new problems, and updates the status in the repository. True: there are no problems. */
 bool report_update(struct service *service, bool runs_on);
-/* For --status. Returns the exit code. */
-int report_print(const char *repository, bool json);
+/* Tells the cluster its newest restore point, from time to time. With `is_last` at once, and waits for that. */
+void report_notify(struct service *service, bool is_last);
 
 #endif

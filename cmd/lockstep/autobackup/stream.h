@@ -23,29 +23,23 @@ struct stream {
     struct log_name name;
     struct address leader;
     struct worker tail, backup;
+    bool is_confirmed;           /* a tail has found that the leader continues the repository's log */
+    bool has_loss;               /* a file was lost, and no base backup was taken since */
+    uint64_t base_ms;            /* when the newest base backup began, since 1970 */
+    uint64_t begun_ms;           /* the same for the one that is being taken */
+    _Atomic uint64_t stored;     /* the tail continues after this entry; 0: not known yet */
     _Atomic bool stops;          /* the tail is to store up to `point_goal`, and end */
     _Atomic uint64_t point_goal; /* restore points wait for this entry */
     /* The tail's */
-    _Atomic uint64_t history; /* the id that the repository has for this log; 0: none, or not read yet */
-    _Atomic bool is_flowing;  /* the running one has stored a file, or had nothing to store */
-    _Atomic uint64_t run;     /* first entry of the newest run; 0: not known yet */
-    _Atomic uint64_t stored;  /* last entry of that run; is set after `run` */
+    _Atomic bool is_flowing; /* the running one has stored a file, or had nothing to store */
     /* The backup's */
-    _Atomic uint64_t base;      /* an early base backup of the newest run that has one; a new tail looks it up */
-    _Atomic uint64_t base_ms;   /* when the newest one began, since 1970 */
     _Atomic uint64_t base_goal; /* its check waits for this entry */
 };
 
-/* Can the newest run be restored, from `base` on? */
-static inline bool stream_has_base(const struct stream *stream)
-{
-    return stream->run != 0 && stream->base != 0 && stream->base + 1 >= stream->run;
-}
-
-/* May it get base backups and restore points? Not while the repository and the leader name different histories. */
+/* May it get base backups and restore points? */
 static inline bool stream_is_current(const struct stream *stream)
 {
-    return stream->run != 0 && stream->history == stream->name.history;
+    return stream->is_confirmed && stream->stored != 0;
 }
 
 /* The context of both tasks. */
@@ -56,6 +50,9 @@ struct stream_task {
     unsigned timeout_ms;
     uint64_t upload_ms;
     bool adopts; /* --adopt */
+    /* From the catalog */
+    uint64_t history, since_ms; /* 0: unknown */
+    uint64_t base;              /* from which the end of the archived log can be reached; 0: there is none */
 };
 
 /* Copies committed entries from the leader until it is told to stop. tail.c */

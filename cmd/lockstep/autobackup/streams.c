@@ -1,4 +1,6 @@
 /* Keeps a stream, with a running tail, for each log of the cluster. */
+#include <inttypes.h>
+
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/continuity/continuity.h"
@@ -7,73 +9,59 @@
 #define SURVEY_AGAIN_MS 500u
 #define TAIL_RETRY_MS_MAX 4000u
 
-struct stream *streams_find(struct service *s, const char *uuid)
+struct stream *streams_find(struct service *s, const char *folder)
 {
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
-        if (stream->state != STREAM_FREE && strcmp(stream->name.uuid, uuid) == 0) {
+        if (stream->state != STREAM_FREE && strcmp(stream->name.folder, folder) == 0) {
             return stream;
         }
     }
     return NULL;
 }
 
-static bool is_among(const json_t *uuids, const char *uuid)
+/* The repository's log with the same uuid and history, or else the first one with that uuid; NULL: there is none. */
+static const struct catalog_log *find_stored(const struct service *s, const struct log_name *name,
+                                             char own[LOG_FOLDER_MAX])
 {
-    bool is = false;
+    (void)snprintf(own, LOG_FOLDER_MAX, "%.32s-%016" PRIx64, name->uuid, name->history);
+    const struct catalog_log *stored = catalog_find(&s->catalog, own);
 
-    for (size_t i = 0; i < json_array_size(uuids) && !is; i++) {
-        is = strcmp(json_string_value(json_array_get(uuids, i)), uuid) == 0;
-    }
-    return is;
+    return stored != NULL ? stored : catalog_find(&s->catalog, name->uuid);
 }
 
-/* Without an id, the log's tail decides. */
-static bool may_continue(struct storage *r, const struct surveyed_log *log, uint64_t id)
+/* Another cluster would prune this one's backups. When a shard or region is recovered, or returns after its removal,
+ * some other log goes on. Only equal ids prove that. Without an id, the log's tail decides. */
+static bool assign_folders(struct service *s)
 {
-    struct continuity stored = {.what = "the repository", .remedy = STREAM_REMEDY, .id = id};
+    struct survey *survey = &s->survey;
+    struct continuity history = {.what = "the repository", .remedy = STREAM_REMEDY};
+    bool is_proven = false, is_possible = survey->n == 0 || s->catalog.n_logs == 0, is_contradicted = false;
+    char own[LOG_FOLDER_MAX];
 
-    return continuity_holds(continuity_compare(&stored, &log->history)) || storage_fail(r, "%s", stored.message);
-}
-
-static bool has_stored_log(struct storage *r, const struct surveyed_log *log)
-{
-    struct log_files files;
-    struct log_name name = {0};
-    uint64_t since_ms;
-    const bool ok =
-        log_files_init(&files, r, log->name.uuid) && (!files.is_named || log_files_read_name(&files, &name, &since_ms));
-
-    log_files_fini(&files);
-    return ok && may_continue(r, log, name.history);
-}
-
-/* Another cluster would prune this one's backups. When a shard or region is recovered, some other log goes on. */
-static bool is_same_cluster(struct service *s)
-{
-    const struct survey *survey = &s->survey;
-    struct storage *r = &s->repository;
-    bool is_same = survey->n == 0;
-
-    for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
-        const struct stream *stream = streams_find(s, log->name.uuid);
-        is_same = stream != NULL && may_continue(r, log, stream->history);
+    (void)storage_fail(&s->repository, "the repository is of another cluster. " STREAM_REMEDY);
+    for (struct surveyed_log *log = survey->logs; log < survey->logs + survey->n; log++) {
+        const struct catalog_log *stored = find_stored(s, &log->name, own);
+        if (stored == NULL) {
+            continue;
+        }
+        history.id = stored->name.history;
+        const enum continuity_verdict verdict = continuity_compare(&history, &log->history);
+        is_proven = is_proven || verdict == CONTINUITY_SAME;
+        is_possible = is_possible || verdict == CONTINUITY_ADOPTED;
+        if (!continuity_holds(verdict)) {
+            is_contradicted = true;
+            (void)storage_fail(&s->repository, "%s", history.message);
+        }
+        memcpy(log->name.folder, history_ids_differ(history.id, log->name.history) ? own : stored->name.folder,
+               sizeof own);
     }
-    json_t *uuids = is_same ? NULL : log_files_uuids(r);
-    if (uuids == NULL) {
-        return is_same;
-    }
-    is_same = json_array_size(uuids) == 0 || storage_fail(r, "the repository is of another cluster. " STREAM_REMEDY);
-    for (const struct surveyed_log *log = survey->logs; log < survey->logs + survey->n && !is_same; log++) {
-        is_same = is_among(uuids, log->name.uuid) && has_stored_log(r, log);
-    }
-    json_decref(uuids);
-    return is_same;
+    return is_proven || (is_possible && !is_contradicted);
 }
 
 /* False: ended streams have taken all places. */
 static bool follow(struct service *s, const struct surveyed_log *log)
 {
-    struct stream *stream = streams_find(s, log->name.uuid);
+    struct stream *stream = streams_find(s, log->name.folder);
 
     for (unsigned i = 0; stream == NULL && i < SERVICE_STREAMS_MAX; i++) {
         if (s->streams[i].state == STREAM_FREE) {
@@ -90,6 +78,7 @@ static bool follow(struct service *s, const struct surveyed_log *log)
         stream->stops = true;
         stream->tail.failures = 0;
     }
+    stream->is_confirmed = stream->is_confirmed && stream->name.history == log->name.history;
     stream->state = STREAM_LED;
     stream->name = log->name; /* `lockstep region name` renames the first group */
     stream->leader = log->leader;
@@ -98,7 +87,7 @@ static bool follow(struct service *s, const struct surveyed_log *log)
 
 void streams_survey(struct service *s)
 {
-    const bool has_all = survey_take(&s->survey), is_ours = is_same_cluster(s);
+    const bool has_all = survey_take(&s->survey), is_ours = assign_folders(s);
 
     s->is_whole = has_all && is_ours;
     s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
@@ -115,10 +104,58 @@ void streams_survey(struct service *s)
     }
 }
 
+bool streams_can_restore(const struct service *s, const struct stream *stream)
+{
+    return stream_is_current(stream) &&
+           catalog_reach(catalog_find(&s->catalog, stream->name.folder), UINT64_MAX) >= stream->stored;
+}
+
+static bool are_confirmed(const struct service *s)
+{
+    unsigned n_led = 0, n_confirmed = 0;
+
+    for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
+        n_led += stream->state == STREAM_LED;
+        n_confirmed += stream->state == STREAM_LED && stream->is_confirmed;
+    }
+    return n_led > 0 && n_confirmed == n_led;
+}
+
 struct stream_task streams_task(const struct service *s, struct stream *stream)
 {
-    return (struct stream_task){
-        stream, stream->name, stream->leader, s->options.timeout_ms, s->options.upload_ms, s->options.adopts};
+    const struct catalog_log *log = catalog_find(&s->catalog, stream->name.folder);
+
+    return (struct stream_task){.stream = stream,
+                                .name = stream->name,
+                                .leader = stream->leader,
+                                .timeout_ms = s->options.timeout_ms,
+                                .upload_ms = s->options.upload_ms,
+                                .adopts = s->options.adopts,
+                                .history = log != NULL ? log->name.history : 0,
+                                .since_ms = log != NULL ? log->since_ms : 0,
+                                .base = streams_can_restore(s, stream) ? catalog_base(log, UINT64_MAX) : 0};
+}
+
+void streams_receive(struct service *s, struct stream *stream)
+{
+    struct note note;
+
+    while (worker_receive(&stream->tail, &note) || worker_receive(&stream->backup, &note)) {
+        const bool could_restore = streams_can_restore(s, stream);
+        keeper_note(s, &note);
+        if (note.kind == NOTE_NAME) {
+            stream->is_confirmed = note.name.history == stream->name.history;
+        } else if (note.kind == NOTE_BASE) {
+            stream->base_ms = stream->begun_ms;
+            stream->has_loss = false;
+        } else if (note.kind != NOTE_DOUBT) {
+            stream->stored = note.span.end;
+        }
+        /* A tail that has failed may have stored a file without a note. An audit costs less than a base backup. */
+        if (note.kind == NOTE_DOUBT || (could_restore && !streams_can_restore(s, stream))) {
+            s->keeper.due_ms = 0;
+        }
+    }
 }
 
 unsigned streams_tend(struct service *s, bool restarts)
@@ -129,8 +166,13 @@ unsigned streams_tend(struct service *s, bool restarts)
         if (stream->tail.pid != 0 && stream->is_flowing) {
             stream->tail.failures = 0;
         }
-        if (worker_reap(&stream->tail, &s->repository, TAIL_RETRY_MS_MAX) && stream->tail.failures > 0) {
+        const bool has_failed =
+            worker_reap(&stream->tail, &s->repository, TAIL_RETRY_MS_MAX) && stream->tail.failures > 0;
+        streams_receive(s, stream);
+        s->is_confirmed = s->is_confirmed || are_confirmed(s);
+        if (has_failed) {
             s->survey_at_ms = 0;
+            stream->is_confirmed = stream->is_confirmed && stream->name.history != 0; /* a survey can't tell */
         }
         if (stream->state != STREAM_LED && stream->tail.pid == 0 && stream->stored < stream->base_goal) {
             worker_kill(&stream->backup, &s->repository); /* it would wait in vain, and hold up the other backups */

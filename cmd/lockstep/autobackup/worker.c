@@ -1,92 +1,17 @@
 #include "cmd/lockstep/autobackup/worker.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/storage/scratch.h"
 
-#define SCRATCH "lockstep-scratch"
 #define RETRY_MS_MIN 250u
-
-static void scratch_of(const struct storage *r, long pid, char path[STORAGE_SCRATCH_MAX])
-{
-    (void)snprintf(path, STORAGE_SCRATCH_MAX, "%.990s/worker-%ld", r->scratch, pid);
-}
-
-static void scratch_remove(const struct storage *r, long pid)
-{
-    char path[STORAGE_SCRATCH_MAX];
-
-    scratch_of(r, pid, path);
-    DIR *dir = opendir(path);
-    if (dir == NULL) {
-        return;
-    }
-    for (const struct dirent *file; (file = readdir(dir)) != NULL;) {
-        (void)unlinkat(dirfd(dir), file->d_name, 0);
-    }
-    (void)closedir(dir);
-    (void)rmdir(path);
-}
-
-static bool scratch_make(struct storage *r)
-{
-    const char *temporary = getenv("TMPDIR");
-    const bool is_remote = s3_is_name(r->name);
-    struct stat st;
-
-    if (is_remote) {
-        (void)snprintf(r->scratch, sizeof r->scratch, "%.900s/" SCRATCH "-%016" PRIx64,
-                       temporary != NULL && temporary[0] != '\0' ? temporary : "/var/tmp",
-                       XXH3_64bits_withSeed(r->name, strlen(r->name), geteuid()));
-    } else if (mkdir(r->name, 0700) == 0 || errno == EEXIST) {
-        (void)snprintf(r->scratch, sizeof r->scratch, "%s/" SCRATCH, r->name);
-    } else {
-        return storage_fail(r, "can't create %s: %s", r->name, strerror(errno));
-    }
-    if ((mkdir(r->scratch, 0700) != 0 && errno != EEXIST) || lstat(r->scratch, &st) != 0) {
-        return storage_fail(r, "can't create %s: %s", r->scratch, strerror(errno));
-    }
-    return (S_ISDIR(st.st_mode) && (!is_remote || st.st_uid == geteuid())) ||
-           storage_fail(r, "%s is no directory of this user: remove it", r->scratch);
-}
-
-bool worker_prepare(struct storage *r)
-{
-    char path[PATH_MAX];
-    long pid;
-
-    if (!scratch_make(r)) {
-        return false;
-    }
-    (void)snprintf(path, sizeof path, "%s/lock", r->scratch);
-    const int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    /* Unlike flock, this lock is not inherited by workers, which may outlive a killed service for a moment. */
-    if (lock >= 0 && lockf(lock, F_TLOCK, 0) != 0) {
-        return errno == EAGAIN || errno == EACCES ? storage_fail(r, "another lockstep autobackup writes to %s", r->name)
-                                                  : storage_fail(r, "can't lock %s: %s", path, strerror(errno));
-    }
-    DIR *dir = lock >= 0 ? opendir(r->scratch) : NULL;
-    if (dir == NULL) {
-        return storage_fail(r, "%s: %s", r->scratch, strerror(errno));
-    }
-    for (const struct dirent *file; (file = readdir(dir)) != NULL;) {
-        if (sscanf(file->d_name, "worker-%9ld", &pid) == 1) {
-            scratch_remove(r, pid);
-        }
-    }
-    (void)closedir(dir);
-    return true;
-}
+#define POLL_MS 5u
 
 bool worker_may_start(const struct worker *w)
 {
@@ -103,8 +28,19 @@ static bool become_worker(struct storage *own, const struct storage *of_service,
     if (!storage_init(own, of_service->name) || getppid() != service) {
         return false;
     }
-    scratch_of(of_service, getpid(), own->scratch);
-    return mkdir(own->scratch, 0700) == 0 || storage_fail(own, "can't create %s: %s", own->scratch, strerror(errno));
+    own->lease_until_ms = of_service->lease_until_ms;
+    return true;
+}
+
+/* A full disk may have no room for the scratch directory, and pruning needs none. */
+static bool work(struct storage *own, const struct storage *of_service, bool (*task)(struct storage *, void *),
+                 void *ctx)
+{
+    char error[STORAGE_ERROR_MAX];
+    const bool has_scratch = scratch_inherit(own, of_service);
+
+    memcpy(error, own->error, sizeof error);
+    return task(own, ctx) || (!has_scratch && storage_fail(own, "%s", error));
 }
 
 static void note_failure(struct worker *w, unsigned retry_ms_max)
@@ -125,7 +61,7 @@ void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct
     const pid_t pid = fork();
     if (pid == 0) {
         struct storage own;
-        const bool ok = become_worker(&own, r, service) && task(&own, ctx);
+        const bool ok = become_worker(&own, r, service) && work(&own, r, task, ctx);
         memcpy(w->last_words, own.error, sizeof w->last_words);
         _exit(ok ? 0 : 1);
     }
@@ -166,4 +102,23 @@ void worker_kill(struct worker *w, const struct storage *r)
         scratch_remove(r, w->pid);
         w->pid = 0;
     }
+}
+
+void worker_send(struct worker *w, const struct note *note)
+{
+    while (w->n_sent - w->n_received == WORKER_NOTES_MAX) {
+        pause_ms(POLL_MS);
+    }
+    w->notes[w->n_sent % WORKER_NOTES_MAX] = *note;
+    w->n_sent++;
+}
+
+bool worker_receive(struct worker *w, struct note *note)
+{
+    if (w->n_received == w->n_sent) {
+        return false;
+    }
+    *note = w->notes[w->n_received % WORKER_NOTES_MAX];
+    w->n_received++;
+    return true;
 }

@@ -5,7 +5,24 @@
 
 #include <sys/types.h>
 
-#include "cmd/lockstep/repository/repository.h"
+#include "cmd/lockstep/repository/catalog.h"
+
+#define WORKER_NOTES_MAX 16u
+
+/* What has changed in the repository. */
+struct note {
+    enum note_kind {
+        NOTE_NAME,    /* the cluster continues the log, which has this name */
+        NOTE_RESUMED, /* its next file of entries begins after span.end */
+        NOTE_ENTRIES,
+        NOTE_BASE,
+        NOTE_DOUBT, /* a file for the indexes of the span could not be used */
+        NOTE_POINTS
+    } kind;
+    struct log_name name;
+    uint64_t since_ms; /* belongs to NOTE_NAME */
+    struct span span;
+};
 
 /* Starts as zeros, in memory that is shared with the children. */
 struct worker {
@@ -16,11 +33,10 @@ struct worker {
     /* private */
     uint64_t retry_ms;
     char last_words[STORAGE_ERROR_MAX];
+    struct note notes[WORKER_NOTES_MAX];
+    _Atomic unsigned n_sent, n_received;
 };
 
-/* Makes and locks the service's scratch directory, and removes what a killed one has left there. The lock lasts until
- * the process ends. */
-bool worker_prepare(struct storage *repository);
 /* It does not run, and the wait after a failure is over. */
 bool worker_may_start(const struct worker *worker);
 /* `task` gets a repository of its own, and leaves its error there. */
@@ -29,5 +45,10 @@ void worker_start(struct worker *worker, const struct storage *repository,
 /* True: it has ended just now. The wait after a failure doubles up to `retry_ms_max`. */
 bool worker_reap(struct worker *worker, const struct storage *repository, unsigned retry_ms_max);
 void worker_kill(struct worker *worker, const struct storage *repository);
+
+/* In the worker. Waits while the service has not received the earlier notes. */
+void worker_send(struct worker *worker, const struct note *note);
+/* In the service, also after the worker has ended. False: there is none. */
+bool worker_receive(struct worker *worker, struct note *note);
 
 #endif

@@ -16,13 +16,11 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#include "cmd/files/archive_file.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
@@ -31,9 +29,10 @@
 #include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/content.h"
-#include "cmd/files/entries.h"
 #include "cmd/lockstep/files/fetch.h"
-#include "consensus/entries/log_piece.h"
+#include "cmd/lockstep/repository/follower.h"
+#include "cmd/lockstep/storage/claim.h"
+#include "cmd/lockstep/storage/scratch.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"
 #include "store/arg.h"
@@ -42,8 +41,6 @@
 #include "store/slots.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
-#define PIECE_BYTES "1048576"
-#define ANSWER_BYTES_MAX ((size_t)80 * 1024 * 1024) /* a piece may hold one entry of the largest size */
 #define POLL_MS 100u
 #define RETRY_MS 500u
 #define ONCE_PATIENCE_S 30
@@ -56,13 +53,16 @@ static const char usage_text[] =
     "or SIGTERM. Started again, it continues where it ended. `lockstep restore DIR`\n"
     "makes a new cluster from the archive.\n"
     "\n"
+    "DIR may also be s3://BUCKET/PREFIX/. There, and with encryption, each sync of new\n"
+    "entries makes a file of its own.\n"
+    "\n"
     "An archive is of one group of one shard. lockstep autobackup covers all of them,\n"
     "and restores them to one instant.\n"
     "\n" SEEDS_TEXT "  --group NAME            in a cluster with regions: record the keys of this group\n"
     "  --one-shard             in a sharded cluster: record the shard of --addr\n"
     "  --once                  stop when everything that is committed now is archived\n"
     "  --base                  take a new base backup first, so that a restore is faster\n" CONTINUITY_ADOPT_TEXT
-    "  --sync-ms T             what was archived is on disk after T ms (default 1000)\n"
+        KEYS_TEXT "  --sync-ms T             what was archived is on disk after T ms (default 1000)\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n"
     "  --json                  print one JSON object at the end, and otherwise only errors\n"
     "  --quiet                 print only errors\n"
@@ -82,20 +82,17 @@ struct archive {
     uint32_t timeout_ms, sync_ms;
     bool once, base, quiet, json, one_shard;
 
-    struct env *env; /* the archive directory, which it keeps locked */
-    uint8_t cluster[16];
-    bool cluster_known;
+    struct storage storage; /* has the error */
+    struct claim lease;
+    struct log_files files; /* as of the start */
+    struct follower follower;
+    struct env *env; /* receives base backups: the archive's directory if the follower appends, or else the scratch */
     struct continuity history;
-    bool is_adopted;     /* and that was said */
-    bool is_foreign;     /* the leader has another history */
-    bool lacks_id;       /* the connected node has a history id, and the archive has none yet */
-    uint64_t next, term; /* the next entry to archive, and the term of the one before */
-    uint64_t goal;       /* with --once: stop when this entry is archived */
-    bool is_sharded;     /* a node or an entry has said so, and no later entry has ended that */
-    struct archive_writer *writer;
-    bool unsynced;
-    uint64_t unsynced_us; /* when the oldest unsynced entry was written */
-    struct connection *connection;
+    bool is_adopted; /* and that was said */
+    bool is_foreign; /* the leader has another history */
+    bool lacks_id;   /* the connected node has a history id, and the archive has none yet */
+    uint64_t goal;   /* with --once: stop when this entry is archived */
+    bool is_sharded; /* a node or an entry has said so, and no later entry has ended that */
     struct address address;
     uint64_t id; /* of the node at `address` */
     struct stall stall;
@@ -103,10 +100,7 @@ struct archive {
     unsigned n_nodes; /* nodes of the cluster when it was last looked at */
     uint64_t lost_us; /* when the last answer was lost; 0: a node answers */
     unsigned gone;    /* how many nodes in a row had dropped the next entry */
-    char error[ENTRIES_ERROR_MAX];
 };
-
-enum pulled { PULLED_SOME, PULLED_NONE, PULLED_GONE, PULLED_LOST, PULLED_FAILED };
 
 static volatile sig_atomic_t stopping;
 
@@ -116,20 +110,10 @@ static void stop_cb(int number)
     stopping = 1;
 }
 
-static bool fail(struct archive *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool fail(struct archive *a, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(a->error, sizeof a->error, format, args);
-    va_end(args);
-    return false;
-}
-
 /* --- Where it ended ---------------------------------------------------------------------------------------------- */
 
+/* A base backup that an earlier run has begun. */
 struct found {
-    uint64_t base_index, base_term, first;
     bool part;
     uint64_t part_index, part_term;
 };
@@ -137,95 +121,56 @@ struct found {
 static void found_cb(void *ctx, const char *name, uint64_t size)
 {
     struct found *f = ctx;
-    uint64_t index, term;
     char stem[SNAPSHOT_NAME_BYTES];
     const size_t len = strlen(name);
     (void)size;
-    if (snapshot_name_parse(name, &index, &term) && index > f->base_index) {
-        f->base_index = index;
-        f->base_term = term;
-    }
-    if (archive_name_parse(name, &index) && index > f->first) {
-        f->first = index;
-    }
     if (len > 5 && len < sizeof stem && strcmp(name + len - 5, ".part") == 0) {
         snprintf(stem, sizeof stem, "%.*s", (int)len - 5, name);
         f->part = f->part || snapshot_name_parse(stem, &f->part_index, &f->part_term);
     }
 }
 
-static bool cluster_is(struct archive *a, const uint8_t cluster[16], const char *what)
+/* Of the newest base backup. With `jump` the archive continues after it, even if that leaves a gap. */
+static void note_base(struct archive *a, const struct content *base, bool jump)
 {
-    if (a->cluster_known && memcmp(a->cluster, cluster, sizeof a->cluster) != 0) {
-        return fail(a, "%s is of another cluster than the rest of %s: one directory for each cluster", what, a->dir);
+    struct archive_head *next = &a->follower.next;
+    hex_format(a->files.uuid, base->meta.cluster, sizeof next->cluster);
+    memcpy(next->cluster, base->meta.cluster, sizeof next->cluster);
+    a->history.id = content_history(base).id;
+    a->history.end = log_end_of_snapshot(&base->meta);
+    if (jump && base->meta.index >= next->first_index) {
+        next->first_index = base->meta.index + 1;
+        next->prev_term = base->meta.term;
     }
-    memcpy(a->cluster, cluster, sizeof a->cluster);
-    a->cluster_known = true;
-    return true;
 }
 
-/* Continues the last file, or begins behind it if it is sealed. */
-static bool resume_file(struct archive *a, uint64_t first)
+static bool find_end(struct archive *a)
 {
-    char error[ARCHIVE_ERROR_MAX], path[PATH_MAX], name[ARCHIVE_NAME_BYTES];
-    archive_name_format(name, first);
-    snprintf(path, sizeof path, "%s/%s", a->dir, name);
-    struct archive_reader *reader = archive_reader_open(path, error);
-    if (reader == NULL) {
-        return fail(a, "%s", error);
+    struct content base = {0};
+    bool ok = log_files_init(&a->files, &a->storage, "");
+    if (ok && a->files.bases.n > 0 &&
+        (ok = log_files_read_base(&a->files, a->files.bases.n - 1, CONTENT_HEADERS, &base))) {
+        note_base(a, &base, true);
     }
-    const bool ours = cluster_is(a, archive_reader_head(reader)->cluster, path);
-    memcpy(a->history.end.uuid, a->cluster, sizeof a->cluster);
-    for (struct wal_entry entry; a->history.id == 0 && archive_reader_next(reader, &entry) == ARCHIVE_MORE;) {
-        log_end_advance(&a->history.end, &entry);
-    }
-    archive_reader_close(reader);
-    if (!ours) {
-        return false;
-    }
-    a->writer = archive_writer_resume(a->dir, first, &a->next, &a->term, error);
-    return a->writer != NULL || error[0] == '\0' || fail(a, "%s", error);
-}
-
-/* Reads the header of the newest base backup. */
-static bool note_base(struct archive *a, const char *name)
-{
-    struct content base;
-    const bool good = content_read(&base, a->env, name, CONTENT_HEADERS, NULL);
-    const bool ours = good ? cluster_is(a, base.meta.cluster, name) : fail(a, "%s", base.error);
-    a->history.id = content_history(&base).id;
-    a->history.end = log_end_of_snapshot(&base.meta);
     content_fini(&base);
-    return ours;
-}
-
-static bool find_end(struct archive *a, struct found *found)
-{
-    char name[SNAPSHOT_NAME_BYTES];
-    *found = (struct found){0};
-    if (a->env->ops->list(a->env, found_cb, found) != ENV_OK) {
-        return fail(a, "can't list %s", a->dir);
+    if (!ok || a->files.entries.n == 0 || follower_resume(&a->follower, &a->history.end)) {
+        return ok;
     }
-    if (found->base_index != 0) {
-        snapshot_name_format(name, found->base_index, found->base_term, "");
-        if (!note_base(a, name)) {
-            return false;
-        }
-        a->next = found->base_index + 1;
-        a->term = found->base_term;
-    }
-    return found->first == 0 || resume_file(a, found->first);
+    return a->storage.failure == STORAGE_DAMAGED &&
+           storage_fail(&a->storage,
+                        "%s. Move that file elsewhere: its entries are fetched again if the cluster still has them",
+                        a->storage.error);
 }
 
 /* Nothing is copied from a node before this holds. */
 static enum continuity_verdict check_history(struct archive *a, const struct address *node)
 {
-    if (!a->cluster_known) {
+    if (a->follower.next.first_index == 0) {
         return CONTINUITY_SAME;
     }
     const enum continuity_verdict verdict = continuity_ask(&a->history, node, a->group, a->timeout_ms);
     if (!continuity_holds(verdict)) {
-        (void)fail(a, "%s:%u: %s", node->host, node->port, a->history.message);
+        (void)storage_fail(&a->storage, "%s:%u: %s", node->host, node->port, a->history.message);
     } else if (verdict == CONTINUITY_ADOPTED && !a->is_adopted) {
         fprintf(stderr, "lockstep archive: %s\n", a->history.message);
         a->is_adopted = true;
@@ -239,8 +184,10 @@ static enum continuity_verdict check_history(struct archive *a, const struct add
 static bool covers_enough(struct archive *a)
 {
     return a->one_shard || !a->is_sharded ||
-           fail(a, "the cluster is sharded, and this archive gets only the keys of one shard. Run one archive for each "
-                   "shard, with --one-shard; or use lockstep autobackup");
+           storage_fail(
+               &a->storage,
+               "the cluster is sharded, and this archive gets only the keys of one shard. Run one archive for each "
+               "shard, with --one-shard; or use lockstep autobackup");
 }
 
 /* The same by the word of the first of these nodes that answers, if any does. */
@@ -270,41 +217,52 @@ static bool shards_note(struct archive *a, const struct wal_entry *entry)
             a->is_sharded = !arg_is(r->argv[1], "only");
         }
     }
-    const bool ok = !reader.no_memory || fail(a, "out of memory");
+    const bool ok = !reader.no_memory || storage_fail(&a->storage, "out of memory");
     store_entry_reader_fini(&reader);
     return ok;
 }
 
 /* --- Base backups ------------------------------------------------------------------------------------------------ */
 
+/* An idle log has this one already. */
+static bool store_base(struct archive *a, struct fetch *fetch, bool jump)
+{
+    char name[SNAPSHOT_NAME_BYTES];
+    struct content base;
+    snapshot_name_format(name, fetch->index, fetch->term, "");
+    bool ok = content_read(&base, a->env, name, CONTENT_HEADERS, NULL);
+    if (!ok) {
+        content_fini(&base);
+        if (!fetch_run(fetch, a->env)) {
+            return storage_fail(&a->storage, "%s", fetch->error);
+        }
+        ok = content_read(&base, a->env, name, CONTENT_HEADERS, NULL) || storage_fail(&a->storage, "%s", base.error);
+    }
+    ok =
+        ok && (log_files_is_ours(&a->files, base.meta.cluster) ||
+               storage_fail(&a->storage, "%s is of another cluster than the rest of %s: one directory for each cluster",
+                            name, a->dir));
+    ok = ok && (a->follower.appends || log_files_put(&a->files, name) || a->storage.failure == STORAGE_EXISTS);
+    if (ok) {
+        note_base(a, &base, jump);
+    }
+    content_fini(&base);
+    return ok;
+}
+
 /* Takes a base backup. With `jump` the archive continues behind it, even if that leaves a gap. `found` says whether a
  * part of a backup is there already. */
 static bool take_base(struct archive *a, const struct found *found, bool jump)
 {
     struct fetch fetch = {.group = a->group, .timeout_ms = a->timeout_ms, .quiet = a->quiet};
-    char name[SNAPSHOT_NAME_BYTES];
-    struct content head;
     const bool partly =
         found != NULL && found->part && fetch_find(&fetch, &a->seeds, found->part_index, found->part_term);
     if (!partly && !fetch_take(&fetch, &a->seeds, false)) {
-        return fail(a, "%s", fetch.error);
+        return storage_fail(&a->storage, "%s", fetch.error);
     }
     if (!covers_enough_at(a, &(struct seeds){{fetch.address}, 1}) ||
-        !continuity_holds(check_history(a, &fetch.address))) {
+        !continuity_holds(check_history(a, &fetch.address)) || !store_base(a, &fetch, jump)) {
         return false;
-    }
-    snprintf(name, sizeof name, "snapshot-%016" PRIx64 "-%016" PRIx64, fetch.index, fetch.term);
-    const bool there = content_read(&head, a->env, name, CONTENT_HEADERS, NULL);
-    content_fini(&head);
-    if (!there && !fetch_run(&fetch, a->env)) {
-        return fail(a, "%s", fetch.error);
-    }
-    if (!note_base(a, name)) {
-        return false;
-    }
-    if (jump && fetch.index + 1 > a->next) {
-        a->next = fetch.index + 1;
-        a->term = fetch.term;
     }
     if (!a->quiet) {
         printf("base backup up to entry %" PRIu64 ", %" PRIu64 " bytes, from %s:%u\n", fetch.index, fetch.bytes,
@@ -315,12 +273,6 @@ static bool take_base(struct archive *a, const struct found *found, bool jump)
 }
 
 /* --- Entries ----------------------------------------------------------------------------------------------------- */
-
-static void disconnect(struct archive *a)
-{
-    connection_close(a->connection);
-    a->connection = NULL;
-}
 
 /* A leader that was deposed, or has just been elected, may not know of all commits. False: `error` says why. */
 static bool goal_find(struct archive *a, const struct cluster_view *view, char error[CONNECTION_ERROR_MAX])
@@ -340,12 +292,9 @@ static bool goal_find(struct archive *a, const struct cluster_view *view, char e
 /* The connection is opened first: it breaks if the node is replaced after the check. */
 static bool connect_to(struct archive *a, bool leads)
 {
-    char error[CONNECTION_ERROR_MAX];
-    a->connection = connection_open(&a->address, a->timeout_ms, true, error);
-    if (a->connection == NULL) {
-        return fail(a, "%s:%u: %s", a->address.host, a->address.port, error);
+    if (!follower_connect(&a->follower, &a->address)) {
+        return false;
     }
-    connection_limit(a->connection, a->timeout_ms, ANSWER_BYTES_MAX);
     const enum continuity_verdict verdict = check_history(a, &a->address);
     a->is_foreign = leads && (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN);
     a->lacks_id = verdict == CONTINUITY_ADOPTED && a->history.live.id != 0;
@@ -359,12 +308,12 @@ static bool connect_next(struct archive *a)
     char error[CONNECTION_ERROR_MAX];
     if (!cluster_view_get_for(&view, &a->seeds, a->group, a->timeout_ms, error)) {
         a->node++;
-        return fail(a, "%s", error);
+        return storage_fail(&a->storage, "%s", error);
     }
     if (!cluster_view_choose(&view, a->group, error)) {
         cluster_view_free(&view);
         a->node++;
-        return fail(a, "%s", error);
+        return storage_fail(&a->storage, "%s", error);
     }
     const struct cluster_node *node = a->node == 0 ? cluster_view_follower(&view) : NULL;
     node = node != NULL ? node : &view.nodes[a->node % view.n];
@@ -374,33 +323,14 @@ static bool connect_next(struct archive *a)
     a->is_sharded = a->is_sharded || cluster_view_shard(&view) != NULL;
     if (a->once && a->goal == 0 && !goal_find(a, &view, error)) {
         cluster_view_free(&view);
-        return fail(a, "can't tell which writes were acknowledged: %s", error);
+        return storage_fail(&a->storage, "can't tell which writes were acknowledged: %s", error);
     }
     a->address = node->member.address;
     a->id = node->member.id;
     const bool ok = node->up ? connect_to(a, node == view.leader)
-                             : fail(a, "%s:%u: %s", a->address.host, a->address.port, node->error);
+                             : storage_fail(&a->storage, "%s:%u: %s", a->address.host, a->address.port, node->error);
     cluster_view_free(&view);
     return ok;
-}
-
-static bool writer_ready(struct archive *a)
-{
-    char error[ARCHIVE_ERROR_MAX];
-    if (a->writer != NULL && archive_writer_bytes(a->writer) >= ARCHIVE_FILE_BYTES) {
-        const bool ok = archive_writer_close(a->writer, true, error);
-        a->writer = NULL;
-        a->unsynced = false;
-        if (!ok) {
-            return fail(a, "%s", error);
-        }
-    }
-    if (a->writer == NULL) {
-        struct archive_head head = {.first_index = a->next, .prev_term = a->term};
-        memcpy(head.cluster, a->cluster, sizeof head.cluster);
-        a->writer = archive_writer_create(a->dir, &head, error);
-    }
-    return a->writer != NULL || fail(a, "%s", error);
 }
 
 static bool names_history(const struct wal_entry *entry)
@@ -411,89 +341,38 @@ static bool names_history(const struct wal_entry *entry)
            settings.history.id != 0;
 }
 
-static enum pulled piece_keep(struct archive *a, struct log_piece *piece)
+static bool inspect_cb(void *ctx, const struct wal_entry *entry)
 {
-    struct wal_entry entry;
-    char error[ARCHIVE_ERROR_MAX];
-    const bool some = piece->left > 0;
-    while (log_piece_next(piece, &entry)) {
-        if (!shards_note(a, &entry) || !writer_ready(a)) {
-            return PULLED_FAILED;
-        }
-        if (!archive_writer_add(a->writer, &entry, error)) {
-            (void)fail(a, "%s", error);
-            return PULLED_FAILED;
-        }
-        a->next = entry.index + 1;
-        a->term = entry.term;
-        if (a->history.id == 0) {
-            log_end_advance(&a->history.end, &entry);
-            a->lacks_id = a->lacks_id || names_history(&entry);
-        }
-        if (!a->unsynced) {
-            a->unsynced = true;
-            a->unsynced_us = a->env->ops->now_us(a->env);
-        }
+    struct archive *a = ctx;
+    if (a->history.id == 0) {
+        log_end_advance(&a->history.end, entry);
+        a->lacks_id = a->lacks_id || names_history(entry);
     }
-    if (a->next > piece->last && !covers_enough(a)) { /* until then, the shards may be a thing of the past */
-        return PULLED_FAILED;
-    }
-    return some ? PULLED_SOME : PULLED_NONE;
+    return shards_note(a, entry);
 }
 
-static enum pulled pull(struct archive *a)
+/* Until the archive has caught up, the shards may be a thing of the past. */
+static enum follower_pulled pull(struct archive *a)
 {
-    char index[24];
-    const char *argv[7] = {"LOCKSTEP", "LOG", "READ", index, PIECE_BYTES};
-    struct reply_item item;
-    struct log_piece piece;
-    snprintf(index, sizeof index, "%" PRIu64, a->next);
-    if (!connection_call(a->connection, group_words(argv, 5, a->group), argv, &item)) {
-        (void)fail(a, "%s:%u: %s", a->address.host, a->address.port, connection_error(a->connection));
-        return PULLED_LOST;
-    }
-    if (item.type == '-') {
-        (void)fail(a, "%s:%u: %.*s", a->address.host, a->address.port, item.len < 300 ? (int)item.len : 300, item.text);
-        return strncmp(item.text, "LOGGONE", 7) == 0 ? PULLED_GONE : PULLED_LOST;
-    }
-    if (item.type != '$' || !log_piece_open(&piece, item.text, item.len)) {
-        (void)fail(a, "%s:%u: what it sends is damaged", a->address.host, a->address.port);
-        return PULLED_LOST;
-    }
-    return piece_keep(a, &piece);
-}
-
-static bool sync_now(struct archive *a)
-{
-    char error[ARCHIVE_ERROR_MAX];
-    const bool ok = !a->unsynced || archive_writer_sync(a->writer, error) || fail(a, "%s", error);
-    a->unsynced = false;
-    return ok;
+    const enum follower_pulled pulled = follower_pull(&a->follower);
+    const bool is_current = (pulled == FOLLOWER_SOME || pulled == FOLLOWER_NONE) && !a->follower.has_more;
+    return is_current && !covers_enough(a) ? FOLLOWER_FAILED : pulled;
 }
 
 /* All nodes have dropped the next entry: takes a new base backup and continues behind it. */
 static bool bridge_gap(struct archive *a)
 {
-    char error[ARCHIVE_ERROR_MAX];
-    const uint64_t due = a->next;
-    if (a->writer != NULL) {
-        const bool ok = archive_writer_close(a->writer, true, error);
-        a->writer = NULL;
-        a->unsynced = false;
-        if (!ok) {
-            return fail(a, "%s", error);
-        }
-    }
-    if (!take_base(a, NULL, true)) {
+    const uint64_t due = a->follower.next.first_index;
+    if (!follower_seal(&a->follower) || !take_base(a, NULL, true)) {
         return false;
     }
-    if (a->next > due) {
+    if (a->follower.next.first_index > due) {
         fprintf(stderr,
                 "lockstep archive: entries %" PRIu64 " to %" PRIu64
                 " are gone from all nodes: revisions between the end "
                 "of the archive and the new base backup can't be restored. Archive without interruption, or let the "
                 "nodes keep more of the log\n",
-                due, a->next - 1);
+                due, a->follower.next.first_index - 1);
     }
     return true;
 }
@@ -511,113 +390,139 @@ static void adopt(struct archive *a)
 {
     a->lacks_id = false;
     if (!take_base(a, NULL, false)) {
-        fprintf(stderr, "lockstep archive: warning: the archive still has no history id: %s\n", a->error);
+        fprintf(stderr, "lockstep archive: warning: the archive still has no history id: %s\n", a->storage.error);
     }
 }
 
-/* Pulls entries once, and handles whatever went wrong. False: a->error says why the archive can't go on. */
+/* Pulls entries once, and handles whatever went wrong. False: a->storage.error says why the archive can't go on. */
 static bool round_run(struct archive *a)
 {
-    enum pulled pulled = PULLED_LOST;
-    if (a->connection != NULL || connect_next(a)) {
+    enum follower_pulled pulled = FOLLOWER_LOST;
+    if (a->follower.connection != NULL || connect_next(a)) {
         pulled = pull(a);
     }
     if (a->is_foreign) {
         return false;
     }
-    if (a->lacks_id && a->history.id == 0 && (pulled == PULLED_SOME || pulled == PULLED_NONE)) {
+    if (a->lacks_id && a->history.id == 0 && (pulled == FOLLOWER_SOME || pulled == FOLLOWER_NONE)) {
         adopt(a);
     }
     switch (pulled) {
-    case PULLED_SOME:
+    case FOLLOWER_SOME:
         stall_end(&a->stall);
         a->lost_us = 0;
         a->node = 0;
         a->gone = 0;
         break;
-    case PULLED_NONE:
+    case FOLLOWER_NONE:
         a->lost_us = 0;
-        if (!sync_now(a)) {
+        if (a->follower.appends && !follower_flush(&a->follower)) {
             return false;
         }
         if (stall_check(&a->stall, a->id, &a->address)) {
-            disconnect(a);
+            follower_disconnect(&a->follower);
         }
         pause_ms(POLL_MS);
         break;
-    case PULLED_GONE:
-        disconnect(a);
+    case FOLLOWER_GONE:
+        follower_disconnect(&a->follower);
         if (++a->gone > a->n_nodes) {
             a->gone = 0;
             a->node = 0;
             return bridge_gap(a);
         }
         break;
-    case PULLED_LOST:
-        disconnect(a);
+    case FOLLOWER_LOST:
+        follower_disconnect(&a->follower);
         if (a->node % 10 == 1) {
-            fprintf(stderr, "lockstep archive: %s; trying again\n", a->error);
+            fprintf(stderr, "lockstep archive: %s; trying again\n", a->storage.error);
         }
         if (a->once && lost_for_good(a)) {
             return false;
         }
         pause_ms(RETRY_MS);
         break;
-    case PULLED_FAILED:
+    case FOLLOWER_FAILED:
         return false;
     }
-    const uint64_t age_us = a->unsynced ? a->env->ops->now_us(a->env) - a->unsynced_us : 0;
-    return age_us < (uint64_t)a->sync_ms * 1000 || sync_now(a);
+    return now_ms() < a->follower.pending_ms + a->sync_ms || follower_flush(&a->follower);
 }
 
 static bool archive_loop(struct archive *a)
 {
-    while (!stopping && !(a->goal != 0 && a->next > a->goal)) {
-        if (!round_run(a)) {
+    while (!stopping && !(a->goal != 0 && a->follower.next.first_index > a->goal)) {
+        if (!claim_holds(&a->lease, &a->storage) || !round_run(a)) {
             return false;
         }
     }
     return true;
 }
 
+/* The directory's own lock keeps out earlier releases, which know no lease. */
+static bool occupy(struct archive *a, struct found *found)
+{
+    struct storage *s = &a->storage;
+    char error[FILE_ENV_ERROR_MAX];
+    if (!storage_init(s, a->dir)) {
+        return false;
+    }
+    const bool appends = !storage_is_remote(s) && !storage_encrypts();
+    a->follower = (struct follower){.files = &a->files,
+                                    .group = a->group,
+                                    .timeout_ms = a->timeout_ms,
+                                    .appends = appends,
+                                    .inspect = inspect_cb,
+                                    .ctx = a};
+    if (!appends && !scratch_prepare(s)) {
+        return false;
+    }
+    a->env = file_env_new(
+        &(struct file_env_config){.dir = appends ? a->dir : s->scratch, .mode = FILE_ENV_WRITE, .lock = appends},
+        error);
+    if (a->env == NULL) {
+        return storage_fail(&a->storage, "%s", error);
+    }
+    return claim_lease(&a->lease, s, a->sync_ms * UINT64_C(10)) &&
+           (a->env->ops->list(a->env, found_cb, found) == ENV_OK || storage_fail(&a->storage, "can't list %s", a->dir));
+}
+
+static void release(struct archive *a)
+{
+    follower_fini(&a->follower);
+    claim_release(&a->lease);
+    if (a->env != NULL) {
+        file_env_free(a->env);
+    }
+    log_files_fini(&a->files);
+    storage_fini(&a->storage);
+}
+
 static int archive_run(struct archive *a)
 {
-    const struct file_env_config config = {.dir = a->dir, .mode = FILE_ENV_WRITE, .lock = true};
-    char error[FILE_ENV_ERROR_MAX];
-    struct found found;
-    a->env = file_env_new(&config, error);
-    if (a->env == NULL) {
-        fprintf(stderr, "lockstep archive: %s\n", error);
-        return EXIT_FAILED;
-    }
-    bool ok = covers_enough_at(a, &a->seeds) && find_end(a, &found);
-    if (ok && (a->next == 0 || a->base)) {
-        ok = take_base(a, &found, a->next == 0);
+    struct found found = {0};
+    bool ok = occupy(a, &found) && covers_enough_at(a, &a->seeds) && find_end(a);
+    if (ok && (a->files.bases.n == 0 || a->base)) {
+        ok = take_base(a, &found, a->follower.next.first_index == 0);
     }
     if (ok && !a->quiet) {
-        printf("archiving from entry %" PRIu64 " on\n", a->next);
+        printf("archiving from entry %" PRIu64 " on\n", a->follower.next.first_index);
         (void)fflush(stdout);
     }
-    ok = ok && archive_loop(a);
-    disconnect(a);
-    if (a->writer != NULL) {
-        char why[ARCHIVE_ERROR_MAX];
-        if (!archive_writer_close(a->writer, ok, why) && ok) {
-            ok = fail(a, "%s", why);
-        }
-    }
-    if (ok && a->once && (a->goal == 0 || a->next <= a->goal)) {
-        ok = fail(a, "stopped before everything was archived; run the same command again to continue");
+    ok = ok && archive_loop(a) && follower_seal(&a->follower);
+    if (ok && a->once && (a->goal == 0 || a->follower.next.first_index <= a->goal)) {
+        ok =
+            storage_fail(&a->storage, "stopped before everything was archived; run the same command again to continue");
     }
     ok = ok && (!a->once || covers_enough(a));
-    file_env_free(a->env);
+    release(a);
     if (!ok) {
-        fprintf(stderr, "lockstep archive: %s\n", a->error);
+        fprintf(stderr, "lockstep archive: %s\n", a->storage.error);
     } else if (a->json) {
         json_print(json_pack("{s:o, s:I, s:I, s:b}", "dir", json_bytes(a->dir, strlen(a->dir), &(bool){false}), "index",
-                             (json_int_t)(a->next - 1), "term", (json_int_t)a->term, "one_shard", a->is_sharded));
+                             (json_int_t)(a->follower.next.first_index - 1), "term",
+                             (json_int_t)a->follower.next.prev_term, "one_shard", a->is_sharded));
     } else if (!a->quiet) {
-        printf("archived up to entry %" PRIu64 "\n", a->next - 1);
+        printf("archived up to entry %" PRIu64 "\n", a->follower.next.first_index - 1);
     }
     return ok ? EXIT_OK : EXIT_FAILED;
 }
@@ -633,6 +538,7 @@ int command_archive(int argc, char **argv)
                                         {.name = "base", .flag = &a.base},
                                         {.name = "adopt", .flag = &a.history.adopts},
                                         {.name = "sync-ms", .u32 = &a.sync_ms, .min = 0, .max = 3600000},
+                                        KEYS_RULE,
                                         {.name = "timeout-ms", .u32 = &a.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "json", .flag = &a.json},
                                         {.name = "quiet", .flag = &a.quiet},

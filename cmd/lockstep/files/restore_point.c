@@ -5,7 +5,10 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/lockstep/repository/audit.h"
 #include "store/prepared.h"
+
+#define PIN_ATTEMPTS 5u
 
 struct gathering {
     struct restore_point *point;
@@ -21,22 +24,61 @@ struct gathering {
     struct store_batch_id committed[STORE_SHARDS_MAX]; /* by the first shard */
 };
 
+/* The point may have been pruned before it was pinned. */
+static bool find_and_pin(struct restore_point *p, uint64_t time_ms)
+{
+    struct storage *r = &p->repository;
+    char file[STORAGE_FILE_MAX];
+
+    for (unsigned i = 0; i == 0 || (i < PIN_ATTEMPTS && r->failure == STORAGE_ABSENT); i++) {
+        claim_release(&p->pin);
+        json_decref(p->batch);
+        p->batch = points_find(r, time_ms, &p->at);
+        if (p->batch != NULL) {
+            claim_pin(&p->pin, r, points_time_ms(p->batch, 0));
+            if (storage_has(r, listing_timed_file(file, REPOSITORY_POINTS, points_time_ms(p->batch, 0)))) {
+                p->time_ms = points_time_ms(p->batch, p->at);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* An older point must not pass for the newest. */
+static bool choose(struct restore_point *p, uint64_t time_ms)
+{
+    const uint64_t newest_ms = time_ms == UINT64_MAX ? audit_newest_offered(&p->repository) : 0;
+    char found[40], newest[40];
+
+    if (!find_and_pin(p, time_ms)) {
+        return false;
+    }
+    point_format_time(found, p->time_ms);
+    point_format_time(newest, newest_ms);
+    return p->time_ms >= newest_ms ||
+           storage_fail(
+               &p->repository,
+               "the newest restore point of %s, %s, is missing. For the last one that is left, add --to-time %s",
+               p->repository.name, newest, found);
+}
+
 bool restore_point_init(struct restore_point *p, const char *repository, uint64_t time_ms)
 {
     struct log_name name;
 
     *p = (struct restore_point){0};
-    p->batch = repository_open(&p->repository, repository) ? points_find(&p->repository, time_ms, &p->at) : NULL;
-    p->time_ms = points_time_ms(p->batch, p->at);
+    const bool ok = repository_open(&p->repository, repository) && choose(p, time_ms);
     while (p->n_groups < NODE_GROUPS_MAX && points_log(p->batch, p->n_groups, &name) && name.number == 0) {
         memcpy(p->groups[p->n_groups++], name.group, sizeof name.group);
     }
-    return p->batch != NULL;
+    return ok;
 }
 
 void restore_point_fini(struct restore_point *p)
 {
     json_decref(p->batch);
+    claim_release(&p->pin);
     storage_fini(&p->repository);
 }
 
@@ -48,7 +90,7 @@ static bool load_log(struct restore_point *p, size_t log, struct content *conten
 
     *content = (struct content){0};
     (void)points_log(p->batch, log, &name);
-    const bool ok = log_files_init(&files, &p->repository, name.uuid) &&
+    const bool ok = log_files_init(&files, &p->repository, name.folder) &&
                     log_files_load(&files, points_index(p->batch, p->at, log), content);
     log_files_fini(&files);
     if (!ok) {

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstep/files/new_shards.h"
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/storage/claim.h"
 
 struct restore_point {
     /* public, read only */
@@ -14,9 +15,10 @@ struct restore_point {
     /* private */
     json_t *batch;
     size_t at;
+    struct claim pin;
 };
 
-/* Chooses the point as points_find does. Call restore_point_fini in any case. */
+/* Chooses the point as points_find does, and pins it. Call restore_point_fini in any case. */
 bool restore_point_init(struct restore_point *point, const char *repository, uint64_t time_ms);
 void restore_point_fini(struct restore_point *point);
 /* Fills `content`, which is all zeros. The index of `end` is the time of the point, so that --data names it. Call

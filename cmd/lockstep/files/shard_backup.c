@@ -9,16 +9,16 @@
 /* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
 static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted, struct log_files *newest)
 {
-    json_t *uuids = log_files_uuids(r);
+    json_t *folders = log_files_folders(r);
     uint64_t newest_ms = 0;
-    bool ok = uuids != NULL;
+    bool ok = folders != NULL;
 
-    for (size_t i = 0; ok && i < json_array_size(uuids); i++) {
+    for (size_t i = 0; ok && i < json_array_size(folders); i++) {
         struct log_files files;
         struct log_name name = {0};
         uint64_t since_ms = 0;
-        ok = log_files_init(&files, r, json_string_value(json_array_get(uuids, i))) &&
-             (files.bases.n == 0 || log_files_read_name(&files, &name, &since_ms));
+        ok = log_files_init(&files, r, json_string_value(json_array_get(folders, i))) &&
+             (files.bases.n == 0 || log_name_read(r, files.folder, &name, &since_ms));
         if (ok && since_ms > newest_ms && name.number == wanted->number && strcmp(name.shard, wanted->name) == 0 &&
             log_name_is_of(&name, wanted->group, wanted->is_first_group)) {
             log_files_fini(newest);
@@ -28,7 +28,7 @@ static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted
             log_files_fini(&files);
         }
     }
-    json_decref(uuids);
+    json_decref(folders);
     return ok;
 }
 
@@ -43,7 +43,7 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
                     (files.bases.n > 0 || storage_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
                     log_files_load(&files, UINT64_MAX, content);
 
-    if (ok && numbers_up_to(&files.entries, content->meta.index) < files.entries.n) {
+    if (ok && listing_up_to(&files.entries, content->meta.index) < files.entries.n) {
         fprintf(stderr, "lockstep: warning: the archived log of the shard %s has a gap. The data end before it\n",
                 wanted->name);
     }

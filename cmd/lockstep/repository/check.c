@@ -3,12 +3,14 @@
 #include <inttypes.h>
 
 #include "cmd/files/point.h"
+#include "cmd/lockstep/repository/audit.h"
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/storage/claim.h"
 
 struct check {
     const struct repository_checker *checker;
     struct storage repository;
-    json_t *ranges; /* by uuid: an array of [first, last], the indexes that can be restored */
+    json_t *ranges; /* by folder: an array of [first, last], the indexes that can be restored */
 };
 
 static void report(const struct check *c, bool is_good, const char *text)
@@ -48,18 +50,20 @@ static void check_bases(struct check *c, const struct log_files *f, const char *
         }
         content_fini(&content);
     }
-    (void)json_object_set_new(c->ranges, f->uuid, ranges);
+    (void)json_object_set_new(c->ranges, f->folder, ranges);
 }
 
-static void check_log(struct check *c, const char *uuid)
+static void check_log(struct check *c, const char *folder)
 {
     char title[LOG_TITLE_MAX];
     struct log_files f;
     struct log_name name;
     uint64_t since_ms;
 
-    if (expect(c, log_files_init(&f, &c->repository, uuid)) && f.bases.n > 0) {
-        check_bases(c, &f, expect(c, log_files_read_name(&f, &name, &since_ms)) ? log_name_title(&name, title) : uuid);
+    if (expect(c, log_files_init(&f, &c->repository, folder)) && f.bases.n > 0) {
+        check_bases(c, &f,
+                    expect(c, log_name_read(&c->repository, folder, &name, &since_ms)) ? log_name_title(&name, title)
+                                                                                       : folder);
     }
     log_files_fini(&f);
 }
@@ -70,7 +74,7 @@ static bool can_restore(const struct check *c, const json_t *batch, size_t point
     bool can = true;
 
     for (size_t log = 0; can && points_log(batch, log, &name); log++) {
-        const json_t *ranges = json_object_get(c->ranges, name.uuid);
+        const json_t *ranges = json_object_get(c->ranges, name.folder);
         const json_int_t index = (json_int_t)points_index(batch, point, log);
         can = false;
         for (size_t i = 0; !can && i < json_array_size(ranges); i++) {
@@ -99,15 +103,30 @@ static void report_tally(const struct check *c, const struct tally *tally, bool 
     }
 }
 
-static void check_points(struct check *c, const struct numbers *times)
+/* There have been points up to `expected_ms`, and the files so far end at `found_ms`; 0: that is unknown. */
+static void check_sequence(struct check *c, uint64_t found_ms, uint64_t expected_ms)
 {
-    struct numbers left = {0}; /* the service may have pruned meanwhile */
-    struct tally good = {0}, bad = {0};
+    char found[40], expected[40];
 
-    (void)expect(c, repository_list_times(&c->repository, REPOSITORY_POINTS, &left));
-    for (size_t i = left.n > 0 ? numbers_up_to(times, left.at[0] - 1) : 0; i < times->n; i++) {
-        json_t *batch = points_read(&c->repository, times->at[i]);
+    point_format_time(found, found_ms);
+    point_format_time(expected, expected_ms);
+    (void)expect(
+        c, found_ms == 0 || found_ms >= expected_ms ||
+               storage_fail(&c->repository, "the restore points after %s, up to %s, are missing", found, expected));
+}
+
+static void check_points(struct check *c, const struct listing *times, uint64_t newest_ms)
+{
+    struct listing left = {0}; /* a pruning may have begun before the pin */
+    struct tally good = {0}, bad = {0};
+    uint64_t found_ms = 0;
+
+    (void)expect(c, listing_of_times(&left, &c->repository, REPOSITORY_POINTS));
+    for (size_t i = left.n > 0 ? listing_up_to(times, left.at[0].key - 1) : 0; i < times->n; i++) {
+        json_t *batch = points_read(&c->repository, times->at[i].key);
         (void)expect(c, batch != NULL);
+        check_sequence(c, found_ms, points_previous_ms(batch));
+        found_ms = points_time_ms(batch, points_count(batch) - 1);
         for (size_t point = 0; point < points_count(batch); point++) {
             struct tally *tally = can_restore(c, batch, point) ? &good : &bad;
             tally->last_ms = points_time_ms(batch, point);
@@ -115,6 +134,7 @@ static void check_points(struct check *c, const struct numbers *times)
         }
         json_decref(batch);
     }
+    check_sequence(c, found_ms, newest_ms);
     report_tally(c, &bad, false);
     report_tally(c, &good, true);
     if (good.n == 0) {
@@ -127,19 +147,25 @@ static void check_points(struct check *c, const struct numbers *times)
 void repository_check(const char *name, const struct repository_checker *checker)
 {
     struct check c = {.checker = checker, .ranges = json_object()};
-    struct numbers times = {0};
-    const bool ok =
-        repository_open(&c.repository, name) && repository_list_times(&c.repository, REPOSITORY_POINTS, &times);
-    json_t *uuids = ok ? log_files_uuids(&c.repository) : NULL;
+    struct listing times = {0};
+    struct claim pin = {0};
+    uint64_t newest_ms = 0;
+    json_t *folders = NULL;
 
-    if (expect(&c, uuids != NULL)) {
-        for (size_t i = 0; i < json_array_size(uuids); i++) {
-            check_log(&c, json_string_value(json_array_get(uuids, i)));
-        }
-        check_points(&c, &times);
+    if (repository_open(&c.repository, name)) {
+        claim_pin(&pin, &c.repository, 0);
+        newest_ms = audit_newest_offered(&c.repository);
+        folders = listing_of_times(&times, &c.repository, REPOSITORY_POINTS) ? log_files_folders(&c.repository) : NULL;
     }
-    json_decref(uuids);
+    if (expect(&c, folders != NULL)) {
+        for (size_t i = 0; i < json_array_size(folders); i++) {
+            check_log(&c, json_string_value(json_array_get(folders, i)));
+        }
+        check_points(&c, &times, newest_ms);
+    }
+    json_decref(folders);
     json_decref(c.ranges);
     free(times.at);
+    claim_release(&pin);
     storage_fini(&c.repository);
 }

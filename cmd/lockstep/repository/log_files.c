@@ -5,111 +5,63 @@
 
 #include "cmd/files/archive_file.h"
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
-#include "cmd/lockstep/continuity/log_end.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 
-#define NAME_FILE "log.json"
 #define RUN_FORMAT "run-%016" PRIx64
 
-static bool is_uuid(const char *text)
-{
-    return strlen(text) == NODE_GROUP_UUID_BYTES - 1 && text[strspn(text, "0123456789abcdef")] == '\0';
-}
-
-json_t *log_name_pack(const struct log_name *name)
-{
-    char history[HISTORY_TEXT_BYTES];
-
-    history_id_format(name->history, history);
-    return json_pack("{s:s, s:s, s:i, s:s, s:s*}", "uuid", name->uuid, "shard", name->shard, "number",
-                     (int)name->number, "group", name->group, "history", name->history != 0 ? history : NULL);
-}
-
-bool log_name_unpack(const json_t *object, struct log_name *name)
-{
-    (void)snprintf(name->uuid, sizeof name->uuid, "%s", shard_text(object, "uuid"));
-    (void)snprintf(name->shard, sizeof name->shard, "%s", shard_text(object, "shard"));
-    (void)snprintf(name->group, sizeof name->group, "%s", shard_text(object, "group"));
-    name->number = (unsigned)shard_number(object, "number");
-    name->history = history_id_parse(shard_text(object, "history"));
-    return is_uuid(name->uuid) && shard_name_is_valid(name->shard);
-}
-
-bool log_name_is_of(const struct log_name *name, const char *group, bool is_first)
-{
-    return strcmp(name->group, group) == 0 || (is_first && name->group[0] == '\0');
-}
-
-void log_name_uuid(const struct log_name *name, uint8_t uuid[16])
-{
-    for (size_t i = 0; i < 16; i++) {
-        uuid[i] = (uint8_t)strtoul((char[]){name->uuid[2 * i], name->uuid[2 * i + 1], '\0'}, NULL, 16);
-    }
-}
-
-const char *log_name_title(const struct log_name *name, char title[LOG_TITLE_MAX])
-{
-    (void)snprintf(title, LOG_TITLE_MAX, "shard %s%s%s", name->shard, name->group[0] != '\0' ? ", group " : "",
-                   name->group);
-    return title;
-}
-
-static void uuid_cb(void *ctx, const char *name, uint64_t stamp)
+static void folder_cb(void *ctx, const char *name, uint64_t stamp)
 {
     (void)stamp;
-    if (is_uuid(name)) {
+    if (log_folder_is_valid(name)) {
         (void)json_array_append_new(ctx, json_string(name));
     }
 }
 
-json_t *log_files_uuids(struct storage *repository)
+json_t *log_files_folders(struct storage *repository)
 {
-    json_t *uuids = json_array();
+    json_t *folders = json_array();
 
-    if (!storage_list(repository, REPOSITORY_LOGS, uuid_cb, uuids)) {
-        json_decref(uuids);
+    if (!storage_list(repository, REPOSITORY_LOGS, folder_cb, folders)) {
+        json_decref(folders);
         return NULL;
     }
-    return uuids;
+    return folders;
 }
 
 static void file_cb(void *ctx, const char *name, uint64_t stamp)
 {
-    (void)stamp;
     struct log_files *f = ctx;
     char run[ARCHIVE_NAME_BYTES];
     uint64_t index, term;
 
-    f->is_named = f->is_named || strcmp(name, NAME_FILE) == 0;
+    f->is_named = f->is_named || strcmp(name, LOG_NAME_FILE) == 0;
     if (snapshot_name_parse(name, &index, &term)) {
-        numbers_add(&f->bases, index);
-        numbers_add(&f->terms, term);
+        listing_add(&f->bases, (struct listed){index, stamp, term});
     } else if (archive_name_parse(name, &index)) {
-        numbers_add(&f->entries, index);
+        listing_add(&f->entries, (struct listed){.key = index, .stamp = stamp});
     } else if (sscanf(name, "run-%16" SCNx64, &index) == 1 && snprintf(run, sizeof run, RUN_FORMAT, index) > 0 &&
                strcmp(run, name) == 0) {
-        numbers_add(&f->runs, index);
+        listing_add(&f->runs, (struct listed){.key = index});
     }
 }
 
-bool log_files_init(struct log_files *f, struct storage *repository, const char *uuid)
+bool log_files_init(struct log_files *f, struct storage *repository, const char *folder)
 {
-    char folder[STORAGE_FILE_MAX];
+    char path[STORAGE_FILE_MAX];
 
     *f = (struct log_files){.repository = repository};
-    (void)snprintf(f->uuid, sizeof f->uuid, "%s", uuid);
-    (void)snprintf(folder, sizeof folder, REPOSITORY_LOGS "/%s", f->uuid);
-    return storage_list(repository, folder, file_cb, f) && ((numbers_sort(&f->bases) && numbers_sort(&f->terms) &&
-                                                             numbers_sort(&f->entries) && numbers_sort(&f->runs)) ||
-                                                            storage_fail(repository, "out of memory"));
+    (void)snprintf(f->folder, sizeof f->folder, "%s", folder);
+    memcpy(f->uuid, f->folder, sizeof f->uuid - 1);
+    (void)snprintf(path, sizeof path, REPOSITORY_LOGS "/%s", f->folder);
+    return storage_list(repository, folder[0] != '\0' ? path : "", file_cb, f) &&
+           ((listing_sort(&f->bases) && listing_sort(&f->entries) && listing_sort(&f->runs)) ||
+            storage_fail(repository, "out of memory"));
 }
 
 void log_files_fini(struct log_files *f)
 {
     free(f->bases.at);
-    free(f->terms.at);
     free(f->entries.at);
     free(f->runs.at);
     *f = (struct log_files){0};
@@ -117,62 +69,44 @@ void log_files_fini(struct log_files *f)
 
 static const char *file_of(const struct log_files *f, const char *name, char file[STORAGE_FILE_MAX])
 {
-    (void)snprintf(file, STORAGE_FILE_MAX, REPOSITORY_LOGS "/%s/%.64s", f->uuid, name);
+    (void)snprintf(file, STORAGE_FILE_MAX, f->folder[0] != '\0' ? REPOSITORY_LOGS "/%s/%.64s" : "%s%.64s", f->folder,
+                   name);
     return file;
 }
 
 const char *log_files_file(const struct log_files *f, enum log_file kind, size_t i, char file[STORAGE_FILE_MAX])
 {
-    char name[SNAPSHOT_NAME_BYTES] = NAME_FILE;
+    char name[SNAPSHOT_NAME_BYTES] = LOG_NAME_FILE;
 
     if (kind == LOG_FILE_BASE) {
-        snapshot_name_format(name, f->bases.at[i], f->terms.at[i], "");
+        snapshot_name_format(name, f->bases.at[i].key, f->bases.at[i].term, "");
     } else if (kind == LOG_FILE_ENTRIES) {
-        archive_name_format(name, f->entries.at[i]);
+        archive_name_format(name, f->entries.at[i].key);
     } else if (kind == LOG_FILE_RUN) {
-        (void)snprintf(name, sizeof name, RUN_FORMAT, f->runs.at[i]);
+        (void)snprintf(name, sizeof name, RUN_FORMAT, f->runs.at[i].key);
     }
     return file_of(f, name, file);
 }
 
-static bool file_fail(const struct log_files *f, const char *file, const char *why)
+static bool fail_damaged(const struct log_files *f, const char *file, const char *why)
 {
-    return storage_fail(f->repository, "%s/%s: %s", f->repository->name, file, why);
+    return storage_fail_file(f->repository, STORAGE_DAMAGED, file, why);
 }
 
-bool log_files_read_name(const struct log_files *f, struct log_name *name, uint64_t *since_ms)
+bool log_files_is_loss(const struct storage *r)
 {
-    char file[STORAGE_FILE_MAX];
-    json_t *object = storage_read_json(f->repository, file_of(f, NAME_FILE, file));
-
-    *since_ms = shard_number(object, "since_ms");
-    const bool ok =
-        object != NULL && ((log_name_unpack(object, name) && *since_ms != 0) || file_fail(f, file, "it is damaged"));
-    json_decref(object);
-    return ok;
+    return r->failure == STORAGE_ABSENT || r->failure == STORAGE_DAMAGED;
 }
 
-bool log_files_write_name(struct log_files *f, const struct log_name *name, uint64_t since_ms)
-{
-    char file[STORAGE_FILE_MAX];
-    json_t *object = log_name_pack(name);
-
-    (void)json_object_set_new(object, "since_ms", json_integer((json_int_t)since_ms));
-    const bool ok = storage_write_json(f->repository, file_of(f, NAME_FILE, file), object);
-    f->is_named = f->is_named || ok;
-    return ok;
-}
-
-bool log_files_begin_run(struct log_files *f, const struct log_name *name, uint64_t first)
+bool log_files_begin_run(struct log_files *f, uint64_t first)
 {
     char file[STORAGE_FILE_MAX];
 
-    numbers_add(&f->runs, first);
+    listing_add(&f->runs, (struct listed){.key = first});
     if (f->runs.is_incomplete) {
         return storage_fail(f->repository, "out of memory");
     }
-    return (f->is_named || log_files_write_name(f, name, wall_ms())) &&
-           storage_write_json(f->repository, log_files_file(f, LOG_FILE_RUN, f->runs.n - 1, file), json_object());
+    return storage_write_json(f->repository, log_files_file(f, LOG_FILE_RUN, f->runs.n - 1, file), json_object());
 }
 
 bool log_files_put(const struct log_files *f, const char *name)
@@ -183,12 +117,20 @@ bool log_files_put(const struct log_files *f, const char *name)
     return storage_put(f->repository, file_of(f, name, file), path);
 }
 
-static bool is_ours(const struct log_files *f, const uint8_t cluster[16])
+bool log_files_is_ours(const struct log_files *f, const uint8_t cluster[16])
 {
     char uuid[NODE_GROUP_UUID_BYTES];
 
     hex_format(uuid, cluster, 16);
-    return strcmp(uuid, f->uuid) == 0;
+    return f->uuid[0] == '\0' || strcmp(uuid, f->uuid) == 0;
+}
+
+bool log_files_has_key(const struct log_files *f, size_t i)
+{
+    char file[STORAGE_FILE_MAX];
+
+    return !storage_encrypts() || storage_check_key(f->repository, log_files_file(f, LOG_FILE_BASE, i, file)) ||
+           f->repository->failure != STORAGE_KEY;
 }
 
 bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)
@@ -202,13 +144,16 @@ bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth
     }
     struct env *env = file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error);
     if (env == NULL) {
-        return file_fail(f, file, error);
+        return storage_fail_file(f->repository, STORAGE_FAILED, file, error);
     }
-    const bool ok = content_read(content, env, "snapshot", depth, progress_show) || file_fail(f, file, content->error);
+    const bool ok =
+        content_read(content, env, "snapshot", depth, progress_show) ||
+        storage_fail_file(f->repository, content->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED : STORAGE_FAILED, file,
+                          content->error);
     progress_clear();
     file_env_free(env);
-    return ok && ((is_ours(f, content->meta.cluster) && content->meta.index == f->bases.at[i]) ||
-                  file_fail(f, file, "it is of another log, or was renamed"));
+    return ok && ((log_files_is_ours(f, content->meta.cluster) && content->meta.index == f->bases.at[i].key) ||
+                  fail_damaged(f, file, "it is of another log, or was renamed"));
 }
 
 /* NULL, or why the entries can't be applied. */
@@ -226,9 +171,6 @@ static const char *apply_all(struct archive_reader *reader, struct content *cont
         }
         content->meta.index = entry.index;
         content->meta.term = entry.term;
-        if (content->store == NULL) {
-            content->end.digest = log_entry_digest(&entry);
-        }
     }
     if (end == ARCHIVE_MORE || end == ARCHIVE_SEALED) {
         return NULL;
@@ -236,7 +178,7 @@ static const char *apply_all(struct archive_reader *reader, struct content *cont
     return "it is damaged, cut short or unreadable. Restore points before it, and after the next backup, don't need it";
 }
 
-static bool replay_file(const struct log_files *f, size_t i, struct content *content, uint64_t last)
+bool log_files_replay_file(const struct log_files *f, size_t i, struct content *content, uint64_t last)
 {
     char file[STORAGE_FILE_MAX], error[ARCHIVE_ERROR_MAX];
     const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file)), *why = error;
@@ -247,26 +189,27 @@ static bool replay_file(const struct log_files *f, size_t i, struct content *con
     struct archive_reader *reader = archive_reader_open(path, error);
     if (reader != NULL) {
         const struct archive_head *head = archive_reader_head(reader);
-        why = is_ours(f, head->cluster) && head->first_index == f->entries.at[i]
+        why = log_files_is_ours(f, head->cluster) && head->first_index == f->entries.at[i].key
                   ? apply_all(reader, content, last)
                   : "it is of another log, or was renamed";
     }
     archive_reader_close(reader);
-    content->status = why != NULL ? SNAPSHOT_DAMAGED : SNAPSHOT_OK;
-    return why == NULL || file_fail(f, file, why);
+    return why == NULL || fail_damaged(f, file, why);
 }
 
 bool log_files_replay(const struct log_files *f, struct content *content, uint64_t last)
 {
-    const size_t runs = numbers_up_to(&f->runs, content->meta.index + 1);
-    size_t i = numbers_up_to(&f->entries, content->meta.index + 1);
+    const size_t runs = listing_up_to(&f->runs, content->meta.index + 1);
+    size_t i = listing_up_to(&f->entries, content->meta.index + 1);
     bool ok = true;
 
-    i -= i > 0 && (runs == 0 || f->entries.at[i - 1] >= f->runs.at[runs - 1]); /* that file may hold the next entry */
+    i -= i > 0 &&
+         (runs == 0 || f->entries.at[i - 1].key >= f->runs.at[runs - 1].key); /* that file may hold the next entry */
     struct progress progress = {
-        .of = numbers_up_to(&f->entries, last) - i, .begun_ms = now_ms(), .things = "log files"};
-    for (; ok && i < f->entries.n && f->entries.at[i] <= content->meta.index + 1 && content->meta.index < last; i++) {
-        ok = replay_file(f, i, content, last);
+        .of = listing_up_to(&f->entries, last) - i, .begun_ms = now_ms(), .things = "log files"};
+    for (; ok && i < f->entries.n && f->entries.at[i].key <= content->meta.index + 1 && content->meta.index < last;
+         i++) {
+        ok = log_files_replay_file(f, i, content, last);
         progress.n = ++progress.done;
         progress_bar(&progress);
     }
@@ -277,8 +220,9 @@ bool log_files_replay(const struct log_files *f, struct content *content, uint64
 bool log_files_load(const struct log_files *f, uint64_t last, struct content *content)
 {
     struct storage *r = f->repository;
-    const size_t n = numbers_up_to(&f->bases, last);
-    bool ok = storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name, f->uuid);
+    const size_t n = listing_up_to(&f->bases, last);
+    bool ok =
+        storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name, f->folder);
 
     *content = (struct content){0};
     for (size_t i = n; !ok && i > 0; i--) {
@@ -290,8 +234,10 @@ bool log_files_load(const struct log_files *f, uint64_t last, struct content *co
     }
     return ok && log_files_replay(f, content, last) &&
            (last == UINT64_MAX || content->meta.index == last ||
-            storage_fail(r, "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64 ": choose another time",
-                         r->name, f->uuid, content->meta.index + 1));
+            storage_fail(r,
+                         "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64
+                         ": choose a time that lockstep autobackup --status offers",
+                         r->name, f->folder, content->meta.index + 1));
 }
 
 bool log_files_compare(const struct log_files *f, const struct content *replayed, const struct content *base)

@@ -1,9 +1,9 @@
 #include "cmd/lockstep/repository/points.h"
 
 #include <string.h>
-#include <xxhash.h>
 
 #include "cmd/files/point.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
 
 /* A point that is older than this does not stand for the time that was asked for. */
 #define AGE_MS_MAX 60000u
@@ -63,47 +63,37 @@ uint64_t points_index(const json_t *batch, size_t point, size_t log)
     return cell(batch, point, 1 + log);
 }
 
-/* Removes the member "checksum", and computes it. -1: out of memory. */
-static json_int_t checksum_of(json_t *batch)
+uint64_t points_previous_ms(const json_t *batch)
 {
-    (void)json_object_del(batch, "checksum");
-    char *text = json_dumps(batch, JSON_COMPACT | JSON_SORT_KEYS);
-    const json_int_t sum = text != NULL ? (json_int_t)(XXH3_64bits(text, strlen(text)) >> 16) : -1;
-
-    free(text);
-    return sum;
+    return shard_number(batch, "previous_ms");
 }
 
-bool points_write(struct storage *r, json_t *batch)
+bool points_write(struct storage *r, json_t *batch, uint64_t previous_ms)
 {
-    const json_int_t sum = checksum_of(batch);
     char file[STORAGE_FILE_MAX];
 
-    if (sum < 0 || json_object_set_new(batch, "checksum", json_integer(sum)) != 0) {
-        return storage_fail(r, "out of memory");
-    }
-    return storage_write_json(r, repository_timed_file(file, REPOSITORY_POINTS, points_time_ms(batch, 0)),
-                              json_incref(batch));
+    (void)json_object_set_new(batch, "previous_ms", json_integer((json_int_t)previous_ms));
+    return storage_write_json(r, listing_timed_file(file, REPOSITORY_POINTS, points_time_ms(batch, 0)),
+                              repository_seal(json_incref(batch)));
 }
 
 json_t *points_read(struct storage *r, uint64_t time_ms)
 {
     char file[STORAGE_FILE_MAX];
-    json_t *batch = storage_read_json(r, repository_timed_file(file, REPOSITORY_POINTS, time_ms));
-    const json_int_t sum = json_integer_value(json_object_get(batch, "checksum"));
+    json_t *batch = storage_read_json(r, listing_timed_file(file, REPOSITORY_POINTS, time_ms));
     struct log_name first;
 
-    if (batch != NULL && (checksum_of(batch) != sum || points_count(batch) == 0 ||
+    if (batch != NULL && (!repository_unseal(batch) || points_count(batch) == 0 ||
                           points_time_ms(batch, 0) != time_ms || !points_log(batch, 0, &first))) {
-        (void)storage_fail(r, "%s/%s: it is damaged", r->name, file);
+        (void)storage_fail_file(r, STORAGE_DAMAGED, file, "it is damaged");
         json_decref(batch);
         return NULL;
     }
     return batch;
 }
 
-/* `before_ms` and `after_ms` are the nearest points; 0: there is none. */
-static bool is_covered(struct storage *r, uint64_t time_ms, uint64_t before_ms, uint64_t after_ms)
+/* `before_ms` and `after_ms` are the nearest points; 0: there is none. `is_lost`: those between them are. */
+static bool is_covered(struct storage *r, uint64_t time_ms, uint64_t before_ms, uint64_t after_ms, bool is_lost)
 {
     char before[40], after[40];
 
@@ -120,24 +110,28 @@ static bool is_covered(struct storage *r, uint64_t time_ms, uint64_t before_ms, 
         return storage_fail(r, "the newest restore point of %s is %s. Wait for the next upload, or leave --to-time out",
                             r->name, before);
     }
-    return time_ms - before_ms <= AGE_MS_MAX ||
+    return (!is_lost && time_ms - before_ms <= AGE_MS_MAX) ||
            storage_fail(r, "%s has no restore point between %s and %s: choose one of these two", r->name, before,
                         after);
 }
 
 json_t *points_find(struct storage *r, uint64_t time_ms, size_t *point)
 {
-    struct numbers times = {0};
-    bool ok = repository_list_times(r, REPOSITORY_POINTS, &times);
-    const size_t n = numbers_up_to(&times, time_ms);
-    json_t *batch = ok && n > 0 ? points_read(r, times.at[n - 1]) : NULL;
-    uint64_t after_ms = n < times.n ? times.at[n] : 0;
+    struct listing times = {0};
+    bool ok = listing_of_times(&times, r, REPOSITORY_POINTS);
+    const size_t n = listing_up_to(&times, time_ms);
+    json_t *batch = ok && n > 0 ? points_read(r, times.at[n - 1].key) : NULL;
+    uint64_t after_ms = n < times.n ? times.at[n].key : 0;
 
     *point = batch != NULL ? points_count(batch) - 1 : 0;
     while (points_time_ms(batch, *point) > time_ms) {
         after_ms = points_time_ms(batch, (*point)--);
     }
-    ok = ok && (n == 0 || batch != NULL) && is_covered(r, time_ms, points_time_ms(batch, *point), after_ms);
+    const uint64_t before_ms = points_time_ms(batch, *point);
+    json_t *next = batch != NULL && n < times.n && after_ms == times.at[n].key ? points_read(r, after_ms) : NULL;
+    ok = ok && (n == 0 || batch != NULL) &&
+         is_covered(r, time_ms, before_ms, after_ms, points_previous_ms(next) > before_ms);
+    json_decref(next);
     free(times.at);
     if (!ok) {
         json_decref(batch);

@@ -16,9 +16,11 @@ size_t points_count(const json_t *batch);
 bool points_log(const json_t *batch, size_t log, struct log_name *name);
 uint64_t points_time_ms(const json_t *batch, size_t point);
 uint64_t points_index(const json_t *batch, size_t point, size_t log);
+/* The time of the last point before the batch, which shows whether a batch is missing. 0: none, or not recorded. */
+uint64_t points_previous_ms(const json_t *batch);
 
 /* Borrows a batch that is not empty. */
-bool points_write(struct storage *repository, json_t *batch);
+bool points_write(struct storage *repository, json_t *batch, uint64_t previous_ms);
 /* Gives the batch that begins at this time (json_decref). */
 json_t *points_read(struct storage *repository, uint64_t time_ms);
 /* Gives the batch with the last point that is not after `time_ms`; UINT64_MAX: with the newest. Refuses a time that the

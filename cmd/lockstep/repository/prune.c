@@ -2,131 +2,214 @@
  * completes an interrupted one. Indexes decide what a log keeps, not clocks. */
 #include "cmd/lockstep/repository/prune.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/storage/claim.h"
 
-/* Of the first point of the batch. 0: it does not have the log. */
-static uint64_t index_in(const json_t *batch, const char *uuid)
+static size_t count_before(const struct listing *listing, uint64_t key)
 {
-    struct log_name name;
-
-    for (size_t i = 0; points_log(batch, i, &name); i++) {
-        if (strcmp(name.uuid, uuid) == 0) {
-            return points_index(batch, 0, i);
-        }
-    }
-    return 0;
+    return key > 0 ? listing_up_to(listing, key - 1) : 0;
 }
 
-/* Without the fallback to older base backups, which are about to go. */
-static bool is_intact(struct storage *r, const json_t *oldest)
+/* The files before the one that holds the entry after this base backup. */
+static size_t count_superseded(const struct listing *listing, uint64_t base)
 {
-    struct log_name name;
-    bool ok = true;
+    const size_t n = base > 0 ? listing_up_to(listing, base + 1) : 0;
 
-    for (size_t i = 0; ok && points_log(oldest, i, &name); i++) {
-        const uint64_t index = points_index(oldest, 0, i);
-        struct content content = {0};
-        struct log_files f;
-        ok = log_files_init(&f, r, name.uuid);
-        const size_t n = numbers_up_to(&f.bases, index);
-        ok = ok && (n == 0 || (log_files_read_base(&f, n - 1, CONTENT_BLOCKS, &content) &&
-                               log_files_replay(&f, &content, index)));
-        ok = ok && (content.meta.index == index || storage_fail(r, "files of the log %s are missing", name.uuid));
-        content_fini(&content);
-        log_files_fini(&f);
+    return n - (n > 0);
+}
+
+/* Older base backups are about to go, so this one is read: the audit does not see bit rot. */
+static bool check_base(const struct log_files *f, struct catalog_log *log, uint64_t base, uint64_t need)
+{
+    const size_t i = count_before(&f->bases, base);
+    const uint64_t last = need <= catalog_reach(log, base) ? need : base;
+    struct content content = {0};
+    const bool ok =
+        i == 0 || (log_files_read_base(f, i, CONTENT_BLOCKS, &content) && log_files_replay(f, &content, last));
+
+    content_fini(&content);
+    if (!ok) {
+        catalog_doubt(log, base, last);
     }
     return ok;
 }
 
-static bool remove_times(struct storage *r, const char *folder, const struct numbers *times, size_t n)
+/* `oldest` has the needs of the first batch that stays. A log that no point needs has ended, or is too young. */
+static bool plan_logs(struct prune *p, const json_t *oldest, uint64_t from_ms)
+{
+    struct catalog *c = &p->audit->found;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < c->n_logs; i++) {
+        struct catalog_log *log = &c->logs[i];
+        const json_t *lowest = json_array_get(json_object_get(oldest, log->name.folder), 0);
+        const uint64_t need =
+            lowest != NULL ? (uint64_t)json_integer_value(lowest) : catalog_need(c, log->name.folder, from_ms);
+        p->bases[i] = need != UINT64_MAX || log->since_ms < from_ms ? catalog_base(log, need) : 0;
+        ok = check_base(&p->audit->files[i], log, p->bases[i], need);
+    }
+    return ok;
+}
+
+static void trim_catalog(const struct prune *p, json_t *oldest)
+{
+    struct catalog *c = &p->audit->found;
+    const char *folder;
+    json_t *range;
+
+    catalog_trim(&c->points, &p->audit->points, p->n_points);
+    json_object_foreach(oldest, folder, range)
+    {
+        (void)json_array_set(json_object_get(c->points.at[0].needs, folder), 0, json_array_get(range, 0));
+    }
+    for (size_t i = 0; i < c->n_logs; i++) {
+        const struct log_files *f = &p->audit->files[i];
+        catalog_trim(&c->logs[i].bases, &f->bases, count_before(&f->bases, p->bases[i]));
+        catalog_trim(&c->logs[i].entries, &f->entries, count_superseded(&f->entries, p->bases[i]));
+    }
+}
+
+static bool plan_files(struct prune *p)
+{
+    struct storage *r = p->audit->repository;
+    const uint64_t from_ms = p->audit->points.at[p->n_points].key;
+
+    p->bases = calloc(p->audit->n_files + 1, sizeof *p->bases);
+    if (p->bases == NULL) {
+        return storage_fail(r, "out of memory");
+    }
+    json_t *batch = points_read(r, from_ms), *oldest = batch != NULL ? span_of_batch(batch, 0).needs : NULL;
+    const bool ok = (batch != NULL || log_files_is_loss(r)) && plan_logs(p, oldest, from_ms);
+    if (ok) {
+        trim_catalog(p, oldest);
+    }
+    json_decref(oldest);
+    json_decref(batch);
+    return ok;
+}
+
+bool prune_plan(struct prune *p, unsigned keep)
+{
+    const struct span *newest = catalog_newest(&p->audit->found);
+    const struct listing *points = &p->audit->points;
+    uint64_t pinned_ms;
+
+    if (!listing_of_times(&p->backups, p->audit->repository, REPOSITORY_BACKUPS)) {
+        return false;
+    }
+    if (keep == 0 || p->backups.n <= keep || newest == NULL) {
+        return true;
+    }
+    if (!claim_find_pins(p->audit->repository, &pinned_ms)) {
+        return false;
+    }
+    const size_t n_old = listing_up_to(points, p->backups.at[p->backups.n - keep].key);
+    const size_t n_free = count_before(points, pinned_ms < newest->last ? pinned_ms : newest->last);
+    p->is_pinned = pinned_ms != UINT64_MAX && count_before(points, pinned_ms) < n_old;
+    p->n_points = n_old < n_free ? n_old : n_free;
+    p->n_backups = p->n_points == n_old ? p->backups.n - keep : 0;
+    return pinned_ms < points->at[p->n_points].key || plan_files(p);
+}
+
+bool prune_plan_forget(struct prune *p, const char *history)
+{
+    struct storage *r = p->audit->repository;
+    struct catalog *c = &p->audit->found;
+    const uint64_t id = history_id_parse(history);
+    uint64_t pinned_ms;
+    size_t i = 0;
+
+    while (i < c->n_logs && strcmp(c->logs[i].name.folder, history) != 0 &&
+           (id == 0 || c->logs[i].name.history != id)) {
+        i++;
+    }
+    if (i == c->n_logs) {
+        return storage_fail(r, "%s has no history \"%s\": --status lists them", r->name, history);
+    }
+    if (catalog_need(c, c->logs[i].name.folder, 0) != UINT64_MAX) {
+        return storage_fail(r, "restore points need the history %s: wait until they are pruned, or lower --keep",
+                            history);
+    }
+    if (!claim_find_pins(r, &pinned_ms)) {
+        return false;
+    }
+    if (pinned_ms == 0) {
+        return storage_fail(r, "a recovery or lockstep verify reads %s: wait for its end", r->name);
+    }
+    p->forgotten = &p->audit->files[i];
+    catalog_remove_log(c, &c->logs[i]);
+    return true;
+}
+
+static bool remove_file(const struct prune *p, const char *file)
+{
+    const bool ok = p->is_dry || storage_remove(p->audit->repository, file);
+
+    if (ok && p->each != NULL) {
+        p->each(p->ctx, file);
+    }
+    return ok;
+}
+
+static bool remove_times(const struct prune *p, const char *folder, const struct listing *times, size_t n)
 {
     char file[STORAGE_FILE_MAX];
     bool ok = true;
 
     for (size_t i = 0; ok && i < n; i++) {
-        ok = storage_remove(r, repository_timed_file(file, folder, times->at[i]));
+        ok = remove_file(p, listing_timed_file(file, folder, times->at[i].key));
     }
     return ok;
 }
 
-/* Removes the first `n` files of a kind, but for the last `spared` of them. */
-static bool remove_files(const struct log_files *f, enum log_file kind, size_t n, size_t spared)
+/* The first `n` of a kind. */
+static bool remove_files(const struct prune *p, const struct log_files *f, enum log_file kind, size_t n)
 {
     char file[STORAGE_FILE_MAX];
     bool ok = true;
 
-    for (size_t i = 0; ok && i + spared < n; i++) {
-        ok = storage_remove(f->repository, log_files_file(f, kind, i, file));
+    for (size_t i = 0; ok && i < n; i++) {
+        ok = remove_file(p, log_files_file(f, kind, i, file));
     }
     return ok;
 }
 
-static bool remove_before(const struct log_files *f, uint64_t index)
+/* A restore pins its point, and then checks that the point is there. So either it finds the point gone, or its pin is
+ * found here. */
+static bool remove_old(struct prune *p)
 {
-    const size_t n = numbers_up_to(&f->bases, index);
-    const uint64_t first = n > 0 ? f->bases.at[n - 1] + 1 : 0;
+    const struct audit *a = p->audit;
+    uint64_t pinned_ms;
+    bool ok = remove_times(p, REPOSITORY_POINTS, &a->points, p->n_points) && claim_find_pins(a->repository, &pinned_ms);
 
-    return remove_files(f, LOG_FILE_BASE, n, 1) &&
-           remove_files(f, LOG_FILE_ENTRIES, numbers_up_to(&f->entries, first), 1) &&
-           remove_files(f, LOG_FILE_RUN, numbers_up_to(&f->runs, first), 1);
+    if (ok && pinned_ms < a->points.at[p->n_points].key) {
+        p->is_pinned = true;
+        return true;
+    }
+    for (size_t i = 0; ok && i < a->n_files; i++) {
+        const struct log_files *f = &a->files[i];
+        ok = remove_files(p, f, LOG_FILE_BASE, count_before(&f->bases, p->bases[i])) &&
+             remove_files(p, f, LOG_FILE_ENTRIES, count_superseded(&f->entries, p->bases[i])) &&
+             remove_files(p, f, LOG_FILE_RUN, count_superseded(&f->runs, p->bases[i]));
+    }
+    return ok && remove_times(p, REPOSITORY_BACKUPS, &p->backups, p->n_backups);
 }
 
-/* The oldest point lacks the log: it has ended before, or begun later. Its time of birth spares reading all points in
- * the second case, but only the points can prove the first. */
-static bool remove_if_ended(const struct log_files *f, const struct numbers *kept)
+bool prune_run(struct prune *p)
 {
-    struct log_name name;
-    uint64_t since_ms = 0;
-    bool ok = log_files_read_name(f, &name, &since_ms), is_needed = since_ms >= kept->at[0];
+    const struct log_files *f = p->forgotten;
 
-    for (size_t i = kept->n; ok && !is_needed && i > 0; i--) {
-        json_t *batch = points_read(f->repository, kept->at[i - 1]);
-        ok = batch != NULL;
-        is_needed = index_in(batch, f->uuid) != 0;
-        json_decref(batch);
+    if (f != NULL) {
+        return remove_files(p, f, LOG_FILE_BASE, f->bases.n) && remove_files(p, f, LOG_FILE_ENTRIES, f->entries.n) &&
+               remove_files(p, f, LOG_FILE_RUN, f->runs.n) && remove_files(p, f, LOG_FILE_NAME, f->is_named);
     }
-    return ok && (is_needed || (remove_files(f, LOG_FILE_BASE, f->bases.n, 0) &&
-                                remove_files(f, LOG_FILE_ENTRIES, f->entries.n, 0) &&
-                                remove_files(f, LOG_FILE_RUN, f->runs.n, 0) && remove_files(f, LOG_FILE_NAME, 1, 0)));
+    return p->bases == NULL || remove_old(p);
 }
 
-static bool prune_logs(struct storage *r, const json_t *oldest, const struct numbers *kept)
+void prune_fini(struct prune *p)
 {
-    json_t *uuids = log_files_uuids(r);
-    bool ok = uuids != NULL;
-
-    for (size_t i = 0; ok && i < json_array_size(uuids); i++) {
-        const char *uuid = json_string_value(json_array_get(uuids, i));
-        const uint64_t index = index_in(oldest, uuid);
-        struct log_files f;
-        ok = log_files_init(&f, r, uuid) &&
-             (index != 0 ? remove_before(&f, index) : !f.is_named || remove_if_ended(&f, kept));
-        log_files_fini(&f);
-    }
-    json_decref(uuids);
-    return ok;
-}
-
-bool prune_run(struct storage *r, unsigned keep, uint64_t *oldest_ms)
-{
-    struct numbers backups = {0}, points = {0};
-    bool ok =
-        repository_list_times(r, REPOSITORY_BACKUPS, &backups) && repository_list_times(r, REPOSITORY_POINTS, &points);
-    const size_t n_old = ok && backups.n > keep ? numbers_up_to(&points, backups.at[backups.n - keep]) : points.n;
-
-    if (n_old < points.n) {
-        const struct numbers kept = {.at = points.at + n_old, .n = points.n - n_old};
-        json_t *oldest = points_read(r, kept.at[0]);
-        ok = oldest != NULL && is_intact(r, oldest);
-        *oldest_ms = ok ? kept.at[0] : *oldest_ms;
-        ok = ok && remove_times(r, REPOSITORY_POINTS, &points, n_old) && prune_logs(r, oldest, &kept) &&
-             remove_times(r, REPOSITORY_BACKUPS, &backups, backups.n - keep);
-        json_decref(oldest);
-    }
-    free(backups.at);
-    free(points.at);
-    return ok;
+    free(p->backups.at);
+    free(p->bases);
 }

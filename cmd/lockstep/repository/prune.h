@@ -1,11 +1,35 @@
-/* Deletes what only old restore points need. Touches only files with the exact names of a repository's files. */
+/* Deletes what only old restore points need. Touches only files with the exact names of a repository's files, and
+ * writes none, so it works on a full storage. It may be interrupted anywhere. */
 #ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_PRUNE_H
 #define LOCKSTEP_LOCKSTEP_REPOSITORY_PRUNE_H
 
-#include "cmd/lockstep/repository/repository.h"
+#include "cmd/lockstep/repository/audit.h"
 
-/* Keeps the newest `keep` backups, at least 1, and the restore points since the oldest of them. Deletes nothing unless
- * the oldest kept point loads. It may be interrupted anywhere. If it deletes points, it sets `*oldest_ms`. */
-bool prune_run(struct storage *repository, unsigned keep, uint64_t *oldest_ms);
+struct prune {
+    /* Set by the caller; the rest starts as zeros */
+    struct audit *audit; /* has run, and was not bounded */
+    bool is_dry;
+    void (*each)(void *ctx, const char *file); /* after each deletion; may be NULL */
+    void *ctx;
+    /* Read only */
+    bool is_pinned; /* a running restore keeps files that are due */
+    /* private */
+    struct listing backups;
+    size_t n_backups, n_points; /* so many of the oldest go */
+    uint64_t *bases;            /* for each log, the oldest one that stays; 0: all do */
+    const struct log_files *forgotten;
+};
+
+/* Both take what is to go out of audit->found, which the caller publishes before prune_run. Call prune_fini in any
+ * case.
+ *
+ * Keeps the newest `keep` backups, and the restore points since the oldest of them. Also keeps what is pinned, the
+ * newest point that can be restored, and the last backup of each history. */
+bool prune_plan(struct prune *prune, unsigned keep);
+/* Deletes one history, which is named by its id or its folder, if no restore point needs it. */
+bool prune_plan_forget(struct prune *prune, const char *history);
+
+bool prune_run(struct prune *prune);
+void prune_fini(struct prune *prune);
 
 #endif

@@ -1,121 +1,154 @@
 #include "cmd/lockstep/repository/repository.h"
 
-#include <inttypes.h>
 #include <string.h>
+#include <xxhash.h>
 
-#include "cmd/files/entries.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/repository/log_files.h"
 
-#define MARKER "lockstep-repository.json"
-#define VERSION 1
+#define VERSION_OLDEST 1
+#define VERSION 2
 
-void numbers_add(struct numbers *numbers, uint64_t number)
+/* Removes the member "checksum", and computes it. -1: out of memory. */
+static json_int_t checksum_of(json_t *object)
 {
-    if (numbers->n == numbers->capacity) {
-        uint64_t *grown = realloc(numbers->at, (2 * numbers->n + 64) * sizeof *grown);
-        if (grown == NULL) {
-            numbers->is_incomplete = true;
-            return;
-        }
-        numbers->at = grown;
-        numbers->capacity = 2 * numbers->n + 64;
-    }
-    numbers->at[numbers->n++] = number;
+    (void)json_object_del(object, "checksum");
+    char *text = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
+    const json_int_t sum = text != NULL ? (json_int_t)(XXH3_64bits(text, strlen(text)) >> 16) : -1;
+
+    free(text);
+    return sum;
 }
 
-bool numbers_sort(struct numbers *numbers)
+json_t *repository_seal(json_t *object)
 {
-    if (numbers->n > 0) {
-        qsort(numbers->at, numbers->n, sizeof *numbers->at, index_compare);
+    const json_int_t sum = checksum_of(object);
+
+    if (sum < 0 || json_object_set_new(object, "checksum", json_integer(sum)) != 0) {
+        json_decref(object);
+        return NULL;
     }
-    return !numbers->is_incomplete;
+    return object;
 }
 
-size_t numbers_up_to(const struct numbers *numbers, uint64_t limit)
+bool repository_unseal(json_t *object)
 {
-    size_t n = numbers->n;
+    const json_int_t sum = (json_int_t)shard_number(object, "checksum");
 
-    while (n > 0 && numbers->at[n - 1] > limit) {
-        n--;
+    return checksum_of(object) == sum;
+}
+
+void repository_describe(const struct repository_settings *settings, json_t *status)
+{
+    (void)json_object_update_new(status,
+                                 json_pack("{s:i, s:o?, s:b}", "version",
+                                           settings->has_histories || settings->is_encrypted ? VERSION : VERSION_OLDEST,
+                                           "keep", settings->keep != 0 ? json_integer(settings->keep) : NULL,
+                                           "encrypted", settings->is_encrypted));
+}
+
+static struct repository_settings settings_of(const json_t *object)
+{
+    return (struct repository_settings){.keep = (uint32_t)shard_number(object, "keep"),
+                                        .is_encrypted = json_is_true(json_object_get(object, "encrypted")),
+                                        .has_histories = shard_number(object, "version") > VERSION_OLDEST};
+}
+
+bool repository_save(struct storage *r, const struct repository_settings *settings)
+{
+    json_t *marker = json_object();
+
+    repository_describe(settings, marker);
+    return storage_write_json(r, REPOSITORY_MARKER, repository_seal(marker));
+}
+
+/* A marker with nothing but the version has no checksum. */
+static bool read_marker(struct storage *r, struct repository_settings *settings)
+{
+    json_t *marker = storage_read_json(r, REPOSITORY_MARKER);
+    const uint64_t version = shard_number(marker, "version");
+    const bool ok = marker != NULL &&
+                    ((version != 0 && (json_object_size(marker) == 1 || repository_unseal(marker))) ||
+                     storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is damaged")) &&
+                    (version <= VERSION || storage_fail_file(r, STORAGE_FAILED, REPOSITORY_MARKER,
+                                                             "a newer version wrote it: use that version"));
+
+    *settings = settings_of(ok ? marker : NULL);
+    json_decref(marker);
+    return ok;
+}
+
+static void taken_cb(void *ctx, const char *name, uint64_t stamp)
+{
+    static const char *const ours[] = {REPOSITORY_LOGS, REPOSITORY_POINTS, REPOSITORY_BACKUPS, REPOSITORY_STATUS};
+    const char **taken = ctx;
+
+    (void)stamp;
+    for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++) {
+        *taken = strcmp(name, ours[i]) == 0 ? ours[i] : *taken;
     }
-    return n;
+}
+
+/* A service goes on writing entries, points and its status for a moment after its repository has been emptied. */
+static bool find_any_base(struct storage *r, bool *is_found)
+{
+    json_t *folders = log_files_folders(r);
+    bool ok = folders != NULL;
+
+    for (size_t i = 0; ok && !*is_found && i < json_array_size(folders); i++) {
+        struct log_files files;
+        ok = log_files_init(&files, r, json_string_value(json_array_get(folders, i)));
+        *is_found = files.bases.n > 0 && (files.is_named || files.runs.n > 0);
+        log_files_fini(&files);
+    }
+    json_decref(folders);
+    return ok;
+}
+
+enum repository_state repository_examine(struct storage *r, struct repository_settings *settings)
+{
+    const char *taken = NULL;
+    bool has_base = false;
+
+    if (read_marker(r, settings)) {
+        return REPOSITORY_INTACT;
+    }
+    if (!log_files_is_loss(r) || !storage_list(r, "", taken_cb, (void *)&taken) ||
+        (taken != NULL && !find_any_base(r, &has_base))) {
+        return REPOSITORY_FAILED;
+    }
+    if (taken == NULL) {
+        (void)storage_fail(r, "there is no repository in %s: check the name, and that its volume is mounted", r->name);
+        return REPOSITORY_EMPTY;
+    }
+    if (!has_base) {
+        (void)storage_fail_file(r, STORAGE_EXISTS, taken,
+                                "it is of no repository, or of one that has been emptied: bring its files back, give "
+                                "an empty directory, or run autobackup once with --new");
+        return REPOSITORY_OCCUPIED;
+    }
+    json_t *status = storage_read_json(r, REPOSITORY_STATUS);
+    *settings = settings_of(repository_unseal(status) ? status : NULL);
+    json_decref(status);
+    (void)storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is missing or damaged");
+    return REPOSITORY_UNMARKED;
 }
 
 bool repository_is_named(const char *name)
 {
+    struct repository_settings settings;
     struct storage r;
-    const bool is =
-        storage_init(&r, name) && (!storage_is_remote(&r) || name[strlen(name) - 1] == '/') && storage_has(&r, MARKER);
+    const bool is = storage_init(&r, name) && (!storage_is_remote(&r) || name[strlen(name) - 1] == '/') &&
+                    (storage_has(&r, REPOSITORY_MARKER) ||
+                     (r.failure == STORAGE_ABSENT && repository_examine(&r, &settings) >= REPOSITORY_UNMARKED));
 
     storage_fini(&r);
     return is;
 }
 
-static bool check_version(struct storage *r)
-{
-    json_t *marker = storage_read_json(r, MARKER);
-    const bool ok =
-        marker != NULL && (json_integer_value(json_object_get(marker, "version")) == VERSION ||
-                           storage_fail_file(r, STORAGE_FAILED, MARKER, "a newer version wrote it: use that version"));
-
-    json_decref(marker);
-    return ok;
-}
-
 bool repository_open(struct storage *r, const char *name)
 {
-    return storage_init(r, name) && check_version(r);
-}
+    struct repository_settings settings;
 
-struct top {
-    bool has_marker;
-    const char *taken;
-};
-
-static void top_cb(void *ctx, const char *name, uint64_t stamp)
-{
-    (void)stamp;
-    static const char *const ours[] = {REPOSITORY_LOGS, REPOSITORY_POINTS, REPOSITORY_BACKUPS, REPOSITORY_STATUS};
-    struct top *top = ctx;
-
-    top->has_marker = top->has_marker || strcmp(name, MARKER) == 0;
-    for (size_t i = 0; i < sizeof ours / sizeof ours[0]; i++) {
-        top->taken = strcmp(name, ours[i]) == 0 ? ours[i] : top->taken;
-    }
-}
-
-bool repository_create(struct storage *r)
-{
-    struct top top = {0};
-
-    if (!storage_list(r, "", top_cb, &top)) {
-        return false;
-    }
-    if (top.has_marker) {
-        return check_version(r);
-    }
-    return top.taken != NULL ? storage_fail_file(r, STORAGE_FAILED, top.taken,
-                                                 "it exists, and is of no repository: give an empty directory")
-                             : storage_write_json(r, MARKER, json_pack("{s:i}", "version", VERSION));
-}
-
-const char *repository_timed_file(char file[STORAGE_FILE_MAX], const char *folder, uint64_t time_ms)
-{
-    (void)snprintf(file, STORAGE_FILE_MAX, "%s/%015" PRIu64 ".json", folder, time_ms);
-    return file;
-}
-
-static void time_cb(void *ctx, const char *name, uint64_t stamp)
-{
-    (void)stamp;
-    const uint64_t time_ms = strtoull(name, NULL, 10);
-    char file[STORAGE_FILE_MAX];
-
-    if (strcmp(repository_timed_file(file, "", time_ms) + 1, name) == 0) {
-        numbers_add(ctx, time_ms);
-    }
-}
-
-bool repository_list_times(struct storage *r, const char *folder, struct numbers *times)
-{
-    return storage_list(r, folder, time_cb, times) && (numbers_sort(times) || storage_fail(r, "out of memory"));
+    return storage_init(r, name) && repository_examine(r, &settings) >= REPOSITORY_UNMARKED;
 }

@@ -1,38 +1,47 @@
-/* The files of `lockstep autobackup`, under a directory or a prefix in object storage (docs/internals/BACKUPS.md). A
- * file appears whole and durably, or not at all. Names are relative. Knows nothing of what the files mean.
+/* A repository of `lockstep autobackup` (docs/internals/BACKUPS.md): how one is recognised, and its settings.
  *
- * A function that returns false or NULL has set `error`. That holds for all headers of this folder. One thread only. */
+ * A function that returns false or NULL has set the storage's `error`. That holds for all headers of this folder. One
+ * thread only. */
 #ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_REPOSITORY_H
 #define LOCKSTEP_LOCKSTEP_REPOSITORY_REPOSITORY_H
 
-#include "cmd/lockstep/storage/storage.h"
+#include "cmd/lockstep/repository/listing.h"
 
+#define REPOSITORY_MARKER "lockstep-repository.json"
 #define REPOSITORY_LOGS "logs"
 #define REPOSITORY_POINTS "points"
 #define REPOSITORY_BACKUPS "backups"
 #define REPOSITORY_STATUS "status.json"
+#define REPOSITORY_KEEP_DEFAULT 7u
 
-/* Ascending. Starts as zeros; free `at` at the end. */
-struct numbers {
-    uint64_t *at;
-    size_t n, capacity;
-    bool is_incomplete; /* out of memory */
+struct repository_settings {
+    uint32_t keep;      /* backups; 0: not recorded */
+    bool is_encrypted;  /* writers need a key */
+    bool has_histories; /* release 0.4.0 would misread its files, and must refuse it */
 };
-void numbers_add(struct numbers *numbers, uint64_t number);
-/* Call it after the last numbers_add. False: some could not be added. */
-bool numbers_sort(struct numbers *numbers);
-/* How many are at most `limit`. */
-size_t numbers_up_to(const struct numbers *numbers, uint64_t limit);
+
+enum repository_state {
+    REPOSITORY_FAILED,
+    REPOSITORY_EMPTY,
+    REPOSITORY_OCCUPIED, /* by other files with the names of ours, or by the remains of one that was emptied */
+    REPOSITORY_UNMARKED, /* the file with the settings is missing or damaged; they are those of the last status */
+    REPOSITORY_INTACT
+};
+
+/* Every result but REPOSITORY_INTACT sets the error. */
+enum repository_state repository_examine(struct storage *repository, struct repository_settings *settings);
+bool repository_save(struct storage *repository, const struct repository_settings *settings);
+/* Adds the settings to a status. */
+void repository_describe(const struct repository_settings *settings, json_t *status);
 
 /* Is there a repository? In object storage, only a name that ends with a slash is looked up. */
 bool repository_is_named(const char *name);
-/* The same, and checks that it is a repository that this version can read. */
+/* storage_init for a repository that this version can read. Call storage_fini in any case. */
 bool repository_open(struct storage *repository, const char *name);
-/* After storage_init: makes it a repository unless it is one. Refuses if other files have the names of ours. */
-bool repository_create(struct storage *repository);
 
-/* For the folders whose files are named by a time in ms since 1970. Returns `file`. */
-const char *repository_timed_file(char file[STORAGE_FILE_MAX], const char *folder, uint64_t time_ms);
-bool repository_list_times(struct storage *repository, const char *folder, struct numbers *times);
+/* Sets the member "checksum". Takes the object, and gives it back. NULL: out of memory. */
+json_t *repository_seal(json_t *object);
+/* Checks and removes that member. */
+bool repository_unseal(json_t *object);
 
 #endif

@@ -410,6 +410,7 @@ bool s3_try(struct s3 *s3, struct s3_request *r)
     (void)curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, NULL);
     curl_slist_free_all(headers);
     r->size = size > 0 ? (uint64_t)size : 0;
+    s3->last.requests++;
     note_outcome(s3, r);
     /* The end of an upload can fail although its status is 200. */
     const bool ok = result == CURLE_OK && r->status >= 200 && r->status < 300 && strstr(r->text, "<Error>") == NULL;

@@ -64,6 +64,7 @@ struct s3_outcome {
     enum s3_refusal refusal; /* of the last call or transfer since s3_select */
     char etag[S3_ETAG_MAX];  /* of the object that it has stored; "": unknown */
     int64_t clock_ahead_ms;  /* of the storage, to a second */
+    uint64_t requests;       /* so far */
 };
 const struct s3_outcome *s3_last(const struct s3 *s3);
 

@@ -98,6 +98,11 @@ bool storage_is_remote(const struct storage *s)
     return s->backend == &storage_bucket;
 }
 
+uint64_t storage_requests(const struct storage *s)
+{
+    return s->s3 != NULL ? s3_last(s->s3)->requests : 0;
+}
+
 uint64_t storage_time_ms(const struct storage *s)
 {
     return wall_ms() + (s->s3 != NULL ? (uint64_t)s3_last(s->s3)->clock_ahead_ms : 0);

@@ -61,6 +61,8 @@ bool storage_init_absolute(struct storage *storage, const char *name);
 bool storage_name_is_remote(const char *name);
 void storage_fini(struct storage *storage);
 bool storage_is_remote(const struct storage *storage);
+/* To object storage, so far. */
+uint64_t storage_requests(const struct storage *storage);
 /* Time since 1970, by the clock of the object storage as of its last answer, or else by that of this host. */
 uint64_t storage_time_ms(const struct storage *storage);
 

@@ -13,6 +13,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/storage/claim.h"
 #include "store/arg.h"
 #include "store/division.h"
 #include "store/merge.h"
@@ -291,7 +292,7 @@ static bool add_from_point(struct shard_copy *copy, struct lost_shard *lost, str
         }
         struct content donor = {0};
         struct log_files files;
-        ok = log_files_init(&files, &d->repository, name.uuid) &&
+        ok = log_files_init(&files, &d->repository, name.folder) &&
              log_files_load(&files, points_index(d->points, d->point, i), &donor);
         ok = ok ? add_from(copy, lost, &donor, takes_ready) : lost_shard_fail(lost, "%s", d->repository.error);
         content_fini(&donor);
@@ -378,16 +379,19 @@ static bool load(struct shard_copy *copy, struct lost_shard *lost, struct donors
 bool shard_copy_load(struct shard_copy *copy, struct lost_shard *lost)
 {
     static struct donors d; /* too large for the stack */
+    struct claim pin = {0};
 
     memset(&d, 0, sizeof d);
     copy->from = is_younger(copy) ? NULL : copy->from;
     d.is_set = read_set(copy, &d.set);
     if (copy->from != NULL && repository_is_named(copy->from) && repository_open(&d.repository, copy->from)) {
+        claim_pin(&pin, &d.repository, 0);
         d.points = points_find(&d.repository, UINT64_MAX, &d.point);
     }
     const bool ok = load(copy, lost, &d);
     content_fini(&d.unsharded);
     json_decref(d.points);
+    claim_release(&pin);
     storage_fini(&d.repository);
     return ok;
 }

@@ -1,0 +1,18 @@
+/* `lockstep autobackup --prune` and `--forget`. They need no cluster. Except in a dry run, they take the writer's
+ * lease. */
+#ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_CLEANUP_H
+#define LOCKSTEP_LOCKSTEP_AUTOBACKUP_CLEANUP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cleanup_options {
+    char *history; /* to forget; NULL: it prunes */
+    uint32_t keep; /* 0: as the repository says */
+    bool is_dry, verifies, json;
+};
+
+/* Returns the exit code. */
+int cleanup_run(const char *repository, const struct cleanup_options *options);
+
+#endif

@@ -1,0 +1,123 @@
+/* Opens or creates the repository, takes its lease, and reads where the last service has ended. */
+#include "cmd/lockstep/autobackup/notice.h"
+#include "cmd/lockstep/autobackup/service.h"
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/repository/audit.h"
+#include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/storage/scratch.h"
+
+#define RECALL_AGAIN_MS 500u
+
+/* An empty place may be a volume that is not mounted. Only the cluster knows whether it has had a repository. */
+static bool may_create(struct service *s)
+{
+    const struct service_options *o = &s->options;
+    const uint64_t until_ms = o->once ? now_ms() + (uint64_t)SERVICE_ONCE_TIMEOUTS * o->timeout_ms : UINT64_MAX;
+    char error[CONNECTION_ERROR_MAX], place[PATH_MAX];
+
+    for (unsigned attempts = 0; !o->begins_anew; attempts++) {
+        const enum notice_memory memory =
+            notice_recall(&o->seeds, o->timeout_ms, scratch_place(&s->repository, place), error);
+        if (memory != NOTICE_UNANSWERED) {
+            return memory == NOTICE_NONE ||
+                   storage_fail(&s->repository,
+                                "the cluster has had a repository in %s, which is empty now. Mount its "
+                                "volume, or bring its files back. To begin a new repository there, run the command "
+                                "once with --new",
+                                place);
+        }
+        if (service_is_stopping() || now_ms() > until_ms) {
+            return storage_fail(&s->repository, "%s", error);
+        }
+        if (attempts == 0) {
+            report_event(s, "problem", "waiting for the cluster: %s", error);
+        }
+        pause_ms(RECALL_AGAIN_MS);
+    }
+    return true;
+}
+
+/* Nothing is written before the place has been examined, and only what is read under the lease counts. */
+static bool occupy(struct service *s)
+{
+    struct storage *r = &s->repository;
+    enum repository_state state =
+        storage_init(r, s->options.repository) ? repository_examine(r, &s->settings) : REPOSITORY_FAILED;
+    const bool creates =
+        state == REPOSITORY_EMPTY ? may_create(s) : state == REPOSITORY_OCCUPIED && s->options.begins_anew;
+
+    if (!(creates || state >= REPOSITORY_UNMARKED) || !scratch_prepare(r) ||
+        !claim_lease(&s->lease, r, s->options.upload_ms)) {
+        return false;
+    }
+    state = repository_examine(r, &s->settings);
+    if (state >= REPOSITORY_UNMARKED) {
+        return !s->settings.is_encrypted || storage_encrypts() ||
+               storage_fail(r, "%s is encrypted: give --encryption-key-file", r->name);
+    }
+    s->settings = (struct repository_settings){.keep = s->options.keep, .is_encrypted = storage_encrypts()};
+    return creates && state != REPOSITORY_FAILED && repository_save(r, &s->settings);
+}
+
+/* The first audit follows in the background. The names of the logs are needed at once, to recognise the cluster. */
+static bool read_catalog(struct service *s)
+{
+    struct audit audit = {.repository = &s->repository, .known = &s->catalog};
+    json_t *status = audit_read_status(&s->repository, &s->catalog);
+    const bool ok = (status != NULL || log_files_is_loss(&s->repository)) && audit_names(&audit);
+
+    for (size_t i = 0; ok && i < audit.found.n_logs; i++) {
+        const struct catalog_log *log = &audit.found.logs[i];
+        keeper_note(s, &(struct note){.kind = NOTE_NAME, .name = log->name, .since_ms = log->since_ms});
+    }
+    json_decref(status);
+    audit_fini(&audit);
+    return ok;
+}
+
+/* Files under another key would have to be restored together with the old ones. */
+static bool has_keys(struct service *s)
+{
+    const struct span *newest = catalog_newest(&s->catalog);
+    bool ok = true;
+
+    for (size_t i = 0; ok && storage_encrypts() && i < s->catalog.n_logs; i++) {
+        const char *folder = s->catalog.logs[i].name.folder;
+        struct log_files files;
+        if (newest == NULL || json_object_get(newest->needs, folder) != NULL) {
+            ok = log_files_init(&files, &s->repository, folder) &&
+                 (files.bases.n == 0 || log_files_has_key(&files, files.bases.n - 1));
+            log_files_fini(&files);
+        }
+    }
+    return ok;
+}
+
+bool startup_run(struct service *s)
+{
+    struct storage *r = &s->repository;
+    struct listing backups = {0}, points = {0};
+    const bool ok = occupy(s) && read_catalog(s) && has_keys(s) && listing_of_times(&backups, r, REPOSITORY_BACKUPS) &&
+                    listing_of_times(&points, r, REPOSITORY_POINTS);
+    /* A damaged batch must not prevent new ones. */
+    json_t *batch = ok && points.n > 0 ? points_read(r, listing_last(&points)) : NULL;
+    const uint64_t listed_ms = batch != NULL ? points_time_ms(batch, points_count(batch) - 1) : listing_last(&points);
+    const uint64_t known_ms = s->catalog.points.n > 0 ? s->catalog.points.at[s->catalog.points.n - 1].end : 0;
+
+    s->backup_ms = listing_last(&backups);
+    s->taken_point_ms = s->newest_point_ms = listed_ms > known_ms ? listed_ms : known_ms;
+    s->awaits_point = listing_last(&points) <= s->backup_ms;
+    if (ok && s->options.keep == 0 && s->settings.keep == 0) {
+        s->options.keep = backups.n <= REPOSITORY_KEEP_DEFAULT ? REPOSITORY_KEEP_DEFAULT : 0;
+        if (s->options.keep == 0) {
+            report_event(
+                s, "warning",
+                "the repository has %zu backups, and no recorded retention: nothing is pruned until you give --keep",
+                backups.n);
+        }
+    }
+    json_decref(batch);
+    free(backups.at);
+    free(points.at);
+    return ok;
+}

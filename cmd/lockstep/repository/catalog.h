@@ -1,0 +1,81 @@
+/* What the files of a repository hold, so that a listing is enough to know what can be restored. It is only a cache:
+ * audit.h compares it with the files, and can rebuild it from them. Consecutive files share a span, which keeps it
+ * small. No I/O. Running out of memory ends the process. */
+#ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_CATALOG_H
+#define LOCKSTEP_LOCKSTEP_REPOSITORY_CATALOG_H
+
+#include "cmd/lockstep/repository/log_files.h"
+
+#define SPAN_FILES_MAX 1024u
+
+struct span {
+    uint64_t first, last;   /* keys of its files */
+    uint64_t end;           /* its last entry, or the time of its last point */
+    uint64_t count;         /* of files; 0: restore points whose files are missing */
+    uint64_t names, stamps; /* sums over the files, which a listing must reproduce */
+    bool is_lost;           /* a damaged file, or points that can't be restored */
+    json_t *needs;          /* of readable points: for each log's folder, the lowest and the highest index */
+};
+
+/* Ascending, and without overlaps. */
+struct series {
+    struct span *at;
+    size_t n;
+};
+
+struct catalog_log {
+    struct log_name name; /* only `folder` and `uuid` if since_ms is 0 */
+    uint64_t since_ms;
+    struct series bases, entries;
+    bool has_new_loss; /* the audit that made this catalog has missed a file that was good */
+};
+
+/* Starts as zeros. */
+struct catalog {
+    struct catalog_log *logs;
+    size_t n_logs;
+    struct series points;
+};
+
+struct span span_of_file(const struct listed *file, uint64_t end);
+/* Gives `needs` (json_decref). */
+struct span span_of_batch(const json_t *batch, uint64_t stamp);
+/* Does the listing have exactly the span's files between its keys, and unchanged? */
+bool span_matches(const struct span *span, const struct listing *listing);
+
+void catalog_fini(struct catalog *catalog);
+/* NULL: there is none. Pointers to logs are valid until one is added. */
+struct catalog_log *catalog_find(const struct catalog *catalog, const char *folder);
+/* Adds the log if it is new. */
+struct catalog_log *catalog_log(struct catalog *catalog, const char *folder);
+void catalog_remove_log(struct catalog *catalog, struct catalog_log *log);
+
+/* Adds base backups or entries. A file that is known already replaces only a span of its own. */
+void catalog_add_files(struct catalog_log *log, enum log_file kind, struct span span);
+/* The same for points, after the files that they need. Takes span.needs, and sets is_lost. */
+void catalog_add_points(struct catalog *catalog, struct span span);
+/* Makes the next audit read the log's files for these indexes again. */
+void catalog_doubt(struct catalog_log *log, uint64_t from, uint64_t to);
+/* Forgets all before file `n` of the listing from which the series was made. */
+void catalog_trim(struct series *series, const struct listing *listing, size_t n);
+
+/* The newest good base backup up to this index; 0: there is none, or `log` is NULL. */
+uint64_t catalog_base(const struct catalog_log *log, uint64_t index);
+/* The last entry that can be reached from that base backup; 0 without one. */
+uint64_t catalog_reach(const struct catalog_log *log, uint64_t index);
+bool catalog_can_restore(const struct catalog *catalog, json_t *needs);
+/* The lowest index of the log that a span with a point from `from_ms` on needs; UINT64_MAX: none does. */
+uint64_t catalog_need(const struct catalog *catalog, const char *folder, uint64_t from_ms);
+/* The newest points that can be restored; NULL: there are none. */
+const struct span *catalog_newest(const struct catalog *catalog);
+
+/* --- catalog_json.c --- */
+
+/* Gives an object (json_decref). */
+json_t *catalog_pack(const struct catalog *catalog);
+/* False: the object is no catalog, and `catalog` is empty. */
+bool catalog_unpack(struct catalog *catalog, const json_t *object);
+/* Sets the members of a status that say what can be restored. */
+void catalog_describe(const struct catalog *catalog, json_t *status);
+
+#endif

@@ -1,0 +1,55 @@
+/* Copies the committed entries of one log from a node into files of entries, for archives and repositories. The caller
+ * chooses the node, decides when entries must be durable, and bridges gaps with base backups. Blocks. Errors are those
+ * of the storage. */
+#ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_FOLLOWER_H
+#define LOCKSTEP_LOCKSTEP_REPOSITORY_FOLLOWER_H
+
+#include "cmd/files/archive_file.h"
+#include "cmd/lockstep/continuity/log_end.h"
+#include "cmd/lockstep/repository/log_files.h"
+
+struct follower {
+    /* Set by the caller; the rest starts as zeros */
+    const struct log_files *files;
+    const char *group;
+    unsigned timeout_ms;
+    /* The last file grows in place, which only a plain directory allows. Otherwise each flush stores a file. */
+    bool appends;
+    /* Each may be NULL. False: it has set the error. */
+    bool (*confirm)(void *ctx); /* after a reply with entries, before they are believed; may use the connection */
+    bool (*inspect)(void *ctx, const struct wal_entry *entry);
+    void (*stored)(void *ctx, const struct listed *file, uint64_t last);
+    void *ctx;
+    /* Read only, but the caller moves `next` over a gap, after follower_seal */
+    struct archive_head next;      /* of a file that would begin now */
+    struct connection *connection; /* NULL: none */
+    bool has_more;                 /* the node had more entries at the last pull */
+    uint64_t pending_ms;           /* when the oldest entry arrived that is not durable (now_ms); 0: all are */
+    /* private */
+    struct address node;
+    struct archive_writer *writer;
+    uint64_t first; /* entry of its file */
+};
+
+enum follower_pulled {
+    FOLLOWER_SOME,
+    FOLLOWER_NONE,
+    FOLLOWER_GONE,  /* the node has dropped the next entry */
+    FOLLOWER_LOST,  /* the node has failed; another one may do */
+    FOLLOWER_FAILED /* only follower_fini may follow */
+};
+
+/* Continues after the last file of entries, and advances `end` to its last entry. STORAGE_DAMAGED: that file is. */
+bool follower_resume(struct follower *follower, struct log_end *end);
+bool follower_connect(struct follower *follower, const struct address *node);
+void follower_disconnect(struct follower *follower);
+/* Asks once for the next entries. */
+enum follower_pulled follower_pull(struct follower *follower);
+/* Makes all entries durable. */
+bool follower_flush(struct follower *follower);
+/* The same, and ends their file. */
+bool follower_seal(struct follower *follower);
+/* Entries that are not durable may be lost. */
+void follower_fini(struct follower *follower);
+
+#endif

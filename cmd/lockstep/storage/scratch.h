@@ -1,0 +1,21 @@
+/* The directories for the unfinished files of a storage's one writer. Their names are fixed, so that each writer
+ * removes what a killed one has left. They are inside a directory, so that files can be renamed into it. Files that
+ * are still to be uploaded or encrypted are in $TMPDIR. */
+#ifndef LOCKSTEP_LOCKSTEP_STORAGE_SCRATCH_H
+#define LOCKSTEP_LOCKSTEP_STORAGE_SCRATCH_H
+
+#include <sys/types.h>
+
+#include "cmd/lockstep/storage/storage.h"
+
+/* Sets `scratch` and `staging`, makes and empties them, and locks them until the process ends. Also makes the storage's
+ * own directory. */
+bool scratch_prepare(struct storage *storage);
+/* In a child process: gives `own` subdirectories of the parent's. False: they could not be made. */
+bool scratch_inherit(struct storage *own, const struct storage *of_parent);
+/* Removes those of a child that has ended. */
+void scratch_remove(const struct storage *storage, pid_t child);
+/* The storage's name, whatever the working directory is. Returns `place`. */
+const char *scratch_place(const struct storage *storage, char place[PATH_MAX]);
+
+#endif

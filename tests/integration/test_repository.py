@@ -1,0 +1,278 @@
+"""The rules of a backup repository: status from the files, one writer, retention, pins, histories and lost places."""
+
+import concurrent.futures
+import json
+import os
+import shutil
+import signal
+import threading
+from pathlib import Path
+
+from cluster import PATIENCE, Cluster, wait_for
+from harness import expect, expect_equal, test
+from places import Bucket, Directory, signal_all
+from shards import ShardedCluster
+from storage import once
+from test_backup import addr, run
+from test_continuity import wait_histories
+from test_releases import each_stored, history_of
+
+BACKS_UP = ("--every", "10ms")
+
+
+def advance(place, times, *options):
+    """Each time a write and a restore point. Returns the times of the points."""
+    points = []
+    wait_histories(place.cluster)
+    for _ in range(times):
+        place.cluster.leader().call("INCR", "n")
+        place.once(*options)
+        points.append(place.status()["newest_point_ms"])
+    return points
+
+
+def contents(place):
+    return {name: place.read(name) for name in place.files()}
+
+
+@test
+def status_misses_each_file_that_is_lost_or_changed():
+    for kind in (Directory, Bucket):
+        with Cluster(1) as cluster, kind(cluster) as place:
+            points = advance(place, 3)
+            for name in [*place.files("snapshot-"), *place.files("entries-"), *place.files("points/"), "status.json",
+                         "lockstep-repository.json"]:
+                content = place.read(name)
+                place.flip(name, 20)
+                place.status(code=3)
+                place.remove(name)
+                place.status(code=3)
+                expect("/" in name or place.restore() == {"n": "3"}, "no restore without %s", name)
+                place.write(name, content)
+            expect_equal(place.status()["restorable"], [{"from_ms": points[0], "to_ms": points[2]}], "with all files back")
+
+
+@test
+def a_lost_file_leads_to_a_new_base_backup():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        points = advance(place, 3)
+        service = place.service()
+        service.wait_point()
+        lost = place.files("entries-")[0]
+        content = place.read(lost)
+        for name in (lost, "lockstep-repository.json", *place.files("log.json")):
+            place.remove(name)
+        status = service.wait_status(lambda status: status["ok"] and place.files("log.json"), "a new backup")
+        expect_equal((status["restorable"][0]["to_ms"], status["lost"][0]["from_ms"]), tuple(points[:2]), "the lost points")
+        expect(status["oldest_point_ms"] > points[1], "a lost point is offered: %r", status)
+        expect_equal(place.restore("--to-time", status["oldest_point_ms"]), {"n": "3"}, "the keys")
+        place.write(lost, content)
+        service.wait_status(lambda status: status["oldest_point_ms"] == points[0], "the file that is back")
+
+
+@test
+def bit_rot_is_found_by_verify_and_before_pruning():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 2, *BACKS_UP)
+        bases = place.files("snapshot-")
+        before = os.stat(place.path / bases[1])
+        place.flip(bases[1], 4200)
+        os.utime(place.path / bases[1], ns=(before.st_atime_ns, before.st_mtime_ns))
+        expect(bases[1] in str(place.status("--verify", code=3)["problems"]), "the file is not named")
+        expect("--verify" in place.run("autobackup", "--prune", "--keep", 1, code=1).stderr, "no advice")
+        place.run("autobackup", "--prune", "--keep", 1, "--verify")
+        expect_equal((place.files("snapshot-"), place.restore()), (bases, {"n": "2"}), "the backups and the keys")
+
+
+@test
+def an_older_point_does_not_stand_for_a_missing_one():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        points = advance(place, 4)
+        for name in place.files("points/")[1::2]:
+            place.remove(name)
+        expect("no restore point between" in place.restore("--to-time", points[1]), "a point in the middle")
+        expect("is missing" in place.restore(), "the newest point")
+        expect_equal(place.run("verify", code=1).stdout.count("are missing"), 2, "findings of verify")
+
+
+@test
+def the_repository_keeps_its_retention():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        advance(place, 1, "--keep", 8)
+        advance(place, 8, *BACKS_UP)
+        expect_equal(len(place.files("backups/")), 8, "backups without --keep")
+        place.write("lockstep-repository.json", b'{"version":1}')  # as release 0.4.0 wrote it
+        expect("--keep" in place.once(*BACKS_UP).stderr, "no word of the unknown retention")
+        expect_equal(len(place.files("backups/")), 9, "backups without a recorded retention")
+
+
+@test
+def a_lease_excludes_another_host_until_it_expires():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        first = place.service("--keep", 5)
+        first.wait_point()
+        expect("another lockstep" in place.once("--keep", 1, env=place.other_host(), code=1).stderr, "the reason")
+        signal_all(first.process, signal.SIGSTOP)
+        place.once(env=place.other_host())
+        before = contents(place)
+        signal_all(first.process, signal.SIGCONT)
+        expect_equal(first.process.wait(), 1, "exit code of the writer that was replaced")
+        expect("taken it over" in first.process.log_text(), "it said: %s", first.process.log_text())
+        expect(set(before) <= set(place.files()) and place.status(code=None)["keep"] == 5, "it has deleted files")
+
+
+def prunes_when_full(kind):
+    with Cluster(1) as cluster, kind(cluster, is_small=True) as place:
+        cluster.leader().call("SET", "large", os.urandom(50000).hex())
+        points = advance(place, 4, *BACKS_UP)
+        place.fill()
+        before, prune = contents(place), ("autobackup", "--prune", "--keep", 3, "--json")
+        dry = json.loads(place.run(*prune, "--dry-run").stdout)
+        expect(contents(place) == before and dry["oldest_point_ms"] == points[1], "the dry run: %r", dry)
+        place.run(*prune)
+        expect_equal(set(before) - set(place.files()), set(dry["files"]), "the deleted files")
+        expect_equal(place.status()["keep"], 3, "the retention")
+        place.fill()
+        cluster.leader().call("INCR", "n")
+        service = place.service("--keep", 1)
+        service.wait_point()
+        service.wait_status(lambda status: status["ok"] and status["keep"] == 1, "the new retention")
+        expect_equal((len(place.files("snapshot-")), place.restore()["n"]), (1, "5"), "base backups, and the last write")
+
+
+@test
+def a_full_bucket_is_pruned():
+    prunes_when_full(Bucket)
+
+
+@test
+def a_full_directory_is_pruned():
+    prunes_when_full(Directory)
+
+
+@test
+def a_running_restore_keeps_its_files():
+    def hold(handler):
+        is_reading.set()
+        may_read.wait(10 * PATIENCE)
+        handler.serve()
+
+    is_reading, may_read = threading.Event(), threading.Event()
+    with Cluster(1) as cluster, Bucket(cluster) as place, concurrent.futures.ThreadPoolExecutor() as pool:
+        points = advance(place, 3, *BACKS_UP)
+        place.storage.faults.append(once(lambda handler: "snapshot-" in handler.name, hold))
+        restore = pool.submit(place.restore, "--to-time", points[1])
+        try:
+            wait_for(is_reading.is_set)
+            place.once("--keep", 1)
+            expect_equal(place.status()["oldest_point_ms"], points[1], "the oldest point during the restore")
+        finally:
+            may_read.set()
+        expect_equal(restore.result(), {"n": "2"}, "the restored keys")
+        place.once()
+        expect_equal(place.status()["oldest_point_ms"], points[2], "the oldest point afterwards")
+        place.storage.faults.append(lambda handler: handler.command == "PUT" and not handler.refuse(403, "AccessDenied"))
+        expect_equal(place.restore(), {"n": "3"}, "a restore that may only read")
+
+
+@test
+def an_emptied_place_is_an_error():
+    for kind in (Directory, Bucket):
+        with Cluster(1) as cluster, kind(cluster) as place:
+            advance(place, 1)
+            service = place.service()
+            service.wait_point()
+            place.empty()
+            expect_equal(service.process.wait(), 1, "exit code of the service")
+            expect("emptied" in service.process.log_text(), "it said: %s", service.process.log_text())
+            expect("--new" in place.once(code=1).stderr, "the advice, with whatever the service has left")
+            place.empty()
+            expect("--new" in place.once(code=1).stderr and not place.names(), "the advice for an empty place")
+            place.status(code=1)
+            place.once("--new")
+            expect_equal(place.restore(), {"n": "1"}, "the keys")
+
+
+def bring_back(cluster, shard):
+    """With empty disks and its old configuration."""
+    shard.kill_all()
+    for node in shard.nodes:
+        shutil.rmtree(node.dir)
+    shard.start()
+    cluster.admit(shard)
+
+
+@test
+def a_history_keeps_its_last_backup_until_it_is_forgotten():
+    """The shard returns with the same uuid."""
+    with ShardedCluster((1, 2), divide=False) as cluster, Directory(cluster.first) as place:
+        shard = cluster.shards[1]
+        wait_histories(shard)
+        uuid, old = shard.leader().status()["cluster"], history_of(shard.leader())
+        advance(place, 1, "--keep", 2)
+        cluster.remove_shard(shard)
+        bring_back(cluster, shard)
+        wait_histories(shard)
+        expect_equal(shard.leader().status()["cluster"], uuid, "the uuid")
+        cluster.move("0-99", shard)
+        key = cluster.key_in(shard)
+        shard.leader().call("SET", key, "v")
+        advance(place, 1, *BACKS_UP)
+        expect("restore points need" in place.run("autobackup", "--forget", old, code=1).stderr, "the reason")
+        advance(place, 2, *BACKS_UP)
+        expect_equal([row["history"] for row in place.status()["histories"] if row["ended"]], [old], "ended histories")
+        expect_equal(len(place.files(uuid + "/snapshot-")), 1, "base backups of the ended history")
+        place.run("autobackup", "--forget", old)
+        expect_equal((place.files(uuid + "/"), len(place.status()["histories"])), ([], 2), "its files, and the histories")
+        expect_equal(place.restore(), {"n": "4", key: "v"}, "the keys")
+        place.run("verify")
+
+
+@test
+def the_status_of_a_released_repository_comes_from_its_files():
+    for folder, answers in each_stored("repository"):
+        def offered():
+            done = run("autobackup", folder / "repository", "--status", "--json", code=3)
+            return [json.loads(done)[end + "_point_ms"] for end in ("oldest", "newest")]
+
+        report = folder / "repository/status.json"
+        report.write_text(json.dumps(dict(json.loads(report.read_text()), stopped=True)))
+        first, last = sorted(map(int, answers))
+        expect_equal(offered(), [first, last], "the points")
+        next(folder.glob("repository/logs/*/entries-*")).unlink()
+        expect_equal(offered(), [first, first], "the points without a file")
+
+
+@test
+def repositories_and_archives_are_encrypted():
+    """Both refuse to go on without their key, and follow a rotation."""
+    for kind, command in ((Directory, "autobackup"), (Bucket, "autobackup"), (Directory, "archive"), (Bucket, "archive")):
+        with Cluster(1) as cluster, kind(cluster) as place:
+            wait_histories(cluster)
+            keys, other = Path(cluster.dir, "keys"), Path(cluster.dir, "other")
+            words = (command, "--once", "--addr", addr(cluster))
+            for value in ("first secret", "second secret"):
+                run("key", "new", keys)
+                cluster.leader().call("SET", "k", value)
+                place.run(*words, "--encryption-key-file", keys)
+            before = {name: place.read(name) for name in place.names()}
+            expect(not any(b"secret" in content for content in before.values()), "a value is stored in plain")
+            expect(command == "archive" or place.status()["encrypted"], "the status, which needs no key")
+            run("key", "new", other)
+            for wrong in ((), ("--encryption-key-file", other)):
+                expect("key" in place.run(*words, *wrong, code=1).stderr, "%s goes on with %r", command, wrong)
+            expect_equal(set(place.files()) - set(before) - {"lock"}, set(), "new files")
+            expect_equal(place.restore("--encryption-key-file", keys), {"k": "second secret"}, "the keys")
+
+
+@test
+def the_cluster_learns_the_newest_restore_point():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        def noted():
+            return max(number for row in cluster.leader().call("LOCKSTEP", "SNAPSHOT", "REPOSITORIES") for number in row
+                       if isinstance(number, int))
+
+        point_ms, = advance(place, 1)
+        expect_equal(noted(), point_ms, "the point of --once")
+        point_ms = place.service().wait_point()
+        wait_for(lambda: noted() >= point_ms, what="a point of the service")
