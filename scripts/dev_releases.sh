@@ -3,6 +3,7 @@
 # usage: ./dev releases upgrade [--from VERSION]... [--topology NAME]... [--programs DIR]...
 #        ./dev releases walk [--programs DIR]
 #        ./dev releases secured [--programs DIR]
+#        ./dev releases repository [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -18,6 +19,9 @@
 #
 # secured upgrades two shards of 0.4.0 with a password, certificates and spares under writes. Then
 # each shard replaces a node, and the new nodes must ask for the password.
+#
+# repository continues a backup repository of the last release, in a directory and in a bucket,
+# through an upgrade of the service and of the cluster. All its points must restore.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test

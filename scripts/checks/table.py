@@ -125,6 +125,7 @@ CHECKS = [
     *(release_run(version, f"upgrade --from {version}") for version in RELEASES),
     release_run("walk", "walk"),
     release_run("secured", "secured"),
+    release_run("repository", "repository"),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),

@@ -136,7 +136,9 @@ def a_repository_without_history_ids_refuses_another_log():
             cluster.leader().call("INCR", "new")
         for place in (repository, idle):
             label, = place.glob("logs/*/log.json")
-            label.write_text(json.dumps({k: v for k, v in json.loads(label.read_text()).items() if k != "history"}))
+            name = json.loads(label.read_text())
+            del name["history"], name["checksum"]
+            label.write_text(json.dumps(name))
             said = run("autobackup", place, "--once", "--adopt", "--timeout-ms", 300, "--addr", addr(cluster), code=1)
             expect("does not continue" in said and "history" not in label.read_text(), "%s: %s", place, said)
 

@@ -47,7 +47,7 @@ class Story:
 
     def is_retained(self, time_ms):
         self.backups |= {int(Path(name).stem) for name in self.place.files("backups/")}
-        return len(self.backups) <= KEEP or time_ms > sorted(self.backups)[-KEEP] + 1
+        return len(self.backups) < KEEP or time_ms > sorted(self.backups)[-KEEP] + 1
 
     def points(self):
         """By time: the time of the point before, and the entries at which the logs end."""

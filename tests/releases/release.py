@@ -13,6 +13,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "integration"))
 
 import offers  # noqa: E402
+import repository_upgrade  # noqa: E402
 import rolling  # noqa: E402
 import secured_upgrade  # noqa: E402
 import stored  # noqa: E402
@@ -102,7 +103,7 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading, actions.add_parser("walk"), actions.add_parser("secured")):
+    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository"))):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -111,6 +112,8 @@ def main():
     elif args.action == "walk":
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
+    elif args.action == "repository":
+        print(f"ok   from {recorded()[-1]}: {repository_upgrade.upgrade(programs_of(prebuilt, recorded()[-1]))}")
     elif args.action == "secured":
         print(f"ok   from {WITHOUT_ADMISSION}: {secured_upgrade.upgrade(programs_of(prebuilt, WITHOUT_ADMISSION))}")
     else:
