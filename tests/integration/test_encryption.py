@@ -255,6 +255,7 @@ def encrypted_ledger_archives_follow_a_rotation_and_never_turn_plain(cluster):
     op = Operator(cluster)
     books = Books(cluster, SECRET, place=op.place, env=op.env).open()
     forgetful = Books(cluster, SECRET, place=op.place)
+    books.pay()
     forgetful.archive()
     books.archive(code=1, says="allow-plain")
     op.allow_plain()
@@ -304,8 +305,9 @@ def the_ledger_archiver_ends_when_its_credentials_expire(cluster):
     with FakeStorage() as storage:
         op = Operator(cluster, storage)
         books = Books(cluster, SECRET, place="s3://backups/books", env=op.env).open()
+        books.pay()
         archiver = Process(books.argv("ledger", "archive", SECRET, books.place, "--interval", 1), op.dir / "log", env=op.env)
-        wait_for(lambda: len(storage.objects) > 1, what="the first file")
+        wait_for(lambda: "up to entry" in archiver.log_text(), what="the first file")
         books.audit()
         expect_no_plaintext(storage.objects)
         storage.faults.append(lambda handler: handler.refuse(400, "ExpiredToken") or True)
