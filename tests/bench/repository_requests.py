@@ -1,4 +1,4 @@
-"""Scenario "repository": the requests of `lockstep autobackup` to object storage, with some restore points and with ten
+"""Scenario "repository-requests": those of `lockstep autobackup` to object storage, with some restore points and with ten
 times as many. Each page of a listing has one name here and 1,000 in Amazon S3, so the repositories cost as much to list
 as those of 7 and 70 days with the default options."""
 

@@ -32,6 +32,7 @@ import merge_apps  # noqa: E402
 import merge_outage  # noqa: E402
 import messages  # noqa: E402
 import regions  # noqa: E402
+import repository_requests  # noqa: E402
 import resharding  # noqa: E402
 import stall  # noqa: E402
 import sweep  # noqa: E402
@@ -45,7 +46,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    documents, encryption)}
+    documents, encryption, repository_requests)}
 
 
 def arguments():
@@ -60,6 +61,7 @@ def arguments():
                         "values: CPU time of all types, and eviction; "
                         "documents: CPU time and memory of JSON beside strings; "
                         "encryption: CPU time of backups with and without a key file; "
+                        "repository-requests: those of autobackup to object storage, as its repository grows; "
                         "expiry: 10 million keys expire together, then a restart; "
                         "cost: how each command's cost grows with the data; "
                         "sweep: each command's CPU time beside Valkey's, with 1000 elements; "
