@@ -13,7 +13,10 @@ from cluster import HOST, Cluster
 from meters import cpu_us
 
 PIPELINE = 1000
-COMMANDS = (("backup", "--quiet"), ("autobackup", "--once"))
+ONCE = ("autobackup", "--once")
+# The last command of each row is measured.
+ROWS = {"`backup`": [("backup", "--quiet")], "`autobackup`, first": [ONCE],
+        "`autobackup`, later": [ONCE, (*ONCE, "--every", "10ms")]}
 
 
 def session(number: int) -> str:
@@ -25,19 +28,20 @@ def children_ms() -> float:
     return (usage.ru_utime + usage.ru_stime) * 1000
 
 
-def measure(args: Any, node: Any, command: tuple[str, ...], keys: str) -> tuple[float, float]:
+def measure(args: Any, node: Any, commands: list[Any], keys: str) -> tuple[float, float]:
     """The CPU time in ms of the command, and of the command and the node."""
-    node.call("INCR", "round")  # so that the node takes a new snapshot
     with tempfile.TemporaryDirectory(dir=args.dir) as directory:
-        command_ms, node_us = children_ms(), cpu_us(node.process)
-        subprocess.run([args.lockstep, *command, directory + "/backup", "--addr", f"{HOST}:{node.port}"], check=True,
-                       env=dict(os.environ, LOCKSTEP_ENCRYPTION_KEY_FILE=keys, TMPDIR=directory), capture_output=True)
+        for command in commands:
+            node.call("INCR", "round")  # so that the node takes a new snapshot
+            command_ms, node_us = children_ms(), cpu_us(node.process)
+            subprocess.run([args.lockstep, *command, directory + "/backup", "--addr", f"{HOST}:{node.port}"], check=True,
+                           env=dict(os.environ, LOCKSTEP_ENCRYPTION_KEY_FILE=keys, TMPDIR=directory), capture_output=True)
         command_ms = children_ms() - command_ms
         return command_ms, command_ms + (cpu_us(node.process) - node_us) / 1000
 
 
-def compare(args: Any, node: Any, command: tuple[str, ...], keys: str) -> str:
-    rounds = [[measure(args, node, command, file) for file in ("", keys)] for _ in range(args.rounds)]
+def compare(args: Any, node: Any, commands: list[Any], keys: str) -> str:
+    rounds = [[measure(args, node, commands, file) for file in ("", keys)] for _ in range(args.rounds)]
     cells = []
     for scope in (0, 1):
         plain, encrypted = (statistics.median(pair[i][scope] for pair in rounds) for i in (0, 1))
@@ -57,6 +61,6 @@ def run(args: Any, say: Any) -> int:
             with node.client() as client:
                 for first in range(0, count, PIPELINE):
                     client.write_all([("SET", f"key:{i}", value_of(i)) for i in range(first, min(first + PIPELINE, count))])
-            for command in COMMANDS:
-                print(f"| {count:,} {title} | `{command[0]}` | {compare(args, node, command, keys)} |", flush=True)
+            for row, commands in ROWS.items():
+                print(f"| {count:,} {title} | {row} | {compare(args, node, commands, keys)} |", flush=True)
     return 0
