@@ -54,6 +54,9 @@ def run(args: Any, say: Any) -> int:
     print("| values | command | the command alone, ms | with the node, ms |\n|---|---|---|---|")
     for title, count, value_of in (("JSON texts of 100 bytes", args.elements, session),
                                    ("random strings of 2 KB", args.elements // 10, lambda _: random.randbytes(2000))):
+        rows = {row: commands for row, commands in ROWS.items() if args.only in f"{title} {row}"}
+        if not rows:
+            continue
         with tempfile.TemporaryDirectory(dir=args.dir) as directory, Cluster(1, directory, flags=args.flag) as cluster:
             node, keys = cluster.leader(), directory + "/keys"
             subprocess.run([args.lockstep, "key", "new", keys], check=True, capture_output=True)
@@ -61,6 +64,6 @@ def run(args: Any, say: Any) -> int:
             with node.client() as client:
                 for first in range(0, count, PIPELINE):
                     client.write_all([("SET", f"key:{i}", value_of(i)) for i in range(first, min(first + PIPELINE, count))])
-            for row, commands in ROWS.items():
+            for row, commands in rows.items():
                 print(f"| {count:,} {title} | {row} | {compare(args, node, commands, keys)} |", flush=True)
     return 0

@@ -96,13 +96,14 @@ def encrypted_backups_are_read_by_every_tool(cluster):
             op.run("verify", name, OPTION, op.keys, says=f"{made['bytes']} bytes, digest {made['digest']}", has_key=False)
             op.run("dump", name, "--keys", OPTION, op.keys, says=SECRET, has_key=False)
             expect_equal(op.restore(name, OPTION, op.keys, has_key=False)["k"], SECRET, "the value")
-            op.run("ledger", "export", books.key, op.dir / f"{number}.jsonl", "--backup", name, OPTION, op.keys, has_key=False)
+            op.run("ledger", "export", books.key, op.dir / f"{number}.jsonl", "--backup", name, OPTION, op.keys,
+                   has_key=False)
             op.run("export", op.dir / f"{number}.rdb", "--backup", name, OPTION, op.keys, code=3, has_key=False)
             expect(SECRET.encode() in (op.dir / f"{number}.rdb").read_bytes(), "the export lacks the value")
             expect_equal(op.needs(name, has_key=False), {op.id: 1}, "the keys")
         expect_no_plaintext(op.files() | storage.objects)
-    op.run("restore", op.place / "b", "--to", op.dir / "two", "--id", 1, "--nodes", "1=127.0.0.1:1,2=127.0.0.1:2", "--e", 500,
-           OPTION, op.keys, says=OPTION)
+    op.run("restore", op.place / "b", "--to", op.dir / "two", "--id", 1, "--nodes", "1=127.0.0.1:1,2=127.0.0.1:2",
+           "--e", 500, OPTION, op.keys, says=OPTION)
     op.run("ledger", "export", books.key, op.dir / "live.jsonl", "--addr", addr(cluster))
     op.run("verify", op.dir / "restored")
     op.run("key", "rewrap", op.dir / "restored", code=1, says="no backups")
@@ -182,7 +183,8 @@ def encrypted_backups_are_never_plain_on_disk_and_survive_a_broken_connection(cl
     op.env["TMPDIR"] = str(op.tmp)
     op.run("verify", op.place / "b", says="3 keys")
     for end in (lambda dump: dump.stdout.close(), lambda dump: dump.send_signal(signal.SIGTERM)):
-        with subprocess.Popen([lockstep_path(), "dump", "--keys", op.place / "b"], stdout=subprocess.PIPE, env=op.env) as dump:
+        with subprocess.Popen([lockstep_path(), "dump", "--keys", op.place / "b"], stdout=subprocess.PIPE,
+                              env=op.env) as dump:
             dump.stdout.read(1)
             end(dump)
             dump.wait(PATIENCE)
