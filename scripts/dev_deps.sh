@@ -2,14 +2,14 @@
 #
 # usage: ./dev deps [GROUP...]
 #
-# Groups: build, raft, sync, unit, test (these five are the default), kafka, browser, lint, fuzz, model,
-# jepsen, ci, bench, bare, package and package-test.
+# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, browser, lint, fuzz,
+# model, jepsen, ci, bench, bare, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
 # sources of libraft and yyjson from Debian's archive, test redis-py and lint ruff (with pip), lint
-# also actionlint (with go), and kafka a Kafka broker (with mvn).
+# also actionlint (with go), kafka a Kafka broker (with mvn), and minio MinIO (with micromamba).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -133,6 +133,17 @@ deps_kafka() {
     mv "$folder.part" "$folder"
 }
 
+# Debian has no package of MinIO.
+deps_minio() {
+    local folder=$DEPS_ROOT/minio version=2025.01.20.14.49.07
+    compgen -G "$folder/conda-meta/minio-server-$version-*" >/dev/null && return
+    command -v micromamba >/dev/null || die "MinIO comes from conda-forge: install micromamba"
+    say "installing with micromamba: MinIO $version"
+    rm -rf "$folder"
+    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "minio-server=$version" ||
+        die "installing MinIO into $folder failed"
+}
+
 dev_deps() {
     local group packages=() groups=("$@") known
     [ $# -eq 0 ] && groups=(build raft sync unit test)
@@ -148,6 +159,7 @@ dev_deps() {
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff && deps_actionlint
         [ "$group" = kafka ] && deps_kafka
+        [ "$group" = minio ] && deps_minio
     done
     return 0
 }

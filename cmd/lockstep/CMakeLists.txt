@@ -1,5 +1,6 @@
 # Everything but main goes into a library, so that tests can link it.
 find_package(Threads REQUIRED)
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(LIBEDIT REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
@@ -8,7 +9,7 @@ pkg_check_modules(LIBCURL REQUIRED IMPORTED_TARGET libcurl>=7.86)
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 add_library(lockstep_cli STATIC ${sources})
-target_link_libraries(lockstep_cli PRIVATE lockstep_flags
+target_link_libraries(lockstep_cli PRIVATE lockstep_flags PkgConfig::EXPAT
     PUBLIC lockstep_tls lockstep_files lockstep_consensus lockstep_store PkgConfig::XXHASH PkgConfig::HIREDIS
     PkgConfig::LIBEDIT PkgConfig::JANSSON PkgConfig::LIBCURL Threads::Threads m)
 

@@ -1,19 +1,21 @@
-"""Object storage for tests: SeaweedFS, a real server, and a small one in this process that fails when it is told to."""
+"""Object storage for tests: MinIO, a real server, and a small one in this process that fails when it is told to."""
 
+import base64
 import hashlib
 import hmac
 import html
+import http.client
 import http.server
 import itertools
 import json
 import os
 import re
-import shutil
 import socketserver
 import threading
+import time
 import urllib.parse
 
-from cluster import HOST, Process, free_ports, release_ports
+from cluster import HOST, Process, free_ports, release_ports, wait_for
 from harness import Skip, expect
 
 KEY, SECRET = "an-access-key", "a/secret+key"
@@ -21,58 +23,89 @@ KEY, SECRET = "an-access-key", "a/secret+key"
 
 def environment(port, secret=SECRET, **more):
     """For the command `lockstep`."""
-    clean = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
+    clean = {name: value for name, value in os.environ.items()
+             if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
     return dict(clean, AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=secret, AWS_REGION="eu-central-1",
                 AWS_ENDPOINT_URL="http://%s:%d" % (HOST, port), **more)
 
 
-class SeaweedFS:
-    """Checks every signature. The program `weed` is looked for in $WEED and in the PATH."""
+class MinIO:
+    """Has the bucket `backups`, with Object Lock and a default retention. $MINIO names another program than that of
+    ./dev deps minio."""
 
     def __init__(self, directory):
-        weed = os.environ.get("WEED") or shutil.which("weed")
-        if weed is None:
-            raise Skip("there is no weed, the program of SeaweedFS: docs/internals/DEPENDENCIES.md says how to install it")
-        self.ports = free_ports(8)
-        self.port, *ports = self.ports
-        flags = ["-master.port", "-master.port.grpc", "-volume.port", "-volume.port.grpc", "-filer.port",
-                 "-filer.port.grpc", "-s3.port.grpc"]
-        config = os.path.join(directory, "s3.json")
-        with open(config, "w", encoding="utf-8") as file:
-            json.dump({"identities": [{"name": "test", "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
-                                       "actions": ["Admin", "Read", "Write", "List", "Tagging"]}]}, file)
-        self.process = Process([weed, "server", "-dir", directory, "-ip", HOST, "-ip.bind", HOST, "-s3", "-s3.port",
-                                self.port, "-s3.config", config, "-s3.port.iceberg", 0, "-volume.max", 20,
-                                "-master.volumeSizeLimitMB", 64,
-                                *[word for pair in zip(flags, ports) for word in pair]],
-                               os.path.join(directory, "weed.log"))
+        deps = os.environ.get("LOCKSTEP_DEPS") or os.path.expanduser("~/.cache/lockstep")
+        program = os.environ.get("MINIO") or deps + "/minio/bin/minio"
+        if not os.path.exists(program):
+            raise Skip("there is no MinIO: ./dev deps minio installs it, and needs micromamba")
+        (self.port,) = free_ports(1)
+        env = {"HOME": directory, "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": SECRET, "MINIO_BROWSER": "off",
+               "MINIO_SITE_REGION": "eu-central-1", "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off"}
+        self.process = Process([program, "server", "--quiet", "--address", "%s:%d" % (HOST, self.port),
+                                os.path.join(directory, "minio")], os.path.join(directory, "minio.log"), env=env)
+
+    def call(self, method, target, body=b"", **more):
+        """The status and the text of the answer to a signed request."""
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        headers = {"host": "%s:%d" % (HOST, self.port), "x-amz-date": now, "content-md5": md5_of(body),
+                   "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
+                   **{name.replace("_", "-"): value for name, value in more.items()}}
+        scope, signed = now[:8] + "/eu-central-1/s3/aws4_request", sorted(headers)
+        headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s" % (
+            KEY, scope, ";".join(signed), sign(method, target, headers, signed, scope))
+        connection = http.client.HTTPConnection(HOST, self.port, timeout=60)
+        try:
+            connection.request(method, target, body, headers)
+            answer = connection.getresponse()
+            return answer.status, answer.read().decode()
+        except ConnectionError as error:
+            return 0, str(error)
+        finally:
+            connection.close()
 
     def __enter__(self):
+        try:
+            wait_for(lambda: self.call("PUT", "/backups", x_amz_bucket_object_lock_enabled="true")[0] == 200,
+                     what="MinIO to serve", timeout=60)
+            status, text = self.call("PUT", "/backups?object-lock=", b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled"
+                                     b"</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days>"
+                                     b"</DefaultRetention></Rule></ObjectLockConfiguration>")
+            expect(status == 200, "%s", text)
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *unused):
         self.process.kill()
-        release_ports(self.ports)
+        release_ports([self.port])
 
 
-def signature_of(handler):
+def sign(method, target, headers, signed, scope):
     """What Amazon's documentation of signature version 4 computes for the request."""
-    words = dict(re.findall("(\\w+)=([^, ]+)", handler.headers["Authorization"]))
-    path, _, query = handler.path.partition("?")
-    signed = words["SignedHeaders"].split(";")
-    expect(signed == sorted(signed) and "host" in signed, "signed: %s", signed)
-    unsigned = [name for name in handler.headers if name.lower().startswith("x-amz-") and name.lower() not in signed]
-    expect(not unsigned, "headers that are not signed: %s", unsigned)
-    request = [handler.command, path, "&".join(sorted(query.split("&"))),
-               *["%s:%s" % (name, " ".join(handler.headers[name].split())) for name in signed], "",
-               words["SignedHeaders"], handler.headers["x-amz-content-sha256"]]
-    scope = words["Credential"].partition("/")[2]
-    text = ["AWS4-HMAC-SHA256", handler.headers["x-amz-date"], scope,
-            hashlib.sha256("\n".join(request).encode()).hexdigest()]
+    path, _, query = target.partition("?")
+    request = [method, path, "&".join(sorted(query.split("&"))),
+               *["%s:%s" % (name, " ".join(headers[name].split())) for name in signed], "",
+               ";".join(signed), headers["x-amz-content-sha256"]]
+    text = ["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256("\n".join(request).encode()).hexdigest()]
     key = ("AWS4" + SECRET).encode()
     for word in [*scope.split("/"), "\n".join(text)]:
         key = hmac.digest(key, word.encode(), "sha256")
-    return words["Signature"], key.hex()
+    return key.hex()
+
+
+def signature_of(handler):
+    """The signature that the request has, and the one that it should have."""
+    words = dict(re.findall("(\\w+)=([^, ]+)", handler.headers["Authorization"]))
+    signed, scope = words["SignedHeaders"].split(";"), words["Credential"].partition("/")[2]
+    expect(signed == sorted(signed) and "host" in signed, "signed: %s", signed)
+    unsigned = [name for name in handler.headers if name.lower().startswith("x-amz-") and name.lower() not in signed]
+    expect(not unsigned, "headers that are not signed: %s", unsigned)
+    return words["Signature"], sign(handler.command, handler.path, handler.headers, signed, scope)
+
+
+def md5_of(content):
+    return base64.b64encode(hashlib.md5(content).digest()).decode()
 
 
 def etag_of(content):
@@ -116,6 +149,9 @@ class Storage(http.server.BaseHTTPRequestHandler):
         server.requests.append("%s %s" % (self.command, re.sub("uploadId=[^&]*", "uploadId", self.path)))
         if self.headers["x-amz-content-sha256"] != hashlib.sha256(self.body).hexdigest():
             self.refuse(400, "XAmzContentSHA256Mismatch")
+            return
+        if self.headers["Content-MD5"] not in (None, md5_of(self.body)):
+            self.refuse(400, "BadDigest")
             return
         given, wanted = signature_of(self)
         if given != wanted:

@@ -12,11 +12,10 @@ from pathlib import Path
 from cluster import Cluster, Process, RespError, group_folder, wait_for
 from harness import expect, expect_equal, test
 from shards import ShardedCluster, sharded_test
-from storage import FakeStorage, SeaweedFS, environment
+from storage import FakeStorage, MinIO, environment
 from test_backup import LOCKSTEP, addr, flip, keys_of, restore_revision, run, run_json
 from test_merge_life import Merged
 from test_merge_life import restored as restored_regions
-from test_object_storage import make_bucket
 from test_object_storage import run as run_with
 from test_shard_backup import check_filled, dumped_keys, fill, give_without_opening, restored
 from test_shard_recover import expect_whole, recover
@@ -354,9 +353,8 @@ def autobackup_follows_a_shard_that_is_recovered_from_it(cluster):
 
 @test
 def autobackup_prunes_and_restores_in_a_real_storage():
-    with Cluster(1) as cluster, SeaweedFS(cluster.dir) as storage:
+    with Cluster(1) as cluster, MinIO(cluster.dir) as storage:
         env, name = environment(storage.port, TMPDIR=cluster.dir), "s3://backups/a b/"
-        wait_for(lambda: make_bucket(env), what="the storage to serve")
         for key, every in (("a", "10ms"), ("b", "10ms"), ("c", "365d")):
             cluster.leader().call("SET", key, "v")
             run_with(["autobackup", name, "--once", "--every", every, "--keep", 1, "--addr", addr(cluster)], env)

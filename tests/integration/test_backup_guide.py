@@ -9,7 +9,7 @@ from test_docs import STORAGE, run_guide
 
 def run_with(topology):
     storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
-    return run_guide("backup", before=storage, after="lockstep verify s3://my-backups/monday.snap/ /mnt/backup/repository",
+    return run_guide("backup", before=storage, after="lockstep verify /mnt/backup/repository",
                      topology=topology)
 
 

@@ -342,9 +342,14 @@ def guide_replace_with_regions():
 
 @test
 def guide_backup():
-    """Back up and restore: a backup, a new cluster from it, object storage, and a moment of the past."""
+    """Back up and restore: a backup, a new cluster from it, and a moment of the past."""
+    return run_guide("backup", before=STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable})
+
+
+@test
+def guide_object_storage():
     storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
-    return run_guide("backup", before=storage, after="lockstep verify s3://my-backups/monday.snap")
+    return run_guide("object-storage", before=storage, after="lockstep verify s3://my-backups/monday.snap")
 
 
 @test

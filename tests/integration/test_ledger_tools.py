@@ -14,8 +14,7 @@ from pathlib import Path
 from cluster import HOST, PATIENCE, Cluster, Process, lockstep_path, wait_for
 from harness import cluster_test, expect, expect_equal, test
 from shards import ShardedCluster, insist, key_slot
-from storage import FakeStorage, SeaweedFS, environment, once
-from test_object_storage import make_bucket
+from storage import FakeStorage, MinIO, environment, once
 from test_tls import TlsCluster
 
 ODD = b"\xff\x00\x1b[2J\n"
@@ -349,9 +348,8 @@ def ledger_archive_in_failing_storage(cluster):
 
 @cluster_test(1)
 def ledger_archive_in_a_real_storage(cluster):
-    with SeaweedFS(cluster.dir) as storage:
+    with MinIO(cluster.dir) as storage:
         books = Books(cluster, place="s3://backups/a&b ö", env=environment(storage.port)).open("KEEP", 1)
-        wait_for(lambda: make_bucket(books.env), what="the storage to serve", timeout=60)
         for _ in range(3):
             books.pay()
             books.archive()

@@ -1,12 +1,13 @@
 """Backups in object storage: `lockstep backup s3://...`, and back."""
 
 import os
+import re
 import subprocess
 import tempfile
 
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, test
-from storage import FakeStorage, SeaweedFS, environment, etag_of, once
+from storage import FakeStorage, MinIO, environment, etag_of, once
 from test_backup import LOCKSTEP, addr, wait_settings
 
 MIB = 1 << 20
@@ -46,11 +47,10 @@ def expect_no_leftovers(directory):
 @test
 def backup_in_a_real_storage_is_restored():
     """A small backup and one in several parts, under names that have to be encoded. The storage checks the signatures."""
-    with tempfile.TemporaryDirectory() as directory, SeaweedFS(directory) as storage, Cluster(1) as cluster:
+    with tempfile.TemporaryDirectory() as directory, MinIO(directory) as storage, Cluster(1) as cluster:
         spool = os.path.join(directory, "spool")
         os.mkdir(spool)
         env = environment(storage.port, TMPDIR=spool)
-        wait_for(lambda: make_bucket(env), what="the storage to serve", timeout=60)
         fill(cluster, 1)
         for number, name in enumerate(["s3://backups/small.snap", "s3://backups/a b/ö+&=%41~.snap"]):
             digest = digest_of(run(["backup", name, "--addr", addr(cluster)], env))
@@ -64,11 +64,22 @@ def backup_in_a_real_storage_is_restored():
         expect_no_leftovers(spool)
 
 
-def make_bucket(env):
-    done = subprocess.run(["curl", "-sf", "-X", "PUT", "--aws-sigv4", "aws:amz:eu-central-1:s3", "--user",
-                           "%s:%s" % (env["AWS_ACCESS_KEY_ID"], env["AWS_SECRET_ACCESS_KEY"]),
-                           env["AWS_ENDPOINT_URL"] + "/backups"], capture_output=True, check=False)
-    return done.returncode == 0
+@test
+def a_locked_backup_in_a_real_storage_comes_back():
+    with Cluster(1) as cluster, MinIO(cluster.dir) as storage:
+        env, name = environment(storage.port, TMPDIR=cluster.dir), "s3://backups/x.snap"
+        fill(cluster, 9)
+        digest = digest_of(run(["backup", name, "--addr", addr(cluster)], env))
+        storage.call("DELETE", "/backups/x.snap")
+        expect("no such object" in run(["verify", name], env, code=4), "the delete marker hides the backup")
+        versions = dict(re.findall("<(Version|DeleteMarker)>.*?<VersionId>(.*?)<", storage.call("GET", "/backups?versions=")[1]))
+        expect_equal({kind: storage.call("DELETE", "/backups/x.snap?versionId=" + versions[kind])[0] for kind in versions},
+                     {"Version": 400, "DeleteMarker": 204}, "the answers to deleting versions")
+        restore(name, env, digest, cluster.dir + "/restored")
+        storage.call("DELETE", "/backups/x.snap")
+        run(["backup", name, "--addr", addr(cluster)], env)  # a delete marker leaves the name free
+        text = run(["backup", "s3://nosuch/x.snap", "--addr", addr(cluster)], env, code=1)
+        expect("NoSuchBucket" in text, text)
 
 
 def is_part(number):
@@ -120,13 +131,14 @@ def transfers_survive_a_bad_connection():
         fill(cluster, 9)
         digest = digest_of(run(["backup", "s3://backups/x.snap", "--addr", addr(cluster)], env))
         expect_equal(storage.uploads, {}, "unfinished uploads")
+        storage.faults = [once(bool, cut_in_half)]
         restore("s3://backups/x.snap", env, digest, os.path.join(directory, "restored"))
         expect_equal(storage.requests,
                      ["HEAD /backups/x.snap", "POST /backups/x.snap?uploads=",
                       "PUT /backups/x.snap?partNumber=1&uploadId", "PUT /backups/x.snap?partNumber=1&uploadId",
                       "PUT /backups/x.snap?partNumber=2&uploadId", "PUT /backups/x.snap?partNumber=2&uploadId",
-                      "POST /backups/x.snap?uploadId", "POST /backups/x.snap?uploadId", "HEAD /backups/x.snap",
-                      "HEAD /backups/x.snap", "GET /backups/x.snap", "GET /backups/x.snap"], "requests")
+                      "POST /backups/x.snap?uploadId", "POST /backups/x.snap?uploadId", *["GET /backups/x.snap"] * 4],
+                     "requests")
         expect_no_leftovers(spool)
 
 
@@ -197,3 +209,34 @@ def storage_errors_that_pass_are_retried_and_others_get_advice():
                           once(is_put, lambda handler: handler.refuse(409, "ConditionalRequestConflict"))]
         run(command, env)
         expect_equal(list(storage.objects), ["/backups/x.snap"], "objects")
+
+
+@test
+def a_download_is_one_request_unless_it_is_cut():
+    def cut_without_length(handler):
+        handler.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n" + storage.objects[handler.name][:10])
+        handler.drop()
+
+    with FakeStorage() as storage, Cluster(1) as cluster:
+        env, name = environment(storage.port, TMPDIR=cluster.dir), "s3://backups/x.snap"
+        run(["backup", name, "--addr", addr(cluster)], env)
+        for faults, methods in [([], ["GET"]), ([once(bool, cut_without_length)], ["GET", "HEAD", "GET"])]:
+            storage.faults, storage.requests = faults, []
+            run(["verify", name], env)
+            expect_equal([request.split()[0] for request in storage.requests], methods, "requests")
+        storage.faults = [once(bool, cut_in_half), lambda handler: storage.objects.update({handler.name: b"another"})]
+        text = run(["verify", name], env, code=4)
+        expect("was replaced" in text, text)
+
+
+@test
+def a_listing_that_stays_broken_restores_nothing():
+    def cut(handler):
+        return handler.query.get("prefix", [""])[0].endswith("points/") and not handler.answer(200, handler.listing()[:-5])
+
+    with FakeStorage() as storage, Cluster(1) as cluster:
+        env, name, new = environment(storage.port, TMPDIR=cluster.dir), "s3://backups/all/", cluster.dir + "/new"
+        run(["autobackup", name, "--once", "--addr", addr(cluster)], env)
+        storage.faults = [cut]
+        text = run(["restore", name, "--to", new, "--id", 1, "--nodes", "1=127.0.0.1:21399"], env, code=1)
+        expect("malformed listing" in text and not os.path.exists(new), text)

@@ -1,9 +1,12 @@
 /* Object storage: names, their URLs, and answers in XML. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstep/s3/client.h"
+#include "cmd/lockstep/s3/name.h"
+#include "cmd/lockstep/s3/page.h"
+#include "cmd/lockstep/s3/xml.h"
 #include "tests/unit/suite.h"
 
 START_TEST(names_have_a_bucket_and_a_key)
@@ -49,15 +52,55 @@ END_TEST
 
 START_TEST(texts_are_found_in_xml)
 {
-    static const char xml[] = "<?xml?><Error><Code>No&lt;Such&gt;</Code><Empty></Empty><Cut>abc";
+    static const char xml[] = " \n<?xml version='1.0'?><s:Error xmlns:s='urn:s'><!-- <Code>no</Code> -->"
+                              "<s:Code >No&lt;&#x53;uch<![CDATA[>]]></s:Code></s:Error>";
     char text[16];
-    ck_assert(s3_xml_find(xml, "Code", text, sizeof text));
+    ck_assert(s3_xml_find(xml, strlen(xml), "/Error/Code", text, sizeof text));
     ck_assert_str_eq(text, "No<Such>");
-    ck_assert(s3_xml_find(xml, "Empty", text, sizeof text));
+    ck_assert(!s3_xml_find(xml, strlen(xml) - 1, "/Error/Code", text, sizeof text));
     ck_assert_str_eq(text, "");
-    ck_assert(!s3_xml_find(xml, "Cut", text, sizeof text));
-    ck_assert(!s3_xml_find(xml, "Message", text, sizeof text));
-    ck_assert(!s3_xml_find(xml, "Code", text, 4)); /* too long */
+    ck_assert(!s3_xml_find(xml, strlen(xml), "/Message", text, sizeof text));
+    ck_assert(!s3_xml_find(xml, strlen(xml), "/Error/Code", text, 8)); /* too long */
+}
+END_TEST
+
+#define PAGE(content) "<ListBucketResult>" content "</ListBucketResult>"
+
+static void object_cb(void *seen, const char *name, const char *etag)
+{
+    (void)snprintf(strchr(seen, '\0'), 16, "%s=%s ", name, etag);
+}
+
+START_TEST(a_page_is_whole_or_rejected)
+{
+    static const char xml[] =
+        PAGE("<Prefix>p/</Prefix><Contents><Key>p/</Key></Contents>"
+             "<Contents><Key>p/a</Key></Contents><Contents><ETag>e</ETag><Key>p/b</Key></Contents>"
+             "<CommonPrefixes><Prefix>p/c/</Prefix></CommonPrefixes>"
+             "<NextContinuationToken>t</NextContinuationToken>");
+    static const char *const bad[] = {"<html/>",
+                                      "<ListBucketResults/>",
+                                      "<Error><Code>InternalError</Code></Error>",
+                                      "<!DOCTYPE ListBucketResult>" PAGE(""),
+                                      PAGE("") PAGE(""),
+                                      PAGE("<IsTruncated>true</IsTruncated>"),
+                                      PAGE("<IsTruncated>1</IsTruncated><NextContinuationToken/>"),
+                                      PAGE("<Contents/>"),
+                                      PAGE("<Error/>"),
+                                      PAGE("<Contents><Key>q/a</Key></Contents>"),
+                                      PAGE("<Contents><Key>p/a</Key><Key>p/b</Key></Contents>")};
+    char seen[128] = "";
+    struct s3_page page = {.prefix = "p/", .each = object_cb, .ctx = seen};
+    ck_assert(s3_page_parse(&page, xml, strlen(xml)));
+    ck_assert_str_eq(seen, "a= b=e c= ");
+    ck_assert_str_eq(page.next, "t");
+    page.each = NULL;
+    for (size_t len = 0; len < strlen(xml); len++) {
+        ck_assert(!s3_page_parse(&page, xml, len));
+    }
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        ck_assert_msg(!s3_page_parse(&page, bad[i], strlen(bad[i])), "%s", bad[i]);
+    }
 }
 END_TEST
 
@@ -68,6 +111,7 @@ int main(void)
     tcase_add_test(tests, names_have_a_bucket_and_a_key);
     tcase_add_test(tests, urls_are_those_that_the_storage_signs);
     tcase_add_test(tests, texts_are_found_in_xml);
+    tcase_add_test(tests, a_page_is_whole_or_rejected);
     suite_add_tcase(suite, tests);
     return suite_run(suite);
 }

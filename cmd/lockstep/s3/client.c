@@ -11,7 +11,9 @@
 #include <time.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/s3/refusal.h"
 #include "cmd/lockstep/s3/signature.h"
+#include "cmd/lockstep/s3/xml.h"
 
 #define CONNECT_S 10L
 #define SILENCE_S 60L /* a request without any progress ends after this time */
@@ -19,14 +21,12 @@
 
 struct s3 {
     struct s3_name name;
-    const char *endpoint; /* NULL: Amazon's */
-    const char *key, *secret, *region;
-    const char *token; /* NULL: none */
     CURL *curl;
     struct s3_outcome last;
     char error[S3_ERROR_MAX];
 };
 
+static struct aws_cache aws = {.now_ms = now_ms};
 static volatile sig_atomic_t interrupted;
 
 void s3_interrupt(void)
@@ -34,28 +34,8 @@ void s3_interrupt(void)
     interrupted = 1;
 }
 
-/* --- The environment ---------------------------------------------------------------------------------------------- */
-
-/* The first of two variables that is set and not empty. */
-static const char *variable(const char *name, const char *other)
-{
-    const char *value = getenv(name);
-
-    if (value == NULL || value[0] == '\0') {
-        value = other != NULL ? getenv(other) : NULL;
-    }
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
 struct s3 *s3_new(const struct s3_name *name, char error[S3_ERROR_MAX])
 {
-    const char *key = variable("AWS_ACCESS_KEY_ID", NULL), *secret = variable("AWS_SECRET_ACCESS_KEY", NULL);
-
-    if (key == NULL || secret == NULL) {
-        (void)snprintf(error, S3_ERROR_MAX, "set %s in the environment",
-                       key == NULL ? "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" : "AWS_SECRET_ACCESS_KEY");
-        return NULL;
-    }
     struct s3 *s3 = calloc(1, sizeof *s3);
     if (s3 == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK || (s3->curl = curl_easy_init()) == NULL) {
         (void)snprintf(error, S3_ERROR_MAX, "out of memory");
@@ -63,12 +43,10 @@ struct s3 *s3_new(const struct s3_name *name, char error[S3_ERROR_MAX])
         return NULL;
     }
     s3->name = *name;
-    s3->endpoint = variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-    s3->region = variable("AWS_REGION", "AWS_DEFAULT_REGION");
-    s3->region = s3->region != NULL ? s3->region : "us-east-1";
-    s3->token = variable("AWS_SESSION_TOKEN", NULL);
-    s3->key = key;
-    s3->secret = secret;
+    if (!aws_cache_load(&aws, error)) {
+        s3_free(s3);
+        return NULL;
+    }
     return s3;
 }
 
@@ -85,6 +63,14 @@ void s3_select(struct s3 *s3, const char *key)
 {
     (void)snprintf(s3->name.key, sizeof s3->name.key, "%s", key);
     s3->last.refusal = S3_OTHER;
+    s3->last.etag[0] = '\0';
+}
+
+bool s3_give_up(struct s3 *s3, enum s3_refusal refusal, const char *why)
+{
+    s3->last.refusal = refusal;
+    s3->last.etag[0] = '\0';
+    return s3_fail(s3->error, "%s", why);
 }
 
 const struct s3_outcome *s3_last(const struct s3 *s3)
@@ -99,52 +85,24 @@ const char *s3_error(const struct s3 *s3)
 
 /* --- Answers ------------------------------------------------------------------------------------------------------ */
 
-/* Entities of XML that can stand in a text. */
-static char decode(const char **at)
+static void note_status(CURL *curl, struct s3_request *r)
 {
-    static const struct {
-        const char *entity;
-        char character;
-    } entities[] = {{"&amp;", '&'}, {"&lt;", '<'},    {"&gt;", '>'},  {"&quot;", '"'},
-                    {"&#34;", '"'}, {"&apos;", '\''}, {"&#39;", '\''}};
+    curl_off_t size = -1;
 
-    for (size_t i = 0; i < sizeof entities / sizeof entities[0]; i++) {
-        const size_t len = strlen(entities[i].entity);
-        if (strncmp(*at, entities[i].entity, len) == 0) {
-            *at += len;
-            return entities[i].character;
-        }
-    }
-    return *(*at)++;
-}
-
-bool s3_xml_find(const char *xml, const char *name, char *text, size_t size)
-{
-    char open[64];
-    size_t len = 0;
-
-    (void)snprintf(open, sizeof open, "<%s>", name);
-    const char *at = strstr(xml, open);
-    if (at == NULL) {
-        return false;
-    }
-    for (at += strlen(open); *at != '\0' && *at != '<' && len + 1 < size;) {
-        text[len++] = decode(&at);
-    }
-    text[len] = '\0';
-    return *at == '<';
+    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &r->status);
+    (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
+    r->size = size > 0 ? (uint64_t)size : 0;
 }
 
 static size_t body_cb(char *bytes, size_t one, size_t len, void *data)
 {
     struct s3_request *r = ((void **)data)[0];
     CURL *curl = ((void **)data)[1];
-    long status = 0;
 
     (void)one;
-    (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-    if (r->take != NULL && status >= 200 && status < 300) {
-        const bool wanted = r->from == 0 || status == 206; /* 200 would begin at the first byte again */
+    note_status(curl, r);
+    if (r->take != NULL && r->status / 100 == 2) {
+        const bool wanted = r->from == 0 || r->status == 206; /* 200 would begin at the first byte again */
         return wanted && r->take(r->ctx, bytes, len) ? len : 0;
     }
     const size_t room = sizeof r->text - 1 - r->text_len, taken = len < room ? len : room;
@@ -177,6 +135,7 @@ static size_t header_cb(char *line, size_t one, size_t len, void *data)
     (void)one;
     header_take(line, len, "etag:", r->etag, sizeof r->etag);
     header_take(line, len, "x-amz-bucket-region:", r->region, sizeof r->region);
+    header_take(line, len, "x-minio-error-code:", r->code, sizeof r->code);
     return len;
 }
 
@@ -202,13 +161,6 @@ __attribute__((format(printf, 2, 3))) static bool header_add(struct curl_slist *
     if (len < 0) {
         return false;
     }
-    /* A pasted token may end in a newline, or in blanks, which the storage drops before it checks the signature. */
-    const size_t value = strcspn(line, ":") + 2;
-    size_t end = strcspn(line, "\r\n");
-    while (end > value && (line[end - 1] == ' ' || line[end - 1] == '\t')) {
-        end--;
-    }
-    line[end] = '\0';
     struct curl_slist *longer = curl_slist_append(*list, line);
     free(line);
     *list = longer != NULL ? longer : *list;
@@ -220,28 +172,33 @@ struct url_parts {
     char *port; /* NULL: the scheme's default */
 };
 
-/* Every request says what its body is. So the storage refuses it if a byte has changed on the way. The headers are
- * added in the order that the signature needs. False: out of memory. */
-static bool headers_add(const struct s3 *s3, const struct s3_request *r, const struct url_parts *url,
-                        struct curl_slist **list)
+/* The storage refuses a body that does not match its hash. A bucket with Object Lock also demands a checksum header,
+ * and Content-MD5 is the one that all servers know. The headers are added in the order that the signature needs.
+ * False: out of memory. */
+static bool headers_add(const struct s3_request *r, const struct url_parts *url, struct curl_slist **list)
 {
-    char hash[SIGNATURE_HASH_MAX], date[32];
+    const bool has_body = r->body != NULL || strcmp(r->method, "PUT") == 0;
+    const void *body = r->body != NULL ? r->body : "";
+    char hash[SIGNATURE_HASH_MAX], md5[SIGNATURE_MD5_MAX], date[32];
     const time_t now = time(NULL);
     struct tm utc;
 
     (void)strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
-    bool ok = signature_hash(r->body != NULL ? r->body : "", r->body_bytes, hash);
-    ok = ok && (r->body == NULL || header_add(list, "content-type: application/octet-stream"));
+    bool ok = signature_hash(body, r->body_bytes, hash);
+    if (has_body && signature_md5(body, r->body_bytes, md5)) {
+        ok = ok && header_add(list, "content-md5: %s", md5);
+    }
+    ok = ok && (!has_body || header_add(list, "content-type: application/octet-stream"));
     ok = ok && (url->port != NULL ? header_add(list, "host: %s:%s", url->host, url->port)
                                   : header_add(list, "host: %s", url->host));
     ok = ok && (r->header == NULL || header_add(list, "%s", r->header));
     ok = ok && (r->from == 0 || header_add(list, "range: bytes=%" PRIu64 "-", r->from));
     ok = ok && header_add(list, "x-amz-content-sha256: %s", hash) && header_add(list, "x-amz-date: %s", date);
-    ok = ok && (s3->token == NULL || header_add(list, "x-amz-security-token: %s", s3->token));
+    ok = ok && (aws.keys.token[0] == '\0' || header_add(list, "x-amz-security-token: %s", aws.keys.token));
 
-    const struct signature_input input = {.key = s3->key,
-                                          .secret = s3->secret,
-                                          .region = s3->region,
+    const struct signature_input input = {.key = aws.keys.key,
+                                          .secret = aws.keys.secret,
+                                          .region = aws.source.region,
                                           .time = date,
                                           .method = r->method,
                                           .path = url->path,
@@ -268,8 +225,8 @@ static struct curl_slist *headers_of(struct s3 *s3, const struct s3_request *r, 
     code = code == CURLUE_OK ? curl_url_get(url, CURLUPART_PORT, &parts.port, CURLU_NO_DEFAULT_PORT) : code;
     if (code != CURLUE_OK && code != CURLUE_NO_PORT) {
         (void)snprintf(s3->error, sizeof s3->error, "the storage's URL is not valid (%s): check %s",
-                       curl_url_strerror(code), s3->endpoint != NULL ? "AWS_ENDPOINT_URL" : "AWS_REGION");
-    } else if (!headers_add(s3, r, &parts, &list)) {
+                       curl_url_strerror(code), aws.source.endpoint != NULL ? "AWS_ENDPOINT_URL" : "AWS_REGION");
+    } else if (!headers_add(r, &parts, &list)) {
         (void)snprintf(s3->error, sizeof s3->error, "out of memory");
         curl_slist_free_all(list);
         list = NULL;
@@ -284,7 +241,7 @@ static struct curl_slist *headers_of(struct s3 *s3, const struct s3_request *r, 
 static void prepare(struct s3 *s3, struct s3_request *r, const char *url, void *body_data)
 {
     const bool head = strcmp(r->method, "HEAD") == 0, get = strcmp(r->method, "GET") == 0;
-    const char *authorities = variable("AWS_CA_BUNDLE", NULL);
+    const char *authorities = aws.source.ca_bundle;
     CURL *c = s3->curl;
 
     (void)curl_easy_setopt(c, CURLOPT_URL, url);
@@ -319,82 +276,101 @@ static void prepare(struct s3 *s3, struct s3_request *r, const char *url, void *
 }
 
 /* Errors are XML with a code and a message. HEAD has neither. */
-static void explain(struct s3 *s3, const struct s3_request *r, const char *curl_text)
+static void explain(struct s3 *s3, const struct s3_request *r)
 {
-    char code[80] = "", message[600] = "";
+    char message[600];
 
-    if (interrupted != 0) {
-        (void)snprintf(s3->error, sizeof s3->error, "interrupted");
-    } else if (r->status == 0) {
-        (void)snprintf(s3->error, sizeof s3->error, "%s", curl_text);
-    } else if (s3_xml_find(r->text, "Code", code, sizeof code)) {
-        (void)s3_xml_find(r->text, "Message", message, sizeof message);
-        (void)snprintf(s3->error, sizeof s3->error, "the storage answers %ld %s: %s", r->status, code, message);
-    } else if (r->status >= 200 && r->status < 300) {
-        (void)snprintf(s3->error, sizeof s3->error, "the connection broke: %s", curl_text);
+    if (s3->last.refusal == S3_ABSENT) {
+        (void)s3_fail(s3->error, "the storage answers 404: there is no such object");
+    } else if (r->code[0] != '\0') {
+        const bool has_message = s3_xml_find(r->text, r->text_len, "/Error/Message", message, sizeof message);
+        s3_redact(message, aws.keys.token);
+        (void)s3_fail(s3->error, "the storage answers %ld %s%s%s", r->status, r->code, has_message ? ": " : "",
+                      message);
     } else {
-        (void)snprintf(s3->error, sizeof s3->error, "the storage answers %ld%s", r->status,
-                       r->status == 403   ? ": these credentials are not allowed to do that"
-                       : r->status == 404 ? ": there is no such object"
-                                          : "");
+        (void)s3_fail(s3->error, "the storage answers %ld%s", r->status,
+                      r->status == 403   ? ": these credentials are not allowed to do that"
+                      : r->status == 404 ? ": check the bucket's name and AWS_ENDPOINT_URL"
+                      : r->status < 300  ? " with incomplete or malformed XML: try again"
+                                         : "");
     }
 }
 
-static bool has_code(const struct s3_request *r, const char *code)
+static bool is_in_other_region(const struct s3_request *r)
 {
-    char found[80];
-
-    return s3_xml_find(r->text, "Code", found, sizeof found) && strcmp(found, code) == 0;
+    return (r->status == 301 || r->status == 307 || r->status == 400) && r->region[0] != '\0' &&
+           strcmp(r->region, aws.source.region) != 0;
 }
 
-/* Adds what to do about a wrong region or an old token. To HEAD, the storage answers both with a bare status. */
-static void advise(struct s3 *s3, struct s3_request *r)
+/* To HEAD, Amazon reports an expired token with a bare 400, like several other errors. */
+static bool may_hide_expiry(const struct s3_request *r)
 {
-    const size_t len = strlen(s3->error), room = sizeof s3->error - len;
-    const bool may_be_region = r->status == 301 || r->status == 307 || r->status == 400;
+    return r->status == 400 && s3_refusal_verdict(r) == AWS_DENIED && aws.source.kind == AWS_ENVIRONMENT &&
+           aws.keys.token[0] != '\0' && !is_in_other_region(r);
+}
 
-    if (r->region[0] == '\0') {
-        (void)s3_xml_find(r->text, "Region", r->region, sizeof r->region);
-    }
-    if (may_be_region && r->region[0] != '\0' && strcmp(r->region, s3->region) != 0) {
-        (void)snprintf(s3->error + len, room, ". The bucket is not in the region %s: set AWS_REGION=%s", s3->region,
-                       r->region);
-    } else if (has_code(r, "ExpiredToken") || (r->status == 400 && r->text_len == 0 && s3->token != NULL)) {
-        (void)snprintf(s3->error + len, room, ". AWS_SESSION_TOKEN %s expired: get new credentials",
-                       r->text_len == 0 ? "may have" : "has");
+static bool awaits_renewal(const struct s3_request *r)
+{
+    return s3_refusal_verdict(r) != AWS_NO_VERDICT && aws.error[0] != '\0';
+}
+
+static void advise(struct s3 *s3, const struct s3_request *r)
+{
+    char *error = s3->error;
+
+    if (is_in_other_region(r)) {
+        (void)s3_fail(error, "%s. The bucket is not in the region %s: set AWS_REGION=%s", error, aws.source.region,
+                      r->region);
+    } else if (s3->last.refusal == S3_EXPIRED || may_hide_expiry(r)) {
+        (void)s3_fail(error, "%s. AWS_SESSION_TOKEN %s expired: get new credentials", error,
+                      s3->last.refusal == S3_EXPIRED ? "has" : "may have");
+    } else if (awaits_renewal(r)) {
+        (void)s3_fail(error, "%s. The credentials can't be renewed: %s", error, aws.error);
+    } else if (s3_refusal_verdict(r) == AWS_EXPIRED) {
+        (void)s3_fail(error, "%s. The source of the credentials has only expired ones: renew them there", error);
     }
 }
 
-static void note_outcome(struct s3 *s3, const struct s3_request *r)
+static void note_clock(struct s3 *s3)
 {
     struct curl_header *date;
 
-    s3->last.refusal = r->status == 404                                   ? S3_ABSENT
-                       : r->status == 412                                 ? S3_EXISTS
-                       : r->status == 507 || has_code(r, "QuotaExceeded") ? S3_FULL
-                       : has_code(r, "ExpiredToken")                      ? S3_EXPIRED
-                                                                          : S3_OTHER;
-    if (!s3_xml_find(r->text, "ETag", s3->last.etag, sizeof s3->last.etag)) {
-        memcpy(s3->last.etag, r->etag, sizeof r->etag);
-    }
     if (curl_easy_header(s3->curl, "date", 0, CURLH_HEADER, -1, &date) == CURLHE_OK) {
         const time_t time_s = curl_getdate(date->value, NULL);
         s3->last.clock_ahead_ms = time_s > 0 ? (int64_t)time_s * 1000 - (int64_t)wall_ms() : 0;
     }
 }
 
-bool s3_try(struct s3 *s3, struct s3_request *r)
+/* True if a complete answer reports success. The end of an upload can fail although its status is 200. */
+static bool decode(struct s3_request *r)
+{
+    if (r->status / 100 == 2 && strcmp(r->method, "GET") == 0) {
+        return true;
+    }
+    if (r->code[0] == '\0') {
+        (void)s3_xml_find(r->text, r->text_len, "/Error/Code", r->code, sizeof r->code);
+    }
+    if (r->region[0] == '\0') {
+        (void)s3_xml_find(r->text, r->text_len, "/Error/Region", r->region, sizeof r->region);
+    }
+    if (r->status / 100 != 2 || r->code[0] != '\0') {
+        return false;
+    }
+    return r->wants != NULL ? s3_xml_find(r->text, r->text_len, r->wants, r->found, sizeof r->found)
+                            : strchr(r->text, '<') == NULL || s3_xml_walk(r->text, r->text_len, NULL, NULL);
+}
+
+/* Without a complete answer, the status is 0, and s3->error says why. */
+static bool exchange(struct s3 *s3, struct s3_request *r)
 {
     void *body_data[] = {r, s3->curl};
     char url[S3_URL_MAX], why[CURL_ERROR_SIZE] = "";
-    curl_off_t size = -1;
 
     r->status = 0;
-    r->etag[0] = r->region[0] = r->text[0] = '\0';
+    r->etag[0] = r->region[0] = r->text[0] = r->code[0] = '\0';
     r->text_len = 0;
-    if (!s3_url(&s3->name, s3->endpoint, s3->region, r->query != NULL ? r->query : "", url)) {
-        (void)snprintf(s3->error, sizeof s3->error, "the name is too long");
-        return false;
+    if (!s3_url(&s3->name, aws.source.endpoint, aws.source.region, r->query != NULL ? r->query : "", url)) {
+        return s3_fail(s3->error, "the name is too long");
     }
     struct curl_slist *headers = headers_of(s3, r, url);
     if (headers == NULL) {
@@ -404,30 +380,66 @@ bool s3_try(struct s3 *s3, struct s3_request *r)
     (void)curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, why);
     (void)curl_easy_setopt(s3->curl, CURLOPT_HTTPHEADER, headers);
     const CURLcode result = curl_easy_perform(s3->curl);
-    (void)curl_easy_getinfo(s3->curl, CURLINFO_RESPONSE_CODE, &r->status);
-    (void)curl_easy_getinfo(s3->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
     (void)curl_easy_setopt(s3->curl, CURLOPT_HTTPHEADER, NULL);
     (void)curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, NULL);
     curl_slist_free_all(headers);
-    r->size = size > 0 ? (uint64_t)size : 0;
-    note_outcome(s3, r);
-    /* The end of an upload can fail although its status is 200. */
-    const bool ok = result == CURLE_OK && r->status >= 200 && r->status < 300 && strstr(r->text, "<Error>") == NULL;
-    if (!ok) {
-        explain(s3, r, why[0] != '\0' ? why : curl_easy_strerror(result));
-        advise(s3, r);
+    note_status(s3->curl, r);
+    note_clock(s3);
+    const bool ok = decode(r);
+    if (result == CURLE_OK || r->code[0] != '\0') { /* a server may refuse an upload, and hang up before its end */
+        return ok;
     }
-    return ok;
+    (void)s3_fail(s3->error, "%s%s", r->status != 0 ? "the connection broke: " : "",
+                  why[0] != '\0' ? why : curl_easy_strerror(result));
+    r->status = 0;
+    return false;
 }
 
-/* A wrong host name or certificate stays wrong, but the next attempt costs little. */
+static bool decline_cb(void *ctx, const void *bytes, size_t len)
+{
+    (void)ctx, (void)bytes, (void)len;
+    return false;
+}
+
+/* A GET of the same object names the error. */
+static void ask_for_code(struct s3 *s3, struct s3_request *head)
+{
+    struct s3_request get = {.method = "GET", .take = decline_cb};
+
+    if (!exchange(s3, &get) && get.status == head->status) {
+        memcpy(head->code, get.code, sizeof get.code);
+    }
+}
+
+bool s3_try(struct s3 *s3, struct s3_request *r)
+{
+    aws_cache_refresh(&aws);
+    if (exchange(s3, r) || (s3_refusal_verdict(r) != AWS_NO_VERDICT && aws_cache_refused(&aws) && exchange(s3, r))) {
+        const bool is_in_xml = r->wants != NULL && strcmp(r->wants, "/ETag") == 0;
+        (void)snprintf(s3->last.etag, S3_ETAG_MAX, "%.*s", (int)S3_ETAG_MAX - 1, is_in_xml ? r->found : r->etag);
+        s3->last.refusal = S3_OTHER;
+        aws_cache_accepted(&aws);
+        return true;
+    }
+    if (interrupted != 0 || r->status == 0) {
+        return s3_give_up(s3, S3_OTHER, interrupted != 0 ? "interrupted" : s3->error);
+    }
+    if (strcmp(r->method, "HEAD") == 0 && may_hide_expiry(r)) {
+        ask_for_code(s3, r);
+    }
+    s3->last.refusal = aws_cache_is_spent(&aws, s3_refusal_verdict(r)) ? S3_EXPIRED : s3_refusal_of(r);
+    s3->last.etag[0] = '\0';
+    if (s3->last.refusal == S3_ABSENT || s3->last.refusal == S3_EXISTS) {
+        aws_cache_accepted(&aws);
+    }
+    explain(s3, r);
+    advise(s3, r);
+    return false;
+}
+
 bool s3_waits(const struct s3_request *r, unsigned attempts)
 {
-    const bool passes = r->status == 408 || r->status == 429 || has_code(r, "RequestTimeout") ||
-                        has_code(r, "ConditionalRequestConflict");
-    const bool refused = r->status >= 300 && r->status < 500 && !passes;
-
-    if (refused || attempts >= S3_ATTEMPTS || interrupted != 0) {
+    if (!(s3_refusal_is_transient(r) || awaits_renewal(r)) || attempts >= S3_ATTEMPTS || interrupted != 0) {
         return false;
     }
     pause_ms(PAUSE_MS << attempts);

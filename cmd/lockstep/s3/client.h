@@ -1,5 +1,5 @@
 /* Requests to an object storage that speaks the protocol of Amazon S3, one after the other. libcurl sends them.
- * Credentials and the place of the storage come from the environment, under the names that Amazon's own tools use.
+ * All clients of a process share its credentials and the place of the storage (credentials/cache.h).
  *
  * A request that fails for a reason that may pass is tried again. One thread only. */
 #ifndef LOCKSTEP_LOCKSTEP_S3_CLIENT_H
@@ -7,9 +7,9 @@
 
 #include <stdint.h>
 
+#include "cmd/lockstep/s3/error.h"
 #include "cmd/lockstep/s3/name.h"
 
-#define S3_ERROR_MAX 1000u
 #define S3_ETAG_MAX 128u
 
 struct s3;
@@ -23,27 +23,30 @@ struct s3_request {
     const char *header; /* a condition, "if-...: value" in lower case; NULL: none */
     uint64_t from;      /* GET: the content from this byte on */
     bool connects;      /* on a connection of its own: on an old one, libcurl repeats a request without telling */
+    const char *wants;  /* the answer must be XML with this element, such as "/UploadId"; NULL: any answer */
     /* GET: takes the content. Answers of errors don't come here. False ends the request. NULL: see `text`. */
     bool (*take)(void *ctx, const void *bytes, size_t len);
     void *ctx;
-    /* public, set by s3_try: what the storage has answered */
-    long status;   /* 0: nothing */
-    uint64_t size; /* of the content; HEAD: of the object */
+    /* public, set by s3_try: what the storage has answered. `take` may read the first three. */
+    long status;   /* 0: no complete answer */
+    uint64_t size; /* of the content; HEAD: of the object; 0 also if it is not told */
     char etag[S3_ETAG_MAX];
-    char text[4096];   /* the content, cut if it is longer */
+    char found[1024]; /* the text of `wants` */
+    char code[80];    /* of an error; "": none */
+    char text[16384]; /* the content, cut if it is longer */
+    size_t text_len;
     unsigned attempts; /* set by s3_call */
     /* private */
-    size_t text_len;
     char region[64]; /* of the bucket; "": not told */
 };
 
-/* Reads the environment. NULL: `error` says what is missing. The name is copied. */
+/* The first call of a process gets the credentials. NULL: `error` says what is missing. The name is copied. */
 struct s3 *s3_new(const struct s3_name *name, char error[S3_ERROR_MAX]);
 void s3_free(struct s3 *s3); /* NULL is fine */
 /* Later requests are about this object of the same bucket; "": about the bucket. */
 void s3_select(struct s3 *s3, const char *key);
 
-/* One attempt. True: the status is 2xx. */
+/* One attempt, and a second one if the credentials were refused and there are new ones. */
 bool s3_try(struct s3 *s3, struct s3_request *request);
 /* May another attempt succeed? Then waits before it; longer after more attempts. */
 bool s3_waits(const struct s3_request *request, unsigned attempts);
@@ -54,23 +57,22 @@ bool s3_call(struct s3 *s3, struct s3_request *request);
 const char *s3_error(const struct s3 *s3);
 
 enum s3_refusal {
-    S3_OTHER, /* or none */
-    S3_ABSENT,
+    S3_OTHER,  /* or none */
+    S3_ABSENT, /* the object, not its bucket, as far as the answer tells */
     S3_EXISTS,
     S3_FULL,
-    S3_EXPIRED /* the credentials have, and can't be renewed */
+    S3_EXPIRED /* credentials from the environment have, so only a new process can get others */
 };
 struct s3_outcome {
     enum s3_refusal refusal; /* of the last call or transfer since s3_select */
-    char etag[S3_ETAG_MAX];  /* of the object that it has stored; "": unknown */
+    char etag[S3_ETAG_MAX];  /* of the object that it has stored or read; "": unknown */
     int64_t clock_ahead_ms;  /* of the storage, to a second */
 };
 const struct s3_outcome *s3_last(const struct s3 *s3);
+/* Sets s3_last and s3_error for an operation whose failure is not that of its last request. Returns false. */
+bool s3_give_up(struct s3 *s3, enum s3_refusal refusal, const char *why);
 
 /* From a signal handler: the request that is under way fails, and so do all others but DELETE. */
 void s3_interrupt(void);
-
-/* The text between <name> and </name>, with its entities decoded. False: there is none. */
-bool s3_xml_find(const char *xml, const char *name, char *text, size_t size);
 
 #endif

@@ -1,5 +1,6 @@
 #include "cmd/lockstep/s3/signature.h"
 
+#include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -26,6 +27,16 @@ bool signature_hash(const void *bytes, size_t len, char hash[SIGNATURE_HASH_MAX]
     }
     to_hex(digest, hash);
     return true;
+}
+
+bool signature_md5(const void *bytes, size_t len, char md5[SIGNATURE_MD5_MAX])
+{
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    size_t digest_len = 0;
+
+    /* "-fips": as a mere checksum, it may come from any provider. */
+    return EVP_Q_digest(NULL, "MD5", "-fips", bytes, len, digest, &digest_len) == 1 &&
+           EVP_EncodeBlock((unsigned char *)md5, digest, (int)digest_len) > 0;
 }
 
 /* The hash of the "canonical request", and the names of the headers that it covers. */

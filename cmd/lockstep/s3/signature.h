@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #define SIGNATURE_HASH_MAX 65u /* with the NUL */
+#define SIGNATURE_MD5_MAX 25u
 
 struct signature_input {
     const char *key, *secret, *region;
@@ -19,6 +20,8 @@ struct signature_input {
 
 /* SHA-256 in hexadecimal digits. False: out of memory. */
 bool signature_hash(const void *bytes, size_t len, char hash[SIGNATURE_HASH_MAX]);
+/* The value of the header Content-MD5. False: OpenSSL is configured without MD5. */
+bool signature_md5(const void *bytes, size_t len, char md5[SIGNATURE_MD5_MAX]);
 /* Gives the value of the header Authorization, for free(). NULL: out of memory. */
 char *signature_authorization(const struct signature_input *in);
 

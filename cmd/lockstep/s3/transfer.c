@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,27 +12,127 @@
 #include "cmd/lockstep/progress.h"
 
 #define ONLY_NEW "if-none-match: *"
-
-static bool fail(char *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool fail(char *error, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    (void)vsnprintf(error, S3_ERROR_MAX, format, args);
-    va_end(args);
-    return false;
-}
+#define EXISTS "it exists: a backup never replaces an object; give another name"
 
 bool s3_can_create(struct s3 *s3, char error[S3_ERROR_MAX])
 {
     struct s3_request head = {.method = "HEAD"};
 
     if (s3_call(s3, &head)) {
-        return fail(error, "it exists: a backup never replaces an object; give another name");
+        (void)s3_give_up(s3, S3_EXISTS, EXISTS);
     }
     /* Credentials that may only write get 403 for every object. */
-    return head.status == 404 || head.status == 403 || fail(error, "%s", s3_error(s3));
+    const enum s3_refusal refusal = s3_last(s3)->refusal;
+    return refusal == S3_ABSENT || (head.status == 403 && refusal == S3_OTHER) || s3_fail(error, "%s", s3_error(s3));
+}
+
+/* For a failure of a local file, which errno describes. */
+static bool fail_locally(struct s3 *s3, const char *verb, const char *what, char *error)
+{
+    (void)s3_fail(error, "can't %s %s: %s", verb, what, strerror(errno));
+    return s3_give_up(s3, S3_OTHER, error);
+}
+
+/* --- Downloading -------------------------------------------------------------------------------------------------- */
+
+struct download {
+    int fd;
+    bool compares; /* with the file, instead of writing it */
+    bool differs;
+    int error; /* of the disk */
+    uint64_t done, size;
+    struct s3_request get;
+    char same[S3_ETAG_MAX + 16]; /* its condition */
+};
+
+/* Like pwrite, but only compares. */
+static ssize_t compare(struct download *d, const void *bytes, size_t len)
+{
+    char own[16384];
+    const ssize_t n = pread(d->fd, own, len < sizeof own ? len : sizeof own, (off_t)d->done);
+
+    d->differs = n == 0 || (n > 0 && memcmp(own, bytes, (size_t)n) != 0);
+    return n;
+}
+
+static bool take_cb(void *ctx, const void *bytes, size_t len)
+{
+    struct download *d = ctx;
+
+    while (len > 0 && !d->differs) {
+        const ssize_t n = d->compares ? compare(d, bytes, len) : pwrite(d->fd, bytes, len, (off_t)d->done);
+        if (n < 0 && errno != EINTR) {
+            d->error = errno;
+            return false;
+        }
+        const size_t taken = n > 0 ? (size_t)n : 0;
+        bytes = (const char *)bytes + taken;
+        len -= taken;
+        d->done += taken;
+    }
+    progress_show(d->done, d->get.from + d->get.size);
+    return !d->differs;
+}
+
+/* An answer that names no length may have been cut unnoticed. Only then does the size cost a request. */
+static bool learn_size(struct s3 *s3, struct download *d)
+{
+    struct s3_request head = {.method = "HEAD", .header = d->get.header};
+
+    if (d->size == 0) {
+        if (!s3_call(s3, &head)) {
+            return false;
+        }
+        d->size = head.size;
+    }
+    return true;
+}
+
+/* After an interruption, goes on where it stopped, if the object is still the same. */
+static bool download_run(struct s3 *s3, struct download *d)
+{
+    struct s3_request *get = &d->get;
+    unsigned attempts = 0;
+
+    *get = (struct s3_request){.method = "GET", .take = take_cb, .ctx = d};
+    do {
+        get->from = d->done;
+        const bool ok = s3_try(s3, get);
+        if (get->from == 0 && d->done > 0) {
+            (void)snprintf(d->same, sizeof d->same, "if-match: %s", get->etag);
+            get->header = get->etag[0] != '\0' ? d->same : NULL;
+            d->size = get->size;
+        }
+        if (d->error != 0 || d->differs || (ok && !learn_size(s3, d))) {
+            return false;
+        }
+        if (ok && d->done >= d->size) {
+            return d->done == d->size || s3_give_up(s3, S3_OTHER, "the storage has sent more than the object has");
+        }
+        if (ok || get->status == 412) {
+            (void)s3_give_up(s3, S3_OTHER,
+                             ok ? "the storage sends only a part of the object: try again"
+                                : "the object was replaced while it was copied: try again");
+        }
+        attempts = d->done > get->from ? 1 : attempts + 1;
+    } while (s3_waits(get, attempts));
+    return false;
+}
+
+bool s3_download(struct s3 *s3, const char *path, char error[S3_ERROR_MAX])
+{
+    struct download d = {.fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+
+    if (d.fd < 0) {
+        return fail_locally(s3, "create", path, error);
+    }
+    const bool ok = download_run(s3, &d);
+    progress_clear();
+    if ((close(d.fd) != 0 && ok) || d.error != 0) {
+        errno = d.error != 0 ? d.error : errno;
+        return fail_locally(s3, "write", "the copy", error);
+    }
+    return ok || s3_fail(error, "%s", s3_error(s3));
 }
 
 /* --- Uploading ---------------------------------------------------------------------------------------------------- */
@@ -49,12 +148,26 @@ struct upload {
     size_t list_len;
 };
 
-/* The answer to an attempt was lost, and the next one has found what the first one had done. */
-static bool was_done(const struct upload *u, const struct s3_request *r)
+/* An earlier attempt, whose answer was lost, may have created the object. Only the content proves that: another
+ * writer's object can have the same size, and an ETag is no hash if the server encrypts. */
+static bool was_done(const struct upload *u, char *error)
 {
-    struct s3_request head = {.method = "HEAD"};
+    const enum s3_refusal refusal = s3_last(u->s3)->refusal;
+    struct download d = {.fd = u->fd, .compares = true};
+    const bool is_read = download_run(u->s3, &d);
 
-    return r->attempts > 1 && (r->status == 412 || r->status == 404) && s3_call(u->s3, &head) && head.size == u->size;
+    if (is_read && d.done == u->size) {
+        return true;
+    }
+    if (is_read || d.differs) {
+        (void)s3_fail(error, EXISTS);
+        return s3_give_up(u->s3, S3_EXISTS, error);
+    }
+    if (s3_last(u->s3)->refusal == S3_ABSENT || refusal == S3_FULL) {
+        return s3_give_up(u->s3, refusal, error);
+    }
+    return s3_fail(error, "the upload may have succeeded, but the object can't be read to check that: %s",
+                   d.error != 0 ? strerror(d.error) : s3_error(u->s3));
 }
 
 /* The request that makes the object appear. */
@@ -67,11 +180,13 @@ static bool create_object(const struct upload *u, struct s3_request *r, char *er
         r->header = NULL;
         ok = s3_call(u->s3, r);
     }
-    if (ok || was_done(u, r)) {
+    if (ok) {
         return true;
     }
-    return r->status == 412 ? fail(error, "it exists: a backup never replaces an object; give another name")
-                            : fail(error, "%s", s3_error(u->s3));
+    const enum s3_refusal refusal = s3_last(u->s3)->refusal;
+    const bool may_exist = refusal == S3_EXISTS || refusal == S3_FULL || r->status == 404 || r->status == 200;
+    (void)s3_fail(error, "%s", refusal == S3_EXISTS ? EXISTS : s3_error(u->s3));
+    return r->attempts > 1 && may_exist && was_done(u, error);
 }
 
 static bool read_part(const struct upload *u, uint64_t offset, size_t len, char *error)
@@ -79,7 +194,8 @@ static bool read_part(const struct upload *u, uint64_t offset, size_t len, char 
     for (size_t done = 0; done < len;) {
         const ssize_t n = pread(u->fd, u->part + done, len - done, (off_t)(offset + done));
         if (n == 0 || (n < 0 && errno != EINTR)) {
-            return fail(error, "can't read the backup: %s", n == 0 ? "it has become shorter" : strerror(errno));
+            (void)s3_fail(error, "can't read the backup: %s", n == 0 ? "it has become shorter" : strerror(errno));
+            return s3_give_up(u->s3, S3_OTHER, error);
         }
         done += n > 0 ? (size_t)n : 0;
     }
@@ -101,10 +217,10 @@ static bool send_parts(struct upload *u, FILE *list, char *error)
             return false;
         }
         if (!s3_call(u->s3, &put)) {
-            return fail(error, "%s", s3_error(u->s3));
+            return s3_fail(error, "%s", s3_error(u->s3));
         }
         if (put.etag[0] == '\0' || strpbrk(put.etag, "<>&") != NULL) {
-            return fail(error, "the storage does not name the part that it has got");
+            return s3_fail(error, "the storage does not name the part that it has got");
         }
         (void)fprintf(list, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>", number, put.etag);
         if (!u->quiet) {
@@ -118,7 +234,8 @@ static bool send_parts(struct upload *u, FILE *list, char *error)
 static bool join_parts(struct upload *u, char *error)
 {
     char query[sizeof u->id + 16];
-    struct s3_request post = {.method = "POST", .query = query, .body = u->list, .body_bytes = u->list_len};
+    struct s3_request post = {
+        .method = "POST", .query = query, .body = u->list, .body_bytes = u->list_len, .wants = "/ETag"};
 
     (void)snprintf(query, sizeof query, "uploadId=%s", u->id);
     return create_object(u, &post, error);
@@ -135,23 +252,24 @@ static void delete_parts(const struct upload *u)
 
 static bool upload_parts(struct upload *u, char *error)
 {
-    struct s3_request begin = {.method = "POST", .query = "uploads="};
-    char id[1024];
+    struct s3_request begin = {.method = "POST", .query = "uploads=", .wants = "/UploadId"};
 
     if (!s3_call(u->s3, &begin)) {
-        return fail(error, "%s", s3_error(u->s3));
+        return s3_fail(error, "%s", s3_error(u->s3));
     }
-    if (!s3_xml_find(begin.text, "UploadId", id, sizeof id) || !s3_encode(id, false, u->id, sizeof u->id)) {
-        return fail(error, "the storage does not begin an upload in parts");
+    if (!s3_encode(begin.found, false, u->id, sizeof u->id)) {
+        return s3_fail(error, "the storage does not begin an upload in parts");
     }
     FILE *list = open_memstream(&u->list, &u->list_len);
-    bool ok = list != NULL ? send_parts(u, list, error) : fail(error, "out of memory");
+    bool ok = list != NULL ? send_parts(u, list, error) : s3_fail(error, "out of memory");
     if (list != NULL && fclose(list) != 0) {
-        ok = fail(error, "out of memory");
+        ok = s3_fail(error, "out of memory");
     }
     ok = ok && join_parts(u, error);
     if (!ok) {
+        const enum s3_refusal refusal = s3_last(u->s3)->refusal;
         delete_parts(u);
+        (void)s3_give_up(u->s3, refusal, error);
     }
     free(u->list);
     return ok;
@@ -170,7 +288,7 @@ bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_
     struct stat st;
 
     if (u.fd < 0 || fstat(u.fd, &st) != 0) {
-        (void)fail(error, "can't read the backup: %s", strerror(errno));
+        (void)fail_locally(s3, "read", "the backup", error);
         if (u.fd >= 0) {
             (void)close(u.fd);
         }
@@ -179,83 +297,12 @@ bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_
     u.size = (uint64_t)st.st_size;
     u.part_bytes = u.size / S3_PARTS_MAX + 1 > S3_PART_BYTES ? u.size / S3_PARTS_MAX + 1 : S3_PART_BYTES;
     u.part = malloc((size_t)u.part_bytes);
-    bool ok = u.part != NULL || fail(error, "out of memory");
+    bool ok = u.part != NULL || fail_locally(s3, "read", "the backup", error);
     if (ok) {
         ok = u.size <= u.part_bytes ? upload_whole(&u, error) : upload_parts(&u, error);
     }
     progress_clear();
     free(u.part);
     (void)close(u.fd);
-    return ok;
-}
-
-/* --- Downloading -------------------------------------------------------------------------------------------------- */
-
-struct download {
-    int fd;
-    int error; /* of the disk */
-    uint64_t done, size;
-};
-
-static bool take_cb(void *ctx, const void *bytes, size_t len)
-{
-    struct download *d = ctx;
-
-    while (len > 0) {
-        const ssize_t n = write(d->fd, bytes, len);
-        if (n < 0 && errno != EINTR) {
-            d->error = errno;
-            return false;
-        }
-        const size_t written = n > 0 ? (size_t)n : 0;
-        bytes = (const char *)bytes + written;
-        len -= written;
-        d->done += written;
-    }
-    progress_show(d->done, d->size);
-    return true;
-}
-
-/* After an interruption, goes on where it stopped, if the object is still the same. */
-static bool download_run(struct s3 *s3, struct download *d, char *error)
-{
-    char same[S3_ETAG_MAX + 16] = "";
-    struct s3_request head = {.method = "HEAD"};
-    unsigned attempts = 1;
-
-    if (!s3_call(s3, &head)) {
-        return fail(error, "%s", s3_error(s3));
-    }
-    d->size = head.size;
-    (void)snprintf(same, sizeof same, "if-match: %s", head.etag);
-    while (d->done < d->size) {
-        const uint64_t before = d->done;
-        struct s3_request get = {
-            .method = "GET", .header = head.etag[0] != '\0' ? same : NULL, .from = d->done, .take = take_cb, .ctx = d};
-        const bool ok = s3_try(s3, &get);
-        attempts = d->done > before ? 1 : attempts + 1;
-        if (d->error != 0) {
-            return fail(error, "can't write the copy: %s", strerror(d->error));
-        }
-        if (!ok && !s3_waits(&get, attempts)) {
-            return fail(error, "%s",
-                        get.status == 412 ? "the object was replaced while it was copied: try again" : s3_error(s3));
-        }
-    }
-    return d->done == d->size || fail(error, "the storage has sent more than the object has");
-}
-
-bool s3_download(struct s3 *s3, const char *path, char error[S3_ERROR_MAX])
-{
-    struct download d = {.fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
-
-    if (d.fd < 0) {
-        return fail(error, "can't create %s: %s", path, strerror(errno));
-    }
-    bool ok = download_run(s3, &d, error);
-    progress_clear();
-    if (close(d.fd) != 0 && ok) {
-        ok = fail(error, "can't write the copy: %s", strerror(errno));
-    }
     return ok;
 }

@@ -1,0 +1,29 @@
+/* One set of credentials, and the documents in which sources deliver it. Errors never quote a document. Pure. */
+#ifndef LOCKSTEP_LOCKSTEP_S3_CREDENTIALS_KEYS_H
+#define LOCKSTEP_LOCKSTEP_S3_CREDENTIALS_KEYS_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "cmd/lockstep/s3/error.h"
+
+#define AWS_TOKEN_MAX 16384u
+#define AWS_DOCUMENT_MAX 65536u
+
+struct aws_keys {
+    char key[1024], secret[1024];
+    char token[AWS_TOKEN_MAX]; /* "": none */
+    uint64_t expires_ms;       /* since 1970; 0: not known */
+};
+
+/* Drops blanks around the values, which may be NULL. False: the key or the secret is missing, or a value is too long
+ * or has a line break in it. */
+bool aws_keys_set(struct aws_keys *keys, const char *key, const char *secret, const char *token);
+/* A time of RFC 3339, rounded down to the second. NULL and "" mean none. */
+bool aws_keys_set_expiry(struct aws_keys *keys, const char *text);
+
+bool aws_keys_from_process(struct aws_keys *keys, const char *json, size_t len);
+bool aws_keys_from_container(struct aws_keys *keys, const char *json, size_t len);
+bool aws_keys_from_sts(struct aws_keys *keys, const char *xml, size_t len);
+
+#endif
