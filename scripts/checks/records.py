@@ -18,7 +18,8 @@ VERSIONS = "uname -m; cat /etc/os-release; cc --version; gcc --version; clang --
 SETTINGS = re.compile(r"LOCKSTEP_(?!DEPS$|BASE$|TEST_DIR$).*|CK_.*|CC|CFLAGS|LDFLAGS|GOFLAGS|.*SAN_OPTIONS|POSTGRES_BIN")
 # Tests skip themselves without these programs, which ./dev check may be unable to install, or without privileges.
 OPTIONAL_PROGRAMS = ("cargo", "chromedriver", "groff", "java", "kube-apiserver", "man", "micromamba", "npm")
-PRIVILEGES = 'id -u; unshare --mount --net true; echo $? ${MINIO:+minio}; ls "${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}/minio/bin"'
+PRIVILEGES = ("id -u; unshare --mount --net true; echo $? ${MINIO:+minio}; "
+              'ls "${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}/minio/bin"')
 
 
 def output_of(script: str) -> str:

@@ -343,7 +343,8 @@ def guide_replace_with_regions():
 @test
 def guide_backup():
     """Back up and restore: a backup, a new cluster from it, and a moment of the past."""
-    return run_guide("backup", before=STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable})
+    storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
+    return run_guide("backup", before=storage)
 
 
 @test

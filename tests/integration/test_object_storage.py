@@ -72,7 +72,8 @@ def a_locked_backup_in_a_real_storage_comes_back():
         digest = digest_of(run(["backup", name, "--addr", addr(cluster)], env))
         storage.call("DELETE", "/backups/x.snap")
         expect("no such object" in run(["verify", name], env, code=4), "the delete marker hides the backup")
-        versions = dict(re.findall("<(Version|DeleteMarker)>.*?<VersionId>(.*?)<", storage.call("GET", "/backups?versions=")[1]))
+        _, listing = storage.call("GET", "/backups?versions=")
+        versions = dict(re.findall("<(Version|DeleteMarker)>.*?<VersionId>(.*?)<", listing))
         expect_equal({kind: storage.call("DELETE", "/backups/x.snap?versionId=" + versions[kind])[0] for kind in versions},
                      {"Version": 400, "DeleteMarker": 204}, "the answers to deleting versions")
         restore(name, env, digest, cluster.dir + "/restored")

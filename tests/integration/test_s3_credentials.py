@@ -36,8 +36,9 @@ class Issuer(Storage):
             self.answer(200, json.dumps(keys).encode())
         else:
             expect_equal((form["Action"], form["RoleArn"]), ("AssumeRoleWithWebIdentity", ROLE), "the request")
-            self.answer(200, '<{0}Response xmlns="urn:sts"><{0}Result><Credentials>{1}</Credentials></{0}Result></{0}Response>'
-                        .format(form["Action"], "".join("<%s>%s</%s>" % (name, keys[name], name) for name in keys)).encode())
+            xml = '<{0}Response xmlns="urn:sts"><{0}Result><Credentials>{1}</Credentials></{0}Result></{0}Response>'
+            fields = "".join("<%s>%s</%s>" % (name, keys[name], name) for name in keys)
+            self.answer(200, xml.format(form["Action"], fields).encode())
 
     do_GET = do_POST = handle_any
 

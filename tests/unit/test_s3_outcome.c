@@ -58,7 +58,8 @@ static const struct script {
     {UPLOAD_PARTS,
      S3_OTHER,
      NULL,
-     {"POST 200 " BEGUN, "PUT 200 ", "PUT 200 ", "POST 200 ", "POST 404 ", "GET 404 ", "DELETE 204 "}},
+     {"POST 200 " BEGUN, "PUT 200 ", "PUT 200 ", "POST 200 ", "POST 404 " ERROR("NoSuchUpload"),
+      "GET 404 " ERROR("NoSuchKey"), "DELETE 204 "}},
 };
 
 static const struct script *script;
