@@ -335,6 +335,8 @@ static const struct {
     {"lockstep shard", "together"},
     {"lockstep prefix", "with-keys"},
     {NULL, "adopt"},
+    {"lockstep autobackup", "prune"},
+    {NULL, "encryption-key-file"},
 };
 
 /* The lowest rank gets an abbreviation. */

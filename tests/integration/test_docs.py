@@ -343,14 +343,18 @@ def guide_replace_with_regions():
 @test
 def guide_backup():
     """Back up and restore: a backup, a new cluster from it, and a moment of the past."""
-    storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
-    return run_guide("backup", before=storage)
+    return run_guide("backup")
 
 
 @test
 def guide_object_storage():
     storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
     return run_guide("object-storage", before=storage, after="lockstep verify s3://my-backups/monday.snap")
+
+
+@test
+def guide_encrypt_backups():
+    return run_guide("encrypt-backups")
 
 
 @test

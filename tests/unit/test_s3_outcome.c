@@ -17,7 +17,7 @@
 #define PAGE(key, more) "<ListBucketResult><Contents><Key>" key "</Key></Contents>" more "</ListBucketResult>"
 #define NEXT(token) "<NextContinuationToken>" token "</NextContinuationToken>"
 
-enum action { HEAD, READ, LIST, TOUCH, UPLOAD, UPLOAD_PARTS };
+enum action { HEAD, READ, LIST, TOUCH, REPLACE, UPLOAD, UPLOAD_PARTS };
 
 static const struct script {
     enum action action;
@@ -44,6 +44,8 @@ static const struct script {
     {TOUCH, S3_OTHER, "\"0\"", {"PUT 200 "}},
     {TOUCH, S3_FULL, NULL, {"PUT 507 " ERROR("XMinioStorageFull")}},
     {TOUCH, S3_FULL, NULL, {"PUT 400 " ERROR("XMinioAdminBucketQuotaExceeded")}},
+    {REPLACE, S3_ABSENT, NULL, {"HEAD 200 ", "PUT 404 " ERROR("NoSuchKey")}},
+    {REPLACE, S3_FULL, NULL, {"HEAD 200 ", "PUT 504 ", "PUT 507 ", "GET 200 old"}},
     {UPLOAD, S3_EXISTS, NULL, {"PUT 412 "}},
     {UPLOAD, S3_OTHER, "\"1\"", {"PUT 501 ", "PUT 200 "}},
     {UPLOAD, S3_OTHER, "\"2\"", {"PUT 504 ", "PUT 412 ", "GET 200 ours"}},
@@ -141,8 +143,8 @@ static bool act(struct s3 *s3, char *names)
         return is_read;
     }
     const int fd = mkstemp(path);
-    ck_assert(write(fd, "ours", 4) == 4 && ftruncate(fd, script->action == UPLOAD ? 4 : S3_PART_BYTES + 1) == 0);
-    const bool ok = close(fd) == 0 && s3_upload(s3, path, true, error);
+    ck_assert(write(fd, "ours", 4) == 4 && ftruncate(fd, script->action != UPLOAD_PARTS ? 4 : S3_PART_BYTES + 1) == 0);
+    const bool ok = close(fd) == 0 && (script->action == REPLACE ? s3_replace : s3_upload)(s3, path, true, error);
     (void)unlink(path);
     return ok;
 }

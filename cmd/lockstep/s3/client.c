@@ -385,6 +385,7 @@ static bool exchange(struct s3 *s3, struct s3_request *r)
     curl_slist_free_all(headers);
     note_status(s3->curl, r);
     note_clock(s3);
+    s3->last.requests++;
     const bool ok = decode(r);
     if (result == CURLE_OK || r->code[0] != '\0') { /* a server may refuse an upload, and hang up before its end */
         return ok;

@@ -28,6 +28,9 @@ enum s3_refusal s3_refusal_of(const struct s3_request *r)
     if (is_full(r)) {
         return S3_FULL;
     }
+    if (uploads && has_code(r, "NoSuchKey")) { /* the object that was to be replaced */
+        return S3_ABSENT;
+    }
     if (uploads) {
         return r->status == 412 || has_code(r, "PreconditionFailed") ? S3_EXISTS : S3_OTHER;
     }

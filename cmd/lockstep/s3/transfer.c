@@ -142,6 +142,7 @@ struct upload {
     int fd;
     uint64_t size, part_bytes;
     bool quiet;
+    const char *condition; /* a header */
     unsigned char *part;
     char id[3 * 1024]; /* of the upload, encoded for queries */
     char *list;        /* the parts, for the last step */
@@ -159,11 +160,12 @@ static bool was_done(const struct upload *u, char *error)
     if (is_read && d.done == u->size) {
         return true;
     }
-    if (is_read || d.differs) {
+    const bool is_other = is_read || d.differs;
+    if (is_other && u->condition != NULL && strcmp(u->condition, ONLY_NEW) == 0) {
         (void)s3_fail(error, EXISTS);
         return s3_give_up(u->s3, S3_EXISTS, error);
     }
-    if (s3_last(u->s3)->refusal == S3_ABSENT || refusal == S3_FULL) {
+    if (is_other || s3_last(u->s3)->refusal == S3_ABSENT || refusal == S3_FULL) {
         return s3_give_up(u->s3, refusal, error);
     }
     return s3_fail(error, "the upload may have succeeded, but the object can't be read to check that: %s",
@@ -173,7 +175,7 @@ static bool was_done(const struct upload *u, char *error)
 /* The request that makes the object appear. */
 static bool create_object(const struct upload *u, struct s3_request *r, char *error)
 {
-    r->header = ONLY_NEW;
+    r->header = u->condition;
     r->connects = true;
     bool ok = s3_call(u->s3, r);
     if (!ok && r->status == 501) { /* the storage knows no conditional writes */
@@ -282,9 +284,9 @@ static bool upload_whole(const struct upload *u, char *error)
     return read_part(u, 0, (size_t)u->size, error) && create_object(u, &put, error);
 }
 
-bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+static bool upload(struct s3 *s3, const char *path, bool quiet, const char *condition, char *error)
 {
-    struct upload u = {.s3 = s3, .quiet = quiet, .fd = open(path, O_RDONLY | O_CLOEXEC)};
+    struct upload u = {.s3 = s3, .quiet = quiet, .condition = condition, .fd = open(path, O_RDONLY | O_CLOEXEC)};
     struct stat st;
 
     if (u.fd < 0 || fstat(u.fd, &st) != 0) {
@@ -305,4 +307,21 @@ bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_
     free(u.part);
     (void)close(u.fd);
     return ok;
+}
+
+bool s3_upload(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+{
+    return upload(s3, path, quiet, ONLY_NEW, error);
+}
+
+bool s3_replace(struct s3 *s3, const char *path, bool quiet, char error[S3_ERROR_MAX])
+{
+    char same[S3_ETAG_MAX + 16];
+    struct s3_request head = {.method = "HEAD"};
+
+    if (!s3_call(s3, &head)) {
+        return s3_fail(error, "%s", s3_error(s3));
+    }
+    (void)snprintf(same, sizeof same, "if-match: %s", head.etag);
+    return upload(s3, path, quiet, head.etag[0] != '\0' ? same : NULL, error);
 }
