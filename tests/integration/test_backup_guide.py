@@ -1,16 +1,11 @@
 """The backup guide with shards and with regions. test_docs.py runs it with one group."""
 
-import os
-import sys
-
 from harness import test
-from test_docs import STORAGE, run_guide
+from test_docs import run_guide
 
 
 def run_with(topology):
-    storage = STORAGE % {"here": os.path.dirname(os.path.abspath(__file__)), "python": sys.executable}
-    return run_guide("backup", before=storage, after="lockstep verify s3://my-backups/monday.snap/ /mnt/backup/repository",
-                     topology=topology)
+    return run_guide("backup", after="lockstep verify /mnt/backup/repository", topology=topology)
 
 
 @test
