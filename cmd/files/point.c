@@ -54,29 +54,6 @@ void point_format_time(char text[40], uint64_t ms)
     snprintf(text, 40, "%s.%03uZ", date, (unsigned)(ms % 1000));
 }
 
-bool point_parse_time(const char *text, uint64_t *ms)
-{
-    struct tm tm = {0};
-    unsigned milliseconds = 0;
-    char *end;
-    errno = 0;
-    *ms = strtoull(text, &end, 10);
-    if (end != text && *end == '\0' && errno == 0 && text[0] != '-') {
-        return true;
-    }
-    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
-    int used = 0;
-    if (rest != NULL && *rest == '.') {
-        if (sscanf(rest, ".%3u%n", &milliseconds, &used) != 1 || used != 4) {
-            return false;
-        }
-        rest += used;
-    }
-    const time_t seconds = rest != NULL && strcmp(rest, "Z") == 0 ? timegm(&tm) : -1;
-    *ms = (uint64_t)seconds * 1000 + milliseconds;
-    return seconds >= 0;
-}
-
 /* --- The point --------------------------------------------------------------------------------------------------- */
 
 static bool is_beyond(const struct search *s, const struct snapshot_meta *meta)

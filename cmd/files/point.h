@@ -22,8 +22,6 @@ struct point {
 /* Fills in `content`; call content_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
 bool point_load(const char *path, const struct point *point, struct content *content, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of));
-/* Parses milliseconds since 1970, or YYYY-MM-DDTHH:MM:SS[.mmm]Z. False: it is neither. */
-bool point_parse_time(const char *text, uint64_t *ms);
 void point_format_time(char text[40], uint64_t ms);
 
 #endif

@@ -1,5 +1,6 @@
 """Backups, archives, restoring, and the tools that look at files of stopped nodes."""
 
+import datetime
 import json
 import os
 import random
@@ -232,7 +233,8 @@ def restore_time(cluster, archive):
     entries = [entry for entry in entries if entry.get("type") == "command"]
     chosen = next(entry for entry in entries if entry["commands"][-1][:2] == ["mset", "m1"])
     target = os.path.join(cluster.dir, "timed")
-    restore_revision(archive, target, "--to-time", chosen["time_ms"])
+    when = datetime.datetime.fromisoformat("1970-01-01T05:30+05:30") + datetime.timedelta(milliseconds=chosen["time_ms"])
+    restore_revision(archive, target, "--to-time", when.isoformat())
     keys = keys_of(target)
     expect("m3" in keys, "the entry of that time is missing")
     later = [entry for entry in entries if entry["time_ms"] > chosen["time_ms"]]

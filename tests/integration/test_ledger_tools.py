@@ -151,6 +151,7 @@ def ledger_command_line_is_checked(cluster):
     books = Books(cluster).open()
     for text, first, last in [("2024-02", "2024-02-01T00:00:00.000Z", "2024-02-29T23:59:59.999Z"),
                               ("2024-03-31+02:00", "2024-03-30T22:00:00.000Z", "2024-03-31T21:59:59.999Z"),
+                              ("2024-03-01T17:30:00,123456789+0530", "2024-03-01T12:00:00.123Z", "2024-03-01T12:00:00.123Z"),
                               ("2024-12-31 23:59-05:00", "2025-01-01T04:59:00.000Z", "2025-01-01T04:59:59.999Z")]:
         statement = books.json("statement", "ann", "--from", text, "--to", text)
         expect_equal((statement["from"], statement["to"]), (first, last), text)

@@ -26,6 +26,7 @@
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/storage/spool.h"
+#include "cmd/lockstep/timestamp.h"
 #include "cmd/files/point.h"
 #include "store/merge.h"
 
@@ -71,7 +72,7 @@ static const char restore_usage[] =
     "                   the old one). Give the same T for each node\n"
     "  --to-revision R  archive only: the data at revision R. R can't lie inside one\n"
     "                   command or transaction; the message then names the nearest two\n"
-    "  --to-time T      the data at time T, written as YYYY-MM-DDTHH:MM:SS[.mmm]Z or in\n"
+    "  --to-time T      the data at time T, as in 2027-03-31T14:30:00+02:00 (RFC 3339) or\n"
     "                   ms since 1970. Of a repository: its last restore point up to T\n"
     "  --json           print one JSON object\n"
     "  --help           show this help\n"
@@ -434,8 +435,11 @@ static bool time_take(void *ctx, char *text)
     struct restore *r = ctx;
 
     r->point.by_time = true;
-    if (!point_parse_time(text, &r->point.time_ms)) {
-        fprintf(stderr, "lockstep: --to-time wants ms since 1970 or YYYY-MM-DDTHH:MM:SS[.mmm]Z, not \"%s\"\n", text);
+    if (!timestamp_parse_instant(text, &r->point.time_ms)) {
+        fprintf(stderr,
+                "lockstep: --to-time wants ms since 1970, or a time with Z or an offset such as "
+                "2027-03-31T14:30:00+02:00, not \"%s\"\n",
+                text);
         return false;
     }
     return true;
