@@ -91,6 +91,28 @@ def a_new_cluster_completes_no_backup_of_the_old_one():
         expect(files_of(path) == before, "files have changed")
 
 
+@sharded_test()
+def a_backup_replaces_no_file_that_it_cannot_compare(cluster):
+    def backup(to):
+        return run("backup", to, "--addr", addr(cluster.first), code=1)
+
+    def expect_refused(reason):
+        before = files_of(path)
+        expect(reason in backup(path) and files_of(path) == before, "not refused with %r", reason)
+
+    path = Path(cluster.first.dir, "backup")
+    run("backup", path, "--addr", addr(cluster.first))
+    (path / "backup-groups").rename(path / "backup-groups.part")
+    whole = (path / "shard-1.snap").read_bytes()
+    (path / "shard-1.snap").write_bytes(b"x" + whole[1:])
+    expect_refused("it can't be read")
+    (path / "shard-1.snap").write_bytes(whole)
+    cluster.shard("s1").kill_all()
+    expect_refused("no node of its group answers")
+    (path / "shard-1.snap").unlink()
+    expect("lacks shard s1" in backup(path), "the rest is not saved")
+
+
 @test
 def a_repository_without_history_ids_is_adopted_once():
     """It is begun at the feature level of a recorded release. The second one has missed entries that are dropped."""

@@ -1,5 +1,6 @@
 #include "cmd/lockstep/files/backup_replace.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -9,20 +10,19 @@
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/continuity/continuity.h"
 
+#define REMEDY "Give the new backup another name"
+
 struct replacing {
     const struct backup_set *set;
     const struct fetch *fetch;
     bool adopts;
 };
 
-/* False: there is no such file, or it is of no use. */
 static bool read_file(const char *path, struct continuity *stored)
 {
     char error[FILE_ENV_ERROR_MAX];
     struct content head = {0};
-    struct env *env = access(path, F_OK) == 0
-                          ? file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error)
-                          : NULL;
+    struct env *env = file_env_new(&(struct file_env_config){.file = path, .mode = FILE_ENV_FROZEN}, error);
 
     if (env == NULL) {
         return false;
@@ -51,11 +51,17 @@ static const struct cluster_node *choose_node(const struct cluster_view *view, c
     return best;
 }
 
+static bool refuse(const char *path, const char *why)
+{
+    fprintf(stderr, "lockstep backup: %s may be of another cluster, and is not replaced: %s. " REMEDY "\n", path, why);
+    return false;
+}
+
 static bool check_group(const struct replacing *r, const struct census_shard *shard, const char *group)
 {
     const unsigned number = (unsigned)shard_number(shard->row, "number");
     const struct cluster_node *node = choose_node(&shard->view, group);
-    struct continuity stored = {.what = "the file", .remedy = "Give the new backup another name", .adopts = r->adopts};
+    struct continuity stored = {.what = "the file", .remedy = REMEDY, .adopts = r->adopts};
     char path[PATH_MAX];
 
     if (r->set->is_sharded || r->set->has_sets) {
@@ -64,8 +70,11 @@ static bool check_group(const struct replacing *r, const struct census_shard *sh
     } else {
         (void)snprintf(path, sizeof path, "%s/%s.snap", r->set->name, group);
     }
-    if (node == NULL || !read_file(path, &stored)) {
+    if (access(path, F_OK) != 0 && errno == ENOENT) {
         return true;
+    }
+    if (node == NULL || !read_file(path, &stored)) {
+        return refuse(path, node == NULL ? "no node of its group answers" : "it can't be read");
     }
     const enum continuity_verdict verdict = continuity_ask(&stored, &node->member.address, group, r->fetch->timeout_ms);
     if (verdict == CONTINUITY_SAME || (verdict == CONTINUITY_FORKED && stored.end.index <= stored.live.index)) {
@@ -87,6 +96,8 @@ bool backup_replace_is_safe(const struct backup_set *set, const struct fetch *fe
     bool ok = census_take(&census, seeds, fetch->timeout_ms);
     if (!ok) {
         fprintf(stderr, "lockstep backup: %s\n", census.error);
+    } else if ((set->is_sharded || set->has_sets) && census.list == NULL) {
+        ok = refuse(set->name, "no node lists the shards");
     }
     for (unsigned i = 0; ok && i < census.n; i++) {
         for (unsigned g = 0; ok && g < (set->is_sharded ? 1 : set->n); g++) {
