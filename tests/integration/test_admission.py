@@ -4,8 +4,11 @@ import contextlib
 import hashlib
 import json
 import os
+import re
+import shutil
 import signal
 import socket
+import struct
 import threading
 import time
 
@@ -446,6 +449,52 @@ def admission_refuses_the_certificate_of_a_removed_node():
 
 
 @test
+def admission_refuses_a_removed_certificate_without_a_leader():
+    """And the cluster forms again after a restart of all nodes."""
+    with secured_cluster(3, tls=True) as cluster:
+        leader, (old, other) = cluster.leader(), cluster.followers()
+        member(cluster, "remove", old.id)
+        old.kill()
+        cluster.wait_converged()
+        other.kill()
+        wait_for(lambda: b"no-leader" in leader.call("LOCKSTEP", "WARNINGS"), what="the node to miss a leader")
+        with TlsClient(leader.peer_port, cluster.authority.context(f"node-{old.id}")) as caller:
+            hello = strangers.hello(bytes.fromhex(leader.status()["cluster"]), 4, 1, old.peer_port)
+            caller.socket.sendall(strangers.frame(strangers.HELLO, hello))
+            expect(b"a removed node" in strangers.read_frame(caller.socket)[1], "it links under the next id")
+        leader.restart()
+        other.start()
+        cluster.wait_leader()
+
+
+@test
+def admission_deletes_the_records_of_former_members():
+    def records():
+        """By the log."""
+        node.pause()
+        copy = shutil.copytree(node.dir, node.dir + "-copy")
+        node.resume()
+        entries = [json.loads(line) for line in run("dump", copy, "--json").splitlines() if line.startswith("{")]
+        shutil.rmtree(copy)
+        last = {words[2]: words[1] for entry in entries for words in entry.get("commands", []) if words[0] == "lockstep.settings"}
+        return {name for name, when in last.items() if when != "remove" and re.search(r"^pending-key|-of-node-[1-3]$", name)}
+
+    with secured_cluster(3, tls=True) as cluster:
+        node, (allowed, banned) = cluster.leader(), cluster.followers()
+        wait_for(lambda: len(records()) == 9, what="the records of all members")
+        for old in (allowed, banned):
+            member(cluster, "remove", old.id)
+            old.kill()
+        cluster.nodes = [node]
+        member(cluster, "allow", allowed.id)
+        with running(joiner_of(cluster, 900)) as joiner:
+            member(cluster, "add", 900, address_of(joiner))
+            left = {f"{kind}-of-node-{node.id}" for kind in ("key", "protection", "data-bound")}
+            left.add(f"key-of-node-{banned.id}")
+            wait_for(lambda: records() == left, what="only the needed records to be left")
+
+
+@test
 def admission_keeps_a_shared_certificate_valid():
     """As in the chart: one pod is removed, and another loses its volume."""
     cluster = Cluster(4)
@@ -570,3 +619,24 @@ def admission_waits_for_the_least_spare_after_of_the_cluster(cluster):
         wait_for(lambda: "replacement" in cluster.leader().status(), what="the replacement")
         expect(time.monotonic() - since > 3.5, "the spare's own spare-after has counted")
         wait_replaced(spare, old.id, 4)
+
+
+@cluster_test(2)
+def admission_answers_a_challenge_without_measuring(cluster):
+    """That would read files of /proc and /sys in the event loop. Other work only adds reads, so the least count tells."""
+    def reads():
+        with open(path, encoding="ascii") as file:
+            return int(re.search(r"syscr: (\d+)", file.read())[1])
+
+    def reads_of_challenge():
+        before = reads()
+        with socket.create_connection((HOST, node.peer_port)) as caller:
+            caller.sendall(strangers.frame(strangers.HELLO, struct.pack("<8s32xQ176x", b"LSADMIT1", 1)))
+            expect_equal(strangers.read_frame(caller)[1][:8], b"LSPROFL1", "the answer")
+            return reads() - before
+
+    node = cluster.nodes[0]
+    path = "/proc/%d/task/%d/io" % ((node.status()["pid"],) * 2)
+    if not os.access(path, os.R_OK):
+        raise Skip("this kernel does not count the reads of a thread")
+    wait_for(lambda: reads_of_challenge() <= 2, what="a challenge for which the node reads only the socket")

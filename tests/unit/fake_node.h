@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/session/session.h"
@@ -595,6 +596,14 @@ bool node_send_waiter(struct node *node, const struct group *group, uint64_t pee
 {
     (void)node, (void)group;
     return fake_send_waiter != NULL && fake_send_waiter(peer, frame);
+}
+
+const struct memory_budget *node_budget(const struct node *node)
+{
+    static const struct memory_budget none;
+
+    (void)node;
+    return &none;
 }
 
 void node_tell(struct node *node, const void *frame, size_t len)

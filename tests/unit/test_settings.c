@@ -35,6 +35,8 @@ static const struct {
     {"lockstep.settings always a number 9223372036854775808", "-ERR not a valid setting", ""},
     {"lockstep.settings always a colour red", "-ERR not a valid setting", ""},
     {"lockstep.settings always '' text x", "-ERR not a valid setting", ""},
+    {"lockstep.settings always a text x b text y; lockstep.settings remove a text x b text x c text x", "+OK",
+     "b text y @1"},
     {"lockstep.settings sometimes a text x", "-ERR syntax error", ""},
     {"lockstep.settings always a text x b", "-ERR syntax error", ""},
     {"lockstep.users ann 0 on bob 0 off", "+OK", "user-ann text on @1, user-bob text off @1"},

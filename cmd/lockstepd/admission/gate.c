@@ -10,7 +10,6 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/admission/newcomer.h"
 #include "cmd/lockstepd/node/admission/removed_keys.h"
-#include "cmd/lockstepd/node/limits/capacity.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "store/search.h"
@@ -266,11 +265,10 @@ static void heed_verdict(const struct sessions *owner, const struct verdict *ver
 static size_t answer_challenge(const struct sessions *owner, const struct challenge *challenge, const struct tls *tls,
                                void *answer)
 {
-    struct memory_budget budget;
+    struct memory_budget budget = *node_budget(owner->node);
 
     heed_verdict(owner, &challenge->verdict);
-    capacity_measure(&budget, owner->config, (unsigned)challenge->n_groups);
-    budget.bytes = owner->config->memory_bytes; /* as measured before the node used any */
+    budget.n_groups = (unsigned)challenge->n_groups;
     struct profile profile = profile_describe(owner->config, &budget);
     profile.waits = newcomer_waits(owner->first_group);
     profile.safeguards &= ~(owner->rights->inherits ? SAFEGUARD_PASSWORD : 0u);

@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/admission/publish.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/files/shard_uuid.h"
@@ -11,6 +12,9 @@
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/settings.h"
+
+/* The records of the newest ids stay, so that `lockstep member allow` can be repeated. */
+#define RECENT_IDS 64u
 
 static bool is_in_first_shard(const struct sessions *owner)
 {
@@ -61,6 +65,37 @@ static void publish_keys(const struct sessions *owner)
     }
 }
 
+static bool is_of_former_member(const struct replica_info *info, const char *name, const char *prefix)
+{
+    const uint64_t id = strncmp(name, prefix, strlen(prefix)) == 0 ? strtoull(name + strlen(prefix), NULL, 10) : 0;
+    bool is_former = id != 0 && id + RECENT_IDS < info->next_id;
+
+    for (unsigned i = 0; is_former && i < info->n_servers; i++) {
+        is_former = info->servers[i].id != id;
+    }
+    return is_former;
+}
+
+static void remove_obsolete(struct group *first)
+{
+    char name[RECORD_BYTES], text[RECORD_BYTES], node[RECORD_BYTES];
+    struct store_setting setting;
+    struct replica_info info;
+
+    replica_info(group_replica(first), &info);
+    for (unsigned i = 0; store_setting_at(group_store(first), i, &setting); i++) {
+        if (!arg_text(setting.name, name, sizeof name) || !arg_text(setting.value, text, sizeof text)) {
+            continue;
+        }
+        if ((text[0] == '\0' && arg_begins_with(setting.name, arg_of(REMOVED_KEYS_PENDING))) ||
+            is_of_former_member(&info, name, "protection-of-node-") ||
+            is_of_former_member(&info, name, "data-bound-of-node-") ||
+            (is_of_former_member(&info, name, "key-of-node-") && !removed_keys_find(first, text, node))) {
+            records_remove(first, name, text);
+        }
+    }
+}
+
 void publish_tick(struct sessions *owner)
 {
     struct replica *replica = group_replica(owner->first_group);
@@ -76,5 +111,6 @@ void publish_tick(struct sessions *owner)
     protection_publish(owner);
     if (leads) {
         publish_keys(owner);
+        remove_obsolete(owner->first_group);
     }
 }

@@ -721,6 +721,11 @@ struct shard_links *node_shard_links(struct node *node)
     return node->shard_links;
 }
 
+const struct memory_budget *node_budget(const struct node *node)
+{
+    return &node->memory.budget;
+}
+
 struct server *node_server(struct node *node)
 {
     return node->server;

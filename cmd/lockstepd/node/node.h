@@ -19,6 +19,7 @@
 #include "net/server.h"
 #include "store/arg.h"
 
+struct memory_budget;
 struct node;
 struct tls;
 
@@ -113,6 +114,7 @@ void node_tell(struct node *node, const void *frame, size_t len);
 /* As node_links_send_waiter, on the links of this group. */
 bool node_send_waiter(struct node *node, const struct group *group, uint64_t peer, struct iovec frame);
 
+const struct memory_budget *node_budget(const struct node *node);
 struct server *node_server(struct node *node);
 struct config *node_config(struct node *node); /* CONFIG SET changes it in place; node_config_changed applies it */
 void node_config_changed(struct node *node);

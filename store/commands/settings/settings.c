@@ -4,11 +4,14 @@
 #include "store/commands/settings/settings_room.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
+#include "store/settings_remove.h"
 
 #define FIRST 2u /* argument: the first name */
 #define WORDS 3u /* name, type, value */
 /* Below this feature level there must be room for the old values beside the new ones. */
 #define REPLACES_FROM 3u
+
+enum when { WHEN_ALWAYS, WHEN_ABSENT, WHEN_REMOVE };
 
 static bool read_setting(const struct iovec *words, struct store_setting *setting)
 {
@@ -21,14 +24,15 @@ static bool read_setting(const struct iovec *words, struct store_setting *settin
     return setting_is_valid(setting);
 }
 
-static bool is_wanted(const struct store_call *call, const struct store_setting *setting, bool absent)
+static bool is_wanted(const struct store_call *call, const struct store_setting *setting, enum when when)
 {
     struct store_setting known;
-    return !absent || !settings_find(&call->store->settings, setting->name, &known);
+    const bool exists = settings_find(&call->store->settings, setting->name, &known);
+    return when == WHEN_REMOVE ? exists && arg_equal(known.value, setting->value) : when == WHEN_ALWAYS || !exists;
 }
 
 /* Replies the error if not all of the settings can be stored. `*wanted`: so many are to be changed. */
-static bool check(struct store_call *call, bool absent, unsigned *wanted)
+static bool check(struct store_call *call, enum when when, unsigned *wanted)
 {
     struct store_setting setting, known;
     struct settings_room room = {.freed = 0};
@@ -38,7 +42,7 @@ static bool check(struct store_call *call, bool absent, unsigned *wanted)
             reply_error(call, "ERR not a valid setting");
             return false;
         }
-        if (is_wanted(call, &setting, absent)) {
+        if (is_wanted(call, &setting, when)) {
             settings_room_take(&room, &setting);
             if (call->level >= REPLACES_FROM && settings_find(&call->store->settings, setting.name, &known)) {
                 settings_room_free(&room, &known, call->argv + FIRST, i - FIRST, WORDS);
@@ -46,7 +50,7 @@ static bool check(struct store_call *call, bool absent, unsigned *wanted)
             ++*wanted;
         }
     }
-    if (!settings_room_is_enough(&room, &call->store->settings, 0)) {
+    if (when != WHEN_REMOVE && !settings_room_is_enough(&room, &call->store->settings, 0)) {
         reply_error(call, "ERR the settings of the cluster take too much room");
         return false;
     }
@@ -55,20 +59,25 @@ static bool check(struct store_call *call, bool absent, unsigned *wanted)
 
 void cmd_settings(struct store_call *call)
 {
-    const bool absent = arg_is(call->argv[1], "absent");
+    const bool removes = call->level >= STORE_LEVEL_SETTINGS_REMOVE && arg_is(call->argv[1], "remove");
+    const enum when when = removes ? WHEN_REMOVE : arg_is(call->argv[1], "absent") ? WHEN_ABSENT : WHEN_ALWAYS;
     struct store_setting setting;
     unsigned wanted;
-    if ((!absent && !arg_is(call->argv[1], "always")) || (call->argc - FIRST) % WORDS != 0) {
+    if ((when == WHEN_ALWAYS && !arg_is(call->argv[1], "always")) || (call->argc - FIRST) % WORDS != 0) {
         reply_syntax_error(call);
         return;
     }
-    if (!check(call, absent, &wanted)) {
+    if (!check(call, when, &wanted)) {
         return;
     }
     const uint64_t revision = wanted > 0 ? mutation_table(call->store, STORE_EVENT_SETTINGS) : 0;
     for (unsigned i = FIRST; i < call->argc; i += WORDS) {
-        const bool ok = read_setting(call->argv + i, &setting);
-        if (ok && is_wanted(call, &setting, absent)) {
+        if (!read_setting(call->argv + i, &setting) || !is_wanted(call, &setting, when)) {
+            continue;
+        }
+        if (removes) {
+            settings_remove(&call->store->settings, setting.name);
+        } else {
             setting.revision = revision;
             settings_put(&call->store->settings, &setting);
         }

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "store/arg.h"
 #include "store/settings.h"
+#include "store/settings_remove.h"
 
 bool records_read(struct group *first, const char *name, char text[RECORD_BYTES])
 {
@@ -32,6 +33,16 @@ void records_write(struct group *first, const char *name, const char *text)
                                  arg_of(text)};
 
     if (cluster_options_are_shared(first) && !records_is(first, name, text)) {
+        (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
+    }
+}
+
+void records_remove(struct group *first, const char *name, const char *text)
+{
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("remove"), arg_of(name), arg_of("text"),
+                                 arg_of(text)};
+
+    if (replica_feature_level(group_replica(first)) >= STORE_LEVEL_SETTINGS_REMOVE) {
         (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
     }
 }

@@ -19,5 +19,8 @@ bool records_is(struct group *first, const char *name, const char *text);
 /* Submits the change, on any node, unless the record has this text. It may be lost; records_is shows when it is made.
  */
 void records_write(struct group *first, const char *name, const char *text);
+/* Submits the removal of a record, which takes effect only if it still has this text. Does nothing below
+ * STORE_LEVEL_SETTINGS_REMOVE. Not for shared records: other shards would keep their copies. */
+void records_remove(struct group *first, const char *name, const char *text);
 
 #endif

@@ -92,6 +92,5 @@ bool removed_keys_refuse(struct group *first, const struct config *config, const
     char key[TLS_KEY_ID_BYTES], node[RECORD_BYTES];
 
     tls_peer_key_id(tls, key);
-    return group_is_current(first) && removed_keys_find(first, key, node) &&
-           !removed_keys_is_in_use(first, config, key, 0);
+    return removed_keys_find(first, key, node) && !removed_keys_is_in_use(first, config, key, 0);
 }

@@ -28,8 +28,8 @@ bool removed_keys_is_in_use(struct group *first, const struct config *config, co
 bool removed_keys_find(struct group *first, const char *key, char node[RECORD_BYTES]);
 /* Submits the change. `id` had the key, and `text` is as above. */
 void removed_keys_set(struct group *first, const char *key, uint64_t id, const char *text);
-/* Must a caller that is no member be refused? Never by a copy that is not current: it could miss that the key is
- * allowed again, and refuse its own leader for ever. */
+/* Must a caller that is no member be refused? A copy that is not current goes by the removals that it has
+ * applied. It can't refuse all strangers: one of them may be its leader, which was added while it was down. */
 bool removed_keys_refuse(struct group *first, const struct config *config, const struct tls *tls);
 
 #endif
