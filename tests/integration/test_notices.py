@@ -4,16 +4,17 @@ import shutil
 import time
 from pathlib import Path
 
+import browser
 import test_audit
-from cluster import Cluster, RespError, wait_for
-from harness import cluster_test, expect, expect_equal, expect_error, test
+from cluster import HOST, Cluster, RespError, wait_for
+from harness import Skip, cluster_test, expect, expect_equal, expect_error, test
 from shards import insist, sharded_test
 from test_backup import RestoredCluster, addr, run
-from test_console import document
+from test_console import document, photograph
 from test_health import metrics, page
 from test_invariants import PATIENT, health_port, wait_shown, wait_status
 from test_releases import history_of
-from test_shard_tools import address
+from test_shard_backup import address
 
 HOUR_S = 3600
 PLACE = '/mnt/secret "<b>é\r\nplace'
@@ -34,7 +35,7 @@ def refusal(node, *words):
 def note(node, age_s, place=PLACE):
     """The next point is due after an hour. Gives the time of this one."""
     point_s = int(time.time()) - age_s
-    snapshot(node, "NOTE", place, history_of(node)["id"], point_s * 1000, HOUR_S * 1000)
+    snapshot(node, "NOTE", place, history_of(node), point_s * 1000, HOUR_S * 1000)
     return point_s
 
 
@@ -69,10 +70,22 @@ def a_notice_shows_everywhere_and_changes_no_data():
         note(node, -HOUR_S, "s3://other")
         expect(not warns(node) and node.status()["restore_point_s"] <= time.time(), "a second place, with a fast clock")
         snapshot(node, "FORGET", "s3://other")
-        snapshot(node, "NOTE", PLACE, history_of(node)["id"], 0, 0)
+        snapshot(node, "NOTE", PLACE, history_of(node), 0, 0)
         expect_equal(wait_shown(port, "restore-point")["title"], "No restore point is left.", "the title")
         snapshot(node, "FORGET", PLACE)
         expect(not warns(node), "a forgotten repository is overdue")
+
+
+@test
+def a_notice_shows_in_a_browser():
+    if browser.missing():
+        raise Skip("%s is not installed: ./dev deps browser" % browser.missing())
+    with health_port() as port, Cluster(1, flags=["--health-port", port]) as cluster, browser.Browser() as window:
+        note(cluster.nodes[0], 3 * HOUR_S)
+        window.open(f"http://{HOST}:{port}/")
+        wait_for(lambda: "restore point is 3 h old, from" in window.text(), what="the section on backups")
+        expect("SNAPSHOT FORGET" in window.text(), "the page has no remedy")
+        photograph(window, "restore-point")
 
 
 @cluster_test(3)
@@ -102,7 +115,7 @@ def a_notice_is_not_for_another_history(cluster):
         expect_equal(snapshot(new, "REPOSITORIES"), [], "the repositories")
 
     node, path = cluster.nodes[0], Path(cluster.dir, "backup")
-    old, point_s = history_of(node)["id"], note(node, 0)
+    old, point_s = history_of(node), note(node, 0)
     run("backup", path, "--addr", addr(cluster))
     with RestoredCluster(1, path) as restored:
         expect_ignorant(restored.nodes[0])
@@ -132,7 +145,7 @@ def a_notice_reaches_all_shards_and_regions(cluster):
 def a_notice_is_checked_and_does_not_fill_the_audit_log(cluster):
     test_audit.start(cluster)
     node = cluster.nodes[0]
-    history = history_of(node)["id"]
+    history = history_of(node)
     for words in (("", history, 1, 1), ("a\0b", history, 1, 1), ("x" * 4096, history, 1, 1), ("a", "x", 1, 1),
                   ("a", history, -1, 1), ("a", history, 1, "x")):
         expect(refusal(node, "NOTE", *words).startswith("ERR"), "%r is taken", words)

@@ -1,6 +1,7 @@
 /* Who may connect to a node: hellos are sent to real links over the loopback. The group behind the links is a fake one
  * with the members 1, 2 and 3, and node 4 was removed. The links are those of node 1, which dials node 3: the test
  * answers in its place. */
+#include "cmd/lockstepd/node/backups/repositories.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/links/handover.h"
 #include "cmd/lockstepd/node/links/links.h"
@@ -585,9 +586,9 @@ END_TEST
 START_TEST(frames_go_to_members_that_take_them)
 {
     static uint8_t figures[8] = {FIGURES_CHANNEL, 1}, waiter[8] = {WAITERS_CHANNEL, 1}, census[8] = {CENSUS_CHANNEL, 1};
-    static const uint16_t takes[] = {0, HELLO_FIGURES, HELLO_WAITERS, HELLO_CENSUS, HELLO_HANDOVER};
-    static uint8_t handover[8] = {HANDOVER_CHANNEL, 1};
-    const uint8_t *const frames[] = {NULL, figures, waiter, census, handover};
+    static const uint16_t takes[] = {0, HELLO_FIGURES, HELLO_WAITERS, HELLO_CENSUS, HELLO_HANDOVER, HELLO_REPOSITORIES};
+    static uint8_t handover[8] = {HANDOVER_CHANNEL, 1}, list[8] = {REPOSITORIES_CHANNEL};
+    const uint8_t *const frames[] = {NULL, figures, waiter, census, handover, list};
     struct hello member = hello_of(3, 1);
     char answer[PEER_HELLO_BYTES_MAX], byte;
 
@@ -600,6 +601,7 @@ START_TEST(frames_go_to_members_that_take_them)
             (void)uv_run(&loop, UV_RUN_NOWAIT);
         }
         for (unsigned turn = 0; turn < 10; turn++) { /* the link is up after a turn */
+            node_links_tell(links, list, sizeof list);
             node_links_tell(links, figures, sizeof figures);
             (void)node_links_send_waiter(links, 3, (struct iovec){waiter, sizeof waiter});
             (void)node_links_send_waiter(links, 3, (struct iovec){census, sizeof census});

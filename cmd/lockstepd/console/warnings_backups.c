@@ -36,7 +36,8 @@ static void check_restore_point(struct finder *f)
         explain(w, "The next one was due after %s. A restore would lose all writes since that point.",
                 span_of((r->age_ms_max + 999) / 1000).text);
     }
-    step(w, "Start the service `lockstep autobackup`. If it runs, its log says why it stores nothing.", NULL, NULL);
+    step(w, "Start the backup service (lockstep autobackup). If it runs, its log says why it stores nothing.", NULL,
+         NULL);
     step(w, "See where the repositories are.", NULL, "lockstep cli %s LOCKSTEP SNAPSHOT REPOSITORIES", f->addresses);
     step(w, "Only if a repository is retired: make the cluster forget it.", NULL,
          "lockstep cli %s LOCKSTEP SNAPSHOT FORGET PLACE", f->addresses);

@@ -42,8 +42,7 @@ static bool check_node(struct call *call)
 static bool take_place(struct call *call, struct known_repository *change)
 {
     const struct iovec arg = call->argv[3];
-    const bool ok =
-        arg.iov_len > 0 && arg_text(arg, change->place, sizeof change->place) && strlen(change->place) == arg.iov_len;
+    const bool ok = arg.iov_len > 0 && arg_text(arg, change->place, sizeof change->place);
 
     if (!ok) {
         call_error(call, "ERR a place has 1 to %u bytes, and no NUL", REPOSITORIES_PLACE_BYTES - 1);
