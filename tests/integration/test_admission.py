@@ -476,7 +476,8 @@ def admission_deletes_the_records_of_former_members():
         node.resume()
         entries = [json.loads(line) for line in run("dump", copy, "--json").splitlines() if line.startswith("{")]
         shutil.rmtree(copy)
-        last = {words[2]: words[1] for entry in entries for words in entry.get("commands", []) if words[0] == "lockstep.settings"}
+        last = {words[2]: words[1] for entry in entries for words in entry.get("commands", [])
+                if words[0] == "lockstep.settings"}
         return {name for name, when in last.items() if when != "remove" and re.search(r"^pending-key|-of-node-[1-3]$", name)}
 
     with secured_cluster(3, tls=True) as cluster:

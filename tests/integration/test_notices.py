@@ -63,7 +63,8 @@ def a_notice_shows_everywhere_and_changes_no_data():
         expect("3 h old" in wait_shown(port, "restore-point")["title"], "the title has no age")
         report = wait_status(addr(cluster), 0, "restore-point")["restore_point"]
         expect_equal({report["time_s"], document(port)["restore_point_s"]}, {point_s}, "the time")
-        expect_equal({report["age_s"] // HOUR_S, metrics(port)["lockstep_restore_point_age_seconds"] // HOUR_S}, {3}, "the age")
+        expect_equal({report["age_s"] // HOUR_S, metrics(port)["lockstep_restore_point_age_seconds"] // HOUR_S}, {3},
+                     "the age")
         expect("newest restore point: 3h0" in run("status", "--addr", addr(cluster), *PATIENT), "status has no age")
         expect("secret" not in str([page(port, "/metrics"), document(port), node.info()]), "the place is public")
         expect_equal(snapshot(node, "REPOSITORIES"), [[PLACE.encode(), point_s * 1000, HOUR_S * 1000]], "the list")

@@ -1,5 +1,6 @@
 /* LOCKSTEP SNAPSHOT NOTE, REPOSITORIES and FORGET: the commands of node/backups/notices.h. They are part of SNAPSHOT so
  * that whoever may take backups may report them. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,14 +29,14 @@ static bool check_node(struct call *call)
     }
     for (unsigned i = 0; first != NULL && i < first->n_members; i++) {
         const struct shard_member *m = &first->members[i];
-        const bool is_v6 = strchr(m->host, ':') != NULL;
         if (m->id == first->leader) {
-            call_error(call, "NOTLEADER the first shard knows the repositories: ask %s%s%s:%u", is_v6 ? "[" : "",
-                       m->host, is_v6 ? "]" : "", (unsigned)m->port);
+            char host[sizeof m->host + 2];
+            (void)snprintf(host, sizeof host, strchr(m->host, ':') != NULL ? "[%s]" : "%s", m->host);
+            call_error(call, ERROR_NOTLEADER, m->id, host, m->port);
             return false;
         }
     }
-    call_error(call, "TRYAGAIN this node is not up to date: retry, or ask another one");
+    call_error(call, ERROR_TRYAGAIN);
     return false;
 }
 
