@@ -33,7 +33,8 @@ class Place(contextlib.ExitStack):
         return done
 
     def once(self, *options, **expected):
-        return self.run("autobackup", "--once", "--addr", addr(self.cluster), "--every", "365d", *EAGER, *options, **expected)
+        return self.run("autobackup", "--once", "--addr", addr(self.cluster), "--every", "365d", *EAGER, *options,
+                        **expected)
 
     def service(self, *options, env=None):
         service = Service(self.cluster, "--every", "365d", *options, repository=self.name, env=env or self.env)

@@ -159,7 +159,8 @@ def a_leader_that_replays_its_log_removes_no_shard() -> None:
             done = lockstep("feed", "--position", file.name, "--addr", addr)
         expect_equal(list(refusals), [], "refusals that the feed has not waited for")
         expect("was removed" in done.stderr, "once the leader confirms it: %s", done.stderr)
-        with fake_cluster(({CONFIRM: itertools.repeat(replays), "LOCKSTEP SNAPSHOT REPOSITORIES": b"*0\r\n"}, LEADER)) as addr:
+        replies = {CONFIRM: itertools.repeat(replays), "LOCKSTEP SNAPSHOT REPOSITORIES": b"*0\r\n"}
+        with fake_cluster((replies, LEADER)) as addr:
             done = lockstep("autobackup", directory + "/repository", "--once", "--timeout-ms", "500", "--addr", addr)
         said = done.stdout + done.stderr
         expect("being replayed" in said, "autobackup takes the first shard for the whole cluster: %s", said)

@@ -224,6 +224,8 @@ def a_history_keeps_its_last_backup_until_it_is_forgotten():
         expect_equal(len(place.files(uuid + "/snapshot-")), 1, "base backups of the ended history")
         place.run("autobackup", "--forget", old)
         expect_equal((place.files(uuid + "/"), len(place.status()["histories"])), ([], 2), "its files, and the histories")
+        (place.path / "logs" / uuid).mkdir()  # a bucket with versions goes on listing it
+        expect_equal(len(place.status()["histories"]), 2, "the histories beside an empty folder")
         expect_equal(place.restore(), {"n": "4", key: "v"}, "the keys")
         place.run("verify")
 
@@ -261,6 +263,7 @@ def repositories_and_archives_are_encrypted():
             run("key", "new", other)
             for wrong in ((), ("--encryption-key-file", other)):
                 expect("key" in place.run(*words, *wrong, code=1).stderr, "%s goes on with %r", command, wrong)
+                expect("damaged" not in place.run("verify", *wrong, code=4).stdout, "a wrong key counts as damage")
             expect_equal(set(place.files()) - set(before) - {"lock"}, set(), "new files")
             expect_equal(place.restore("--encryption-key-file", keys), {"k": "second secret"}, "the keys")
 

@@ -25,6 +25,7 @@ from test_repository import bring_back
 
 KEEP, STEPS = 3, 10
 OPTIONS = ("--every", "2s", "--keep", KEEP, "--point-every", "150ms", "--upload-every", "300ms")
+TARGETS = ["entries-"] * 3 + ["snapshot-"] * 2 + ["points/", "run-", "log.json", "status", "lockstep-r"]
 PRUNED = (KeyError, FileNotFoundError)
 
 
@@ -113,7 +114,7 @@ class Story:
         self.place.once("--keep", 1, env=self.place.other_host(), code=1)
 
     def harm(self):
-        part = self.random.choice(["entries-"] * 3 + ["snapshot-"] * 2 + ["points/", "run-", "log.json", "status", "lockstep-r"])
+        part = self.random.choice(TARGETS)
         how, at, offset = self.random.choice(("remove", "flip", "cut")), self.random.random(), self.random.getrandbits(20)
         is_down = self.random.random() < 0.4
         if is_down:

@@ -631,9 +631,12 @@ static void list_fault_cb(void *ctx, const char *name, const char *error)
     row(ctx, storage_name_is_remote(name) ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_NONE, name, "%s", error);
 }
 
-static void repository_cb(void *ctx, bool is_good, const char *name, const char *text)
+static void repository_cb(void *ctx, enum repository_finding finding, const char *name, const char *text)
 {
-    row(ctx, is_good ? RESULT_OK : RESULT_DAMAGED, ARTIFACT_ARCHIVE, name, "%s", text);
+    static const enum result results[] = {
+        [FINDING_GOOD] = RESULT_OK, [FINDING_NO_KEY] = RESULT_UNREADABLE, [FINDING_BAD] = RESULT_DAMAGED};
+
+    row(ctx, results[finding], ARTIFACT_ARCHIVE, name, "%s", text);
 }
 
 int command_verify(int argc, char **argv)

@@ -208,6 +208,19 @@ static bool read_name(struct audit *a, struct catalog_log *log)
     return true;
 }
 
+/* A bucket with versions may go on listing a folder whose files are deleted. */
+static bool drop_if_empty(struct audit *a, struct catalog_log *log)
+{
+    struct log_files files;
+    const bool ok = log_files_init(&files, a->repository, log->name.folder);
+
+    if (ok && files.bases.n == 0 && files.entries.n == 0) {
+        catalog_remove_log(&a->found, log);
+    }
+    log_files_fini(&files);
+    return ok;
+}
+
 /* A log whose whole folder is lost still says whose repository this is. */
 bool audit_names(struct audit *a)
 {
@@ -221,8 +234,9 @@ bool audit_names(struct audit *a)
         (void)catalog_log(&a->found, json_string_value(json_array_get(folders, i)));
     }
     json_decref(folders);
-    for (size_t i = 0; ok && i < a->found.n_logs; i++) {
-        ok = read_name(a, &a->found.logs[i]);
+    for (size_t n = a->found.n_logs; ok && n > 0; n--) {
+        struct catalog_log *log = &a->found.logs[n - 1];
+        ok = read_name(a, log) && (log->since_ms != 0 || drop_if_empty(a, log));
     }
     return ok;
 }

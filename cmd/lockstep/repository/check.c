@@ -10,19 +10,21 @@
 struct check {
     const struct repository_checker *checker;
     struct storage repository;
+    bool lacks_key;
     json_t *ranges; /* by folder: an array of [first, last], the indexes that can be restored */
 };
 
-static void report(const struct check *c, bool is_good, const char *text)
+static void report(const struct check *c, enum repository_finding finding, const char *text)
 {
-    c->checker->report(c->checker->ctx, is_good, c->repository.name, text);
+    c->checker->report(c->checker->ctx, finding, c->repository.name, text);
 }
 
 /* Returns `ok`. */
-static bool expect(const struct check *c, bool ok)
+static bool expect(struct check *c, bool ok)
 {
     if (!ok) {
-        report(c, false, c->repository.error);
+        c->lacks_key = c->lacks_key || c->repository.failure == STORAGE_KEY;
+        report(c, c->repository.failure == STORAGE_KEY ? FINDING_NO_KEY : FINDING_BAD, c->repository.error);
     }
     return ok;
 }
@@ -42,7 +44,7 @@ static void check_bases(struct check *c, const struct log_files *f, const char *
                               (content.meta.index != newer.meta.index || log_files_compare(f, &content, &newer)))) {
                 (void)snprintf(text, sizeof text, "%s: base backup up to entry %" PRIu64 ", log up to entry %" PRIu64,
                                title, base.meta.index, content.meta.index);
-                report(c, true, text);
+                report(c, FINDING_GOOD, text);
             }
             (void)json_array_append_new(
                 ranges, json_pack("[I, I]", (json_int_t)base.meta.index, (json_int_t)content.meta.index));
@@ -97,9 +99,11 @@ static void report_tally(const struct check *c, const struct tally *tally, bool 
     point_format_time(first, tally->first_ms);
     point_format_time(last, tally->last_ms);
     (void)snprintf(text, sizeof text, "%" PRIu64 " restore points from %s to %s%s", tally->n, first, last,
-                   is_good ? "" : " need files that are missing or damaged");
+                   is_good        ? ""
+                   : c->lacks_key ? " can't be checked without the right keys"
+                                  : " need files that are missing or damaged");
     if (tally->n > 0) {
-        report(c, is_good, text);
+        report(c, is_good ? FINDING_GOOD : c->lacks_key ? FINDING_NO_KEY : FINDING_BAD, text);
     }
 }
 
@@ -137,8 +141,8 @@ static void check_points(struct check *c, const struct listing *times, uint64_t 
     check_sequence(c, found_ms, newest_ms);
     report_tally(c, &bad, false);
     report_tally(c, &good, true);
-    if (good.n == 0) {
-        report(c, false, "it has no restore point of the whole cluster: see lockstep autobackup --status");
+    if (good.n == 0 && !c->lacks_key) {
+        report(c, FINDING_BAD, "it has no restore point of the whole cluster: see lockstep autobackup --status");
     }
     free(left.at);
 }

@@ -5,9 +5,11 @@
 
 #include <stdbool.h>
 
+enum repository_finding { FINDING_GOOD, FINDING_NO_KEY, FINDING_BAD };
+
 struct repository_checker {
     bool is_quick; /* only checksums: no data is loaded */
-    void (*report)(void *ctx, bool is_good, const char *name, const char *text);
+    void (*report)(void *ctx, enum repository_finding finding, const char *name, const char *text);
     void *ctx;
 };
 
