@@ -77,6 +77,16 @@ def a_notice_shows_everywhere_and_changes_no_data():
         expect(not warns(node), "a forgotten repository is overdue")
 
 
+@cluster_test(1)
+def a_notice_of_a_daily_backup_does_not_hide_a_dead_service(cluster):
+    node = cluster.nodes[0]
+    point_s = note(node, 3 * HOUR_S)
+    snapshot(node, "NOTE", "/daily", history_of(node), (point_s + HOUR_S) * 1000, 48 * HOUR_S * 1000)
+    expect(warns(node), "the service is not missed")
+    snapshot(node, "FORGET", PLACE)
+    expect(not warns(node), "the daily backup is overdue")
+
+
 @test
 def a_notice_shows_in_a_browser():
     if browser.missing():

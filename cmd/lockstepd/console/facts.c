@@ -199,6 +199,7 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->backup_s = owner->overview->backup_s;
     facts->restore_point_s = notices_point_s(owner->notices);
     facts->repository = repositories_newest(notices_list(owner->notices));
+    facts->restore_point_age_ms_max = repositories_age_ms_max(notices_list(owner->notices));
 }
 
 struct fact_name facts_name(uint64_t id, const char *shard)

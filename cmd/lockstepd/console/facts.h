@@ -135,6 +135,7 @@ struct facts {
     uint64_t backup_s;                         /* when the last backup was fetched, since 1970; 0: not known */
     uint64_t restore_point_s;                  /* the newest one, likewise */
     const struct known_repository *repository; /* that has it; NULL: none is known, or this is a further shard */
+    uint64_t restore_point_age_ms_max;         /* 0: no limit */
 };
 
 struct sessions;

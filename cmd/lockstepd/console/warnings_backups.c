@@ -21,10 +21,10 @@ static void check_last_backup(struct finder *f)
 static void check_restore_point(struct finder *f)
 {
     const struct known_repository *r = f->facts->repository;
-    const uint64_t now_ms = f->facts->now_s * 1000;
+    const uint64_t now_ms = f->facts->now_s * 1000, age_ms_max = f->facts->restore_point_age_ms_max;
 
     if (r == NULL || f->facts->groups[0].leader == 0 ||
-        (r->point_ms != 0 && (r->age_ms_max == 0 || now_ms <= r->point_ms + r->age_ms_max))) {
+        (r->point_ms != 0 && (age_ms_max == 0 || now_ms <= r->point_ms + age_ms_max))) {
         return;
     }
     struct warning *w = add(f, WARNING_NORMAL, "restore-point", 0);
@@ -34,7 +34,7 @@ static void check_restore_point(struct finder *f)
     } else {
         title(w, "The newest restore point is %s old.", span_of(f->facts->now_s - r->point_ms / 1000).text);
         explain(w, "The next one was due after %s. A restore would lose all writes since that point.",
-                span_of((r->age_ms_max + 999) / 1000).text);
+                span_of((age_ms_max + 999) / 1000).text);
     }
     step(w, "Start the backup service (lockstep autobackup). If it runs, its log says why it stores nothing.", NULL,
          NULL);

@@ -88,6 +88,18 @@ const struct known_repository *repositories_newest(const struct repositories *li
     return newest;
 }
 
+uint64_t repositories_age_ms_max(const struct repositories *list)
+{
+    uint64_t lowest = 0;
+
+    for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
+        if (!r->is_forgotten && r->age_ms_max != 0 && (lowest == 0 || r->age_ms_max < lowest)) {
+            lowest = r->age_ms_max;
+        }
+    }
+    return lowest;
+}
+
 size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES])
 {
     size_t len = (size_t)snprintf(text, REPOSITORIES_TEXT_BYTES, HEAD "%" PRIu64 "\n", list->history);

@@ -35,6 +35,8 @@ bool repositories_merge(struct repositories *list, const struct repositories *ot
 const struct known_repository *repositories_find(const struct repositories *list, const char *place);
 /* The one with the newest restore point. NULL: no repository is known. */
 const struct known_repository *repositories_newest(const struct repositories *list);
+/* The lowest limit of all, so that a rare backup to another place does not hide a dead service. 0: none has one. */
+uint64_t repositories_age_ms_max(const struct repositories *list);
 
 /* Returns the length, without the NUL. */
 size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES]);
