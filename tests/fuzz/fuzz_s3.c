@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void object_cb(void *ctx, const char *name, const char *etag)
 {
     (void)ctx;
-    assert(name[0] != '\0' && strchr(name, '/') == NULL && etag != NULL);
+    assert(name[0] != '\0' && (strchr(name, '/') == NULL || strcmp(name, "/") == 0) && etag != NULL);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -1,12 +1,14 @@
 """Encrypted backups and archives, `lockstep key`, and the readers and writers that share the storage layer."""
 
 import contextlib
+import ctypes
 import json
 import os
 import shutil
 import signal
 import socket
 import socketserver
+import struct
 import subprocess
 import threading
 from pathlib import Path
@@ -250,6 +252,86 @@ def encrypted_repositories_and_their_archives_outlive_their_first_key(cluster):
         last = max(log.glob("entries-*"))
         last.write_bytes(last.read_bytes()[:-1])
         op.restore(log, code=1, says=last.name)
+
+
+@cluster_test(1)
+def key_rewrap_spares_the_files_of_an_archiver_without_a_key(cluster):
+    op = Operator(cluster)
+    op.allow_plain()
+    archiver = Process([lockstep_path(), "archive", str(op.place), "--addr", addr(cluster)], op.dir / "log",
+                       env=op.plain_env)
+
+    def add(key):
+        cluster.leader().call("SET", key, SECRET + key)
+        wait_for(lambda: any((SECRET + key).encode() in path.read_bytes() for path in op.place.glob("entries-*[0-9a-f]")),
+                 what="the write to be archived")
+
+    try:
+        wait_for(lambda: "archiving" in archiver.log_text(), what="the base backup")
+        add("a")
+        op.run("key", "rewrap", op.place, code=1, says="restart it with the key file")
+        add("b")
+    finally:
+        archiver.stop()
+    op.run("archive", op.place, "--addr", addr(cluster), "--once")
+    op.run("key", "rewrap", op.place)
+    expect_no_plaintext(op.files())
+    expect_equal(set(op.restore(op.place)), {"a", "b"}, "the keys")
+
+
+def count_listings(directory, act):
+    """By inotify, whose events for the directory itself have no name."""
+    libc, in_access, header = ctypes.CDLL(None), 1, struct.Struct("12xI")
+    with open(libc.inotify_init1(os.O_NONBLOCK), "rb", buffering=0) as watcher:
+        libc.inotify_add_watch(watcher.fileno(), bytes(directory), in_access)
+        act()
+        events, count = watcher.read(MIB), 0
+    while events:
+        (name_bytes,) = header.unpack_from(events)
+        events, count = events[header.size + name_bytes:], count + (name_bytes == 0)
+    return count
+
+
+@cluster_test(1)
+def key_rewrap_removes_unfinished_copies_without_a_listing_for_each_file(cluster):
+    op = Operator(cluster)
+    op.backup(op.place / "b")
+    for name in [*range(19), "b.part-123456"]:
+        shutil.copy(op.place / "b", op.place / str(name))
+    new = op.rotate()
+    listings = count_listings(op.place, lambda: op.run("key", "rewrap", op.place))
+    expect(listings < 10, "the directory was listed %d times", listings)
+    expect_equal((op.needs(op.place), len(op.files())), ({new: 20}, 20), "the files")
+
+
+@cluster_test(1)
+def key_list_finds_backups_after_two_slashes(cluster):
+    with FakeStorage() as storage:
+        op = Operator(cluster, storage)
+        for name in ("d/a", "d//b", "/c"):
+            op.backup("s3://backups/" + name)
+        storage.objects["/backups/e//"] = b""
+        new = op.rotate()
+        op.run("key", "rewrap", "s3://backups/")
+        expect_equal(op.needs("s3://backups/"), {new: 3}, "the files")
+
+
+@cluster_test(1)
+def key_list_finds_backups_in_what_looks_like_a_data_directory(cluster):
+    op = Operator(cluster)
+    (op.place / "nightly/state").mkdir(parents=True)
+    for name in ("a", "nightly/b", "nightly/state/c"):
+        op.backup(op.place / name)
+    expect_equal(op.needs(op.place), {op.id: 3}, "the files")
+
+
+@cluster_test(1)
+def key_new_keeps_a_link_to_a_missing_key_file(cluster):
+    op = Operator(cluster)
+    link = op.dir / "link"
+    link.symlink_to("unmounted/keys")
+    op.run("key", "new", link, code=1, says="No such file")
+    expect(link.is_symlink(), "the link is gone")
 
 
 @cluster_test(1)

@@ -15,11 +15,12 @@ static const char *const ignored_names[] = {"lockstep-scratch", "lost+found", "*
 
 struct search {
     struct storage storage;
-    json_t *queue; /* of [path, is it known to be a file?] */
+    json_t *queue; /* of [path, is it known to be a file?, is_in_datadir] */
     json_t *seen;  /* directories, which symbolic links may lead to again */
     const char *folder;
     size_t listed;
-    bool is_cut; /* for lack of memory */
+    bool is_in_datadir; /* or in what looks like one. Nodes encrypt nothing, so encrypted files count there, too */
+    bool is_cut;        /* for lack of memory */
     data_files_each *each;
     void *ctx;
 };
@@ -34,8 +35,9 @@ static bool matches(const char *const *patterns, const char *name)
 
 static void enqueue(struct search *s, const char *path, size_t len, bool is_file)
 {
-    s->is_cut = json_array_append_new(s->queue, json_pack("[o, b]", json_stringn_nocheck(path, len), is_file)) != 0 ||
-                s->is_cut;
+    json_t *item = json_pack("[o, b, b]", json_stringn_nocheck(path, len), is_file, s->is_in_datadir);
+
+    s->is_cut = json_array_append_new(s->queue, item) != 0 || s->is_cut;
 }
 
 static void name_cb(void *ctx, const char *name, uint64_t stamp)
@@ -44,7 +46,7 @@ static void name_cb(void *ctx, const char *name, uint64_t stamp)
     char path[PATH_MAX];
 
     s->listed++;
-    (void)snprintf(path, sizeof path, "%s/%s", s->folder, name);
+    (void)snprintf(path, sizeof path, "%s/%s", s->folder, name + (name[0] == '/'));
     /* A repository has thousands of files with restore points, and each would cost a request. */
     if (!matches(ignored_names, name) && fnmatch("*/points/*.json", path, 0) != 0) {
         enqueue(s, path, strlen(path), stamp != 0);
@@ -76,7 +78,8 @@ static bool visit_file(struct search *s, const char *path)
         return true;
     }
     const bool was_read = ok || failure == STORAGE_KEY || failure == STORAGE_DAMAGED;
-    return (was_read && !is_data(&s->storage, artifact_basename(path))) || s->each(s->ctx, &s->storage, path, ok);
+    const bool counts = s->is_in_datadir ? s->storage.key_id[0] != '\0' : is_data(&s->storage, artifact_basename(path));
+    return (was_read && !counts) || s->each(s->ctx, &s->storage, path, ok);
 }
 
 static bool is_new_directory(struct search *s, const struct stat *st)
@@ -98,15 +101,16 @@ static bool visit(struct search *s, const char *path)
     if (!is_remote && (stat(path, &st) != 0 || S_ISREG(st.st_mode))) {
         return visit_file(s, path);
     }
-    if (!is_remote && (!S_ISDIR(st.st_mode) || artifact_of(path) == ARTIFACT_DATADIR || !is_new_directory(s, &st))) {
+    if (!is_remote && (!S_ISDIR(st.st_mode) || !is_new_directory(s, &st))) {
         return true;
     }
+    s->is_in_datadir = s->is_in_datadir || (!is_remote && artifact_of(path) == ARTIFACT_DATADIR);
     s->folder = path;
     s->listed = 0;
     if (!storage_list(&s->storage, path, name_cb, s)) {
         return s->each(s->ctx, &s->storage, path, false);
     }
-    return !is_remote || s->listed > 0 || visit_file(s, path);
+    return !is_remote || s->listed > 0 || path[strlen(path) - 1] == '/' || visit_file(s, path);
 }
 
 bool data_files_visit(const char *place, data_files_each *each, void *ctx)
@@ -122,6 +126,7 @@ bool data_files_visit(const char *place, data_files_each *each, void *ctx)
     }
     for (size_t i = 0; goes_on && i < json_array_size(s.queue); i++) {
         const json_t *item = json_array_get(s.queue, i);
+        s.is_in_datadir = json_is_true(json_array_get(item, 2));
         goes_on = (json_is_true(json_array_get(item, 1)) ? visit_file
                                                          : visit)(&s, json_string_value(json_array_get(item, 0)));
     }

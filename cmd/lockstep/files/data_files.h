@@ -1,6 +1,6 @@
 /* Finds the files that encryption covers in a place: a backup, a repository, an archive of a log or a ledger, or any
- * directory or prefix that has such things. Leaves out control files, unfinished files, data directories of nodes, and
- * what Lockstep has not written. */
+ * directory or prefix that has such things. Leaves out control files, unfinished files, plain files in data
+ * directories, and what Lockstep has not written. */
 #ifndef LOCKSTEP_LOCKSTEP_FILES_DATA_FILES_H
 #define LOCKSTEP_LOCKSTEP_FILES_DATA_FILES_H
 

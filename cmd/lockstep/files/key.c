@@ -1,12 +1,19 @@
 /* `lockstep key`: makes and rotates the keys of encrypted backups and archives. */
+#include <errno.h>
 #include <getopt.h>
+#include <libgen.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "cmd/files/archive_file.h"
+#include "cmd/files/artifact.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/data_files.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/table.h"
+#include "consensus/env/data_dir.h"
+#include "consensus/snapshot/file/snapshot.h"
 
 #define PLAIN "plain"
 
@@ -38,6 +45,8 @@ struct survey {
     bool rewraps, json;
     json_t *counts; /* of files, by the id of their key */
     json_int_t found, rewrapped, failed;
+    char dir[PATH_MAX];  /* of the last local file that was rewrapped */
+    json_t *interrupted; /* its keys name the files in `dir` that have unfinished copies */
 };
 
 static int fail(const char *error)
@@ -63,13 +72,62 @@ static int new_run(struct survey *s, const char *path)
     return EXIT_OK;
 }
 
-/* Of a symbolic link, the target is replaced. */
-static bool rewrap(struct storage *storage, const char *file)
+static void unfinished_cb(void *interrupted, const char *name, uint64_t stamp)
 {
-    char real[PATH_MAX];
+    const char *ending = strrchr(name, '.');
 
-    file = !storage_is_remote(storage) && realpath(file, real) != NULL ? real : file;
-    return storage_rewrap(storage, file) && storage_settle(storage, file);
+    (void)stamp;
+    if (ending != NULL && strncmp(ending + 1, STORAGE_PART, strlen(STORAGE_PART)) == 0) {
+        (void)json_object_setn_new_nocheck(interrupted, name, (size_t)(ending - name), json_true());
+    }
+}
+
+/* storage_settle reads the whole directory, which is too slow for each file of a long log. */
+static bool remove_unfinished(struct survey *s, struct storage *storage, const char *dir, const char *file)
+{
+    if (strcmp(dir, s->dir) != 0) {
+        (void)snprintf(s->dir, sizeof s->dir, "%s", dir);
+        (void)json_object_clear(s->interrupted);
+        if (!storage_list(storage, dir, unfinished_cb, s->interrupted)) {
+            return false;
+        }
+    }
+    return json_object_get(s->interrupted, artifact_basename(file)) == NULL || storage_settle(storage, file);
+}
+
+/* An archiver without a key would go on appending to a file that has been replaced. `*lock` is -1 if none is needed. */
+static bool exclude_archiver(struct storage *storage, const char *dir, const char *name, int *lock)
+{
+    char holder[DATA_DIR_NAME_BYTES];
+    uint64_t index, term;
+    const bool is_of_archive = archive_name_parse(name, &index) || snapshot_name_parse(name, &index, &term);
+
+    *lock = is_of_archive ? data_dir_lock(dir, DATA_DIR_READ, holder) : -1;
+    if (!is_of_archive || *lock >= 0 || errno == ENOENT) {
+        return true;
+    }
+    return errno == EWOULDBLOCK
+               ? storage_fail(storage,
+                              "lockstep archive (process %s) writes plain files there: restart it with the key file",
+                              holder)
+               : storage_fail(storage, "can't lock its directory: %s", strerror(errno));
+}
+
+/* Of a symbolic link, the target is replaced. */
+static bool rewrap_local(struct survey *s, struct storage *storage, const char *file)
+{
+    char real[PATH_MAX], parent[PATH_MAX];
+    int lock;
+
+    file = realpath(file, real) != NULL ? real : file;
+    (void)snprintf(parent, sizeof parent, "%s", file);
+    const char *dir = dirname(parent);
+    const bool ok = exclude_archiver(storage, dir, artifact_basename(file), &lock) &&
+                    remove_unfinished(s, storage, dir, file) && storage_rewrap(storage, file);
+    if (lock >= 0) {
+        (void)close(lock);
+    }
+    return ok;
 }
 
 static bool file_cb(void *ctx, struct storage *storage, const char *file, bool is_readable)
@@ -81,7 +139,7 @@ static bool file_cb(void *ctx, struct storage *storage, const char *file, bool i
 
     s->found++;
     if (ok && s->rewraps && strcmp(id, s->keys.at[0].id) != 0) {
-        ok = rewrap(storage, file);
+        ok = storage_is_remote(storage) ? storage_rewrap(storage, file) : rewrap_local(s, storage, file);
         if (!ok && storage->failure == STORAGE_ABSENT && !storage_has(storage, file) &&
             storage->failure == STORAGE_ABSENT) {
             return true; /* pruned meanwhile */
@@ -141,6 +199,7 @@ static int survey_run(struct survey *s, char *const *places, int n)
         return fail(error);
     }
     s->counts = json_object();
+    s->interrupted = json_object();
     for (unsigned i = 0; i < s->keys.n; i++) {
         (void)json_object_set_new(s->counts, s->keys.at[i].id, json_integer(0));
     }
@@ -154,6 +213,7 @@ static int survey_run(struct survey *s, char *const *places, int n)
     }
     const bool opens_all = survey_print(s);
     json_decref(s->counts);
+    json_decref(s->interrupted);
     (void)fflush(stdout);
     return s->failed > 0 ? fail("not everything was done: remove no key yet") : opens_all ? EXIT_OK : EXIT_PARTLY;
 }

@@ -28,7 +28,7 @@ static bool report(struct parse *p)
         return false;
     }
     char *name = p->key + len;
-    name[strcspn(name, "/")] = '\0';
+    name[name[0] == '/' ? 1 : strcspn(name, "/")] = '\0';
     if (name[0] != '\0' && p->page->each != NULL) { /* consoles create an object with the folder's own name */
         p->page->each(p->page->ctx, name, p->etag);
     }

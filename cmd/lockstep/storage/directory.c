@@ -13,7 +13,6 @@
 #include "cmd/lockstep/storage/durable.h"
 
 #define READ_BYTES_MAX ((off_t)128 << 20)
-#define PART "part-"
 
 bool storage_fail_errno(struct storage *s, const char *file)
 {
@@ -118,7 +117,8 @@ static FILE *directory_stage(struct storage *s, const char *file, enum storage_m
     if (!make_folders(s, file)) {
         return NULL;
     }
-    (void)snprintf(part, PATH_MAX, "%.4080s%c" PART "XXXXXX", is_staged ? s->staging : s->path, is_staged ? '/' : '.');
+    (void)snprintf(part, PATH_MAX, "%.4080s%c" STORAGE_PART "XXXXXX", is_staged ? s->staging : s->path,
+                   is_staged ? '/' : '.');
     const int fd = mkostemp(part, O_CLOEXEC);
     const bool ok =
         fd >= 0 && (mode == STORAGE_OLD ? durable_inherit(fd, s->path) : !s->is_for_group || fchmod(fd, 0640) == 0);
@@ -161,7 +161,7 @@ static bool directory_put(struct storage *s, const char *file, const char *path,
 static bool directory_settle(struct storage *s, const char *file)
 {
     const char *slash = strrchr(file, '/');
-    char prefix[NAME_MAX + sizeof PART + 1];
+    char prefix[NAME_MAX + sizeof STORAGE_PART + 1];
 
     if (!durable_sync_parent(storage_path(s, file))) {
         return storage_fail_errno(s, file);
@@ -169,7 +169,7 @@ static bool directory_settle(struct storage *s, const char *file)
     const char *folder = dirname(s->path);
     DIR *dir = opendir(folder);
     if (dir != NULL) {
-        (void)snprintf(prefix, sizeof prefix, "%s." PART, slash != NULL ? slash + 1 : file);
+        (void)snprintf(prefix, sizeof prefix, "%s." STORAGE_PART, slash != NULL ? slash + 1 : file);
         for (const struct dirent *other; (other = readdir(dir)) != NULL;) {
             if (strncmp(other->d_name, prefix, strlen(prefix)) == 0 &&
                 strlen(other->d_name) == strlen(prefix) + strlen("XXXXXX")) {

@@ -6,6 +6,7 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cmd/files/saved_text.h"
@@ -191,7 +192,8 @@ static bool write_rotated(int fd, const char *path, char error[KEYS_ERROR_MAX])
         uint8_t master[KEY_BYTES];
         char line[KEY_DIGITS + 32];
     } w = {.keys = {.path = path}};
-    const bool is_new = access(path, F_OK) != 0 && errno == ENOENT;
+    /* A symbolic link into a volume that is not mounted stands for keys that exist. */
+    const bool is_new = lstat(path, &(struct stat){0}) != 0 && errno == ENOENT;
 
     crypto_kdf_keygen(w.master);
     (void)key_parse(&w.key, sodium_bin2hex(w.line, sizeof w.line, w.master, sizeof w.master), KEY_DIGITS);

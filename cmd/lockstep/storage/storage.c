@@ -88,6 +88,10 @@ bool storage_init_absolute(struct storage *s, const char *name)
 
 void storage_fini(struct storage *s)
 {
+    if (s->copy[0] != '\0') { /* it is plain, and a scratch directory stays */
+        (void)unlink(s->copy);
+        s->copy[0] = '\0';
+    }
     spool_close(&s->spool);
     s3_free(s->s3);
     s->s3 = NULL;

@@ -16,6 +16,7 @@
 #define STORAGE_ERROR_MAX 1000u
 #define STORAGE_FILE_MAX 128u /* a relative name */
 #define STORAGE_SCRATCH_MAX 1024u
+#define STORAGE_PART "part-" /* an unfinished copy of FILE is FILE.part-XXXXXX */
 
 enum storage_failure {
     STORAGE_FAILED, /* proves nothing about the file */
@@ -70,7 +71,8 @@ uint64_t storage_time_ms(const struct storage *storage);
 bool storage_fail(struct storage *storage, const char *format, ...) __attribute__((format(printf, 2, 3)));
 bool storage_fail_file(struct storage *storage, enum storage_failure failure, const char *file, const char *why);
 
-/* `folder` "" is the top. A folder that does not exist is empty. The order is unspecified. */
+/* `folder` "" is the top. A folder that does not exist is empty. The order is unspecified. In object storage, the
+ * folder between two adjacent slashes has the name "/". */
 bool storage_list(struct storage *storage, const char *folder, storage_each *each, void *ctx);
 /* False with STORAGE_ABSENT: it does not exist. */
 bool storage_has(struct storage *storage, const char *file);
