@@ -222,3 +222,19 @@ def feed_begins_in_a_sharded_cluster(cluster):
     node.call("SET", keys[1], "missed")
     cluster.remove_shard(second)
     expect("was removed" in run(*feed_words(cluster, "position"), "--once", code=3), "a gap is not reported")
+
+
+@sharded_test((1, 1), flags=FEED)
+def feed_reports_the_gap_when_a_connected_shard_retires(cluster):
+    node, second = cluster.first.nodes[0], cluster.shards[1]
+    key = cluster.key_in(second, "n:")
+    feed_once(cluster, "position")
+    feed = Process([LOCKSTEP, *feed_words(cluster, "position")], os.path.join(cluster.dir, "feed.log"))
+    node.call("SET", key, "printed")
+    wait_for(lambda: "printed" in feed.log_text(), what="the first change")
+    feed.pause()
+    node.call("SET", key, "ends the pending read")
+    cluster.remove_shard(second)
+    wait_for(lambda: not second.nodes[0].status().get("shard"), what="the node to learn that it is retired")
+    feed.resume()
+    expect(feed.wait() == 3 and "was removed" in feed.log_text(), "the gap is not reported: %s", feed.log_text())

@@ -272,8 +272,9 @@ static enum feed_outcome refused(struct feed_source *s, const struct reply_item 
         }
         return FEED_GONE;
     }
+    /* A retired shard answers MOVED. The next connection finds out that it was removed. */
     const bool passes = begins(error, "LOADING ") || begins(error, "TRYAGAIN ") || begins(error, "CLUSTERDOWN ") ||
-                        begins(error, "ERR each shard has a change feed");
+                        begins(error, "MOVED ") || begins(error, "ERR each shard has a change feed");
     return passes ? FEED_LOST : FEED_FAILED;
 }
 
