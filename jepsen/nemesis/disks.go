@@ -3,6 +3,7 @@ package nemesis
 import (
 	"context"
 	"fmt"
+	"math/rand"
 	"os"
 	"path/filepath"
 	"sort"
@@ -117,10 +118,10 @@ func bitflip(_ context.Context, env *Env) (Running, error) {
 	return Running{Detail: fmt.Sprintf("bit flipped in %s of n%d at byte %d", filepath.Base(path), node.Index+1, offset),
 		Stop: func(context.Context) (string, bool) {
 			said := "the node ran on (the byte was unused, or in a tail that may be cut)"
-			if !node.Alive() {
+			stopped := refusesItsFiles(node)
+			if stopped {
 				said = "the node stopped: " + node.ExitStatus()
 			}
-			stopped := !node.Alive()
 			node.Kill()
 			if stopped {
 				if err := flipBit(path, offset); err != nil && !os.IsNotExist(err) {
@@ -129,6 +130,30 @@ func bitflip(_ context.Context, env *Env) (Running, error) {
 			}
 			return startAgain([]*control.Node{node}, said, true)
 		}}, nil
+}
+
+// refusesItsFiles waits until a started node has either ended or answered. Before that, it may not have read the damage yet.
+func refusesItsFiles(node *control.Node) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	client := node.Client(time.Second)
+	defer client.Close()
+	for node.Alive() && client.Ping(ctx).Err() != nil && sleep(ctx, 50*time.Millisecond) {
+	}
+	return !node.Alive()
+}
+
+// usedByte draws the offset of a byte that is not 0; -1 if there is none. A new log segment has very few.
+func usedByte(data []byte, random *rand.Rand) int {
+	chosen, used := -1, 0
+	for at, b := range data {
+		if b != 0 {
+			if used++; random.Intn(used) == 0 {
+				chosen = at
+			}
+		}
+	}
+	return chosen
 }
 
 // flipTarget picks a used byte: one that is not 0, in a segment of the log or in a snapshot.
@@ -144,10 +169,8 @@ func flipTarget(node *control.Node, env *Env) (string, int64, error) {
 		if err != nil || (len(data) < 1<<20 && !strings.HasPrefix(filepath.Base(path), "snapshot-")) {
 			continue // a log segment has a MiB or more; the others are small
 		}
-		for i := 0; i < 1000; i++ {
-			if at := env.Rand.Intn(len(data)); data[at] != 0 {
-				return path, int64(at), nil
-			}
+		if at := usedByte(data, env.Rand); at >= 0 {
+			return path, int64(at), nil
 		}
 	}
 	return "", 0, fmt.Errorf("no used byte found in %s", node.GroupDir())
