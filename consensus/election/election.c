@@ -132,7 +132,7 @@ static unsigned jitter_ms(const struct replica *r)
 {
     const uint64_t draw[] = {r->config.id, r->core.term};
 
-    return r->core.term < wal_term_of(r->log.wal, wal_last(r->log.wal)) + 2
+    return r->core.term < wal_term_of(r->log.wal, wal_last(r->log.wal)) + 2 || PLANT(PLANT_TIE_UNBROKEN)
                ? 0
                : (unsigned)(XXH3_64bits(draw, sizeof draw) % (core_raft(r)->election_timeout / 2));
 }

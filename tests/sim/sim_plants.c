@@ -151,6 +151,8 @@ const struct sim_plant sim_plants[] = {
      "member-init"},
     {"terms-apart", PLANT_TERMS_APART, "a node never follows a majority whose terms are far above its own",
      "terms-apart"},
+    {"tie-unbroken", PLANT_TIE_UNBROKEN, "candidates with the same place in the order always retry after the same wait",
+     "region-tie"},
     {"restless-leader", PLANT_RESTLESS_LEADER, "a leader hands over as soon as another node is faster, however often",
      "slow-disks-in-turn"},
     {"no-drift-watch", PLANT_NO_DRIFT_WATCH, "the rates of other nodes' clocks are not checked", "clock-slow-leader"},

@@ -130,6 +130,50 @@ static void region_lone_candidate(struct sim_cluster *cluster)
     }
 }
 
+/* The first two followers have no link to each other, so each takes the first place when the leader crashes. Each needs
+ * the votes of both other followers, and is closer to one of them. Equal waits would split the votes in every term. */
+static void region_tie(struct sim_cluster *cluster)
+{
+    enum { LEADER, FIRST, RIVAL, NEAR_RIVAL, NEAR_FIRST };
+    uint64_t(*far_us)[SIM_NODES_MAX] = cluster->net.far_us;
+    unsigned ties = 0;
+
+    region_begin(cluster, "aabbc", APART_US, true);
+    sim_workload_stop(&cluster->workload); /* a longer log would decide the election */
+    for (unsigned i = 0; i < cluster->n_nodes; i++) {
+        struct sim_node *node = &cluster->nodes[i];
+
+        (void)sim_clock_set_rate(&node->clock, cluster->world, 0); /* drift would end the tie, too */
+        sim_env_clock_changed(&node->env);
+        far_us[LEADER][i] = 0;
+    }
+    far_us[FIRST][NEAR_FIRST] = far_us[NEAR_FIRST][FIRST] = 0;
+    cluster->net.swift = true;
+    for (unsigned round = 0; round < 4 && !cluster->world->violated; round++) {
+        if (step_leader(cluster) != LEADER) {
+            step_transfer(cluster, LEADER);
+        }
+        step_block_pair(cluster, FIRST, RIVAL, true);
+        sim_net_break(&cluster->net, FIRST, RIVAL);
+        sim_net_break(&cluster->net, RIVAL, FIRST);
+        sim_cluster_run(cluster, 1 * SECOND);
+        step_set(cluster, "last", "v", 1); /* all election timers begin at once */
+        const uint64_t term = step_info(cluster, LEADER).term;
+
+        sim_node_crash(&cluster->nodes[LEADER]);
+        if (!sim_cluster_expect(cluster, sim_cluster_has_leader, NULL, 12 * cluster->election_timeout_us, "liveness",
+                                "one of two tied candidates wins")) {
+            return;
+        }
+        ties += step_info(cluster, step_leader(cluster)).term > term + 2;
+        sim_net_unblock_all(&cluster->net);
+        sim_regions_start(cluster, 'a');
+        sim_cluster_run(cluster, 1 * SECOND); /* it catches up */
+        region_expect_reached(cluster, 20 * SECOND);
+    }
+    step_require(cluster, ties > 0, "the votes were split twice in a row");
+}
+
 /* A round trip takes more than a quarter of the election timeout. Nodes of other regions get no vote, and the leader
  * says why. */
 static void region_far(struct sim_cluster *cluster)
@@ -320,6 +364,7 @@ const struct sim_scenario sim_scenarios_regions[] = {
     {"region-writes", "a write that survives a region takes one round trip", 9, 0, region_writes},
     {"region-lone-candidate", "a candidate is cut off, and does not disturb the others later", 9, 0,
      region_lone_candidate},
+    {"region-tie", "two candidates take the same place in the order, and one of them wins soon", 5, 0, region_tie},
     {"region-far", "nodes that are too far away get no vote", 9, 0, region_far},
     {"region-cut", "regions are cut off, with clients on both sides", 9, 0, region_cut},
     {"region-oneway", "regions are cut off in one direction", 9, 0, region_oneway},
