@@ -49,6 +49,9 @@ type Cluster struct {
 	leaving atomic.Bool // the last shard is being removed, or is removed
 	retired atomic.Bool // the last shard is removed
 
+	// AwaitConsumers returns when the readers of the change feed have caught up; nil if the workload has none.
+	AwaitConsumers func(context.Context)
+
 	mu     sync.Mutex
 	lastID int    // the largest raft id so far
 	commit uint64 // the highest index known to be committed

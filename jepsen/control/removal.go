@@ -48,10 +48,33 @@ func (c *Cluster) changeShards(ctx context.Context, shards int, words ...string)
 	return fmt.Errorf("`lockstep shard %s` did not succeed in time: %v", words[0], last)
 }
 
+// emptyShard gives all slots of a shard to the first one.
+func (c *Cluster) emptyShard(ctx context.Context, number int) error {
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		status, err := c.Nodes[0].ShardStatus(ctx)
+		if err != nil || status.unsettled() != nil {
+			continue
+		}
+		for _, shard := range status.Shards {
+			if shard.Number == number && shard.Ranges != "" {
+				return c.changeShards(ctx, 0, "move", shard.Ranges, ShardName(0))
+			}
+		}
+		return nil
+	}
+	return fmt.Errorf("the moves before the removal of shard %s did not end in time", ShardName(number))
+}
+
 // RemoveLastShard runs `lockstep shard remove`, and asks the shard's nodes whether its data may really be deleted.
 func (c *Cluster) RemoveLastShard(ctx context.Context) error {
 	last := c.config.Shards - 1
 	c.leaving.Store(true)
+	if c.AwaitConsumers != nil { // the feed of a retired shard can't be read
+		if err := c.emptyShard(ctx, last); err != nil {
+			return err
+		}
+		c.AwaitConsumers(ctx)
+	}
 	if err := c.changeShards(ctx, last, "remove", ShardName(last)); err != nil {
 		return err
 	}

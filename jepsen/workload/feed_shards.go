@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"lockstep/jepsen/check"
@@ -17,8 +18,9 @@ import (
 // shardFeedRun is the workload feed with shards. Each shard has a feed of its own, and `lockstep feed` merges them. The first
 // workers run it again and again, at changing machines, each with a file for its position. The others write.
 type shardFeedRun struct {
-	writer feedRun
-	gone   [shardFollowers]bool // by worker: no node has the changes after its position
+	writer  feedRun
+	gone    [shardFollowers]bool        // by worker: no node has the changes after its position
+	awaited [shardFollowers]atomic.Bool // by worker: a removal waits until it has read up to the present
 }
 
 const (
@@ -27,7 +29,8 @@ const (
 )
 
 // Setup fixes the position of each follower before the first write.
-func (*shardFeedRun) Setup(ctx context.Context, w *Worker) error {
+func (r *shardFeedRun) Setup(ctx context.Context, w *Worker) error {
+	w.Node.Cluster().AwaitConsumers = r.awaitFollowers
 	for follower := 0; follower < shardFollowers; follower++ {
 		if _, code, err := runFeed(ctx, w.Node, follower, feedFinish, "--once"); code != 0 {
 			return err
@@ -36,7 +39,24 @@ func (*shardFeedRun) Setup(ctx context.Context, w *Worker) error {
 	return nil
 }
 
+func (r *shardFeedRun) awaitFollowers(ctx context.Context) {
+	for follower := range r.awaited {
+		r.awaited[follower].Store(true)
+	}
+	for follower := range r.awaited {
+		for r.awaited[follower].Load() && ctx.Err() == nil {
+			pause(ctx, 10*time.Millisecond)
+		}
+	}
+}
+
 func (r *shardFeedRun) Step(ctx context.Context, w *Worker) {
+	if w.Index < shardFollowers && r.awaited[w.Index].Load() {
+		if r.gone[w.Index] || r.follow(ctx, w, feedFinish, "--once").Result == 0 {
+			r.awaited[w.Index].Store(false)
+		}
+		return
+	}
 	if w.Index >= shardFollowers || r.gone[w.Index] {
 		r.writer.write(ctx, w, w.Rand.Intn(feedKeys))
 		return
@@ -53,7 +73,7 @@ func runFeed(ctx context.Context, at *control.Node, follower int, length time.Du
 }
 
 // follow for a while. What was printed counts, however the command ends.
-func (r *shardFeedRun) follow(ctx context.Context, w *Worker, length time.Duration, flags ...string) []history.Change {
+func (r *shardFeedRun) follow(ctx context.Context, w *Worker, length time.Duration, flags ...string) history.Op {
 	w.Move()
 	op := history.Op{F: "follow", Key: w.Index, Process: w.process, Node: w.Node.Index + 1, Invoke: w.Since(), Outcome: history.OK}
 	output, code, err := runFeed(ctx, w.Node, w.Index, length, flags...)
@@ -66,7 +86,7 @@ func (r *shardFeedRun) follow(ctx context.Context, w *Worker, length time.Durati
 	op.Result, op.Return = int64(code), w.Since()
 	r.gone[w.Index] = code == feedExitGone
 	w.History.Add(op)
-	return op.Changes
+	return op
 }
 
 // printedChanges are those of keys, in the output of `lockstep feed --json`.
@@ -109,7 +129,7 @@ func (r *shardFeedRun) Final(ctx context.Context, w *Worker) {
 		}
 	}
 	for len(awaited) > 0 && !r.gone[w.Index] && limited.Err() == nil {
-		for _, change := range r.follow(ctx, w, feedFinish, "--once") {
+		for _, change := range r.follow(ctx, w, feedFinish, "--once").Changes {
 			delete(awaited, change.Value)
 		}
 	}
