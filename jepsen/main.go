@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	rttDefault       = 20 * time.Millisecond
-	clientsDefault   = 40
-	opTimeoutDefault = 1500 * time.Millisecond
+	rttDefault             = 20 * time.Millisecond
+	clientsDefault         = 40
+	opTimeoutDefault       = 1500 * time.Millisecond
+	electionTimeoutDefault = 300 * time.Millisecond
 )
 
 func main() {
@@ -53,7 +54,7 @@ func realMain(ctx context.Context, args []string) int {
 	flags.StringVar(&nodeFlags, "node-flags", "", "more flags for the nodes, such as '--leases no'")
 	flags.StringVar(&c.plant, "plant", "", "planted bug (with lockstepd_planted as --binary)")
 	flags.StringVar(&c.results, "results", "jepsen/results", "directory for the runs")
-	flags.DurationVar(&c.electionTimeout, "election-timeout", 300*time.Millisecond, "of the nodes")
+	flags.DurationVar(&c.electionTimeout, "election-timeout", electionTimeoutDefault, "of the nodes")
 	flags.DurationVar(&c.opTimeout, "op-timeout", opTimeoutDefault, "after which a client gives up: unknown")
 	flags.BoolVar(&c.keep, "keep", false, "keep the nodes' data")
 	quick := flags.Bool("quick", false, "matrix: every workload three times for 20 s")

@@ -198,7 +198,7 @@ var plantedBugs = []struct{ plant, workload, nemesis, flags, about string }{
 	{"apply-twice", "counter", "kill-leader", "", "an entry takes effect twice when it is applied without its proposer"},
 	{"lost-expiry", "ttl", "kill-all", "", "keys stop dying once nodes were restarted"},
 	{"stale-read", "register", "island-pause", "--leases no", "reads are not confirmed by a round of echoes"},
-	{"expose-early", "register", "link-delay", "", "a write is shown before all grantees have received it"},
+	{"expose-early", "register", "partition-one", "", "a write is shown before all grantees have received it"},
 	{"lost-disk", "set", "disk-loss", "", "a node that comes back with an empty disk counts as the one it was"},
 	{"learner-counts", "set", "reconfigure", "", "what learners have stored counts towards the majority of an entry"},
 	{"cross-order", "relay", "link-delay", "", "a write takes effect before an earlier one of its connection in another region"},
@@ -233,6 +233,9 @@ func planted(ctx context.Context, base runConfig, only string) int {
 			switch bug.nemesis {
 			case "island-pause":
 				c.clients, c.rate = 150, 400
+			case "partition-one":
+				// The isolated node's grant must outlast some commits, and not all of its clients may be stuck in writes by then.
+				c.clients, c.rate, c.electionTimeout = 150, 400, 2*time.Second
 			case "move-leaders":
 				c.shards = 3
 			case "link-delay":

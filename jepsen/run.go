@@ -44,6 +44,9 @@ func (c *runConfig) command() string {
 	if c.opTimeout != opTimeoutDefault {
 		text += fmt.Sprint(" --op-timeout ", c.opTimeout)
 	}
+	if c.electionTimeout != electionTimeoutDefault {
+		text += fmt.Sprint(" --election-timeout ", c.electionTimeout)
+	}
 	if c.rtt != rttDefault {
 		text += fmt.Sprint(" --rtt ", c.rtt)
 	}
