@@ -20,7 +20,7 @@ def requests_per_hour(place: Bucket) -> float:
     """From the beginning of one periodic audit to that of the next, with an upload each second."""
     def begins_audit(handler: Any) -> None:
         prefix = handler.query.get("prefix", [""])[0]
-        handler.server.page = PAGE if prefix.count("/") > 1 else 1000  # the top does not grow
+        handler.server.page = PAGE if prefix.count("/") > 1 else 1000  # leases
         if prefix.endswith("points/") and "continuation-token" not in handler.query:
             audits.append((time.monotonic(), len(place.storage.requests)))
 

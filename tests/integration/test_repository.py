@@ -9,13 +9,14 @@ import threading
 from pathlib import Path
 
 from cluster import PATIENCE, Cluster, wait_for
-from harness import expect, expect_equal, test
+from harness import Skip, expect, expect_equal, test
 from places import Bucket, Directory, signal_all
 from shards import ShardedCluster
 from storage import once
 from test_backup import addr, run
-from test_continuity import wait_histories
+from test_continuity import set_up_anew, wait_histories
 from test_releases import each_stored, history_of
+from test_shard_recover import recover
 
 BACKS_UP = ("--every", "10ms")
 
@@ -93,6 +94,87 @@ def an_older_point_does_not_stand_for_a_missing_one():
         expect("no restore point between" in place.restore("--to-time", points[1]), "a point in the middle")
         expect("is missing" in place.restore(), "the newest point")
         expect_equal(place.run("verify", code=1).stdout.count("are missing"), 2, "findings of verify")
+        place.run("autobackup", "--prune")  # its audit records the loss
+        expect("is missing" in place.restore(), "the newest point, once it is known to be lost")
+
+
+@test
+def lost_points_cost_no_backup():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        points = advance(place, 3, *BACKS_UP, "--keep", 3)
+        lost = (place.path / "points").rename(place.volume / "lost")
+        place.run("autobackup", "--forget", history_of(cluster.leader()), code=1)
+        advance(place, 1, *BACKS_UP)
+        shutil.copytree(lost, place.path / "points", dirs_exist_ok=True)
+        expect_equal(place.restore("--to-time", points[1]), {"n": "2"}, "the oldest backup within the retention")
+
+
+@test
+def a_returned_file_harms_no_point():
+    """Its entries were fetched again, into a longer file that a base backup begins in."""
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 3)
+        short = place.files("entries-")[-1]
+        content = place.read(short)
+        advance(place, 1, *BACKS_UP)
+        advance(place, 1)
+        for name in [*place.files("entries-"), "status.json"]:
+            place.remove(name)
+        advance(place, 1)
+        for name in [*place.files("snapshot-")[2:], "status.json"]:  # it may have taken another one meanwhile
+            place.remove(name)
+        expect(short not in place.files(), "the files have their old bounds")
+        place.write(short, content)
+        expect_equal(place.restore(), {"n": "6"}, "the keys")
+        place.run("autobackup", "--prune", "--keep", 1)
+        expect_equal(place.restore(), {"n": "6"}, "the keys after pruning")
+
+
+@test
+def root_leaves_the_files_to_the_services_user():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 1)
+        try:
+            for path in place.path.rglob("*"):
+                os.chown(path, 1234, 1234)
+        except OSError as error:
+            raise Skip(f"this user can't give files away ({error.strerror})") from error
+        advance(place, 1, *BACKS_UP)
+        place.run("autobackup", "--prune", "--keep", 1)
+        expect_equal({path.stat().st_uid for path in place.path.rglob("*")}, {1234}, "the owners")
+
+
+@test
+def an_archive_that_has_lost_a_file_gets_a_base_backup():
+    """Its lease lists no other files, however many there are."""
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        wait_histories(cluster)
+        archive = ("archive", "--once", "--addr", addr(cluster))
+        for _ in range(4):
+            cluster.leader().call("INCR", "n")
+            place.run(*archive)
+        place.remove(place.files("entries-")[1])
+        expect("missing" in place.run(*archive).stderr, "no warning")
+        place.storage.requests.clear()
+        expect("missing" not in place.run(*archive).stderr, "a second warning")
+        expect_equal(sum(request.endswith("prefix=r%2F") for request in place.storage.requests), 1, "whole listings")
+        expect_equal(place.restore(), {"n": "4"}, "the keys")
+
+
+@test
+def a_killed_archive_goes_on_with_a_key():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        keys, archive = Path(cluster.dir, "keys"), ("archive", "--once", "--addr", addr(cluster))
+        for _ in range(2):
+            cluster.leader().call("INCR", "n")
+            place.run(*archive)
+        last = place.files("entries-")[-1]
+        place.write(last, place.read(last)[:-8])  # a part of its seal
+        run("key", "new", keys)
+        keys.write_text(keys.read_text() + "allow-plain\n")
+        cluster.leader().call("INCR", "n")
+        place.run(*archive, "--encryption-key-file", keys)
+        expect_equal(place.restore("--encryption-key-file", keys), {"n": "3"}, "the keys")
 
 
 @test
@@ -189,6 +271,8 @@ def an_emptied_place_is_an_error():
             place.empty()
             expect("--new" in place.once(code=1).stderr and not place.names(), "the advice for an empty place")
             place.status(code=1)
+            if kind is Directory:
+                run("autobackup", f"{place.volume}//./repository/", "--once", "--addr", addr(cluster), code=1)
             place.once("--new")
             expect_equal(place.restore(), {"n": "1"}, "the keys")
 
@@ -228,6 +312,31 @@ def a_history_keeps_its_last_backup_until_it_is_forgotten():
         expect_equal(len(place.status()["histories"]), 2, "the histories beside an empty folder")
         expect_equal(place.restore(), {"n": "4", key: "v"}, "the keys")
         place.run("verify")
+
+
+@test
+def an_emptied_shard_displaces_no_backup():
+    """Meanwhile the other shard's base backups don't pile up."""
+    with ShardedCluster((1, 2)) as cluster, Directory(cluster.first) as place:
+        node, shard = cluster.first.leader(), cluster.shards[1]
+        own, key = cluster.key_in(cluster.first), cluster.key_in(shard)
+        wait_histories(cluster)
+        place.once()
+        node.call("SET", key, "v")
+        place.once()
+        set_up_anew(shard)
+        cluster.wait_up()
+        service, bases = place.service("--every", "200ms", "--keep", 1), set()
+        service.wait_status(lambda status: "set up anew" in str(status["problems"]), "the refusal")
+        wait_for(lambda: node.call("INCR", own) and not bases.update(place.files("snapshot-")) and len(bases) > 5)
+        wait_for(lambda: len(place.files("snapshot-")) == 3, what="surplus base backups to go")
+        service.stop()
+        expect_equal(place.restore(), {key: "v"}, "the keys of the newest point")
+        for name in place.files("log.json"):
+            place.remove(name)
+        shard.kill_all()
+        recover(cluster, shard, "--from", place.name)
+        expect_equal(wait_for(lambda: node.call("GET", key)), b"v", "the recovered key")
 
 
 @test

@@ -30,13 +30,12 @@ static bool begin(struct cleanup *c, const char *name)
         repository_examine(r, &c->settings) < REPOSITORY_UNMARKED) {
         return false;
     }
-    c->settings.keep = o->keep != 0 ? o->keep : c->settings.keep;
+    c->settings.keep = o->keep != 0 && o->history == NULL ? o->keep : c->settings.keep;
     if (c->settings.keep == 0 && o->history == NULL) {
         return storage_fail(r, "%s has no recorded retention: give --keep", r->name);
     }
     c->status = audit_read_status(r, &c->known);
-    return (c->status != NULL || log_files_is_loss(r)) && audit_run(&c->audit) &&
-           (c->audit.unreadable[0] == '\0' || storage_fail(r, "%s", c->audit.unreadable));
+    return (c->status != NULL || log_files_is_loss(r)) && audit_run(&c->audit);
 }
 
 static bool publish(struct cleanup *c)
@@ -90,7 +89,8 @@ int cleanup_run(const char *repository, const struct cleanup_options *options)
 {
     struct cleanup c = {.options = options, .files = json_array()};
 
-    c.audit = (struct audit){.repository = &c.repository, .known = &c.known, .reads_all = options->verifies};
+    c.audit = (struct audit){
+        .repository = &c.repository, .known = &c.known, .reads_all = options->verifies, .repairs = !options->is_dry};
     c.prune = (struct prune){.audit = &c.audit, .is_dry = options->is_dry, .each = file_cb, .ctx = &c};
     bool ok = begin(&c, repository) && delete_files(&c);
     if (ok) {

@@ -169,6 +169,9 @@ void report_notify(struct service *s, bool is_last)
                                   .history = s->survey.logs[0].name.history,
                                   .point_ms = point_ms,
                                   .age_ms_max = point_age_ms_max(&s->options)}};
+        for (unsigned i = 0; i < s->options.seeds.n && n.seeds.n < SEEDS_MAX; i++) {
+            n.seeds.at[n.seeds.n++] = s->options.seeds.at[i]; /* during an upgrade, the leaders may take no notices */
+        }
         s->notified_point_ms = point_ms;
         s->notice_at_ms = now_ms() + NOTICE_MS_MIN;
         if (!is_last) {

@@ -1,5 +1,5 @@
 /* Each log gets a base backup in each period, and at once if it has lost a file or can't be restored. When all logs
- * have got one, that is recorded as a backup of the cluster. Only those count for pruning, so nothing is deleted while
+ * have got one, that is recorded as a backup of the cluster. Only those count for pruning, so no point is deleted while
  * a shard is down. */
 #include "cmd/lockstep/autobackup/service.h"
 #include "cmd/lockstep/clock.h"
@@ -40,6 +40,20 @@ static bool reap(struct service *s)
     return runs;
 }
 
+/* Gives the record of a backup (json_decref). It protects its base backups even if the restore points are lost. */
+static json_t *record_of(const struct service *s)
+{
+    json_t *bases = json_object();
+
+    for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
+        if (stream->state == STREAM_LED) {
+            const uint64_t base = catalog_base(catalog_find(&s->catalog, stream->name.folder), UINT64_MAX);
+            (void)json_object_set_new(bases, stream->name.folder, json_integer((json_int_t)base));
+        }
+    }
+    return json_pack("{s:o}", "bases", bases);
+}
+
 /* A log that has begun since the last backup has a base backup of an earlier period, which does not count. */
 static void record_if_complete(struct service *s)
 {
@@ -54,7 +68,7 @@ static void record_if_complete(struct service *s)
     if (!is_complete) {
         return;
     }
-    if (!storage_write_json(&s->repository, listing_timed_file(file, REPOSITORY_BACKUPS, time_ms), json_object())) {
+    if (!storage_write_json(&s->repository, listing_timed_file(file, REPOSITORY_BACKUPS, time_ms), record_of(s))) {
         memcpy(s->problems[PROBLEM_RECORD], s->repository.error, STORAGE_ERROR_MAX);
         return;
     }

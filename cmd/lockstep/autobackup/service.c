@@ -12,16 +12,16 @@
 #define STOP_MS 20000u
 
 static volatile sig_atomic_t stopping;
+/* The start may wait for the cluster or a lease, and has nothing to finish. -1 afterwards. */
+static volatile sig_atomic_t early_exit_code;
 
 static void stop_cb(int number)
 {
     (void)number;
+    if (early_exit_code >= 0) {
+        _Exit(early_exit_code);
+    }
     stopping = 1;
-}
-
-bool service_is_stopping(void)
-{
-    return stopping != 0;
 }
 
 static bool goes_on(struct service *s)
@@ -95,13 +95,15 @@ static bool run(struct service *s)
     const struct sigaction stop = {.sa_handler = stop_cb, .sa_flags = SA_RESTART};
     char when[40] = "none";
 
+    early_exit_code = s->options.once ? EXIT_FAILED : EXIT_OK;
     (void)sigaction(SIGINT, &stop, NULL);
     (void)sigaction(SIGTERM, &stop, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
     (void)signal(SIGCHLD, SIG_DFL);
     if (!startup_run(s)) {
-        return stopping && !s->options.once;
+        return false;
     }
+    early_exit_code = -1;
     s->backs_up = true;
     report_event(s, "start", "backing up to %s", s->repository.name);
     const bool ok = !s->options.once || run_once(s);

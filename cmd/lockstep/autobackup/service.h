@@ -77,7 +77,6 @@ struct service {
 
 /* Until SIGINT or SIGTERM, or with `once` until the work is done. Returns the exit code. */
 int service_run(const struct service_options *options);
-bool service_is_stopping(void);
 
 /* --- startup.c --- */
 

@@ -23,14 +23,17 @@ static bool may_create(struct service *s)
                    storage_fail(&s->repository,
                                 "the cluster has had a repository in %s, which is empty now. Mount its "
                                 "volume, or bring its files back. To begin a new repository there, run the command "
-                                "once with --new",
+                                "once with --new, as the service's user",
                                 place);
         }
-        if (service_is_stopping() || now_ms() > until_ms) {
+        if (now_ms() > until_ms) {
             return storage_fail(&s->repository, "%s", error);
         }
         if (attempts == 0) {
-            report_event(s, "problem", "waiting for the cluster: %s", error);
+            report_event(s, "problem",
+                         "waiting for the first shard, which knows whether this empty place has had a repository "
+                         "(--new does not ask): %s",
+                         error);
         }
         pause_ms(RECALL_AGAIN_MS);
     }

@@ -47,9 +47,17 @@ static json_t *read_report(struct storage *r, struct catalog *catalog)
     return status;
 }
 
-static uint64_t oldest_of(const struct catalog *catalog)
+/* It changes with each pruning. */
+static uint64_t outline_of(const struct catalog *catalog)
 {
-    return catalog->points.n > 0 ? catalog->points.at[0].first : 0;
+    uint64_t sum = catalog->points.n > 0 ? catalog->points.at[0].first : 0;
+
+    for (size_t i = 0; i < catalog->n_logs; i++) {
+        for (size_t k = 0; k < catalog->logs[i].bases.n; k++) {
+            sum += catalog->logs[i].bases.at[k].names;
+        }
+    }
+    return sum;
 }
 
 static bool was_pruned_since(struct storage *r, const struct catalog *known)
@@ -57,7 +65,7 @@ static bool was_pruned_since(struct storage *r, const struct catalog *known)
     struct catalog now;
 
     json_decref(audit_read_status(r, &now));
-    const bool was = oldest_of(&now) != oldest_of(known);
+    const bool was = outline_of(&now) != outline_of(known);
     catalog_fini(&now);
     return was;
 }

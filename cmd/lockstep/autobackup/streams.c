@@ -58,6 +58,22 @@ static bool assign_folders(struct service *s)
     return is_proven || (is_possible && !is_contradicted);
 }
 
+/* A shard that has lost its disks also returns with its uuid and a new history, but without its slots. */
+static bool may_follow(struct service *s, const struct log_name *name)
+{
+    char title[LOG_TITLE_MAX];
+
+    if (s->survey.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
+        catalog_find(&s->catalog, name->folder) != NULL) {
+        return true;
+    }
+    (void)snprintf(
+        s->problems[PROBLEM_CLUSTER], STORAGE_ERROR_MAX,
+        "%s was set up anew, and may have lost its slots. Its backups stay as they are: see lockstep shard status",
+        log_name_title(name, title));
+    return false;
+}
+
 /* False: ended streams have taken all places. */
 static bool follow(struct service *s, const struct surveyed_log *log)
 {
@@ -90,17 +106,20 @@ void streams_survey(struct service *s)
     const bool has_all = survey_take(&s->survey), is_ours = assign_folders(s);
 
     s->is_whole = has_all && is_ours;
-    s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
     if (!s->is_whole) {
         memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->survey.error : s->repository.error, STORAGE_ERROR_MAX);
     }
+    for (unsigned i = 0; s->is_whole && i < s->survey.n; i++) {
+        s->is_whole = may_follow(s, &s->survey.logs[i].name);
+    }
+    s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED || stream->state == STREAM_UNREACHABLE) {
             stream->state = s->is_whole ? STREAM_ENDED : STREAM_UNREACHABLE;
         }
     }
     for (unsigned i = 0; is_ours && i < s->survey.n; i++) {
-        s->is_whole = follow(s, &s->survey.logs[i]) && s->is_whole;
+        s->is_whole = may_follow(s, &s->survey.logs[i].name) && follow(s, &s->survey.logs[i]) && s->is_whole;
     }
 }
 

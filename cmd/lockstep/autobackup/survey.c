@@ -5,6 +5,7 @@
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
 
 static void miss(struct survey *s, const char *what, const char *why)
 {
@@ -71,6 +72,17 @@ static bool is_outside(const struct survey *s)
     return s->n > 0 && s->shards == 0 && shard_uuid_is_further(uuid);
 }
 
+/* For a shard that is down, the list has only hints. */
+static bool has_all_slots(const struct census *census)
+{
+    bool has = census->list == NULL || shard_list_covers_slots(census->list);
+
+    for (unsigned i = 0; has && census->list != NULL && i < census->n; i++) {
+        has = shard_is(census->shards[i].row, "state", "up");
+    }
+    return has;
+}
+
 static void take_from(struct survey *s, const struct seeds *seeds)
 {
     struct census census;
@@ -87,7 +99,10 @@ static void take_from(struct survey *s, const struct seeds *seeds)
         miss(s, "", census.error);
     } else if (is_confirmed && is_outside(s)) {
         miss(s, "--addr", " is of a shard outside the cluster: give nodes of the first shard");
+    } else if (is_confirmed && shard_list_has_wrong_owners(census.list)) {
+        miss(s, "", "some slots have no owner, or two: see lockstep shard status");
     }
+    s->has_all_slots = is_confirmed && has_all_slots(&census);
     s->n = is_outside(s) ? 0 : s->n;
     census_free(&census);
 }

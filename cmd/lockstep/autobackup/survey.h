@@ -24,8 +24,9 @@ struct survey {
     /* Read only */
     struct surveyed_log logs[SURVEY_LOGS_MAX]; /* those with a leader; by shard, and the first group first */
     unsigned n;
-    uint64_t shards;   /* a bit for each shard's number; 0: the cluster is not sharded */
-    struct seeds seen; /* leaders of the last whole survey, for when the seeds are gone */
+    uint64_t shards;    /* a bit for each shard's number; 0: the cluster is not sharded */
+    bool has_all_slots; /* all leaders have named their slots, and each has one owner */
+    struct seeds seen;  /* leaders of the last whole survey, for when the seeds are gone */
     char error[STORAGE_ERROR_MAX];
 };
 

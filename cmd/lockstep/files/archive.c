@@ -31,6 +31,7 @@
 #include "cmd/files/content.h"
 #include "cmd/lockstep/files/fetch.h"
 #include "cmd/lockstep/repository/follower.h"
+#include "cmd/lockstep/repository/tally.h"
 #include "cmd/lockstep/storage/claim.h"
 #include "cmd/lockstep/storage/scratch.h"
 #include "consensus/members/configuration.h"
@@ -42,6 +43,7 @@
 
 #define TIMEOUT_MS_DEFAULT 5000
 #define POLL_MS 100u
+#define TALLY_MS 60000u
 #define RETRY_MS 500u
 #define ONCE_PATIENCE_S 30
 
@@ -86,6 +88,8 @@ struct archive {
     struct claim lease;
     struct log_files files; /* as of the start */
     struct follower follower;
+    struct tally tally;
+    uint64_t tally_at_ms; /* when it is saved next */
     struct env *env; /* receives base backups: the archive's directory if the follower appends, or else the scratch */
     struct continuity history;
     bool is_adopted; /* and that was said */
@@ -147,7 +151,15 @@ static void note_base(struct archive *a, const struct content *base, bool jump)
 static bool find_end(struct archive *a)
 {
     struct content base = {0};
-    bool ok = log_files_init(&a->files, &a->storage, "");
+    bool has_loss = false;
+    bool ok = log_files_init(&a->files, &a->storage, "") && tally_init(&a->tally, &a->files, &has_loss);
+    if (has_loss) {
+        fprintf(stderr,
+                "lockstep archive: warning: files of %s are missing, so it gets a new base backup. lockstep verify "
+                "names the gap\n",
+                a->dir);
+        a->base = true;
+    }
     if (ok && a->files.bases.n > 0 &&
         (ok = log_files_read_base(&a->files, a->files.bases.n - 1, CONTENT_HEADERS, &base))) {
         note_base(a, &base, true);
@@ -245,6 +257,7 @@ static bool store_base(struct archive *a, struct fetch *fetch, bool jump)
     ok = ok && (a->follower.appends || log_files_put(&a->files, name) || a->storage.failure == STORAGE_EXISTS);
     if (ok) {
         note_base(a, &base, jump);
+        a->tally = (struct tally){0};
     }
     content_fini(&base);
     return ok;
@@ -351,6 +364,13 @@ static bool inspect_cb(void *ctx, const struct wal_entry *entry)
     return shards_note(a, entry);
 }
 
+static void stored_cb(void *ctx, const struct listed *file, uint64_t last)
+{
+    struct archive *a = ctx;
+    (void)last;
+    tally_add(&a->tally, file->key);
+}
+
 /* Until the archive has caught up, the shards may be a thing of the past. */
 static enum follower_pulled pull(struct archive *a)
 {
@@ -454,6 +474,10 @@ static bool archive_loop(struct archive *a)
         if (!claim_holds(&a->lease, &a->storage) || !round_run(a)) {
             return false;
         }
+        if (!a->tally.is_saved && now_ms() >= a->tally_at_ms) {
+            a->tally_at_ms = now_ms() + TALLY_MS;
+            (void)tally_save(&a->tally, &a->storage); /* a storage that goes on failing ends the follower */
+        }
     }
     return true;
 }
@@ -472,6 +496,7 @@ static bool occupy(struct archive *a, struct found *found)
                                     .timeout_ms = a->timeout_ms,
                                     .appends = appends,
                                     .inspect = inspect_cb,
+                                    .stored = stored_cb,
                                     .ctx = a};
     if (!appends && !scratch_prepare(s)) {
         return false;
@@ -508,7 +533,7 @@ static int archive_run(struct archive *a)
         printf("archiving from entry %" PRIu64 " on\n", a->follower.next.first_index);
         (void)fflush(stdout);
     }
-    ok = ok && archive_loop(a) && follower_seal(&a->follower);
+    ok = ok && archive_loop(a) && follower_seal(&a->follower) && tally_save(&a->tally, &a->storage);
     if (ok && a->once && (a->goal == 0 || a->follower.next.first_index <= a->goal)) {
         ok =
             storage_fail(&a->storage, "stopped before everything was archived; run the same command again to continue");

@@ -48,7 +48,7 @@ static bool find_and_pin(struct restore_point *p, uint64_t time_ms)
 /* An older point must not pass for the newest. */
 static bool choose(struct restore_point *p, uint64_t time_ms)
 {
-    const uint64_t newest_ms = time_ms == UINT64_MAX ? audit_newest_offered(&p->repository) : 0;
+    const uint64_t newest_ms = time_ms == UINT64_MAX ? audit_newest_known(&p->repository) : 0;
     char found[40], newest[40];
 
     if (!find_and_pin(p, time_ms)) {

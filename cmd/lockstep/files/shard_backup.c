@@ -4,23 +4,28 @@
 
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/source.h"
+#include "cmd/lockstep/repository/audit.h"
 #include "cmd/lockstep/repository/points.h"
 
 /* A shard that was recovered before has had several logs. `newest` stays empty if it has none. */
 static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted, struct log_files *newest)
 {
-    json_t *folders = log_files_folders(r);
+    struct catalog known;
+    struct audit audit = {.repository = r, .known = &known};
     uint64_t newest_ms = 0;
-    bool ok = folders != NULL;
 
-    for (size_t i = 0; ok && i < json_array_size(folders); i++) {
+    json_decref(audit_read_status(r, &known));
+    bool ok = audit_names(&audit);
+    for (size_t i = 0; ok && i < audit.found.n_logs; i++) {
         struct log_files files;
-        struct log_name name = {0};
-        uint64_t since_ms = 0;
-        ok = log_files_init(&files, r, json_string_value(json_array_get(folders, i))) &&
-             (files.bases.n == 0 || log_name_read(r, files.folder, &name, &since_ms));
-        if (ok && since_ms > newest_ms && name.number == wanted->number && strcmp(name.shard, wanted->name) == 0 &&
-            log_name_is_of(&name, wanted->group, wanted->is_first_group)) {
+        const struct log_name *name = &audit.found.logs[i].name;
+        const uint64_t since_ms = audit.found.logs[i].since_ms;
+        ok = log_files_init(&files, r, name->folder) &&
+             (files.bases.n == 0 || since_ms != 0 ||
+              storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has lost its " LOG_NAME_FILE ": give the shard's own folder",
+                           r->name, name->folder));
+        if (ok && files.bases.n > 0 && since_ms > newest_ms && name->number == wanted->number &&
+            strcmp(name->shard, wanted->name) == 0 && log_name_is_of(name, wanted->group, wanted->is_first_group)) {
             log_files_fini(newest);
             *newest = files;
             newest_ms = since_ms;
@@ -28,8 +33,20 @@ static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted
             log_files_fini(&files);
         }
     }
-    json_decref(folders);
+    audit_fini(&audit);
+    catalog_fini(&known);
     return ok;
+}
+
+/* The last entry of the log that a restore point has had; 0: unknown. */
+static uint64_t last_known(const struct catalog *known, const char *folder)
+{
+    const json_t *range = NULL;
+
+    for (size_t n = known->points.n; n > 0 && range == NULL; n--) {
+        range = json_object_get(known->points.at[n - 1].needs, folder);
+    }
+    return (uint64_t)json_integer_value(json_array_get(range, 1));
 }
 
 static bool from_repository(const char *source, const struct shard_wanted *wanted, struct content *content,
@@ -38,16 +55,21 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
     const struct shard_wanted first = {SHARD_FIRST_NAME, 0, wanted->group, wanted->is_first_group};
     struct storage r;
     struct log_files files = {0};
-    const bool ok = repository_open(&r, source) && find_newest_log(&r, wanted, &files) &&
-                    (files.bases.n > 0 || find_newest_log(&r, &first, &files)) &&
-                    (files.bases.n > 0 || storage_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
-                    log_files_load(&files, UINT64_MAX, content);
+    struct catalog known = {0};
+    bool ok = repository_open(&r, source);
 
-    if (ok && listing_up_to(&files.entries, content->meta.index) < files.entries.n) {
+    json_decref(ok ? audit_read_status(&r, &known) : NULL);
+    ok = ok && find_newest_log(&r, wanted, &files) && (files.bases.n > 0 || find_newest_log(&r, &first, &files)) &&
+         (files.bases.n > 0 || storage_fail(&r, "%s has no backup of the shard %s", r.name, wanted->name)) &&
+         log_files_load(&files, UINT64_MAX, content);
+
+    if (ok && (listing_last(&files.entries) > content->meta.index ||
+               last_known(&known, files.folder) > content->meta.index)) {
         fprintf(stderr, "lockstep: warning: the archived log of the shard %s has a gap. The data end before it\n",
                 wanted->name);
     }
     (void)snprintf(error, POINT_ERROR_MAX, "%s", r.error);
+    catalog_fini(&known);
     log_files_fini(&files);
     storage_fini(&r);
     return ok;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
 
 #define FILES_PER_REQUEST 1000u /* what listing a directory is taken to cost */
@@ -12,12 +13,12 @@
 struct walk {
     struct audit *audit;
     const struct series *known;
-    const struct listing *listing;
+    struct listing *listing;
     size_t next;     /* in the listing */
     uint64_t n_good; /* files that were read */
     /* NULL for restore points */
     struct catalog_log *log;
-    const struct log_files *files;
+    struct log_files *files;
     enum log_file kind;
 };
 
@@ -80,9 +81,34 @@ static bool skip_unreadable(const struct walk *w)
 {
     struct audit *a = w->audit;
 
+    if (a->repository->failure == STORAGE_KEY && !storage_encrypts()) {
+        return storage_fail(a->repository, "files are missing or have changed since the service's last check. %s",
+                            a->repository->error);
+    }
     note_once(a->unreadable, a->repository->error);
     a->cost += 2;
     return w->log != NULL && storage_has(a->repository, REPOSITORY_MARKER);
+}
+
+/* A lost file was put back after its entries had been fetched again. A replay that began with the shorter of the two
+ * would end there. */
+static bool is_duplicate(const struct walk *w, const struct span *span)
+{
+    const struct series *entries = w->log != NULL && w->kind == LOG_FILE_ENTRIES ? &w->log->entries : NULL;
+
+    return entries != NULL && entries->n > 0 && !span->is_lost && span->end <= entries->at[entries->n - 1].end;
+}
+
+/* The walk continues with the file after it. */
+static bool remove_duplicate(struct walk *w)
+{
+    char file[STORAGE_FILE_MAX];
+    struct listed *at = &w->listing->at[w->next];
+    const bool ok = storage_remove(w->audit->repository, log_files_file(w->files, w->kind, w->next, file));
+
+    memmove(at, at + 1, (--w->listing->n - w->next) * sizeof *at);
+    w->next--;
+    return ok;
 }
 
 static bool read_up_to(struct walk *w, uint64_t key)
@@ -97,7 +123,11 @@ static bool read_up_to(struct walk *w, uint64_t key)
         }
         span.is_lost = !(w->log != NULL ? read_data(w, &span) : read_batch(w, &span));
         w->n_good += !span.is_lost;
-        if (!span.is_lost || r->failure == STORAGE_DAMAGED) {
+        if (w->audit->repairs && is_duplicate(w, &span)) {
+            if (!remove_duplicate(w)) {
+                return false;
+            }
+        } else if (!span.is_lost || r->failure == STORAGE_DAMAGED) {
             add(w, span);
         } else if (r->failure != STORAGE_ABSENT && !skip_unreadable(w)) {
             return false;
@@ -302,11 +332,13 @@ bool audit_write_status(struct storage *r, json_t *status, const struct reposito
     return storage_write_json(r, REPOSITORY_STATUS, repository_seal(status));
 }
 
-uint64_t audit_newest_offered(struct storage *r)
+uint64_t audit_newest_known(struct storage *r)
 {
     json_t *status = storage_read_json(r, REPOSITORY_STATUS);
-    const uint64_t time_ms = (uint64_t)json_integer_value(json_object_get(status, "newest_point_ms"));
+    const json_t *lost = json_object_get(status, "lost");
+    const uint64_t good_ms = shard_number(status, "newest_point_ms");
+    const uint64_t lost_ms = shard_number(json_array_get(lost, json_array_size(lost) - 1), "to_ms");
 
     json_decref(status);
-    return time_ms;
+    return good_ms > lost_ms ? good_ms : lost_ms;
 }

@@ -12,7 +12,7 @@ struct audit {
     bool is_bounded;             /* ignores the files before and after the known ones, which a writer is working on */
     bool reads_all;              /* also finds damage that has left a file's stamp unchanged */
     bool reads_damaged;          /* a failing disk may have made a good file look so */
-    bool repairs;                /* writes lost names of logs again */
+    bool repairs;                /* writes lost names of logs again, and deletes duplicates of entries */
     uint64_t until_ms;           /* fails if there are files left to read at this time (now_ms); 0: never */
     /* Results */
     struct catalog found;
@@ -35,7 +35,7 @@ json_t *audit_read_status(struct storage *repository, struct catalog *catalog);
 /* Takes a status, adds the settings and the catalog, and replaces the repository's. */
 bool audit_write_status(struct storage *repository, json_t *status, const struct repository_settings *settings,
                         const struct catalog *catalog);
-/* The time of the newest point that the last status offers; 0: there is none, or no status. */
-uint64_t audit_newest_offered(struct storage *repository);
+/* The time of the newest point that the last status knows, even if it is lost; 0: there is none, or no status. */
+uint64_t audit_newest_known(struct storage *repository);
 
 #endif

@@ -216,6 +216,16 @@ void catalog_add_points(struct catalog *c, struct span span)
     before->needs = both;
 }
 
+void catalog_remove_base(struct catalog_log *log, uint64_t index)
+{
+    struct series *bases = &log->bases;
+    const size_t n = spans_up_to(bases, index);
+
+    if (n > 0 && bases->at[n - 1].first == index) {
+        memmove(bases->at + n - 1, bases->at + n, (bases->n-- - n) * sizeof *bases->at);
+    }
+}
+
 static void doubt(const struct series *series, uint64_t from, uint64_t to)
 {
     for (size_t i = 0; i < series->n; i++) {
@@ -310,4 +320,12 @@ const struct span *catalog_newest(const struct catalog *c)
         }
     }
     return NULL;
+}
+
+bool catalog_has_ended(const struct catalog *c, const struct catalog_log *log)
+{
+    const struct span *newest = catalog_newest(c);
+
+    return newest != NULL && log->since_ms < newest->end &&
+           catalog_need(c, log->name.folder, newest->first) == UINT64_MAX;
 }

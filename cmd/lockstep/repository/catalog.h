@@ -54,6 +54,7 @@ void catalog_remove_log(struct catalog *catalog, struct catalog_log *log);
 void catalog_add_files(struct catalog_log *log, enum log_file kind, struct span span);
 /* The same for points, after the files that they need. Takes span.needs, and sets is_lost. */
 void catalog_add_points(struct catalog *catalog, struct span span);
+void catalog_remove_base(struct catalog_log *log, uint64_t index);
 /* Makes the next audit read the log's files for these indexes again. */
 void catalog_doubt(struct catalog_log *log, uint64_t from, uint64_t to);
 /* Forgets all before file `n` of the listing from which the series was made. */
@@ -68,6 +69,8 @@ bool catalog_can_restore(const struct catalog *catalog, json_t *needs);
 uint64_t catalog_need(const struct catalog *catalog, const char *folder, uint64_t from_ms);
 /* The newest points that can be restored; NULL: there are none. */
 const struct span *catalog_newest(const struct catalog *catalog);
+/* The log is older than the newest restore point, and that lacks it. */
+bool catalog_has_ended(const struct catalog *catalog, const struct catalog_log *log);
 
 /* --- catalog_json.c --- */
 

@@ -99,20 +99,16 @@ static json_t *periods_of(const struct series *points, bool are_lost)
     return periods;
 }
 
-/* A log has ended if it is older than the newest restore point, and that lacks it. */
 static json_t *histories_of(const struct catalog *c)
 {
-    const struct span *newest = catalog_newest(c);
     json_t *histories = json_array();
 
     for (size_t i = 0; i < c->n_logs; i++) {
         const struct catalog_log *log = &c->logs[i];
-        const bool has_ended = newest != NULL && log->since_ms < newest->end &&
-                               catalog_need(c, log->name.folder, newest->first) == UINT64_MAX;
         json_t *row = log_name_pack(&log->name);
-        (void)json_object_update_new(row, json_pack("{s:s, s:I, s:I, s:b}", "folder", log->name.folder, "since_ms",
-                                                    (json_int_t)log->since_ms, "index",
-                                                    (json_int_t)catalog_reach(log, UINT64_MAX), "ended", has_ended));
+        (void)json_object_update_new(
+            row, json_pack("{s:s, s:I, s:I, s:b}", "folder", log->name.folder, "since_ms", (json_int_t)log->since_ms,
+                           "index", (json_int_t)catalog_reach(log, UINT64_MAX), "ended", catalog_has_ended(c, log)));
         (void)json_array_append_new(histories, row);
     }
     return histories;

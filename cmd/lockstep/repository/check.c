@@ -158,7 +158,7 @@ void repository_check(const char *name, const struct repository_checker *checker
 
     if (repository_open(&c.repository, name)) {
         claim_pin(&pin, &c.repository, 0);
-        newest_ms = audit_newest_offered(&c.repository);
+        newest_ms = audit_newest_known(&c.repository);
         folders = listing_of_times(&times, &c.repository, REPOSITORY_POINTS) ? log_files_folders(&c.repository) : NULL;
     }
     if (expect(&c, folders != NULL)) {

@@ -21,6 +21,33 @@ static enum follower_pulled node_fail(const struct follower *f, const char *why,
     return FOLLOWER_LOST;
 }
 
+static bool seal(struct follower *f, bool is_in_place)
+{
+    char error[ARCHIVE_ERROR_MAX], name[ARCHIVE_NAME_BYTES];
+    struct archive_writer *writer = f->writer;
+
+    if (writer == NULL) {
+        return true;
+    }
+    f->writer = NULL;
+    f->pending_ms = 0;
+    archive_name_format(name, f->first);
+    if (!archive_writer_close(writer, true, error)) {
+        return fail(f, error);
+    }
+    if (f->next.first_index == f->first) { /* a reopened file without entries would keep its name from the next one */
+        return storage_remove(f->files->repository, name);
+    }
+    if (!is_in_place && !log_files_put(f->files, name)) {
+        return false;
+    }
+    if (f->stored != NULL) {
+        f->stored(f->ctx, &(struct listed){.key = f->first, .stamp = f->files->repository->stamp},
+                  f->next.first_index - 1);
+    }
+    return true;
+}
+
 /* A writer that appended was killed. What follows the last whole entry is cut off, and fetched again. */
 static bool reopen(struct follower *f)
 {
@@ -29,7 +56,7 @@ static bool reopen(struct follower *f)
     f->first = listing_last(&f->files->entries);
     f->writer =
         archive_writer_resume(f->files->repository->name, f->first, &f->next.first_index, &f->next.prev_term, error);
-    return f->writer != NULL || fail(f, error);
+    return f->writer != NULL ? f->appends || seal(f, true) : fail(f, error);
 }
 
 bool follower_resume(struct follower *f, struct log_end *end)
@@ -58,8 +85,9 @@ bool follower_resume(struct follower *f, struct log_end *end)
     memcpy(end->uuid, next.cluster, sizeof end->uuid);
     f->next = next;
     f->next.salt = 0;
+    const bool was_appended = f->files->folder[0] == '\0' && !storage_is_remote(s) && s->key_id[0] == '\0';
     return state == ARCHIVE_SEALED ||
-           (f->appends ? reopen(f) : storage_fail_file(s, STORAGE_DAMAGED, file, "it is damaged, or cut short"));
+           (was_appended ? reopen(f) : storage_fail_file(s, STORAGE_DAMAGED, file, "it is damaged, or cut short"));
 }
 
 bool follower_connect(struct follower *f, const struct address *node)
@@ -84,29 +112,7 @@ void follower_disconnect(struct follower *f)
 
 bool follower_seal(struct follower *f)
 {
-    char error[ARCHIVE_ERROR_MAX], name[ARCHIVE_NAME_BYTES];
-    struct archive_writer *writer = f->writer;
-
-    if (writer == NULL) {
-        return true;
-    }
-    f->writer = NULL;
-    f->pending_ms = 0;
-    archive_name_format(name, f->first);
-    if (!archive_writer_close(writer, true, error)) {
-        return fail(f, error);
-    }
-    if (f->appends) { /* a file without entries would keep its name from the next one */
-        return f->next.first_index > f->first || storage_remove(f->files->repository, name);
-    }
-    if (!log_files_put(f->files, name)) {
-        return false;
-    }
-    if (f->stored != NULL) {
-        f->stored(f->ctx, &(struct listed){.key = f->first, .stamp = f->files->repository->stamp},
-                  f->next.first_index - 1);
-    }
-    return true;
+    return seal(f, f->appends);
 }
 
 bool follower_flush(struct follower *f)

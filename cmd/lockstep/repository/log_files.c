@@ -217,27 +217,39 @@ bool log_files_replay(const struct log_files *f, struct content *content, uint64
     return ok;
 }
 
+/* From the newest good one of the first `*n` base backups, whose position it leaves there. */
+static bool load_from(const struct log_files *f, size_t *n, uint64_t last, struct content *content)
+{
+    while (!log_files_read_base(f, --*n, CONTENT_LOADED, content)) {
+        if (*n == 0) {
+            return false;
+        }
+        fprintf(stderr, "lockstep: using an older base backup (%s)\n", f->repository->error);
+        content_fini(content);
+    }
+    return log_files_replay(f, content, last);
+}
+
 bool log_files_load(const struct log_files *f, uint64_t last, struct content *content)
 {
     struct storage *r = f->repository;
-    const size_t n = listing_up_to(&f->bases, last);
-    bool ok =
-        storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name, f->folder);
+    size_t n = listing_up_to(&f->bases, last);
 
     *content = (struct content){0};
-    for (size_t i = n; !ok && i > 0; i--) {
-        if (i < n) {
-            fprintf(stderr, "lockstep: using an older base backup (%s)\n", r->error);
-            content_fini(content);
-        }
-        ok = log_files_read_base(f, i - 1, CONTENT_LOADED, content);
+    if (n == 0) {
+        return storage_fail(r, "%s/" REPOSITORY_LOGS "/%s has no base backup from before that point", r->name,
+                            f->folder);
     }
-    return ok && log_files_replay(f, content, last) &&
-           (last == UINT64_MAX || content->meta.index == last ||
-            storage_fail(r,
-                         "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64
-                         ": choose a time that lockstep autobackup --status offers",
-                         r->name, f->folder, content->meta.index + 1));
+    bool ok = load_from(f, &n, last, content);
+    if (ok && last != UINT64_MAX && content->meta.index < last && n > 0) { /* an earlier file may overlap the gap */
+        content_fini(content);
+        ok = load_from(f, &n, last, content);
+    }
+    return ok && (last == UINT64_MAX || content->meta.index == last ||
+                  storage_fail(r,
+                               "%s/" REPOSITORY_LOGS "/%s lacks the file with entry %" PRIu64
+                               ": choose a time that lockstep autobackup --status offers",
+                               r->name, f->folder, content->meta.index + 1));
 }
 
 bool log_files_compare(const struct log_files *f, const struct content *replayed, const struct content *base)

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/storage/claim.h"
 
@@ -36,20 +37,65 @@ static bool check_base(const struct log_files *f, struct catalog_log *log, uint6
     return ok;
 }
 
+/* Gives the record of backup `i` (json_decref); an empty one if it is lost, as release 0.4.0 wrote them. */
+static json_t *read_record(const struct prune *p, size_t i)
+{
+    char file[STORAGE_FILE_MAX];
+    json_t *record =
+        storage_read_json(p->audit->repository, listing_timed_file(file, REPOSITORY_BACKUPS, p->backups.at[i].key));
+
+    return record == NULL && log_files_is_loss(p->audit->repository) ? json_object() : record;
+}
+
+/* UINT64_MAX: it names none. */
+static uint64_t base_in(const json_t *record, const struct catalog_log *log)
+{
+    const uint64_t base = shard_number(json_object_get(record, "bases"), log->name.folder);
+
+    return base != 0 ? base : UINT64_MAX;
+}
+
+/* While a shard is down, the others get base backups that complete no backup. Only the newest of those is of use, if
+ * the log leads to it. */
+static bool plan_surplus(struct prune *p)
+{
+    json_t *record = read_record(p, p->backups.n - 1);
+    char file[STORAGE_FILE_MAX];
+
+    p->surplus = json_array();
+    for (size_t i = 0; i < p->audit->n_files; i++) {
+        struct catalog_log *log = &p->audit->found.logs[i];
+        const struct log_files *f = &p->audit->files[i];
+        const uint64_t recorded = base_in(record, log), newest = catalog_base(log, UINT64_MAX);
+        const size_t end = catalog_reach(log, recorded) >= newest ? count_before(&f->bases, newest) : 0;
+        for (size_t k = listing_up_to(&f->bases, recorded); k < end; k++) {
+            (void)json_array_append_new(p->surplus, json_string(log_files_file(f, LOG_FILE_BASE, k, file)));
+            catalog_remove_base(log, f->bases.at[k].key);
+        }
+    }
+    const bool ok = record != NULL;
+    json_decref(record);
+    return ok;
+}
+
 /* `oldest` has the needs of the first batch that stays. A log that no point needs has ended, or is too young. */
-static bool plan_logs(struct prune *p, const json_t *oldest, uint64_t from_ms)
+static bool plan_logs(struct prune *p, const json_t *oldest, uint64_t from_ms, unsigned keep)
 {
     struct catalog *c = &p->audit->found;
-    bool ok = true;
+    json_t *record = read_record(p, p->backups.n - keep);
+    bool ok = record != NULL;
 
     for (size_t i = 0; ok && i < c->n_logs; i++) {
         struct catalog_log *log = &c->logs[i];
         const json_t *lowest = json_array_get(json_object_get(oldest, log->name.folder), 0);
         const uint64_t need =
             lowest != NULL ? (uint64_t)json_integer_value(lowest) : catalog_need(c, log->name.folder, from_ms);
-        p->bases[i] = need != UINT64_MAX || log->since_ms < from_ms ? catalog_base(log, need) : 0;
+        const uint64_t recorded = base_in(record, log);
+        p->bases[i] =
+            need != UINT64_MAX || log->since_ms < from_ms ? catalog_base(log, need < recorded ? need : recorded) : 0;
         ok = check_base(&p->audit->files[i], log, p->bases[i], need);
     }
+    json_decref(record);
     return ok;
 }
 
@@ -71,7 +117,7 @@ static void trim_catalog(const struct prune *p, json_t *oldest)
     }
 }
 
-static bool plan_files(struct prune *p)
+static bool plan_files(struct prune *p, unsigned keep)
 {
     struct storage *r = p->audit->repository;
     const uint64_t from_ms = p->audit->points.at[p->n_points].key;
@@ -81,7 +127,7 @@ static bool plan_files(struct prune *p)
         return storage_fail(r, "out of memory");
     }
     json_t *batch = points_read(r, from_ms), *oldest = batch != NULL ? span_of_batch(batch, 0).needs : NULL;
-    const bool ok = (batch != NULL || log_files_is_loss(r)) && plan_logs(p, oldest, from_ms);
+    const bool ok = (batch != NULL || log_files_is_loss(r)) && plan_logs(p, oldest, from_ms, keep);
     if (ok) {
         trim_catalog(p, oldest);
     }
@@ -90,27 +136,30 @@ static bool plan_files(struct prune *p)
     return ok;
 }
 
-bool prune_plan(struct prune *p, unsigned keep)
+static bool plan_old(struct prune *p, unsigned keep, uint64_t pinned_ms)
 {
     const struct span *newest = catalog_newest(&p->audit->found);
     const struct listing *points = &p->audit->points;
-    uint64_t pinned_ms;
 
-    if (!listing_of_times(&p->backups, p->audit->repository, REPOSITORY_BACKUPS)) {
-        return false;
-    }
-    if (keep == 0 || p->backups.n <= keep || newest == NULL) {
+    if (p->backups.n <= keep || newest == NULL) {
         return true;
-    }
-    if (!claim_find_pins(p->audit->repository, &pinned_ms)) {
-        return false;
     }
     const size_t n_old = listing_up_to(points, p->backups.at[p->backups.n - keep].key);
     const size_t n_free = count_before(points, pinned_ms < newest->last ? pinned_ms : newest->last);
     p->is_pinned = pinned_ms != UINT64_MAX && count_before(points, pinned_ms) < n_old;
     p->n_points = n_old < n_free ? n_old : n_free;
     p->n_backups = p->n_points == n_old ? p->backups.n - keep : 0;
-    return pinned_ms < points->at[p->n_points].key || plan_files(p);
+    return pinned_ms < points->at[p->n_points].key || plan_files(p, keep);
+}
+
+bool prune_plan(struct prune *p, unsigned keep)
+{
+    struct storage *r = p->audit->repository;
+    uint64_t pinned_ms;
+
+    return keep == 0 ||
+           (listing_of_times(&p->backups, r, REPOSITORY_BACKUPS) && claim_find_pins(r, &pinned_ms) &&
+            plan_old(p, keep, pinned_ms) && (p->backups.n == 0 || pinned_ms != UINT64_MAX || plan_surplus(p)));
 }
 
 bool prune_plan_forget(struct prune *p, const char *history)
@@ -127,6 +176,9 @@ bool prune_plan_forget(struct prune *p, const char *history)
     }
     if (i == c->n_logs) {
         return storage_fail(r, "%s has no history \"%s\": --status lists them", r->name, history);
+    }
+    if (!catalog_has_ended(c, &c->logs[i])) {
+        return storage_fail(r, "no restore point shows that the history %s has ended, so it stays", history);
     }
     if (catalog_need(c, c->logs[i].name.folder, 0) != UINT64_MAX) {
         return storage_fail(r, "restore points need the history %s: wait until they are pruned, or lower --keep",
@@ -205,6 +257,11 @@ bool prune_run(struct prune *p)
         return remove_files(p, f, LOG_FILE_BASE, f->bases.n) && remove_files(p, f, LOG_FILE_ENTRIES, f->entries.n) &&
                remove_files(p, f, LOG_FILE_RUN, f->runs.n) && remove_files(p, f, LOG_FILE_NAME, f->is_named);
     }
+    for (size_t i = 0; i < json_array_size(p->surplus); i++) {
+        if (!remove_file(p, json_string_value(json_array_get(p->surplus, i)))) {
+            return false;
+        }
+    }
     return p->bases == NULL || remove_old(p);
 }
 
@@ -212,4 +269,5 @@ void prune_fini(struct prune *p)
 {
     free(p->backups.at);
     free(p->bases);
+    json_decref(p->surplus);
 }

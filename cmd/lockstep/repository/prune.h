@@ -17,6 +17,7 @@ struct prune {
     struct listing backups;
     size_t n_backups, n_points; /* so many of the oldest go */
     uint64_t *bases;            /* for each log, the oldest one that stays; 0: all do */
+    json_t *surplus;            /* names of newer base backups that go */
     const struct log_files *forgotten;
 };
 
@@ -26,7 +27,7 @@ struct prune {
  * Keeps the newest `keep` backups, and the restore points since the oldest of them. Also keeps what is pinned, the
  * newest point that can be restored, and the last backup of each history. */
 bool prune_plan(struct prune *prune, unsigned keep);
-/* Deletes one history, which is named by its id or its folder, if no restore point needs it. */
+/* Deletes one history, which is named by its id or its folder, if it has ended and no restore point needs it. */
 bool prune_plan_forget(struct prune *prune, const char *history);
 
 bool prune_run(struct prune *prune);

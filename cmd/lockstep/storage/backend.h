@@ -5,7 +5,7 @@
 #include "cmd/lockstep/storage/storage.h"
 
 struct storage_backend {
-    bool (*list)(struct storage *storage, const char *folder, storage_each *each, void *ctx);
+    bool (*list)(struct storage *storage, const char *folder, const char *stem, storage_each *each, void *ctx);
     bool (*has)(struct storage *storage, const char *file);
     bool (*remove)(struct storage *storage, const char *file);
     const char *(*get)(struct storage *storage, const char *file);

@@ -54,11 +54,11 @@ static void object_cb(void *ctx, const char *name, const char *etag)
     listing->each(listing->ctx, name, stamp_of(etag));
 }
 
-static bool bucket_list(struct storage *s, const char *folder, storage_each *each, void *ctx)
+static bool bucket_list(struct storage *s, const char *folder, const char *stem, storage_each *each, void *ctx)
 {
     char prefix[PATH_MAX];
 
-    (void)snprintf(prefix, sizeof prefix, "%s%s", folder, folder[0] != '\0' ? "/" : "");
+    (void)snprintf(prefix, sizeof prefix, "%s%s%s", folder, folder[0] != '\0' ? "/" : "", stem);
     return s3_list(s->s3, key_of(s, prefix), object_cb, &(struct listing){each, ctx}) ||
            fail(s, folder, s3_error(s->s3));
 }

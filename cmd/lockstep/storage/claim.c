@@ -15,7 +15,7 @@
 
 #include "cmd/lockstep/clock.h"
 
-#define NAME_FORMAT "%s-%015" PRIu64 "-%016" PRIx64 "-%" PRIu64
+#define NAME_FORMAT "%s%015" PRIu64 "-%016" PRIx64 "-%" PRIu64
 #define SLACK_MS 7000u /* a claim lasts for three renewals and this time */
 #define CLOCK_ERROR_MS 2000u
 #define PIN_RENEW_MS 30000u
@@ -44,35 +44,46 @@ struct sighting {
     unsigned n_stale;
 };
 
-static void claim_cb(void *ctx, const char *name, uint64_t stamp)
+static const char *stem_of(const struct claim_state *c)
+{
+    return c->is_lease ? "lease-" : "pin-";
+}
+
+static void claim_cb(void *ctx, const char *rest, uint64_t stamp)
 {
     struct sighting *seen = ctx;
-    const bool is_lease = name[0] == 'l';
-    char again[STORAGE_FILE_MAX] = "";
+    const char *stem = stem_of(seen->own);
+    char name[STORAGE_FILE_MAX];
     uint64_t expiry_ms = 0, id = 0, from = 0;
 
     (void)stamp;
-    if (sscanf(name, "%*[a-z]-%15" SCNu64 "-%16" SCNx64 "-%19" SCNu64, &expiry_ms, &id, &from) == 3) {
-        (void)snprintf(again, sizeof again, NAME_FORMAT, is_lease ? "lease" : "pin", expiry_ms, id, from);
-    }
-    if (strcmp(again, name) != 0 || strcmp(name, seen->fresh) == 0) {
+    (void)sscanf(rest, "%15" SCNu64 "-%16" SCNx64 "-%19" SCNu64, &expiry_ms, &id, &from);
+    (void)snprintf(name, sizeof name, NAME_FORMAT, stem, expiry_ms, id, from);
+    if (strcmp(name + strlen(stem), rest) != 0 || strcmp(name, seen->fresh) == 0) {
         return;
     }
     if (strcmp(name, seen->own->file) == 0) {
         seen->has_own_file = true;
     } else if (id == seen->own->id || expiry_ms < storage_time_ms(seen->storage)) {
-        memcpy(seen->stale[seen->n_stale++ % STALE_MAX], again, sizeof again);
-    } else if (!is_lease) {
+        memcpy(seen->stale[seen->n_stale++ % STALE_MAX], name, sizeof name);
+    } else if (!seen->own->is_lease) {
         seen->pinned_from = from < seen->pinned_from ? from : seen->pinned_from;
     } else if (strcmp(name, seen->rival) > 0) {
-        memcpy(seen->rival, again, sizeof again);
+        memcpy(seen->rival, name, sizeof name);
     }
 }
 
 static bool list_claims(struct storage *s, const struct claim_state *own, const char *fresh, struct sighting *seen)
 {
     *seen = (struct sighting){.storage = s, .own = own, .fresh = fresh, .pinned_from = UINT64_MAX};
-    return storage_list(s, "", claim_cb, seen);
+    return storage_list_stem(s, stem_of(own), claim_cb, seen);
+}
+
+static void remove_stale(struct storage *s, const struct sighting *seen)
+{
+    for (unsigned i = 0; i < seen->n_stale && i < STALE_MAX && storage_remove(s, seen->stale[i]);) {
+        i++;
+    }
 }
 
 bool claim_find_pins(struct storage *s, uint64_t *from)
@@ -80,6 +91,9 @@ bool claim_find_pins(struct storage *s, uint64_t *from)
     struct sighting seen;
     const bool ok = list_claims(s, &(struct claim_state){0}, "", &seen);
 
+    if (ok && s->lease_until_ms != NULL) {
+        remove_stale(s, &seen);
+    }
     *from = seen.pinned_from;
     return ok;
 }
@@ -91,8 +105,8 @@ static uint64_t duration_ms(const struct claim_state *c)
 
 static bool create_file(const struct claim_state *c, struct storage *s, char file[STORAGE_FILE_MAX])
 {
-    (void)snprintf(file, STORAGE_FILE_MAX, NAME_FORMAT, c->is_lease ? "lease" : "pin",
-                   storage_time_ms(s) + duration_ms(c), c->id, c->from);
+    (void)snprintf(file, STORAGE_FILE_MAX, NAME_FORMAT, stem_of(c), storage_time_ms(s) + duration_ms(c), c->id,
+                   c->from);
     return storage_touch(s, file);
 }
 
@@ -149,9 +163,7 @@ static enum renewal renew_lease(struct claim_state *c, struct storage *s)
     if (!is_created && !is_full) {
         return RENEWAL_FAILED;
     }
-    for (unsigned i = 0; i < seen.n_stale && i < STALE_MAX && storage_remove(s, seen.stale[i]);) {
-        i++;
-    }
+    remove_stale(s, &seen);
     c->until_ms = until_ms;
     if (is_created) {
         c->exclusive_until_ms = until_ms;

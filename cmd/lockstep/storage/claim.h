@@ -28,7 +28,7 @@ bool claim_holds(struct claim *claim, struct storage *storage);
 /* Asks the writer to delete nothing that is needed from `from` on. If that fails, as with read-only access, it prints a
  * warning. */
 void claim_pin(struct claim *claim, struct storage *storage, uint64_t from);
-/* The lowest `from` of all pins; UINT64_MAX: there is none. */
+/* The lowest `from` of all pins; UINT64_MAX: there is none. The writer also removes expired ones. */
 bool claim_find_pins(struct storage *storage, uint64_t *from);
 
 /* After that, the storage of a lease must not be changed any more. */

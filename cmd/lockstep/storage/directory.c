@@ -30,7 +30,7 @@ static uint64_t stamp_of(const struct stat *st)
     return S_ISREG(st->st_mode) ? XXH3_64bits(facts, sizeof facts) | 1 : 0;
 }
 
-static bool directory_list(struct storage *s, const char *folder, storage_each *each, void *ctx)
+static bool directory_list(struct storage *s, const char *folder, const char *stem, storage_each *each, void *ctx)
 {
     DIR *dir = opendir(storage_path(s, folder));
     const struct dirent *file;
@@ -40,9 +40,10 @@ static bool directory_list(struct storage *s, const char *folder, storage_each *
         return errno == ENOENT || storage_fail_errno(s, folder);
     }
     for (errno = 0; (file = readdir(dir)) != NULL; errno = 0) {
-        if (strcmp(file->d_name, ".") != 0 && strcmp(file->d_name, "..") != 0) {
+        if (strncmp(file->d_name, stem, strlen(stem)) == 0 && strcmp(file->d_name, ".") != 0 &&
+            strcmp(file->d_name, "..") != 0) {
             /* Whoever reads a file that can't be examined finds out why. */
-            each(ctx, file->d_name, fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? stamp_of(&st) : 1);
+            each(ctx, file->d_name + strlen(stem), fstatat(dirfd(dir), file->d_name, &st, 0) == 0 ? stamp_of(&st) : 1);
         }
     }
     const bool ok = errno == 0 || storage_fail_errno(s, folder);
@@ -96,6 +97,13 @@ static bool directory_can_put(struct storage *s, const char *file)
                                   : access(dirname(s->path), W_OK | X_OK) == 0 || storage_fail_errno(s, file);
 }
 
+/* A command that root runs must not lock out the service, whose user has made the staging directory. */
+static bool hand_over(const struct storage *s, const char *path)
+{
+    return s->owner == 0 || lchown(path, s->owner, s->group) == 0 ||
+           errno == EPERM; /* a file server may map root to that user */
+}
+
 /* Leaves the file's path in s->path. */
 static bool make_folders(struct storage *s, const char *file)
 {
@@ -104,7 +112,8 @@ static bool make_folders(struct storage *s, const char *file)
 
     for (char *slash = path + strlen(s->name); ok && s->name[0] != '\0' && (slash = strchr(slash + 1, '/')) != NULL;) {
         *slash = '\0';
-        ok = mkdir(path, s->is_for_group ? 0750 : 0700) == 0 ? durable_sync_parent(path) : errno == EEXIST;
+        ok = mkdir(path, s->is_for_group ? 0750 : 0700) == 0 ? hand_over(s, path) && durable_sync_parent(path)
+                                                             : errno == EEXIST;
         *slash = '/';
     }
     return ok || storage_fail_errno(s, file);
@@ -138,9 +147,9 @@ static bool move_in(struct storage *s, const char *file, const char *from, enum 
     const char *to = storage_path(s, file);
     struct stat st;
 
-    if (!(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
-          : mode == STORAGE_OLD ? durable_rename_over(from, to)
-                                : rename(from, to) == 0)) {
+    if (!hand_over(s, from) || !(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
+                                 : mode == STORAGE_OLD ? durable_rename_over(from, to)
+                                                       : rename(from, to) == 0)) {
         (void)storage_fail_errno(s, file);
         /* Not by errno: the winner may have deleted `from`. */
         return mode == STORAGE_NEW && access(to, F_OK) == 0 && fail_exists(s, file);

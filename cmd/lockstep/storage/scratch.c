@@ -17,8 +17,13 @@ const char *scratch_place(const struct storage *s, char place[PATH_MAX])
     char here[PATH_MAX / 2];
     const bool is_relative = !storage_is_remote(s) && s->name[0] != '/' && getcwd(here, sizeof here) != NULL;
 
-    (void)snprintf(place, PATH_MAX, "%s%s%s", is_relative ? here : "", is_relative ? "/" : "",
-                   s->name + (is_relative && strncmp(s->name, "./", 2) == 0 ? 2 : 0));
+    (void)snprintf(place, PATH_MAX, "%s%s%s", is_relative ? here : "", is_relative ? "/" : "", s->name);
+    /* Not realpath: the place may be gone. */
+    for (char *at;
+         !storage_is_remote(s) && ((at = strstr(place, "//")) != NULL || (at = strstr(place, "/./")) != NULL);) {
+        const char *rest = strchr(at + 1, '/');
+        memmove(at, rest, strlen(rest) + 1);
+    }
     return place;
 }
 
@@ -54,8 +59,12 @@ static bool occupy(struct storage *s, const char *dir, bool is_public)
     if (lstat(dir, &st) != 0 || !S_ISDIR(st.st_mode) || (is_public && st.st_uid != geteuid())) {
         return storage_fail(s, "%s is no directory of this user: remove it", dir);
     }
+    if (!is_public && geteuid() == 0) {
+        s->owner = st.st_uid;
+        s->group = st.st_gid;
+    }
     (void)snprintf(path, sizeof path, "%s/" LOCK, dir);
-    const int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const int lock = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     /* Unlike flock, this lock is not inherited by children, which may outlive a killed writer for a moment. */
     if (lock < 0 || lockf(lock, F_TLOCK, 0) != 0) {
         return lock >= 0 && (errno == EAGAIN || errno == EACCES)
@@ -95,6 +104,8 @@ static const char *dir_of(const char *parent, pid_t child, char path[STORAGE_SCR
 
 bool scratch_inherit(struct storage *own, const struct storage *of_parent)
 {
+    own->owner = of_parent->owner;
+    own->group = of_parent->group;
     return make(own, dir_of(of_parent->scratch, getpid(), own->scratch)) &&
            (of_parent->staging[0] == '\0' || make(own, dir_of(of_parent->staging, getpid(), own->staging)));
 }

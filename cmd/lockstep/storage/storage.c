@@ -120,7 +120,12 @@ bool storage_may_change(struct storage *s)
 
 bool storage_list(struct storage *s, const char *folder, storage_each *each, void *ctx)
 {
-    return s->backend->list(s, folder, each, ctx);
+    return s->backend->list(s, folder, "", each, ctx);
+}
+
+bool storage_list_stem(struct storage *s, const char *stem, storage_each *each, void *ctx)
+{
+    return s->backend->list(s, "", stem, each, ctx);
 }
 
 bool storage_has(struct storage *s, const char *file)

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 #include <stdatomic.h>
+#include <sys/types.h>
 
 #include "cmd/lockstep/storage/cipher.h"
 #include "cmd/lockstep/storage/spool.h"
@@ -43,6 +44,8 @@ struct storage {
     char scratch[STORAGE_SCRATCH_MAX];      /* a local directory of this process alone; "": a spool is used */
     char staging[STORAGE_SCRATCH_MAX];      /* for a directory's unfinished files; "": they are beside their targets */
     const _Atomic uint64_t *lease_until_ms; /* nothing is written or removed after this time (now_ms); NULL: no limit */
+    uid_t owner;                            /* of new files; 0: this process */
+    gid_t group;
     /* private */
     const struct storage_backend *backend;
     struct s3 *s3;
@@ -74,6 +77,8 @@ bool storage_fail_file(struct storage *storage, enum storage_failure failure, co
 /* `folder` "" is the top. A folder that does not exist is empty. The order is unspecified. In object storage, the
  * folder between two adjacent slashes has the name "/". */
 bool storage_list(struct storage *storage, const char *folder, storage_each *each, void *ctx);
+/* Gives the rest of each name at the top that begins with `stem`. Other objects cost no requests. */
+bool storage_list_stem(struct storage *storage, const char *stem, storage_each *each, void *ctx);
 /* False with STORAGE_ABSENT: it does not exist. */
 bool storage_has(struct storage *storage, const char *file);
 /* Succeeds also if there is no such file. Needs no free space. */
