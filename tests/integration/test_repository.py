@@ -110,6 +110,18 @@ def lost_points_cost_no_backup():
 
 
 @test
+def lost_and_misdated_records_cost_no_backup():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 3, *BACKS_UP)
+        place.write("backups/099999999999999.json", b"{}")
+        place.run("autobackup", "--prune", "--keep", 3)
+        for name in place.files("backups/")[1:]:
+            place.remove(name)
+        place.run("autobackup", "--prune")
+        expect_equal(len(place.files("snapshot-")), 3, "base backups")
+
+
+@test
 def a_returned_file_harms_no_point():
     """Its entries were fetched again, into a longer file that a base backup begins in."""
     with Cluster(1) as cluster, Directory(cluster) as place:
@@ -139,6 +151,7 @@ def root_leaves_the_files_to_the_services_user():
                 os.chown(path, 1234, 1234)
         except OSError as error:
             raise Skip(f"this user can't give files away ({error.strerror})") from error
+        shutil.rmtree(place.path / "lockstep-scratch")
         advance(place, 1, *BACKS_UP)
         place.run("autobackup", "--prune", "--keep", 1)
         expect_equal({path.stat().st_uid for path in place.path.rglob("*")}, {1234}, "the owners")
@@ -327,7 +340,7 @@ def an_emptied_shard_displaces_no_backup():
         set_up_anew(shard)
         cluster.wait_up()
         service, bases = place.service("--every", "200ms", "--keep", 1), set()
-        service.wait_status(lambda status: "set up anew" in str(status["problems"]), "the refusal")
+        service.wait_status(lambda status: "shard status" in str(status["problems"]), "the refusal")
         wait_for(lambda: node.call("INCR", own) and not bases.update(place.files("snapshot-")) and len(bases) > 5)
         wait_for(lambda: len(place.files("snapshot-")) == 3, what="surplus base backups to go")
         service.stop()
@@ -337,6 +350,20 @@ def an_emptied_shard_displaces_no_backup():
         shard.kill_all()
         recover(cluster, shard, "--from", place.name)
         expect_equal(wait_for(lambda: node.call("GET", key)), b"v", "the recovered key")
+
+
+@test
+def a_shard_that_is_emptied_before_its_first_backup_gets_no_point():
+    """A move that can't advance keeps the cluster from calling the slots lost."""
+    with ShardedCluster([1]) as cluster, Directory(cluster.first) as place:
+        point_ms, = advance(place, 1)
+        shard = cluster.add_shard(size=2)
+        cluster.move("8192-16383", shard)
+        shard.kill_all()
+        cluster.move("8192-16383", cluster.first, wait=False)
+        set_up_anew(shard)
+        status = place.service().wait_status(lambda status: "shard status" in str(status["problems"]), "the refusal")
+        expect_equal(status["newest_point_ms"], point_ms, "the newest point")
 
 
 @test

@@ -26,7 +26,7 @@ static bool begin(struct cleanup *c, const char *name)
     struct storage *r = &c->repository;
 
     if (!repository_open(r, name) ||
-        !(o->is_dry || (scratch_prepare(r) && claim_lease(&c->lease, r, CLAIM_RENEW_MS_MAX))) ||
+        !(o->is_dry || (scratch_prepare(r, REPOSITORY_LOGS) && claim_lease(&c->lease, r, CLAIM_RENEW_MS_MAX))) ||
         repository_examine(r, &c->settings) < REPOSITORY_UNMARKED) {
         return false;
     }

@@ -49,7 +49,7 @@ static bool occupy(struct service *s)
     const bool creates =
         state == REPOSITORY_EMPTY ? may_create(s) : state == REPOSITORY_OCCUPIED && s->options.begins_anew;
 
-    if (!(creates || state >= REPOSITORY_UNMARKED) || !scratch_prepare(r) ||
+    if (!(creates || state >= REPOSITORY_UNMARKED) || !scratch_prepare(r, REPOSITORY_LOGS) ||
         !claim_lease(&s->lease, r, s->options.upload_ms)) {
         return false;
     }

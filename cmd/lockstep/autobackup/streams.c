@@ -58,20 +58,26 @@ static bool assign_folders(struct service *s)
     return is_proven || (is_possible && !is_contradicted);
 }
 
-/* A shard that has lost its disks also returns with its uuid and a new history, but without its slots. */
-static bool may_follow(struct service *s, const struct log_name *name)
+/* A shard that has lost its disks looks like one that was added, but for its slots. So a log gets into restore points
+ * only when these add up. Later they need not, as during a move. */
+static bool is_vouched_for(struct service *s, const struct log_name *name)
 {
     char title[LOG_TITLE_MAX];
 
-    if (s->survey.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
-        catalog_find(&s->catalog, name->folder) != NULL) {
+    if (s->survey.has_all_slots || catalog_need(&s->catalog, name->folder, 0) != UINT64_MAX) {
         return true;
     }
-    (void)snprintf(
-        s->problems[PROBLEM_CLUSTER], STORAGE_ERROR_MAX,
-        "%s was set up anew, and may have lost its slots. Its backups stay as they are: see lockstep shard status",
-        log_name_title(name, title));
+    (void)snprintf(s->problems[PROBLEM_CLUSTER], STORAGE_ERROR_MAX,
+                   "%s is new to the repository, and not each slot has one owner: see lockstep shard status",
+                   log_name_title(name, title));
     return false;
+}
+
+/* A recovery takes a shard's newest history, so an empty one must not get beside the real one. */
+static bool may_follow(const struct service *s, const struct log_name *name)
+{
+    return s->survey.has_all_slots || strcmp(name->folder, name->uuid) == 0 ||
+           catalog_find(&s->catalog, name->folder) != NULL;
 }
 
 /* False: ended streams have taken all places. */
@@ -110,7 +116,7 @@ void streams_survey(struct service *s)
         memcpy(s->problems[PROBLEM_CLUSTER], is_ours ? s->survey.error : s->repository.error, STORAGE_ERROR_MAX);
     }
     for (unsigned i = 0; s->is_whole && i < s->survey.n; i++) {
-        s->is_whole = may_follow(s, &s->survey.logs[i].name);
+        s->is_whole = is_vouched_for(s, &s->survey.logs[i].name);
     }
     s->survey_at_ms = now_ms() + (s->is_whole ? SURVEY_MS : SURVEY_AGAIN_MS);
     for (struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {

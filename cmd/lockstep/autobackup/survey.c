@@ -72,13 +72,19 @@ static bool is_outside(const struct survey *s)
     return s->n > 0 && s->shards == 0 && shard_uuid_is_further(uuid);
 }
 
-/* For a shard that is down, the list has only hints. */
-static bool has_all_slots(const struct census *census)
+/* Each group divides the slots by itself. For a shard that is down, the list has only hints. */
+static bool has_all_slots(const struct survey *s, const json_t *list)
 {
-    bool has = census->list == NULL || shard_list_covers_slots(census->list);
+    bool has = true;
 
-    for (unsigned i = 0; has && census->list != NULL && i < census->n; i++) {
-        has = shard_is(census->shards[i].row, "state", "up");
+    for (unsigned i = 0; has && list != NULL && i < s->n && s->logs[i].name.number == 0; i++) {
+        json_t *own = shard_list_narrow(list, s->logs[i].name.group);
+        const json_t *rows = json_object_get(own, "shards");
+        has = shard_list_covers_slots(own);
+        for (size_t k = 0; k < json_array_size(rows); k++) {
+            has = has && !shard_is(json_array_get(rows, k), "state", "down");
+        }
+        json_decref(own);
     }
     return has;
 }
@@ -102,7 +108,7 @@ static void take_from(struct survey *s, const struct seeds *seeds)
     } else if (is_confirmed && shard_list_has_wrong_owners(census.list)) {
         miss(s, "", "some slots have no owner, or two: see lockstep shard status");
     }
-    s->has_all_slots = is_confirmed && has_all_slots(&census);
+    s->has_all_slots = is_confirmed && s->error[0] == '\0' && has_all_slots(s, census.list);
     s->n = is_outside(s) ? 0 : s->n;
     census_free(&census);
 }

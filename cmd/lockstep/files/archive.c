@@ -498,7 +498,7 @@ static bool occupy(struct archive *a, struct found *found)
                                     .inspect = inspect_cb,
                                     .stored = stored_cb,
                                     .ctx = a};
-    if (!appends && !scratch_prepare(s)) {
+    if (!appends && !scratch_prepare(s, NULL)) {
         return false;
     }
     a->env = file_env_new(

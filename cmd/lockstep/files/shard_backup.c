@@ -38,17 +38,6 @@ static bool find_newest_log(struct storage *r, const struct shard_wanted *wanted
     return ok;
 }
 
-/* The last entry of the log that a restore point has had; 0: unknown. */
-static uint64_t last_known(const struct catalog *known, const char *folder)
-{
-    const json_t *range = NULL;
-
-    for (size_t n = known->points.n; n > 0 && range == NULL; n--) {
-        range = json_object_get(known->points.at[n - 1].needs, folder);
-    }
-    return (uint64_t)json_integer_value(json_array_get(range, 1));
-}
-
 static bool from_repository(const char *source, const struct shard_wanted *wanted, struct content *content,
                             char error[POINT_ERROR_MAX])
 {
@@ -64,7 +53,7 @@ static bool from_repository(const char *source, const struct shard_wanted *wante
          log_files_load(&files, UINT64_MAX, content);
 
     if (ok && (listing_last(&files.entries) > content->meta.index ||
-               last_known(&known, files.folder) > content->meta.index)) {
+               catalog_last_need(&known, files.folder) > content->meta.index)) {
         fprintf(stderr, "lockstep: warning: the archived log of the shard %s has a gap. The data end before it\n",
                 wanted->name);
     }

@@ -106,6 +106,9 @@ static bool remove_duplicate(struct walk *w)
     struct listed *at = &w->listing->at[w->next];
     const bool ok = storage_remove(w->audit->repository, log_files_file(w->files, w->kind, w->next, file));
 
+    if (ok) {
+        fprintf(stderr, "lockstep: deleted %s: the file before it has all its entries\n", file);
+    }
     memmove(at, at + 1, (--w->listing->n - w->next) * sizeof *at);
     w->next--;
     return ok;

@@ -312,6 +312,16 @@ uint64_t catalog_need(const struct catalog *c, const char *folder, uint64_t from
     return UINT64_MAX;
 }
 
+uint64_t catalog_last_need(const struct catalog *c, const char *folder)
+{
+    const json_t *range = NULL;
+
+    for (size_t n = c->points.n; n > 0 && range == NULL; n--) {
+        range = json_object_get(c->points.at[n - 1].needs, folder);
+    }
+    return bound_of(range, 1);
+}
+
 const struct span *catalog_newest(const struct catalog *c)
 {
     for (size_t n = c->points.n; n > 0; n--) {

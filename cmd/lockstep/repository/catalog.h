@@ -67,6 +67,8 @@ uint64_t catalog_reach(const struct catalog_log *log, uint64_t index);
 bool catalog_can_restore(const struct catalog *catalog, json_t *needs);
 /* The lowest index of the log that a span with a point from `from_ms` on needs; UINT64_MAX: none does. */
 uint64_t catalog_need(const struct catalog *catalog, const char *folder, uint64_t from_ms);
+/* The highest index of the log that any point has, even a lost one; 0: none has the log. */
+uint64_t catalog_last_need(const struct catalog *catalog, const char *folder);
 /* The newest points that can be restored; NULL: there are none. */
 const struct span *catalog_newest(const struct catalog *catalog);
 /* The log is older than the newest restore point, and that lacks it. */

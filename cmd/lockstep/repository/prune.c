@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
 #include "cmd/lockstep/storage/claim.h"
@@ -55,8 +56,8 @@ static uint64_t base_in(const json_t *record, const struct catalog_log *log)
     return base != 0 ? base : UINT64_MAX;
 }
 
-/* While a shard is down, the others get base backups that complete no backup. Only the newest of those is of use, if
- * the log leads to it. */
+/* While a shard is down, the others get base backups that neither a backup nor a point needs. Only the newest of those
+ * is of use, if the log leads to it. */
 static bool plan_surplus(struct prune *p)
 {
     json_t *record = read_record(p, p->backups.n - 1);
@@ -67,8 +68,9 @@ static bool plan_surplus(struct prune *p)
         struct catalog_log *log = &p->audit->found.logs[i];
         const struct log_files *f = &p->audit->files[i];
         const uint64_t recorded = base_in(record, log), newest = catalog_base(log, UINT64_MAX);
+        const uint64_t needed = catalog_last_need(&p->audit->found, log->name.folder);
         const size_t end = catalog_reach(log, recorded) >= newest ? count_before(&f->bases, newest) : 0;
-        for (size_t k = listing_up_to(&f->bases, recorded); k < end; k++) {
+        for (size_t k = listing_up_to(&f->bases, recorded > needed ? recorded : needed); k < end; k++) {
             (void)json_array_append_new(p->surplus, json_string(log_files_file(f, LOG_FILE_BASE, k, file)));
             catalog_remove_base(log, f->bases.at[k].key);
         }
@@ -152,14 +154,22 @@ static bool plan_old(struct prune *p, unsigned keep, uint64_t pinned_ms)
     return pinned_ms < points->at[p->n_points].key || plan_files(p, keep);
 }
 
+/* A record that a wrong clock has dated in the future would take the place of a real one. */
+static bool list_backups(struct prune *p)
+{
+    const bool ok = listing_of_times(&p->backups, p->audit->repository, REPOSITORY_BACKUPS);
+
+    p->backups.n = listing_up_to(&p->backups, wall_ms());
+    return ok;
+}
+
 bool prune_plan(struct prune *p, unsigned keep)
 {
     struct storage *r = p->audit->repository;
     uint64_t pinned_ms;
 
-    return keep == 0 ||
-           (listing_of_times(&p->backups, r, REPOSITORY_BACKUPS) && claim_find_pins(r, &pinned_ms) &&
-            plan_old(p, keep, pinned_ms) && (p->backups.n == 0 || pinned_ms != UINT64_MAX || plan_surplus(p)));
+    return keep == 0 || (list_backups(p) && claim_find_pins(r, &pinned_ms) && plan_old(p, keep, pinned_ms) &&
+                         (p->backups.n == 0 || pinned_ms != UINT64_MAX || plan_surplus(p)));
 }
 
 bool prune_plan_forget(struct prune *p, const char *history)

@@ -31,5 +31,7 @@ bool storage_temporary(struct storage *storage, const char *file, const char *na
 bool storage_may_change(struct storage *storage);
 /* For a failed call about the directory. Returns false. */
 bool storage_fail_errno(struct storage *storage, const char *file);
+/* Gives a local file to storage->owner. False: errno says why. */
+bool storage_hand_over(const struct storage *storage, const char *path);
 
 #endif

@@ -97,8 +97,7 @@ static bool directory_can_put(struct storage *s, const char *file)
                                   : access(dirname(s->path), W_OK | X_OK) == 0 || storage_fail_errno(s, file);
 }
 
-/* A command that root runs must not lock out the service, whose user has made the staging directory. */
-static bool hand_over(const struct storage *s, const char *path)
+bool storage_hand_over(const struct storage *s, const char *path)
 {
     return s->owner == 0 || lchown(path, s->owner, s->group) == 0 ||
            errno == EPERM; /* a file server may map root to that user */
@@ -112,7 +111,7 @@ static bool make_folders(struct storage *s, const char *file)
 
     for (char *slash = path + strlen(s->name); ok && s->name[0] != '\0' && (slash = strchr(slash + 1, '/')) != NULL;) {
         *slash = '\0';
-        ok = mkdir(path, s->is_for_group ? 0750 : 0700) == 0 ? hand_over(s, path) && durable_sync_parent(path)
+        ok = mkdir(path, s->is_for_group ? 0750 : 0700) == 0 ? storage_hand_over(s, path) && durable_sync_parent(path)
                                                              : errno == EEXIST;
         *slash = '/';
     }
@@ -147,9 +146,9 @@ static bool move_in(struct storage *s, const char *file, const char *from, enum 
     const char *to = storage_path(s, file);
     struct stat st;
 
-    if (!hand_over(s, from) || !(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
-                                 : mode == STORAGE_OLD ? durable_rename_over(from, to)
-                                                       : rename(from, to) == 0)) {
+    if (!storage_hand_over(s, from) || !(mode == STORAGE_NEW   ? durable_rename_new(from, to, may_lock)
+                                         : mode == STORAGE_OLD ? durable_rename_over(from, to)
+                                                               : rename(from, to) == 0)) {
         (void)storage_fail_errno(s, file);
         /* Not by errno: the winner may have deleted `from`. */
         return mode == STORAGE_NEW && access(to, F_OK) == 0 && fail_exists(s, file);

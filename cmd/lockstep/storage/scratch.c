@@ -9,6 +9,8 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "cmd/lockstep/storage/backend.h"
+
 #define SCRATCH "lockstep-scratch"
 #define LOCK "lock"
 
@@ -59,10 +61,6 @@ static bool occupy(struct storage *s, const char *dir, bool is_public)
     if (lstat(dir, &st) != 0 || !S_ISDIR(st.st_mode) || (is_public && st.st_uid != geteuid())) {
         return storage_fail(s, "%s is no directory of this user: remove it", dir);
     }
-    if (!is_public && geteuid() == 0) {
-        s->owner = st.st_uid;
-        s->group = st.st_gid;
-    }
     (void)snprintf(path, sizeof path, "%s/" LOCK, dir);
     const int lock = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     /* Unlike flock, this lock is not inherited by children, which may outlive a killed writer for a moment. */
@@ -73,10 +71,20 @@ static bool occupy(struct storage *s, const char *dir, bool is_public)
                    : storage_fail(s, "can't lock %s: %s", path, strerror(errno));
     }
     remove_tree(dir);
-    return true;
+    return is_public || (storage_hand_over(s, dir) && storage_hand_over(s, path)) || storage_fail_errno(s, SCRATCH);
 }
 
-bool scratch_prepare(struct storage *s)
+static void find_owner(struct storage *s, const char *model)
+{
+    struct stat st;
+
+    if (geteuid() == 0 && model != NULL && lstat(storage_path(s, model), &st) == 0) {
+        s->owner = st.st_uid;
+        s->group = st.st_gid;
+    }
+}
+
+bool scratch_prepare(struct storage *s, const char *model)
 {
     const char *temporary = getenv("TMPDIR");
     char place[PATH_MAX];
@@ -84,6 +92,7 @@ bool scratch_prepare(struct storage *s)
     if (!storage_is_remote(s)) {
         (void)snprintf(s->staging, sizeof s->staging, "%s/" SCRATCH, s->name);
         memcpy(s->scratch, s->staging, sizeof s->scratch);
+        find_owner(s, model);
         const bool ok = make(s, s->name) && occupy(s, s->staging, false);
         if (!ok || !storage_encrypts()) {
             return ok;

@@ -9,8 +9,8 @@
 #include "cmd/lockstep/storage/storage.h"
 
 /* Sets `scratch` and `staging`, makes and empties them, and locks them until the process ends. Also makes the storage's
- * own directory. */
-bool scratch_prepare(struct storage *storage);
+ * own directory. So that root does not lock out a service, its files get the owner of `model`, unless that is NULL. */
+bool scratch_prepare(struct storage *storage, const char *model);
 /* In a child process: gives `own` subdirectories of the parent's. False: they could not be made. */
 bool scratch_inherit(struct storage *own, const struct storage *of_parent);
 /* Removes those of a child that has ended. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/shard_ask.h"
+#include "cmd/lockstep/cluster/view/one_group.h"
 #include "store/slot_set.h"
 
 const char *cluster_view_shard(const struct cluster_view *view)
@@ -89,6 +90,21 @@ bool shard_list_covers_slots(const json_t *status)
     return sum == KEY_SLOTS && slot_set_count(&all) == KEY_SLOTS;
 }
 
+/* Merge groups follow the moves of one another, and one that has ended has no slots. */
+static bool covers_all_groups(const json_t *status)
+{
+    const json_t *groups = json_object_get(json_array_get(json_object_get(status, "shards"), 0), "groups");
+    bool covers = shard_list_covers_slots(status);
+
+    for (size_t i = 1; covers && i < json_array_size(groups); i++) {
+        const char *name = shard_text(json_array_get(groups, i), "name");
+        json_t *own = shard_list_narrow(status, name);
+        covers = group_merges(name) || shard_list_covers_slots(own);
+        json_decref(own);
+    }
+    return covers;
+}
+
 bool shard_list_has_wrong_owners(const json_t *status)
 {
     const json_t *shards = json_object_get(status, "shards");
@@ -98,7 +114,7 @@ bool shard_list_has_wrong_owners(const json_t *status)
     for (size_t i = 0; i < json_array_size(shards); i++) {
         is_settled = is_settled && shard_is(json_array_get(shards, i), "state", "up");
     }
-    return is_settled && !shard_list_covers_slots(status);
+    return is_settled && !covers_all_groups(status);
 }
 
 /* Without shards, only the first seed that answers is asked. */

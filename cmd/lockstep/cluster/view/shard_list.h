@@ -21,7 +21,7 @@ json_t *shard_list_get(const struct cluster_view *view, unsigned timeout_ms, cha
 json_t *shard_list_narrow(const json_t *status, const char *group);
 /* Does the reply show each slot at exactly one shard? It need not while slots are being handed over. */
 bool shard_list_covers_slots(const json_t *status);
-/* True if it does not, although all shards have answered and no slots move. */
+/* True if it does not for some group, although all shards have answered and no slots move. */
 bool shard_list_has_wrong_owners(const json_t *status);
 /* For a command that concerns one shard. False: the seeds are of different shards, where node ids repeat, and that was
  * printed. */
