@@ -184,10 +184,14 @@ static enum wal_status walk(struct wal_recovery *rec, struct wal_found *found, s
  */
 static size_t search_behind(struct wal_recovery *rec, const struct wal_found *found, size_t from, size_t fresh)
 {
-    static const uint8_t zeros[8];
+    static const uint8_t zeros[ENV_BLOCK];
     size_t n = 0;
     for (size_t at = from; at + 8 <= found->size; at += 8) {
-        if (memcmp(rec->buf + at, zeros, sizeof zeros) == 0) {
+        if (at % ENV_BLOCK == 0 && memcmp(rec->buf + at, zeros, ENV_BLOCK) == 0) {
+            at += ENV_BLOCK - 8; /* most of a new segment is empty */
+            continue;
+        }
+        if (memcmp(rec->buf + at, zeros, 8) == 0) {
             continue;
         }
         rec->behind_bytes += at < fresh ? 8 : 0;
