@@ -98,6 +98,9 @@ func matrixRuns(base runConfig, each int) []*runConfig {
 				set = faultSets[next%len(faultSets)]
 			}
 			next++
+			if selected, _ := nemesis.Select(set.nemesis); len(w.Regions) > 0 && changesMembers(selected) {
+				set = faultSets[k] // the first sets change no members
+			}
 			c := base
 			c.workload, c.nemesis, c.flags = w.Name, set.nemesis, append(append([]string(nil), base.flags...), set.flags...)
 			c.seed = base.seed + int64(number*100+k)

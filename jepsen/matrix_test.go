@@ -7,6 +7,7 @@ import (
 
 	"lockstep/jepsen/nemesis"
 	"lockstep/jepsen/report"
+	"lockstep/jepsen/workload"
 )
 
 func TestMatrixHasEveryWorkloadAndEveryFaultSet(t *testing.T) {
@@ -16,8 +17,12 @@ func TestMatrixHasEveryWorkloadAndEveryFaultSet(t *testing.T) {
 	}
 	commands, sets := map[string]bool{}, map[string]bool{}
 	for _, c := range runs {
-		if _, err := nemesis.Select(c.nemesis); err != nil {
-			t.Fatal(err)
+		selected, err := nemesis.Select(c.nemesis)
+		if err == nil {
+			_, _, err = c.places(workload.Find(c.workload), selected)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", c.command(), err)
 		}
 		commands[c.command()], sets[c.nemesis] = true, true
 	}

@@ -131,6 +131,9 @@ func (c *runConfig) places(w *workload.Workload, selected [][]*nemesis.Fault) ([
 	if c.regions == "" && len(w.Prefixes) > 0 {
 		c.regions = mergeRegions
 	}
+	if (c.regions != "" || len(w.Regions) > 0) && changesMembers(selected) {
+		return nil, 0, fmt.Errorf("membership, reconfigure and disk-loss need a cluster and a workload without regions")
+	}
 	if c.regions != "" {
 		regions, err := control.ParseRegions(c.regions)
 		c.nodes = len(regions)
@@ -147,6 +150,10 @@ func (c *runConfig) places(w *workload.Workload, selected [][]*nemesis.Fault) ([
 		return nil, c.rtt / 2, nil
 	}
 	return w.Regions, 0, nil
+}
+
+func changesMembers(selected [][]*nemesis.Fault) bool {
+	return anyFault(selected, func(f *nemesis.Fault) bool { return f.Members })
 }
 
 func anyFault(selected [][]*nemesis.Fault, is func(*nemesis.Fault) bool) bool {
