@@ -59,7 +59,8 @@ def a_lost_file_leads_to_a_new_base_backup():
         points = advance(place, 3)
         service = place.service()
         service.wait_point()
-        lost = place.files("entries-")[0]
+        (_, index), = json.loads(place.read(place.files("points/")[1]))["points"]
+        lost = max(name for name in place.files("entries-") if int(name[-16:], 16) <= index)
         content = place.read(lost)
         for name in (lost, "lockstep-repository.json", *place.files("log.json")):
             place.remove(name)
