@@ -563,6 +563,11 @@ class Node:
         return all(self.once("LOCKSTEP", "STATUS", "LINEARIZABLE", "GROUP", group["name"])
                    for group in self.status()["groups"])
 
+    def knows_histories(self) -> bool:
+        """A new group serves before it has drawn its history id. A backup of that moment has none."""
+        status = self.status()
+        return all("history" in group or group.get("feature_level", 1) < 10 for group in status.get("groups", [status]))
+
     def wait_applied(self, index, timeout=PATIENCE):
         wait_for(lambda: self.status()["applied"] >= index, timeout, "%r to apply index %d" % (self, index),
                  check=self.check_alive)
@@ -644,11 +649,14 @@ class Cluster:
         return [node for node in self.nodes if node.alive() and not node.process.paused]
 
     def start(self, timeout=PATIENCE, flags=()):
-        """Start every node that does not run, wait until all of them answer reads; returns the leader."""
+        """Start every node that does not run, wait until all of them answer reads and know their histories; returns
+        the leader."""
         for node in self.nodes:
             if not node.alive():
                 node.start(flags)
         self.wait_serving(timeout)
+        for node in self.live():
+            wait_for(node.knows_histories, timeout, "%r to know its history ids" % node, check=node.check_alive)
         return self.wait_leader(timeout, everywhere=True)
 
     def wait_serving(self, timeout=PATIENCE):

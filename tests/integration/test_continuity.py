@@ -82,7 +82,6 @@ def a_new_cluster_without_the_old_entries_displaces_no_backup():
 def a_new_cluster_completes_no_backup_of_the_old_one():
     with Cluster(2, regions=("eu", "us")) as cluster:
         path = Path(cluster.dir, "backup")
-        wait_for(lambda: all("history" in group for node in cluster.nodes for group in node.status()["groups"]))
         run("backup", path, "--addr", addr(cluster))
         (path / "backup-groups").rename(path / "backup-groups.part")  # as if it had been interrupted
         before = files_of(path)
