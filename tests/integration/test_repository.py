@@ -101,13 +101,16 @@ def an_older_point_does_not_stand_for_a_missing_one():
 
 @test
 def lost_points_cost_no_backup():
-    with Cluster(1) as cluster, Directory(cluster) as place:
-        points = advance(place, 3, *BACKS_UP, "--keep", 3)
-        lost = (place.path / "points").rename(place.volume / "lost")
-        place.run("autobackup", "--forget", history_of(cluster.leader()), code=1)
-        advance(place, 1, *BACKS_UP)
-        shutil.copytree(lost, place.path / "points", dirs_exist_ok=True)
-        expect_equal(place.restore("--to-time", points[1]), {"n": "2"}, "the oldest backup within the retention")
+    for record in (None, b"{}", b'{"bases":{}}'):  # intact, of release 0.4.0, damaged
+        with Cluster(1) as cluster, Directory(cluster) as place:
+            points = advance(place, 3, *BACKS_UP, "--keep", 3)
+            for name in place.files("backups/") if record else ():
+                place.write(name, record)
+            lost = (place.path / "points").rename(place.volume / "lost")
+            place.run("autobackup", "--forget", history_of(cluster.leader()), code=1)
+            advance(place, 1, *BACKS_UP)
+            shutil.copytree(lost, place.path / "points", dirs_exist_ok=True)
+            expect_equal(place.restore("--to-time", points[1]), {"n": "2"}, "the oldest backup within the retention")
 
 
 @test

@@ -51,7 +51,7 @@ static json_t *record_of(const struct service *s)
             (void)json_object_set_new(bases, stream->name.folder, json_integer((json_int_t)base));
         }
     }
-    return json_pack("{s:o}", "bases", bases);
+    return repository_seal(json_pack("{s:o}", "bases", bases));
 }
 
 /* A log that has begun since the last backup has a base backup of an earlier period, which does not count. */

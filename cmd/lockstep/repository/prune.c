@@ -7,6 +7,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/repository/points.h"
+#include "cmd/lockstep/repository/repository.h"
 #include "cmd/lockstep/storage/claim.h"
 
 static size_t count_before(const struct listing *listing, uint64_t key)
@@ -38,14 +39,24 @@ static bool check_base(const struct log_files *f, struct catalog_log *log, uint6
     return ok;
 }
 
-/* Gives the record of backup `i` (json_decref); an empty one if it is lost, as release 0.4.0 wrote them. */
+/* Gives the record of backup `i` (json_decref); an empty one if it is lost or damaged, as release 0.4.0 wrote them. */
 static json_t *read_record(const struct prune *p, size_t i)
 {
     char file[STORAGE_FILE_MAX];
     json_t *record =
         storage_read_json(p->audit->repository, listing_timed_file(file, REPOSITORY_BACKUPS, p->backups.at[i].key));
 
-    return record == NULL && log_files_is_loss(p->audit->repository) ? json_object() : record;
+    if (record != NULL ? repository_unseal(record) : !log_files_is_loss(p->audit->repository)) {
+        return record;
+    }
+    json_decref(record);
+    return json_object();
+}
+
+/* Stands in for an empty record: each backup has taken at most one base backup of a log. */
+static uint64_t base_by_count(const struct log_files *f, unsigned keep)
+{
+    return f->bases.n > keep ? f->bases.at[f->bases.n - keep].key : 0;
 }
 
 /* UINT64_MAX: it names none. */
@@ -92,7 +103,8 @@ static bool plan_logs(struct prune *p, const json_t *oldest, uint64_t from_ms, u
         const json_t *lowest = json_array_get(json_object_get(oldest, log->name.folder), 0);
         const uint64_t need =
             lowest != NULL ? (uint64_t)json_integer_value(lowest) : catalog_need(c, log->name.folder, from_ms);
-        const uint64_t recorded = base_in(record, log);
+        const uint64_t recorded =
+            json_object_size(record) > 0 ? base_in(record, log) : base_by_count(&p->audit->files[i], keep);
         p->bases[i] =
             need != UINT64_MAX || log->since_ms < from_ms ? catalog_base(log, need < recorded ? need : recorded) : 0;
         ok = check_base(&p->audit->files[i], log, p->bases[i], need);
