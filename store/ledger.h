@@ -5,6 +5,9 @@
 
 #include "store/store.h"
 
+/* The clearing account of LEDGER.SEND is named by this, the key of the other ledger, and ":UNIT" if it has a unit. */
+#define STORE_LEDGER_CLEARING "clearing:"
+
 struct store_ledger_stats {
     uint64_t bytes; /* as store_memory counts them */
     uint64_t entries, tombstones, consumers;

@@ -9,8 +9,9 @@
  *   lockstep.settings WHEN NAME TYPE VALUE [NAME TYPE VALUE]...
  *   lockstep.users NAME REVISION RULES [NAME REVISION RULES]...
  *
- * WHEN is `always`, or `absent` to leave alone those that have a value. TYPE is `number` or `text`. All change at once,
- * under one revision.
+ * WHEN is `always`, or `absent` to leave alone those that have a value. From STORE_LEVEL_SETTINGS_WHEN on, it may
+ * be `remove` to delete those that have the given values, or `bound` for numbers that must not fall while a
+ * transaction is prepared. TYPE is `number` or `text`. All change at once, under one revision.
  *
  * Each user of the cluster (cmd/lockstepd/acl/) has a setting whose name is STORE_USER_PREFIX and the user's name. The
  * second command changes them only if all still have the REVISION that the sender has read. 0 stands for no user. Empty
@@ -20,6 +21,7 @@
 
 #include "store/store.h"
 
+#define STORE_LEVEL_SETTINGS_WHEN 10u
 #define STORE_SETTINGS_COMMAND "lockstep.settings"
 #define STORE_USER_PREFIX "user-"
 #define STORE_USER_CHANGED "TRYAGAIN the user was changed at the same time: not changed, retry"

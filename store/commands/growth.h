@@ -28,9 +28,11 @@ uint64_t growth_guarded(struct store_growth *growth, const struct iovec *argv, u
 uint64_t growth_receipts(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_receipt(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_move(struct store_growth *growth, const struct iovec *argv, unsigned argc);
-/* LEDGER.CONSUMER, LEDGER.IMPORT, and the other commands that add to a ledger. */
+/* LEDGER.CONSUMER, IMPORT, REPLAY and SEND, and the other commands that add to a ledger. */
 uint64_t growth_ledger_consumer(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_ledger_import(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_ledger_replay(struct store_growth *growth, const struct iovec *argv, unsigned argc);
+uint64_t growth_ledger_send(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 uint64_t growth_ledger(struct store_growth *growth, const struct iovec *argv, unsigned argc);
 /* A new element with a number for a collection. */
 uint64_t growth_field_real(struct store_growth *growth, const struct iovec *argv, unsigned argc);

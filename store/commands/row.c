@@ -72,7 +72,11 @@ static bool has_only_options(const struct store_command *command, const struct i
             return false;
         }
         (void)snprintf(option, sizeof option, "[%.*s]", (int)argv[i].iov_len, (const char *)argv[i].iov_base);
-        if (strcasestr(command->arguments, option) == NULL) {
+        if (strcasestr(command->arguments, option) != NULL) {
+            continue;
+        }
+        option[strlen(option) - 1] = ' '; /* one with a value */
+        if (strcasestr(command->arguments, option) == NULL || ++i == argc) {
             return false;
         }
     }

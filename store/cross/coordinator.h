@@ -3,6 +3,7 @@
  *   coordinator  finds the shards of a command; guards, and texts of scripts
  *   kinds        commands whose keys are in several shards, by enum store_cross
  *   copy         those with CROSS_COPY, and the scratch store
+ *   send         transfers between ledgers
  *   all_keys     commands about all keys
  *   transfers    refused requests that may be retries of ledger transfers
  *   exchange     frames and replies
@@ -67,6 +68,8 @@ bool cross_all_succeed(const struct cross_call *call, size_t first, size_t end);
 void cross_copy(const struct cross_call *call);
 /* False: the command is an error even if none of its keys exists, and that is replied; or the request has ended. */
 bool cross_syntax_ok(const struct cross_call *call);
+
+void cross_ledger_send(const struct cross_call *call);
 
 void cross_all_keys(const struct cross_call *call);
 /* Makes all shards participants, and returns a bit for each. The trial fails unless every slot is open in one. */

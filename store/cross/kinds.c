@@ -67,6 +67,18 @@ static bool find_keys(const struct cross_call *call, struct presence *p)
     return ok;
 }
 
+/* As cross_syntax_ok. But as within one shard, a protected ledger refuses a write before its arguments are read. */
+static bool is_valid(const struct cross_call *call)
+{
+    const size_t begin = call->reply->len;
+    struct presence presence;
+    if (cross_syntax_ok(call)) {
+        return true;
+    }
+    call->reply->len = begin;
+    return find_keys(call, &presence) && cross_syntax_ok(call);
+}
+
 /* --- Split, and check first --------------------------------------------------------------------------------------- */
 
 /* NULL: the request has ended. */
@@ -121,7 +133,7 @@ static void run_split(const struct cross_call *call)
     const bool lacks_value = r->command->cross == CROSS_SPLIT && step > 1 && r->argc % step != 1;
     const bool tries = checks && (r->command->categories & CATEGORY_JSON) != 0;
     struct presence presence;
-    if ((!checks || find_keys(call, &presence)) && (!lacks_value || cross_syntax_ok(call)) &&
+    if ((!checks || find_keys(call, &presence)) && (!lacks_value || is_valid(call)) &&
         (!tries || parts_would_succeed(call))) {
         run_parts(call);
     }
@@ -145,7 +157,7 @@ static void run_conditional_set(const struct cross_call *call)
 {
     const struct store_request *r = &call->request;
     struct presence p;
-    if (!cross_syntax_ok(call)) {
+    if (!is_valid(call)) {
         return;
     }
     const bool wants_none = r->command->keys[0].last != KEYS_COUNTED || has_option(r, "nx");
@@ -182,7 +194,7 @@ static void run_group_read(const struct cross_call *call)
         return;
     }
     const bool has_group = store_command_arity_ok(call->request.command, split->parts[0].request.argc);
-    if ((!has_group && !cross_syntax_ok(call)) ||
+    if ((!has_group && !is_valid(call)) ||
         !exchange_checks_pass(call->scripts, send_parts(call, split, OPERATION_DRY_RUN), &call->reply->reply)) {
         free(split);
         return;
@@ -203,7 +215,7 @@ static void run_first_match(const struct cross_call *call)
 {
     const size_t ticket = next_ticket(call);
     struct presence p;
-    if (!cross_syntax_ok(call) || !find_keys(call, &p)) {
+    if (!is_valid(call) || !find_keys(call, &p)) {
         return;
     }
     if (p.n_present == 0) {
@@ -250,7 +262,7 @@ static void run_element(const struct cross_call *call)
     const bool from_head = names_ends && arg_is(r->argv[3], "left"),
                to_head = !names_ends || arg_is(r->argv[4], "left");
     const unsigned quiet = OPERATION_QUIET | OPERATION_ESSENTIAL;
-    if (!cross_syntax_ok(call)) {
+    if (!is_valid(call)) {
         return;
     }
     const size_t first = cross_probe_keys(call);
@@ -290,7 +302,7 @@ void cross_spread(const struct cross_call *call)
         run_first_match(call);
         break;
     case CROSS_ELEMENT:
-        run_element(call);
+        ((command->flags & COMMAND_LEDGER) != 0 ? cross_ledger_send : run_element)(call);
         break;
     case CROSS_COPY:
         cross_copy(call);

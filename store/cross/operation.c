@@ -2,6 +2,7 @@
 
 #include "store/commands/json/set.h"
 #include "store/commands/ledger/recall.h"
+#include "store/commands/ledger/send.h"
 #include "store/commands/streams/read.h"
 #include "store/cross/value.h"
 #include "store/guards/receipt.h"
@@ -74,7 +75,8 @@ bool operation_is_valid(const struct operation *operation, unsigned level)
     case OPERATION_RECALL:
         return arg_is(r->argv[0], RECALL_COMMAND) && operation->operand < KEY_SLOTS && read_recall(r, &receipt);
     case OPERATION_DRY_RUN:
-        return arg_is(r->argv[0], "xreadgroup") || arg_is(r->argv[0], "json.mset");
+        return arg_is(r->argv[0], "xreadgroup") || arg_is(r->argv[0], "json.mset") ||
+               arg_is(r->argv[0], "ledger.transfer");
     default:
         return false;
     }
@@ -224,6 +226,8 @@ static void check(struct store_scripts *s, const struct operation *operation, st
         check_condition(s, operation, to);
     } else if (operation->kind == OPERATION_RECALL) {
         lacks_room = check_recall(s, operation, to);
+    } else if (operation->kind == OPERATION_DRY_RUN && (request->command->flags & COMMAND_LEDGER) != 0) {
+        run_as(s, request, COMMAND_WRITE | COMMAND_LEDGER, send_try_half, reply);
     } else if (operation->kind == OPERATION_DRY_RUN) {
         run_as(s, request, COMMAND_WRITE,
                arg_is(request->argv[0], "json.mset") ? json_mset_check : stream_delivery_check, reply);

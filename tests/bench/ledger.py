@@ -1,7 +1,7 @@
 """Scenario "ledger": LEDGER.TRANSFER beside SET, on the same three nodes and in turns. Once between random accounts, and
 once with 90 % of the transfers between the same two. PostgreSQL with a synchronous standby makes the same transfers, if it
 is installed: with one request at a time, as its clients do. The part "accounts" compares a cluster that has ten million
-accounts with one that has a thousand."""
+accounts with one that has a thousand. The part "chain" compares a ledger with a hash chain and one without."""
 
 import itertools
 import os
@@ -92,6 +92,28 @@ def with_many_accounts(args, say, load):
     return enough
 
 
+def chain_seconds(args, load, cluster, depth, config):
+    """The nodes' CPU time for a transfer in a new ledger."""
+    cluster.leader().call("LEDGER.DROP", "books", "FORCE")
+    cluster.leader().call("LEDGER.CONFIG", "books", *config)
+    open_accounts(cluster.leader(), FEW)
+    before = sum(node.process.cpu_seconds() for node in cluster.nodes)
+    measure(args, load, cluster, ["--command", RANDOM], depth, 1, FEW)
+    n = cluster.leader().call("XLEN", "books") - (2 * FEW if "KEEP" in config else 0)
+    return (sum(node.process.cpu_seconds() for node in cluster.nodes) - before) / n
+
+
+def with_chain(args, say, load):
+    """KEEP also adds a lookup of tombstones, so this is an upper bound."""
+    with Cluster(3, directory=os.path.join(args.dir, "ledger-chain")) as cluster:
+        for depth in (1, 16):
+            rounds = [[chain_seconds(args, load, cluster, depth, (option, 3600)) for option in ("DEDUP", "KEEP")]
+                      for _ in range(args.rounds)]
+            say("depth %2d  a transfer takes three nodes %.1f us, and %.1f us with a hash chain: x %.2f"
+                % (depth, *(1e6 * statistics.median(side) for side in zip(*rounds)),
+                   statistics.median(chained / plain for plain, chained in rounds)))
+
+
 def measure_peer(args, peer, same):
     """As `measure`."""
     before = peer.processor_seconds() + client_seconds()
@@ -118,10 +140,12 @@ def beside_postgres(args, say, load):
 
 
 def run(args, say, load):
-    parts = (args.parts or "set,accounts,postgres").split(",")
+    parts = (args.parts or "set,accounts,chain,postgres").split(",")
     enough = [beside_set(args, say, load, depth) for depth in (1, 16) if "set" in parts]
     if "accounts" in parts:
         enough.append(with_many_accounts(args, say, load))
+    if "chain" in parts:
+        with_chain(args, say, load)
     if "postgres" in parts:
         beside_postgres(args, say, load)
     return 0 if all(enough) else 1

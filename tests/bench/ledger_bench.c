@@ -4,6 +4,7 @@
  *   ledger_bench ids count                         memory of one remembered id
  *   ledger_bench queries entries                   a lookup, a past balance and a page of a statement
  *
+ * The variable LEVEL sets the feature level: at 9, there is no hash chain.
  * To count the instructions of the measured transfers: valgrind --tool=callgrind --toggle-collect=measured_apply */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -29,6 +30,7 @@ struct bench {
     struct store *store;
     struct store_batch batch;
     uint64_t accounts, transfers, time_ms, spent_ns;
+    unsigned level;
     bool is_measuring;
 };
 
@@ -51,7 +53,7 @@ static void flush(struct bench *bench)
 {
     void *data = NULL;
     size_t len = 0;
-    require(store_batch_seal(&bench->batch, bench->time_ms, STORE_LEVEL_MAX, &data, &len) == STORE_OK, "no memory");
+    require(store_batch_seal(&bench->batch, bench->time_ms, bench->level, &data, &len) == STORE_OK, "no memory");
     if (bench->is_measuring) {
         measured_apply(bench, data, len);
     } else {
@@ -178,6 +180,8 @@ int main(int argc, char **argv)
 {
     struct bench bench = {
         .store = store_new(&(struct store_config){.hash_seed = 42}), .accounts = 1000, .time_ms = START_MS};
+    const char *level = getenv("LEVEL");
+    bench.level = level != NULL ? (unsigned)strtoul(level, NULL, 10) : STORE_LEVEL_MAX;
     const char *what = argc > 1 ? argv[1] : "transfer";
     const uint64_t n = argc > 2 ? strtoull(argv[2], NULL, 10) : bench.accounts;
     require(bench.store != NULL && n >= 10, "the number must be at least 10");

@@ -63,7 +63,8 @@ struct entry {
 
 static struct {
     uint64_t now_ms, keep_ms, dedup_ms, watermark_ms;
-    bool has_keep, timed_ids, wide, no_archive;
+    uint64_t refusals_watermark_ms;
+    bool has_chain_level, has_keep, timed_ids, wide, no_archive;
     struct account accounts[ACCOUNTS];
     struct transfer transfers[TRANSFERS_MAX];
     struct entry entries[ENTRIES_MAX];
@@ -474,6 +475,17 @@ static void reply_success(const struct transfer *t, unsigned entry, bool replaye
     }
 }
 
+static bool is_expired(const struct transfer *t)
+{
+    return model.timed_ids && t->state == UNKNOWN && t->id_ms > 0 &&
+           (t->id_ms <= model.watermark_ms || t->id_ms <= model.refusals_watermark_ms);
+}
+
+static void reply_not_pending(const struct transfer *t)
+{
+    REPLY("%s", model.has_chain_level && is_expired(t) ? "-IDEXPIRED ..." : "-NOTPENDING ...");
+}
+
 static void model_transfer(struct transfer *t, unsigned options)
 {
     if (t->state == REFUSED) {
@@ -482,7 +494,7 @@ static void model_transfer(struct transfer *t, unsigned options)
         reply_success(t, t->first, true, options);
     } else if (model.timed_ids && (t->id_ms == 0 || t->id_ms > model.now_ms + MINUTE_MS)) {
         REPLY("-ERR ...");
-    } else if (model.timed_ids && t->id_ms <= model.watermark_ms) {
+    } else if (is_expired(t)) {
         REPLY("-IDEXPIRED ...");
     } else if (apply_legs(t, t->seconds > 0 ? PENDING : DONE, NULL)) {
         t->due_ms = model.now_ms + t->seconds * UINT64_C(1000);
@@ -497,7 +509,7 @@ static void model_transfer(struct transfer *t, unsigned options)
 static void model_post(struct transfer *t, const money *amounts, bool per_leg, unsigned options)
 {
     if (t->state != PENDING && t->state != POSTED) {
-        REPLY("-NOTPENDING ...");
+        reply_not_pending(t);
         return;
     }
     const bool replayed = t->state == POSTED;
@@ -520,7 +532,7 @@ static void model_post(struct transfer *t, const money *amounts, bool per_leg, u
 static void model_void(struct transfer *t, unsigned options)
 {
     const bool replayed = t->state >= VOIDED;
-    REPLY("-NOTPENDING ...");
+    reply_not_pending(t);
     if (replayed || (t->state == PENDING && apply_legs(t, VOIDED, NULL))) {
         reply_success(t, t->last, replayed, options);
     }
@@ -553,7 +565,10 @@ static void model_advance(uint64_t ms)
         ck_assert(apply_legs(&model.transfers[holds[i]], TIMEOUT, NULL));
     }
     for (struct transfer *t = model.transfers; t < model.transfers + model.n_transfers; t++) {
-        t->state = t->state == REFUSED && t->due_ms <= model.now_ms ? UNKNOWN : t->state;
+        if (t->state == REFUSED && t->due_ms <= model.now_ms) {
+            t->state = model.has_chain_level && model.timed_ids && t->id_ms > 0 ? REFUSED : UNKNOWN;
+            t->due_ms = 0;
+        }
     }
 }
 
@@ -562,13 +577,13 @@ static void model_get(const struct transfer *t)
     static const char *const states[] = {[REFUSED] = "refused", "done", "pending", "posted", "voided", "timeout"};
     const bool has_legs = t->state == PENDING || (t->state != REFUSED && t->first >= model.trimmed);
     if (t->state == UNKNOWN) {
-        REPLY("_");
+        REPLY(is_expired(t) ? "-IDEXPIRED ..." : "_");
         return;
     }
     REPLY("%%9 $id $%s $state $%s", t->id.text, states[t->state]);
     put_id("entry", t->state != REFUSED, t->first);
     put_id("end", t->state >= POSTED, t->last);
-    put_number("deadline", t->state == REFUSED || t->state == PENDING, t->due_ms);
+    put_number("deadline", (t->state == REFUSED && t->due_ms > 0) || t->state == PENDING, t->due_ms);
     if (put_field("legs", has_legs)) {
         PUT(" *%u", t->n);
         for (unsigned i = 0; i < t->n; i++) {
@@ -638,13 +653,14 @@ static unsigned model_statement(unsigned account, unsigned first, unsigned end, 
     return oldest;
 }
 
-static void model_info(void)
+/* `chain`: the fields from "id" on, which the model does not compute. */
+static void model_info(const char *chain)
 {
     unsigned accounts = 0;
     for (unsigned i = 0; i < ACCOUNTS; i++) {
         accounts += model.accounts[i].exists;
     }
-    REPLY("%%15");
+    REPLY("%%20");
     put_number("keep", model.has_keep, model.keep_ms / 1000);
     PUT(" $dedup :%" PRIu64 " $timedids :%d $wide :%d $noarchive :%d $accounts :%u $entries :%u $added :%u",
         model.dedup_ms / 1000, model.timed_ids, model.wide, model.no_archive, accounts, model.n_entries - model.trimmed,
@@ -656,12 +672,14 @@ static void model_info(void)
     for (unsigned i = 0; i < CONSUMERS; i++) {
         const unsigned acked = model.consumers[i].acked;
         if (model.consumers[i].exists) {
-            PUT(" %%5 $name $c%u $n :%u", i, acked);
+            PUT(" %%6 $name $c%u $n :%u", i, acked);
             put_id("entry", acked > 0, acked - 1);
             put_number("lag", true, model.n_entries - acked);
             put_id("oldest", acked < model.n_entries, acked);
+            PUT(" $seal _");
         }
     }
+    PUT("%s", chain);
 }
 
 #endif

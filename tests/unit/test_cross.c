@@ -192,6 +192,23 @@ START_TEST(a_script_transfers_in_the_ledgers_of_two_shards)
 }
 END_TEST
 
+START_TEST(a_transfer_between_shards_makes_both_halves_or_none)
+{
+    RUN("ledger.open a u nofloor ; ledger.open c v ; ledger.open c w ; ledger.state c w frozen ;");
+    for (unsigned i = 1; i < 3; i++) {
+        cluster.shards[i].memory_left = 0;
+        ck_assert_ptr_nonnull(strstr(RUN("ledger.send a c t u v 5"), "OOM"));
+        cluster.shards[i].memory_left = UINT64_MAX;
+    }
+    ck_assert_ptr_nonnull(strstr(RUN("ledger.send a c r u w 5"), "-FROZEN"));
+    ck_assert_str_eq(RUN("xlen a", "xlen c"), ":0 :0");
+    for (unsigned i = 0; i < 2; i++) {
+        ck_assert_str_eq(RUN("ledger.send a c t u v 5", "xlen a", "xlen c"), "$" EPOCH "-0 :1 :1");
+        cluster.shards[1].memory_left = cluster.shards[2].memory_left = 0;
+    }
+}
+END_TEST
+
 START_TEST(a_transaction_changes_the_scripts_of_all_shards)
 {
     struct store_stats stats;
@@ -270,6 +287,7 @@ int main(void)
     tcase_add_test(tests, memory_is_judged_at_the_shard_of_the_key);
     tcase_add_test(tests, a_retry_within_one_shard_finds_the_idempotency_record);
     tcase_add_test(tests, a_renamed_lock_stays_a_lock);
+    tcase_add_test(tests, a_transfer_between_shards_makes_both_halves_or_none);
     tcase_add_test(tests, a_script_transfers_in_the_ledgers_of_two_shards);
     tcase_add_test(tests, a_transaction_changes_the_scripts_of_all_shards);
     tcase_add_loop_test(tests, a_failed_restore_changes_no_shard, 0, 3);

@@ -116,7 +116,7 @@ static const char *unproven_commands(void)
         const struct store_command *next = store_command_at(i + 1);
         const bool is_container = next != NULL && begins(next->name, row->name) && next->name[strlen(row->name)] == '|';
         if ((row->flags & (COMMAND_WRITE | COMMAND_INTERNAL | COMMAND_GUARD)) == COMMAND_WRITE && !is_container &&
-            !has_changed_state[i] && !is_refused(row->name)) {
+            !has_changed_state[i] && row->level <= cluster.level && !is_refused(row->name)) {
             append_text(names, sizeof names, " %s", row->name);
         }
     }
@@ -345,7 +345,8 @@ static void draw_command(char *text, bool is_alone, bool is_once)
     do {
         const size_t i = draw(PATTERNS);
         pattern = i < COMMANDS ? commands[i] : more_commands[i - COMMANDS];
-    } while (is_refused(pattern) || (begins(pattern, "ledger") && !this_round.has_ledgers) ||
+    } while (is_refused(pattern) || row_of(pattern)->level > cluster.level ||
+             (begins(pattern, "ledger") && !this_round.has_ledgers) ||
              ((begins(pattern, "flush") || begins(pattern, "swapdb")) &&
               ((this_round.has_ledgers && cluster.level < STORE_LEVEL_OVERDUE) || is_once)) ||
              (!is_alone && (row_of(pattern)->flags & (COMMAND_NOSCRIPT | COMMAND_SCRIPT)) != 0));

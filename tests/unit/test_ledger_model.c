@@ -51,6 +51,10 @@ static const char *const goals[] = {
     "lower DEDUP forgets ids",
     "empty journal",
     "second page",
+    "refusal outlives its record",
+    "refusal is forgotten",
+    "LEDGER.POST -IDEXPIRED",
+    "LEDGER.GET -IDEXPIRED",
     "import with tombstones",
     "import with a trimmed hold",
 };
@@ -411,6 +415,33 @@ static unsigned forget_ids(void)
     return left;
 }
 
+/* INFO has only the higher of the two watermarks. Gives that of the tombstones. */
+static uint64_t follow_refusals(void)
+{
+    const char *head = inside(after(inside(say(&probe, "LEDGER.EXPORT b 0 COUNT 1"))));
+    const uint64_t ms =
+        strstr(head, "refusals-watermark") != NULL ? number_at(field_of(head, "refusals-watermark")) : 0;
+    require(ms == model.refusals_watermark_ms ||
+                (ms > model.refusals_watermark_ms && ms + model.dedup_ms <= model.now_ms),
+            "refusals are forgotten before DEDUP");
+    model.refusals_watermark_ms = ms;
+    for (struct transfer *t = model.transfers; t < model.transfers + model.n_transfers; t++) {
+        if (t->state == REFUSED && t->due_ms == 0) {
+            reach(true, t->id_ms <= ms ? "refusal is forgotten" : "refusal outlives its record");
+            t->state = t->id_ms <= ms ? UNKNOWN : REFUSED;
+            if (t->state == REFUSED && t->id_ms + model.dedup_ms + MINUTE_MS <= model.now_ms) {
+                require(false, "a refusal is kept for too long");
+            }
+        }
+    }
+    return number_at(field_of(head, "watermark"));
+}
+
+static const char *chain_fields(void)
+{
+    return strstr(say(&probe, "LEDGER.INFO b"), " $id ");
+}
+
 /* The store may choose when it trims and forgets, within bounds. The model checks these, and follows. */
 static void follow_retention(void)
 {
@@ -419,6 +450,7 @@ static void follow_retention(void)
         (void)forget_ids();
         return;
     }
+    const uint64_t watermark_ms = follow_refusals();
     const char *info = say(&probe, "LEDGER.INFO b");
     const unsigned trimmed = model.n_entries - (unsigned)number_at(field_of(info, "entries"));
     const uint64_t old_watermark_ms = model.watermark_ms;
@@ -427,7 +459,10 @@ static void follow_retention(void)
     require(trimmed >= (model.has_keep ? trimmable(model.now_ms - TRIM_DELAY_MS) : model.trimmed), "trimmed late");
     require(trimmed == 0 || model.entries[trimmed - 1].left == 0, "trimmed a part of a transfer");
     reach(trimmed == model.n_entries, "empty journal");
-    model.watermark_ms = number_at(field_of(info, "watermark"));
+    model.watermark_ms = watermark_ms;
+    require(number_at(field_of(info, "watermark")) ==
+                (watermark_ms > model.refusals_watermark_ms ? watermark_ms : model.refusals_watermark_ms),
+            "the watermarks differ");
     for (unsigned i = 0; dedup_was_lowered && i < model.trimmed; i++) {
         const struct entry *e = &model.entries[i];
         if (e->transfer != NULL && e->transfer->last == i && is_tombstone(e->transfer) &&
@@ -470,7 +505,7 @@ static void step_lookups(void)
     model_account(account);
     compare();
     LINE("LEDGER.INFO b");
-    model_info();
+    model_info(chain_fields());
     compare();
 }
 
@@ -643,6 +678,7 @@ static void step_import(void)
     store_free(target.store);
     target.store = probe_store(step); /* another cluster has another seed */
     target.time_ms = probe.time_ms;
+    target.level = probe.level;
     if (draw(4) == 0) {
         import_from(&target, &probe, "b", 100);
         expect(&target, "+OK", "LEDGER.IMPORT b ABORT");
@@ -653,6 +689,7 @@ static void step_import(void)
     expect(&target, "+OK", "LEDGER.IMPORT b COMMIT");
     expect(&target, "+OK", "LEDGER.IMPORT b COMMIT");
     expect(&target, "-BUSYKEY ...", "LEDGER.IMPORT b BEGIN");
+    ck_assert_ptr_nonnull(strstr(say(&target, "LEDGER.INFO b"), chain_fields()));
     expect(&probe, "-INUSE ...", "DEL b");
     expect(&probe, "-INUSE ...", "LEDGER.DROP b");
     expect(&probe, ":1", "LEDGER.DROP b FORCE");
@@ -701,7 +738,14 @@ static void run_history(void)
     for (step = 0; step < STEPS; step++) {
         const unsigned before = model.n_entries;
         unsigned kind = 0;
-        probe.level = step < 300 ? probe.level : step < 500 ? NEW_COMMANDS_LEVEL - 1 : STORE_LEVEL_MAX;
+        probe.level = step < 300                        ? probe.level
+                      : step < 500                      ? NEW_COMMANDS_LEVEL - 1
+                      : step < 500 + history % 3 * 1500 ? NEW_COMMANDS_LEVEL
+                                                        : STORE_LEVEL_MAX;
+        if (probe.level == STORE_LEVEL_MAX && !model.has_chain_level) { /* any write extends the ledger */
+            expect(&probe, ":0", "LEDGER.CONSUMER DESTROY b nobody");
+            model.has_chain_level = true;
+        }
         for (unsigned rest = draw(1000); rest >= kinds[kind].per_mille; kind++) {
             rest -= kinds[kind].per_mille;
         }

@@ -197,8 +197,30 @@ static struct store *sample_with_retention(void)
                                         "LEDGER.IMPORT other ADD 1 1 type ledger",
                                         "LEDGER.IMPORT other ADD 2 3 type account name a balance 5"};
     struct store *store = probe_store(PROBE_SEED);
+    entry_level = STORE_LEVEL_RETENTION;
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         tell_at(store, i < 7 ? 1699999995000 : 1700000000000, lines[i]);
+    }
+    entry_level = STORE_LEVEL_MAX;
+    return store;
+}
+
+/* A chain that starts with balances, an old refusal, a seal, and an import's token. */
+static struct store *sample_with_chain(void)
+{
+    static const char *const lines[] = {
+        "LEDGER.OPEN books bank NOFLOOR",
+        "LEDGER.OPEN books ann",
+        "LEDGER.TRANSFER books old bank ann 7",
+        "LEDGER.CONFIG books KEEP 3600 TIMEDIDS",
+        "LEDGER.TRANSFER books 018bcfd0-0000-7abc-9def-000000000001 ann bank 8",
+        "LEDGER.TRANSFER books 018BCFE5-0000-7ABC-9DEF-000000000002 ann bank 3 PENDING 5 DATA text",
+        "LEDGER.CONSUMER CREATE books archive",
+        "LEDGER.ACK books archive 1 1699999000000-0 SEAL text",
+        "LEDGER.IMPORT other TOKEN 9 BEGIN"};
+    struct store *store = probe_store(PROBE_SEED);
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        tell_at(store, i < 5 ? 1699999000000 : 1700000000000, lines[i]);
     }
     return store;
 }
@@ -239,10 +261,13 @@ static struct store *sample_with_producers(void)
 static const struct {
     struct store *(*sample)(void);
     const char *file;
-} collections[] = {
-    {sample_with_collections, "snapshot-collections-v3.hex"}, {sample_with_ledger, "snapshot-ledger-v3.hex"},
-    {sample_with_journal, "snapshot-journal-v3.hex"},         {sample_with_retention, "snapshot-retention-v3.hex"},
-    {sample_with_older_groups, "snapshot-groups-v3.hex"},     {sample_with_producers, "snapshot-producers-v3.hex"}};
+} collections[] = {{sample_with_collections, "snapshot-collections-v3.hex"},
+                   {sample_with_ledger, "snapshot-ledger-v3.hex"},
+                   {sample_with_journal, "snapshot-journal-v3.hex"},
+                   {sample_with_retention, "snapshot-retention-v3.hex"},
+                   {sample_with_older_groups, "snapshot-groups-v3.hex"},
+                   {sample_with_producers, "snapshot-producers-v3.hex"},
+                   {sample_with_chain, "snapshot-chain-v3.hex"}};
 
 START_TEST(collections_have_the_bytes_of_the_golden_file)
 {

@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/client_port.h"
+#include "cmd/lockstepd/node/clock_lag.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/groups.h"
 #include "cmd/lockstepd/node/members.h"
@@ -302,6 +303,7 @@ static void cron_cb(uv_timer_t *handle)
     tell_core_wait(node);
     certificates_tick(node->config->certificates, uv_now(node->loop));
     for (unsigned i = 0; i < node_groups(node); i++) {
+        clock_lag_tick(node_group(node, i));
         note_latency(node, LATENCY_FSYNC, replica_take_longest_write_us(group_replica(node_group(node, i))));
     }
     if (node->log != NULL) {

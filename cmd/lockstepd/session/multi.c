@@ -278,7 +278,8 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
         return error;
     }
     /* With an id the transaction may have been executed before. Only the leader can tell. */
-    s->multi->is_once = s->multi->is_once || strcmp(entry->name, "ledger.transfer") == 0;
+    s->multi->is_once =
+        s->multi->is_once || strcmp(entry->name, "ledger.transfer") == 0 || strcmp(entry->name, "ledger.send") == 0;
     if (entry->stored && !s->multi->is_once && lacks_memory_for(s, entry->row, argv, argc)) {
         return ERROR_OOM;
     }

@@ -2,6 +2,7 @@
 #include "store/commands/ledger/text.h"
 #include "store/value/ledger/ledger_import.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
 
 struct exporter {
@@ -47,6 +48,12 @@ static void put_id(struct exporter *x, const char *name, struct stream_id id)
     stream_reply_id(x->call, id);
 }
 
+static void put_hex(struct exporter *x, const char *name, struct iovec bytes)
+{
+    put_name(x, name);
+    ledger_reply_hex(x->call, bytes);
+}
+
 static void record_begin(struct exporter *x, const char *type)
 {
     x->records++;
@@ -64,7 +71,7 @@ static void record_end(struct exporter *x)
 
 static void export_head(struct exporter *x, struct iovec element)
 {
-    const struct ledger_head *head = &x->head;
+    struct ledger_head *head = &x->head;
     (void)element;
     record_begin(x, "ledger");
     if ((head->flags & LEDGER_KEEPS) != 0) {
@@ -77,7 +84,14 @@ static void export_head(struct exporter *x, struct iovec element)
     put_digits(x, "added", head->journal.added);
     put_digits(x, "entries", stream_length(&x->ledger));
     put_id(x, "last-trimmed", head->journal.deleted);
-    put_digits(x, "watermark", ledger_watermark_ms(&x->ledger));
+    put_digits(x, "watermark", head->forgotten_ms > 0 ? head->forgotten_ms + LEDGER_ID_AHEAD_MS : 0);
+    put_unless(x, "refusals-watermark", head->refused_ms, 0);
+    if ((head->flags & LEDGER_CHAINED) != 0) {
+        put_hex(x, "id", LEDGER_BYTES_OF(head->chain.identity));
+        put_digits(x, "chain-start", head->chain_start);
+        put_hex(x, "start-hash", LEDGER_BYTES_OF(head->chain.start));
+        put_hex(x, "trimmed-hash", LEDGER_BYTES_OF(head->chain.trimmed));
+    }
     record_end(x);
 }
 
@@ -161,6 +175,27 @@ static void put_detached_legs(struct exporter *x, const struct record *hold)
     put_bytes(x, "data", legs.data);
 }
 
+static void put_refusal(struct exporter *x, const struct record *record)
+{
+    put_digits(x, "hash", record->arguments);
+    put_digits(x, "reason", record->outcome);
+    put_digits(x, "leg", record->leg);
+}
+
+/* Any 128 bits are a ULID. */
+static void export_refusal(struct exporter *x, struct iovec element)
+{
+    char text[TIMED_ID_TEXT_MAX];
+    struct record record;
+    struct timed_id id;
+    if (refusal_parse(element, &id, &record) && timed_id_ms(&id) > x->head.refused_ms) {
+        record_begin(x, "refusal");
+        put_bytes(x, "id", timed_id_format(&id, SPELLING_ULID + SPELLING_UPPER, text));
+        put_refusal(x, &record);
+        record_end(x);
+    }
+}
+
 static void export_record(struct exporter *x, struct iovec element)
 {
     struct record record;
@@ -171,9 +206,7 @@ static void export_record(struct exporter *x, struct iovec element)
     put_bytes(x, "id", record.id);
     put_unless(x, "deadline", record.due_ms, 0);
     if (record.state == STATE_REFUSED) {
-        put_digits(x, "hash", record.arguments);
-        put_digits(x, "reason", record.outcome);
-        put_digits(x, "leg", record.leg);
+        put_refusal(x, &record);
     } else {
         put_result(x, &record);
         put_digits(x, "legs", record.legs);
@@ -191,8 +224,7 @@ static void export_tombstones(struct exporter *x, struct iovec element)
         const uint8_t *fingerprint = tombstones_next(&block, &record);
         if (tombstone_entry(&record).ms > x->head.forgotten_ms) {
             record_begin(x, "tombstone");
-            put_name(x, "fingerprint");
-            ledger_reply_hex(x->call, (struct iovec){(void *)(uintptr_t)fingerprint, FINGERPRINT_BYTES});
+            put_hex(x, "fingerprint", (struct iovec){(void *)(uintptr_t)fingerprint, FINGERPRINT_BYTES});
             put_result(x, &record);
             record_end(x);
         }
@@ -207,6 +239,7 @@ static void export_consumer(struct exporter *x, struct iovec element)
     put_bytes(x, "name", consumer.name);
     put_digits(x, "n", consumer.n);
     put_id(x, "entry", consumer.entry);
+    put_bytes(x, "seal", consumer.seal);
     record_end(x);
 }
 
@@ -223,6 +256,7 @@ static const struct section {
     {ELEMENT_LIMITS, LEDGER_LIMITS_MAX, export_limits},
     {ELEMENT_ENTRY, 1, export_entry},
     {ELEMENT_RECORD, 1, export_record},
+    {ELEMENT_REFUSAL, 1, export_refusal},
     {ELEMENT_TOMBSTONES, BLOCK_TOMBSTONES_MAX, export_tombstones},
     {ELEMENT_CONSUMER, 1, export_consumer},
 };

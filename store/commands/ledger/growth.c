@@ -39,5 +39,5 @@ uint64_t growth_ledger_import(struct store_growth *g, const struct iovec *argv, 
             more += (uint64_t)legs * (LEDGER_LEG_BYTES_MAX + 5 * LEDGER_NAME_BYTES_MAX);
         }
     }
-    return argc > 3 || arg_is(argv[2], "BEGIN") ? add_to_ledger(g, argv, argc, more) : 0;
+    return argc > 5 || arg_is(argv[argc - 1], "BEGIN") ? add_to_ledger(g, argv, argc, more) : 0;
 }

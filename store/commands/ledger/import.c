@@ -10,6 +10,8 @@ struct step {
     struct store_call *call;
     struct value_change ledger;
     struct ledger_head head;
+    unsigned at;    /* of the word that names the step */
+    uint64_t token; /* 0: none was given */
 };
 
 static bool is_importing(const struct step *step)
@@ -39,12 +41,14 @@ static void begin(struct step *step)
 {
     struct store_call *call = step->call;
     if (step->ledger.value.count == 0) {
-        step->head.flags = LEDGER_CONFIGURED | LEDGER_IMPORTING;
+        step->head.flags =
+            LEDGER_CONFIGURED | LEDGER_IMPORTING | (call->level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
+        step->head.token = step->token;
         ledger_head_write(&step->ledger, &step->head);
         succeed(step);
     } else if (!is_importing(step)) {
         reply_error(call, "BUSYKEY the key holds a ledger: import into another key");
-    } else if (step->head.batches > 0) {
+    } else if (step->head.batches > 0 || step->head.token != step->token) {
         reply_error(call, "BUSYKEY an import into this key is under way: end it with LEDGER.IMPORT key ABORT");
     } else {
         reply_ok(call);
@@ -57,7 +61,7 @@ static void add_records(struct step *step)
     char text[IMPORT_ERROR_BYTES];
     struct ledger_import import;
     import_begin(&import, &step->ledger);
-    for (unsigned at = 4, number = 1; at < call->argc; number++) {
+    for (unsigned at = step->at + 2, number = 1; at < call->argc; number++) {
         const char *error = "it must begin with the number of its fields, at most 64, which follow with their values";
         int64_t n = 0;
         if (arg_integer(call->argv[at++], &n) && n > 0 && n <= IMPORT_FIELDS_MAX && 2 * n <= call->argc - at) {
@@ -79,7 +83,7 @@ static void add(struct step *step)
 {
     struct store_call *call = step->call;
     uint64_t sequence;
-    if (!ledger_number_parse(call, call->argv[3], (struct ledger_range){"the sequence number", 1, INT64_MAX},
+    if (!ledger_number_parse(call, call->argv[step->at + 1], (struct ledger_range){"the sequence number", 1, INT64_MAX},
                              &sequence)) {
         return;
     }
@@ -128,15 +132,25 @@ void cmd_ledger_import(struct store_call *call)
     enum { BEGIN, ADD, COMMIT, ABORT, STEPS };
     static const char *const words[STEPS] = {"BEGIN", "ADD", "COMMIT", "ABORT"};
     static void (*const steps[STEPS])(struct step * step) = {begin, add, commit, cancel};
-    const unsigned which = ledger_word_find(call->argv[2], words, STEPS);
+    const bool has_token = call->level >= STORE_LEVEL_CHAIN && call->argc > 4 && arg_is(call->argv[2], "TOKEN");
+    struct step step = {.call = call, .at = has_token ? 4 : 2};
+    const unsigned which = ledger_word_find(call->argv[step.at], words, STEPS);
     const struct key *key = keyspace_find(call->store, call->argv[1]);
-    struct step step = {.call = call};
-    if (which == STEPS || (which == ADD ? call->argc < 5 : call->argc > 3)) {
+    if (has_token &&
+        !ledger_number_parse(call, call->argv[3], (struct ledger_range){"TOKEN", 1, LEDGER_NEVER_MS}, &step.token)) {
+        return;
+    }
+    if (which == STEPS || (which == ADD ? call->argc < step.at + 3 : call->argc > step.at + 1)) {
         reply_syntax_error(call);
     } else if (which == BEGIN && key != NULL && key_type(key) != KEYSPACE_LEDGER) {
         reply_error(call, "BUSYKEY the key exists: delete it, or import into another key");
     } else if (collection_change(call, call->argv[1], KEYSPACE_LEDGER, &step.ledger)) {
         ledger_head_read(&step.ledger.value, &step.head);
-        steps[which](&step);
+        if (step.ledger.value.count > 0 && step.token != step.head.token && which != BEGIN &&
+            (has_token || which != ABORT)) {
+            reply_error(call, "NOLEDGER another import has taken this key");
+        } else {
+            steps[which](&step);
+        }
     }
 }

@@ -127,6 +127,28 @@ static unsigned word_of(struct fields *f, const char *name, const char *const *w
 
 /* --- Records ------------------------------------------------------------------------------------------------------ */
 
+static bool is_extended(const struct fields *f)
+{
+    return (f->import->head.flags & LEDGER_EXTENDED) != 0;
+}
+
+static void read_hex(struct fields *f, const char *name, struct iovec bytes)
+{
+    (void)expect(f, name, ledger_hex_parse(value_of(f, name), bytes));
+}
+
+static void read_extension(struct fields *f, struct ledger_head *head)
+{
+    head->refused_ms = optional_number(f, "refusals-watermark", TIME_MS_MAX);
+    if ((head->flags & LEDGER_KEEPS) != 0 && find(f, "id") != NULL) {
+        head->flags |= LEDGER_CHAINED;
+        head->chain_start = number_of(f, "chain-start", 0, NUMBER_MAX);
+        read_hex(f, "id", LEDGER_BYTES_OF(head->chain.identity));
+        read_hex(f, "start-hash", LEDGER_BYTES_OF(head->chain.start));
+        read_hex(f, "trimmed-hash", LEDGER_BYTES_OF(head->chain.trimmed));
+    }
+}
+
 static const char *add_head(struct fields *f)
 {
     struct ledger_head *head = &f->import->head;
@@ -144,6 +166,9 @@ static const char *add_head(struct fields *f)
     head->journal.added = optional_number(f, "added", NUMBER_MAX);
     const uint64_t entries = optional_number(f, "entries", NUMBER_MAX);
     const uint64_t watermark_ms = optional_number(f, "watermark", TIME_MS_MAX);
+    if (is_extended(f)) {
+        read_extension(f, head);
+    }
     return is_complete(f) ? import_head(f->import, entries, watermark_ms) : f->error;
 }
 
@@ -239,18 +264,22 @@ static const char *add_refusal(struct fields *f)
 {
     struct record refusal = {.id = name_of(f, "id"), .state = STATE_REFUSED};
     refusal.arguments = number_of(f, "hash", 0, UINT64_MAX);
-    refusal.due_ms = number_of(f, "deadline", 1, TIME_MS_MAX);
+    if (find(f, "deadline") != NULL || !is_extended(f) || (f->import->head.flags & LEDGER_TIMED_IDS) == 0) {
+        refusal.due_ms = number_of(f, "deadline", 1, TIME_MS_MAX);
+    }
     refusal.outcome = number_of(f, "reason", LEDGER_NO_ACCOUNT, LEDGER_FINAL_MAX);
     refusal.leg = number_of(f, "leg", 0, LEDGER_LEGS_MAX - 1);
-    return is_complete(f) ? import_record(f->import, &refusal, NULL) : f->error;
+    if (!is_complete(f)) {
+        return f->error;
+    }
+    return refusal.due_ms > 0 ? import_record(f->import, &refusal, NULL) : import_refusal(f->import, &refusal);
 }
 
 static const char *add_tombstone(struct fields *f)
 {
     uint8_t fingerprint[FINGERPRINT_BYTES];
     struct record record = {0};
-    (void)expect(f, "fingerprint",
-                 ledger_hex_parse(value_of(f, "fingerprint"), (struct iovec){fingerprint, sizeof fingerprint}));
+    read_hex(f, "fingerprint", (struct iovec){fingerprint, sizeof fingerprint});
     read_result(f, STATE_DONE, &record);
     return is_complete(f) ? import_tombstone(f->import, fingerprint, &record) : f->error;
 }
@@ -260,6 +289,9 @@ static const char *add_consumer(struct fields *f)
     struct ledger_consumer consumer = {.name = name_of(f, "name")};
     consumer.n = number_of(f, "n", 0, NUMBER_MAX);
     consumer.entry = id_of(f, "entry");
+    if (is_extended(f)) {
+        consumer.seal = optional_text(f, "seal", LEDGER_SEAL_BYTES_MAX);
+    }
     return is_complete(f) ? import_consumer(f->import, &consumer) : f->error;
 }
 

@@ -1,6 +1,7 @@
 /* The settings and statistics of a ledger: LEDGER.INFO for clients, and store/ledger.h for the node. */
 #include "store/commands/ledger/text.h"
 #include "store/ledger.h"
+#include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
@@ -19,26 +20,54 @@ static void reply_consumers(struct store_call *call, const struct value *ledger,
     reply_array(call, ledger_count(ledger, ELEMENT_CONSUMER));
     for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &place); more; more = ledger_next(&place)) {
         (void)consumer_parse(place.element, &consumer);
-        reply_map(call, 5);
+        reply_map(call, call->level >= STORE_LEVEL_CHAIN ? 6 : 5);
         reply_text(call, "name");
         reply_bulk(call, consumer.name);
         ledger_reply_integer_field(call, "n", consumer.n);
         ledger_reply_id_field(call, "entry", consumer.entry);
         ledger_reply_integer_field(call, "lag", head->journal.added - consumer.n);
         ledger_reply_id_field(call, "oldest", id_after(ledger, head, consumer.n));
+        if (call->level >= STORE_LEVEL_CHAIN && ledger_reply_field(call, "seal", consumer.seal.iov_len > 0)) {
+            reply_bulk(call, consumer.seal);
+        }
     }
+}
+
+#define CHAIN_FIELDS 5u
+
+static void reply_chain(struct store_call *call, const struct value *ledger, struct ledger_head *head, uint64_t n)
+{
+    const bool is_chained = (head->flags & LEDGER_CHAINED) != 0;
+    struct ledger_hash hash;
+    ledger_reply_hex_field(call, "id", LEDGER_BYTES_OF(head->chain.identity), is_chained);
+    if (ledger_reply_field(call, "chain-start", is_chained)) {
+        reply_integer(call, (int64_t)head->chain_start);
+    }
+    ledger_reply_hex_field(call, "start-hash", LEDGER_BYTES_OF(head->chain.start), is_chained);
+    ledger_reply_hex_field(call, "trimmed-hash", LEDGER_BYTES_OF(head->chain.trimmed), is_chained);
+    ledger_reply_hex_field(call, "hash", LEDGER_BYTES_OF(hash), ledger_chain_at(ledger, head, n, &hash));
+}
+
+static bool parse_at(struct store_call *call, uint64_t *n)
+{
+    if (call->argc != 4 || call->level < STORE_LEVEL_CHAIN || !arg_is(call->argv[2], "AT")) {
+        reply_error(call, "ERR wrong number of arguments for 'ledger.info' command");
+        return false;
+    }
+    return ledger_number_parse(call, call->argv[3], (struct ledger_range){"the number of an entry", 0, INT64_MAX}, n);
 }
 
 void cmd_ledger_info(struct store_call *call)
 {
     struct ledger_head head;
     struct value ledger;
-    if (!ledger_open_read(call, &ledger) || !ledger_exists(call, &ledger)) {
+    uint64_t n = 0;
+    if ((call->argc > 2 && !parse_at(call, &n)) || !ledger_open_read(call, &ledger) || !ledger_exists(call, &ledger)) {
         return;
     }
     const uint64_t entries = stream_length(&ledger);
     ledger_head_read(&ledger, &head);
-    reply_map(call, 15);
+    reply_map(call, 15 + (call->level >= STORE_LEVEL_CHAIN ? CHAIN_FIELDS : 0));
     if (ledger_reply_field(call, "keep", (head.flags & LEDGER_KEEPS) != 0)) {
         reply_integer(call, (int64_t)head.keep_s);
     }
@@ -57,6 +86,9 @@ void cmd_ledger_info(struct store_call *call)
     ledger_reply_integer_field(call, "bytes", value_bytes(&ledger));
     reply_text(call, "consumers");
     reply_consumers(call, &ledger, &head);
+    if (call->level >= STORE_LEVEL_CHAIN) {
+        reply_chain(call, &ledger, &head, call->argc > 2 ? n : head.journal.added);
+    }
 }
 
 bool store_ledger_stats(const struct store *store, unsigned database, struct iovec name,

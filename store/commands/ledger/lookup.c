@@ -56,8 +56,13 @@ void cmd_ledger_get(struct store_call *call)
     if (!ledger_open_read(call, &ledger)) {
         return;
     }
-    if (record_find(&ledger, ledger_flags(&ledger), call->argv[2], &record)) {
+    struct ledger_id id;
+    const struct ledger_result found = {
+        .outcome = ledger_id_find(&ledger, ledger_flags_at(&ledger, call->level), call->argv[2], &id, &record)};
+    if (found.outcome == LEDGER_DONE) {
         reply_record(call, &ledger, &record);
+    } else if (found.outcome == LEDGER_ID_EXPIRED && call->level >= STORE_LEVEL_CHAIN) {
+        ledger_reply_result(call, NULL, &found, LEDGER_PLAIN);
     } else {
         reply_null(call);
     }

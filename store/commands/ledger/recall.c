@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/commands/ledger/send.h"
 #include "store/commands/ledger/transfers.h"
+#include "store/keyspace/state.h"
 
 /* Words of each transfer: database, ledger, id, and the hash of the other arguments. After the hash stands a "+" for
  * WITHSTATUS, or "++" for WITHBALANCES. */
@@ -20,13 +22,26 @@
 
 static bool is_transfer(const struct store_command *command)
 {
-    return command != NULL && strcmp(command->name, "ledger.transfer") == 0;
+    return command != NULL &&
+           (strcmp(command->name, "ledger.transfer") == 0 || strcmp(command->name, "ledger.send") == 0);
 }
 
-static bool parse(const struct iovec *argv, unsigned argc, uint64_t *hash, enum ledger_detail *detail)
+/* Gives the ledger and the id in `names`. Its half in the source stands for LEDGER.SEND. */
+static bool parse(const struct iovec *argv, unsigned argc, struct iovec names[2], uint64_t *hash,
+                  enum ledger_detail *detail)
 {
     struct store_call call = {.argv = argv, .argc = argc, .level = STORE_LEVEL_MAX};
     struct ledger_transfer transfer;
+    struct send send;
+    if (arg_is(argv[0], "ledger.send")) {
+        if (!send_parse(&call, &send)) {
+            return false;
+        }
+        call.argv = send.halves[SEND_SOURCE].argv;
+        call.argc = send.halves[SEND_SOURCE].argc;
+    }
+    names[0] = call.argv[1];
+    names[1] = call.argv[2];
     const bool valid = ledger_transfer_parse(&call, &transfer, detail);
     *hash = valid ? ledger_arguments_hash(&transfer.legs, transfer.pending_ms) : 0;
     return valid;
@@ -38,15 +53,13 @@ static bool add(struct store_recall *recall, unsigned database, const struct iov
     const unsigned at = recall->request.argc, n = recall->n_transfers;
     enum ledger_detail detail;
     uint64_t hash;
-    if (n == STORE_RECALL_TRANSFERS || !parse(argv, argc, &hash, &detail)) {
+    if (n == STORE_RECALL_TRANSFERS || !parse(argv, argc, recall->argv + at + 1, &hash, &detail)) {
         return false;
     }
     char(*numbers)[sizeof recall->numbers[0][0]] = recall->numbers[n];
     (void)snprintf(numbers[0], sizeof numbers[0], "%u", database);
     (void)snprintf(numbers[1], sizeof numbers[1], "%" PRId64 "%.*s", (int64_t)hash, (int)detail, "++");
     recall->argv[at] = arg_of(numbers[0]);
-    recall->argv[at + 1] = argv[1];
-    recall->argv[at + 2] = argv[2];
     recall->argv[at + 3] = arg_of(numbers[1]);
     recall->request.argc = at + TRANSFER_WORDS;
     recall->n_transfers++;
@@ -116,6 +129,7 @@ bool ledger_recall_part(const struct store_request *recall, unsigned i, struct i
 /* --- When it is applied ------------------------------------------------------------------------------------------- */
 
 struct known {
+    unsigned level;
     const struct key *key;
     struct ledger_result result;
     enum ledger_detail detail;
@@ -131,16 +145,17 @@ static bool look_up(const struct store *store, unsigned database, const struct i
         return false;
     }
     value_open(&ledger, known->key, KEYSPACE_LEDGER);
-    return ledger_recall(&ledger, names[1], hash, &known->result);
+    return ledger_recall(&ledger, ledger_flags_at(&ledger, known->level), names[1], hash, &known->result);
 }
 
 bool ledger_repeats(const struct store *store, unsigned database, const struct store_command *command,
                     const struct iovec *argv, unsigned argc)
 {
-    struct known known;
+    struct known known = {.level = store->level};
+    struct iovec names[2];
     uint64_t hash;
-    return is_transfer(command) && parse(argv, argc, &hash, &known.detail) &&
-           look_up(store, database, argv + 1, hash, &known);
+    return is_transfer(command) && parse(argv, argc, names, &hash, &known.detail) &&
+           look_up(store, database, names, hash, &known);
 }
 
 static bool parse_hash(struct iovec word, int64_t *hash, enum ledger_detail *detail)
@@ -161,6 +176,7 @@ void ledger_recall_reply(struct store_call *call, struct iovec refusal, const st
     for (unsigned i = 0; i < n && i < STORE_RECALL_TRANSFERS; i++) {
         const struct iovec *words = argv + 1 + (size_t)i * TRANSFER_WORDS;
         int64_t database, hash;
+        known[i].level = call->level;
         if (arg_integer(words[0], &database) && database >= 0 && database < STORE_DATABASES &&
             parse_hash(words[3], &hash, &known[i].detail) &&
             look_up(call->store, (unsigned)database, words + 1, (uint64_t)hash, &known[i])) {

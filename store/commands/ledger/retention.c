@@ -1,5 +1,6 @@
 /* LEDGER.CONFIG, LEDGER.CONSUMER, LEDGER.ACK and LEDGER.DROP: how long a ledger keeps what. */
 #include "store/commands/ledger/text.h"
+#include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_order.h"
 #include "store/value/ledger/ledger_retention.h"
@@ -41,6 +42,7 @@ void cmd_ledger_config(struct store_call *call)
     }
     ledger_head_read(&ledger.value, &head);
     if (parse_config(call, &head)) {
+        head.flags |= call->level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u;
         ledger_configure(&ledger, &head);
         value_change_end(&ledger, STORE_EVENT_LEDGER);
         reply_ok(call);
@@ -58,7 +60,7 @@ void cmd_ledger_consumer(struct store_call *call)
 {
     const bool creates = arg_is(call->argv[1], "CREATE");
     const struct iovec name = call->argv[3];
-    struct ledger_consumer consumer;
+    struct ledger_consumer consumer = {0};
     struct value_change ledger;
     struct ledger_head head;
     if (!creates && !arg_is(call->argv[1], "DESTROY")) {
@@ -85,32 +87,83 @@ void cmd_ledger_consumer(struct store_call *call)
     }
 }
 
-void cmd_ledger_ack(struct store_call *call)
+struct acknowledgement {
+    struct ledger_consumer position;
+    struct ledger_hash hash;
+    bool has_hash;
+};
+
+static bool parse_ack(struct store_call *call, struct acknowledgement *ack)
 {
-    struct ledger_consumer old, new = {.name = call->argv[2]};
-    struct value_change ledger;
-    struct ledger_head head;
-    struct stream_id id;
-    if (!stream_id_parse(call->argv[4], 0, &new.entry, NULL)) {
+    *ack = (struct acknowledgement){.position.name = call->argv[2]};
+    for (unsigned i = 5; i < call->argc; i += 2) {
+        if (ledger_option_is(call, i, "HASH") && ledger_hex_parse(call->argv[i + 1], LEDGER_BYTES_OF(ack->hash))) {
+            ack->has_hash = true;
+        } else if (ledger_option_is(call, i, "SEAL") && call->argv[i + 1].iov_len <= LEDGER_SEAL_BYTES_MAX) {
+            ack->position.seal = call->argv[i + 1];
+        } else {
+            reply_error(call, "ERR syntax error: HASH takes 64 hexadecimal digits, and SEAL up to %u bytes",
+                        LEDGER_SEAL_BYTES_MAX);
+            return false;
+        }
+    }
+    if (!stream_id_parse(call->argv[4], 0, &ack->position.entry, NULL)) {
         stream_reply_invalid_id(call);
-        return;
+        return false;
     }
-    if (!ledger_number_parse(call, call->argv[3], (struct ledger_range){"the number of an entry", 0, INT64_MAX},
-                             &new.n) ||
-        !ledger_open_change(call, call->argv[1], &ledger) || !ledger_exists(call, &ledger.value)) {
-        return;
-    }
-    ledger_head_read(&ledger.value, &head);
-    if (!ledger_consumer_read(&ledger.value, new.name, &old)) {
-        reply_error(call, "NOCONSUMER there is no such consumer: create it with LEDGER.CONSUMER CREATE");
-    } else if (new.n <= old.n) {
-        reply_integer(call, 0);
-    } else if (!ledger_entry_id(&ledger.value, &head.journal, new.n, &id) || stream_id_compare(id, new.entry) != 0) {
+    return ledger_number_parse(call, call->argv[3], (struct ledger_range){"the number of an entry", 0, INT64_MAX},
+                               &ack->position.n);
+}
+
+/* False: the error has been replied. */
+static bool ack_fits(struct store_call *call, const struct value *ledger, const struct acknowledgement *ack)
+{
+    struct ledger_head head;
+    struct ledger_hash hash;
+    struct stream_id id;
+    ledger_head_read(ledger, &head);
+    if (!ledger_entry_id(ledger, &head.journal, ack->position.n, &id) ||
+        stream_id_compare(id, ack->position.entry) != 0) {
         reply_error(call,
                     "NOENTRY the journal has no entry with this number and id: was the ledger restored from a backup?");
-    } else {
-        ledger_consumer_write(&ledger, &new);
+        return false;
+    }
+    if (ack->has_hash &&
+        (!ledger_chain_at(ledger, &head, ack->position.n, &hash) || memcmp(&hash, &ack->hash, sizeof hash) != 0)) {
+        reply_error(call,
+                    "NOENTRY the ledger has another hash at this entry: the copy differs, or is of another ledger");
+        return false;
+    }
+    return true;
+}
+
+void cmd_ledger_ack(struct store_call *call)
+{
+    struct acknowledgement ack;
+    struct ledger_consumer old, *new = &ack.position;
+    struct value_change ledger;
+    if (call->argc > 5 && call->level < STORE_LEVEL_CHAIN) {
+        reply_error(call, "ERR wrong number of arguments for 'ledger.ack' command");
+        return;
+    }
+    if (!parse_ack(call, &ack) || !ledger_open_change(call, call->argv[1], &ledger) ||
+        !ledger_exists(call, &ledger.value)) {
+        return;
+    }
+    if (!ledger_consumer_read(&ledger.value, new->name, &old)) {
+        reply_error(call, "NOCONSUMER there is no such consumer: create it with LEDGER.CONSUMER CREATE");
+        return;
+    }
+    new->seal = new->seal.iov_len > 0 ? new->seal : old.seal;
+    const bool is_news = new->n > old.n || (new->n == old.n && !arg_equal(new->seal, old.seal));
+    if ((is_news || (ack.has_hash && new->n == old.n)) && !ack_fits(call, &ledger.value, &ack)) {
+        return;
+    }
+    if (is_news) {
+        ledger_consumer_write(&ledger, new);
         end_consumer_change(call, &ledger);
+    } else {
+        reply_integer(call, 0);
     }
 }
 

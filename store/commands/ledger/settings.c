@@ -1,5 +1,5 @@
 /* LEDGER.OPEN, LEDGER.STATE and LEDGER.LIMIT: the settings of accounts. */
-#include "store/commands/ledger/text.h"
+#include "store/commands/ledger/changes.h"
 #include "store/value/ledger/ledger_limit.h"
 
 /* A setting as the journal has it: words with blanks between them. */
@@ -105,7 +105,7 @@ static bool opening_fits(struct store_call *call, const struct opening *opening,
 }
 
 static void journal_opening(struct value_change *ledger, enum ledger_entry_kind kind,
-                            const struct ledger_account *account)
+                            const struct ledger_account *account, const struct ledger_replay *replay)
 {
     struct setting setting = {0};
     if (account->floor == LEDGER_NO_FLOOR) {
@@ -117,10 +117,10 @@ static void journal_opening(struct value_change *ledger, enum ledger_entry_kind 
         setting_add(&setting, arg_of("UNIT"));
         setting_add(&setting, account_unit(account));
     }
-    ledger_journal_setting(ledger, kind, account, (struct iovec){setting.text, setting.len});
+    ledger_journal_setting(ledger, kind, account, (struct iovec){setting.text, setting.len}, replay);
 }
 
-void cmd_ledger_open(struct store_call *call)
+void ledger_run_open(struct store_call *call, const struct ledger_replay *replay)
 {
     struct opening opening;
     struct value_change ledger;
@@ -142,7 +142,7 @@ void cmd_ledger_open(struct store_call *call)
     if (!exists || account.floor != opening.floor) {
         account.floor = opening.floor;
         ledger_account_write(&ledger, &account);
-        journal_opening(&ledger, exists ? LEDGER_FLOOR_SET : LEDGER_OPENED, &account);
+        journal_opening(&ledger, exists ? LEDGER_FLOOR_SET : LEDGER_OPENED, &account, replay);
     }
     if (opening.metadata != NULL) {
         ledger_metadata_write(&ledger, account.name, *opening.metadata);
@@ -151,9 +151,14 @@ void cmd_ledger_open(struct store_call *call)
     reply_integer(call, !exists);
 }
 
+void cmd_ledger_open(struct store_call *call)
+{
+    ledger_run_open(call, NULL);
+}
+
 /* --- LEDGER.STATE ------------------------------------------------------------------------------------------------- */
 
-void cmd_ledger_state(struct store_call *call)
+void ledger_run_state(struct store_call *call, const struct ledger_replay *replay)
 {
     static const char *const words[] = {"ACTIVE", "NODEBIT", "FROZEN", "CLOSED"};
     const unsigned state = ledger_word_find(call->argv[3], words, ACCOUNT_CLOSED + 1);
@@ -178,10 +183,15 @@ void cmd_ledger_state(struct store_call *call)
     } else {
         account.state = (uint8_t)state;
         ledger_account_write(&ledger, &account);
-        ledger_journal_setting(&ledger, LEDGER_STATE_SET, &account, arg_of(words[state]));
+        ledger_journal_setting(&ledger, LEDGER_STATE_SET, &account, arg_of(words[state]), replay);
         value_change_end(&ledger, STORE_EVENT_LEDGER);
         reply_ok(call);
     }
+}
+
+void cmd_ledger_state(struct store_call *call)
+{
+    ledger_run_state(call, NULL);
 }
 
 /* --- LEDGER.LIMIT ------------------------------------------------------------------------------------------------- */
@@ -207,7 +217,7 @@ static bool parse_limit(struct store_call *call, struct ledger_limit *limit)
 }
 
 static void journal_limit(struct value_change *ledger, const struct ledger_account *account,
-                          const struct ledger_limit *limit)
+                          const struct ledger_limit *limit, const struct ledger_replay *replay)
 {
     struct setting setting = {0};
     setting_add_number(&setting, "", limit->seconds);
@@ -217,10 +227,10 @@ static void journal_limit(struct value_change *ledger, const struct ledger_accou
     if (limit->most.count != LIMIT_NONE) {
         setting_add_number(&setting, "COUNT", limit->most.count);
     }
-    ledger_journal_setting(ledger, LEDGER_LIMIT_SET, account, (struct iovec){setting.text, setting.len});
+    ledger_journal_setting(ledger, LEDGER_LIMIT_SET, account, (struct iovec){setting.text, setting.len}, replay);
 }
 
-void cmd_ledger_limit(struct store_call *call)
+void ledger_run_limit(struct store_call *call, const struct ledger_replay *replay)
 {
     struct ledger_account account;
     struct ledger_limit limit;
@@ -240,8 +250,13 @@ void cmd_ledger_limit(struct store_call *call)
         return;
     }
     if (change == LIMIT_CHANGED) {
-        journal_limit(&ledger, &account, &limit);
+        journal_limit(&ledger, &account, &limit, replay);
     }
     value_change_end(&ledger, STORE_EVENT_LEDGER);
     reply_ok(call);
+}
+
+void cmd_ledger_limit(struct store_call *call)
+{
+    ledger_run_limit(call, NULL);
 }

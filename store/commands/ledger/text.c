@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_retention.h"
 
 static const char hex_digits[] = "0123456789abcdef";
 
@@ -33,8 +34,19 @@ bool ledger_open_read(struct store_call *call, struct value *ledger)
 
 bool ledger_open_change(struct store_call *call, struct iovec name, struct value_change *ledger)
 {
-    return collection_change(call, name, KEYSPACE_LEDGER, ledger) &&
-           ledger_is_usable(call, ledger_flags(&ledger->value));
+    struct ledger_head head;
+    if (!collection_change(call, name, KEYSPACE_LEDGER, ledger)) {
+        return false;
+    }
+    const unsigned flags = ledger_flags(&ledger->value);
+    if (flags == 0 || (flags & (LEDGER_EXTENDED | LEDGER_IMPORTING)) != 0 || call->level < STORE_LEVEL_CHAIN) {
+        return ledger_is_usable(call, flags);
+    }
+    ledger_head_read(&ledger->value, &head);
+    head.flags |= LEDGER_EXTENDED;
+    ledger_configure(ledger, &head);
+    value_change_end(ledger, STORE_EVENT_LEDGER);
+    return collection_change(call, name, KEYSPACE_LEDGER, ledger);
 }
 
 void ledger_release_overdue(struct store_call *call, struct value_change *ledger)
@@ -180,6 +192,13 @@ void ledger_reply_integer_field(struct store_call *call, const char *name, uint6
 {
     reply_text(call, name);
     reply_integer(call, (int64_t)number);
+}
+
+void ledger_reply_hex_field(struct store_call *call, const char *name, struct iovec bytes, bool applies)
+{
+    if (ledger_reply_field(call, name, applies)) {
+        ledger_reply_hex(call, bytes);
+    }
 }
 
 void ledger_reply_id_field(struct store_call *call, const char *name, struct stream_id id)

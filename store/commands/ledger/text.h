@@ -14,7 +14,8 @@ extern const char *const ledger_record_states[RECORD_STATES];
 
 /* --- Opening the key ---------------------------------------------------------------------------------------------- */
 
-/* As collection_read of argv[1], and as collection_change. Both refuse a ledger that is being imported. */
+/* As collection_read of argv[1], and as collection_change. Both refuse a ledger that is being imported. From
+ * STORE_LEVEL_CHAIN on, a configured ledger is extended before its first change. */
 bool ledger_open_read(struct store_call *call, struct value *ledger);
 bool ledger_open_change(struct store_call *call, struct iovec name, struct value_change *ledger);
 /* Releases all holds of argv[1] that have timed out, so that they cause no refusal. Opening releases only a few.
@@ -65,6 +66,7 @@ struct ledger_range {
 bool ledger_number_parse(struct store_call *call, struct iovec arg, struct ledger_range range, uint64_t *number);
 /* The arguments from `at` on, which are "COUNT count" or none. */
 bool ledger_count_parse(struct store_call *call, unsigned at, uint64_t *count);
+#define LEDGER_BYTES_OF(hash) ((struct iovec){(hash).bytes, sizeof(hash).bytes})
 /* Fills all of `bytes` from hexadecimal digits in lower case. Replies nothing. */
 bool ledger_hex_parse(struct iovec arg, struct iovec bytes);
 /* A numbered field of an exported record, such as "amount3". Gives `name`. */
@@ -92,6 +94,8 @@ static inline bool ledger_reply_field(struct store_call *call, const char *name,
     return applies;
 }
 void ledger_reply_integer_field(struct store_call *call, const char *name, uint64_t number);
+/* Null if it does not apply. */
+void ledger_reply_hex_field(struct store_call *call, const char *name, struct iovec bytes, bool applies);
 /* Null for the id 0-0. */
 void ledger_reply_id_field(struct store_call *call, const char *name, struct stream_id id);
 

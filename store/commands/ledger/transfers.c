@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "store/commands/ledger/changes.h"
+
 #define PENDING_SECONDS_MAX (366 * 24 * 60 * 60)
 #define ID "the id of a transfer"
 
@@ -186,6 +188,7 @@ bool ledger_transfer_parse(struct store_call *call, struct ledger_transfer *tran
 {
     struct ledger_legs *legs = &transfer->legs;
     unsigned at = 3;
+    transfer->replay = NULL;
     transfer->id = call->argv[2];
     transfer->recorded = call->level < STORE_LEVEL_JOURNAL;
     legs->n = 0;
@@ -207,7 +210,7 @@ bool ledger_transfer_parse(struct store_call *call, struct ledger_transfer *tran
 }
 
 /* The first `argc` arguments of POST. False: the error has been replied. */
-static bool parse_capture(struct store_call *call, unsigned argc, struct ledger_capture *capture)
+static bool parse_capture(struct store_call *call, unsigned argc, struct ledger_ending *capture)
 {
     const bool per_leg = argc > 4;
     const unsigned first = per_leg ? 5 : 3;
@@ -230,41 +233,47 @@ static bool parse_capture(struct store_call *call, unsigned argc, struct ledger_
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
 
-void cmd_ledger_transfer(struct store_call *call)
+void ledger_run_transfer(struct store_call *call, const struct ledger_replay *replay)
 {
     struct ledger_result result = {.outcome = LEDGER_MISSING};
     struct ledger_transfer transfer;
     struct value_change ledger;
     enum ledger_detail detail;
-    if (!ledger_transfer_parse(call, &transfer, &detail) ||
-        !collection_change(call, call->argv[1], KEYSPACE_LEDGER, &ledger)) {
+    if (!ledger_transfer_parse(call, &transfer, &detail) || !ledger_open_change(call, call->argv[1], &ledger)) {
         return;
     }
-    const unsigned flags = ledger_flags(&ledger.value);
-    if (flags != 0 && !ledger_is_usable(call, flags)) {
-        return;
-    }
+    transfer.replay = replay;
     if (ledger.value.count > 0) {
-        ledger_transfer(&ledger, flags, &transfer, &result);
+        ledger_transfer(&ledger, ledger_flags(&ledger.value), &transfer, &result);
     }
     end_with(call, &ledger, &result, detail);
 }
 
-void cmd_ledger_post(struct store_call *call)
+void cmd_ledger_transfer(struct store_call *call)
 {
-    struct ledger_capture capture;
+    ledger_run_transfer(call, NULL);
+}
+
+void ledger_run_post(struct store_call *call, const struct ledger_replay *replay)
+{
+    struct ledger_ending capture = {.replay = replay, .kind = LEDGER_POST};
     struct ledger_result result;
     struct value_change ledger;
     enum ledger_detail detail;
     const unsigned argc = take_last_details(call, &detail);
     if (parse_capture(call, argc, &capture) && ledger_open_change(call, call->argv[1], &ledger)) {
-        ledger_post(&ledger, call->argv[2], &capture, &result);
+        ledger_end_hold(&ledger, call->argv[2], &capture, &result);
         result.outcome = result.outcome == LEDGER_OTHER_LEGS && argc == 4 ? LEDGER_NOT_IN_PART : result.outcome;
         end_with(call, &ledger, &result, detail);
     }
 }
 
-void cmd_ledger_void(struct store_call *call)
+void cmd_ledger_post(struct store_call *call)
+{
+    ledger_run_post(call, NULL);
+}
+
+static void release(struct store_call *call, const struct ledger_ending *ending)
 {
     struct ledger_result result;
     struct value_change ledger;
@@ -272,7 +281,22 @@ void cmd_ledger_void(struct store_call *call)
     if (take_last_details(call, &detail) > 3) {
         reply_error(call, "ERR wrong number of arguments for 'ledger.void' command");
     } else if (ledger_name_ok(call, call->argv[2], ID) && ledger_open_change(call, call->argv[1], &ledger)) {
-        ledger_void(&ledger, call->argv[2], &result);
+        ledger_end_hold(&ledger, call->argv[2], ending, &result);
         end_with(call, &ledger, &result, detail);
     }
+}
+
+void ledger_run_void(struct store_call *call, const struct ledger_replay *replay)
+{
+    release(call, &(struct ledger_ending){.replay = replay, .kind = LEDGER_VOID});
+}
+
+void cmd_ledger_void(struct store_call *call)
+{
+    ledger_run_void(call, NULL);
+}
+
+void ledger_run_timeout(struct store_call *call, const struct ledger_replay *replay)
+{
+    release(call, &(struct ledger_ending){.replay = replay, .kind = LEDGER_TIMEOUT});
 }

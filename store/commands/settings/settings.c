@@ -4,14 +4,15 @@
 #include "store/commands/settings/settings_room.h"
 #include "store/keyspace/mutation.h"
 #include "store/keyspace/state.h"
-#include "store/settings_remove.h"
+#include "store/prepared.h"
+#include "store/settings.h"
 
 #define FIRST 2u /* argument: the first name */
 #define WORDS 3u /* name, type, value */
 /* Below this feature level there must be room for the old values beside the new ones. */
 #define REPLACES_FROM 3u
 
-enum when { WHEN_ALWAYS, WHEN_ABSENT, WHEN_REMOVE };
+enum when { WHEN_ALWAYS, WHEN_ABSENT, WHEN_REMOVE, WHEN_BOUND };
 
 static bool read_setting(const struct iovec *words, struct store_setting *setting)
 {
@@ -28,6 +29,11 @@ static bool is_wanted(const struct store_call *call, const struct store_setting 
 {
     struct store_setting known;
     const bool exists = settings_find(&call->store->settings, setting->name, &known);
+    int64_t old, new;
+    if (when == WHEN_BOUND && exists) {
+        return store_prepared(call->store) == NULL ||
+               (arg_integer(known.value, &old) && arg_integer(setting->value, &new) && new > old);
+    }
     return when == WHEN_REMOVE ? exists && arg_equal(known.value, setting->value) : when == WHEN_ALWAYS || !exists;
 }
 
@@ -59,8 +65,12 @@ static bool check(struct store_call *call, enum when when, unsigned *wanted)
 
 void cmd_settings(struct store_call *call)
 {
-    const bool removes = call->level >= STORE_LEVEL_SETTINGS_REMOVE && arg_is(call->argv[1], "remove");
-    const enum when when = removes ? WHEN_REMOVE : arg_is(call->argv[1], "absent") ? WHEN_ABSENT : WHEN_ALWAYS;
+    const bool removes = call->level >= STORE_LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "remove");
+    const bool is_bound = call->level >= STORE_LEVEL_SETTINGS_WHEN && arg_is(call->argv[1], "bound");
+    const enum when when = removes                           ? WHEN_REMOVE
+                           : is_bound                        ? WHEN_BOUND
+                           : arg_is(call->argv[1], "absent") ? WHEN_ABSENT
+                                                             : WHEN_ALWAYS;
     struct store_setting setting;
     unsigned wanted;
     if ((when == WHEN_ALWAYS && !arg_is(call->argv[1], "always")) || (call->argc - FIRST) % WORDS != 0) {

@@ -217,7 +217,9 @@ static void trim_ledger(struct store_call *call, const struct trim *trim)
         reply_error(call, "ERR the journal of a ledger can only be trimmed with MINID");
         return;
     }
-    if (ledger_open_change(call, call->argv[1], &ledger)) {
+    /* A step of expiry is logged as XTRIM, and must not extend the ledger. */
+    if (collection_change(call, call->argv[1], KEYSPACE_LEDGER, &ledger) &&
+        ledger_is_usable(call, ledger_flags(&ledger.value))) {
         const uint64_t removed = ledger_trim(&ledger, trim->id, trim->limit > 0 ? trim->limit : UINT64_MAX);
         value_change_end(&ledger, STORE_EVENT_XTRIM);
         reply_integer(call, (int64_t)removed);

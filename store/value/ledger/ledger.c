@@ -8,6 +8,7 @@
 #include "store/keyspace/key.h"
 #include "store/value/ledger/ledger_import.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
 #include "store/value/ledger/ledger_transfer.h"
 #include "store/value/types.h"
@@ -204,7 +205,10 @@ static bool valid(struct iovec element)
     switch (element_kind(element)) {
     case ELEMENT_HEAD:
         return element.iov_len == HEAD_BYTES ||
-               (element.iov_len == HEAD_CONFIGURED_BYTES && (element_flags(element) & LEDGER_CONFIGURED) != 0);
+               (element.iov_len == ((element_flags(element) & (LEDGER_EXTENDED | LEDGER_CHAINED)) != 0
+                                        ? HEAD_EXTENDED_BYTES
+                                        : HEAD_CONFIGURED_BYTES) &&
+                (element_flags(element) & LEDGER_CONFIGURED) != 0);
     case ELEMENT_ACCOUNT:
         return account_valid(element);
     case ELEMENT_RECORD:
@@ -223,6 +227,8 @@ static bool valid(struct iovec element)
         return tally_valid(element);
     case ELEMENT_TOMBSTONES:
         return tombstones_valid(element);
+    case ELEMENT_REFUSAL:
+        return refusal_parse(element, &(struct timed_id){0}, &record);
     case ELEMENT_ENTRY:
         return entry_valid(element);
     default:

@@ -6,7 +6,9 @@
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_H
 
+#include "store/ledger_chain.h"
 #include "store/overdue.h"
+#include "store/timed_id.h"
 #include "store/value/ledger/ledger_amount.h"
 #include "store/value/stream/stream.h"
 
@@ -21,7 +23,7 @@
  * call adds beside its legs and arguments. */
 #define LEDGER_LEG_BYTES_MAX 140u
 #define LEDGER_LEG_LIMITS_BYTES_MAX 100u
-#define LEDGER_CALL_BYTES_MAX 240u
+#define LEDGER_CALL_BYTES_MAX 420u
 
 /* Part of the format. */
 enum ledger_flags {
@@ -30,12 +32,20 @@ enum ledger_flags {
     LEDGER_NO_ARCHIVE = 1u << 2,
     LEDGER_TIMED_IDS = 1u << 3,
     LEDGER_WIDE = 1u << 4,
-    LEDGER_IMPORTING = 1u << 5
+    LEDGER_IMPORTING = 1u << 5,
+    LEDGER_EXTENDED = 1u << 6, /* it was written at STORE_LEVEL_CHAIN, and the head has the fields after `stage` */
+    LEDGER_CHAINED = 1u << 7
 };
 
 #define LEDGER_DEDUP_SECONDS_MIN 600u
 #define LEDGER_DEDUP_SECONDS_DEFAULT 86400u
 #define LEDGER_SECONDS_MAX UINT32_MAX /* of KEEP and DEDUP */
+
+struct ledger_chain {
+    struct ledger_identity identity;
+    struct ledger_hash start;
+    struct ledger_hash trimmed; /* after the newest trimmed entry, or `start` if that is later */
+};
 
 struct ledger_head {
     struct stream_head journal; /* as of a stream with these entries; `deleted` is the newest trimmed one */
@@ -50,6 +60,13 @@ struct ledger_head {
     uint64_t tombstones;   /* in the blocks that are left */
     /* Of an import: the batches so far, and the type of the last record. */
     uint64_t batches, stage;
+    uint64_t token; /* that the steps of the import must name */
+    /* Times in ids (ledger_refusal.h, ledger_id.h). */
+    uint64_t refused_ms; /* up to which refusals are forgotten. Never falls */
+    uint64_t newest_refusal_ms;
+    uint64_t spelled_ms[SPELLINGS]; /* no later id is stored in this spelling */
+    uint64_t chain_start;           /* the number of entries before the chain */
+    struct ledger_chain chain;
 };
 /* An empty value has the defaults. */
 void ledger_head_read(const struct value *ledger, struct ledger_head *head);

@@ -8,12 +8,14 @@ bool consumer_parse(struct iovec element, struct ledger_consumer *consumer)
 {
     struct reader r = read_from(element);
     *consumer = (struct ledger_consumer){.name = take_text(&r, LEDGER_NAME_BYTES_MAX)};
-    if (consumer->name.iov_len == 0 || take_rest(&r).iov_len != POSITION_BYTES) {
+    if (consumer->name.iov_len == 0 || take_rest(&r).iov_len < POSITION_BYTES) {
         return false;
     }
     consumer->n = stream_number_read(r.at, 8);
     consumer->entry = stream_id_read(r.at + 8);
-    return true;
+    r.at += POSITION_BYTES;
+    consumer->seal = take_rest(&r);
+    return consumer->seal.iov_len <= LEDGER_SEAL_BYTES_MAX;
 }
 
 bool ledger_consumer_read(const struct value *ledger, struct iovec name, struct ledger_consumer *consumer)
@@ -26,9 +28,10 @@ bool ledger_consumer_read(const struct value *ledger, struct iovec name, struct 
 
 void ledger_consumer_write(struct value_change *ledger, const struct ledger_consumer *consumer)
 {
-    uint8_t bytes[POSITION_BYTES];
+    uint8_t bytes[POSITION_BYTES + LEDGER_SEAL_BYTES_MAX];
+    const size_t len = POSITION_BYTES + name_copy((char *)bytes + POSITION_BYTES, consumer->seal).iov_len;
     (void)stream_id_write(stream_number_write(bytes, consumer->n, 8), consumer->entry);
-    ledger_put_named(ledger, ELEMENT_CONSUMER, consumer->name, (struct iovec){bytes, sizeof bytes});
+    ledger_put_named(ledger, ELEMENT_CONSUMER, consumer->name, (struct iovec){bytes, len});
 }
 
 bool ledger_slowest_consumer(const struct value *ledger, struct ledger_consumer *slowest)

@@ -5,18 +5,20 @@
 #include "store/value/ledger/ledger.h"
 
 #define LEDGER_CONSUMERS_MAX 32u
+#define LEDGER_SEAL_BYTES_MAX LEDGER_NAME_BYTES_MAX
 
 struct ledger_consumer {
     struct iovec name;
     uint64_t n; /* the newest entry that it has acknowledged */
     struct stream_id entry;
+    struct iovec seal; /* by which it recognizes what it has stored; may be empty */
 };
 
-/* The name is borrowed from the element. */
+/* Name and seal are borrowed from the element. */
 bool consumer_parse(struct iovec element, struct ledger_consumer *consumer);
 /* `consumer->name` is `name`, borrowed. False: there is none. */
 bool ledger_consumer_read(const struct value *ledger, struct iovec name, struct ledger_consumer *consumer);
-/* An existing consumer keeps its size, so acknowledgements need no memory. */
+/* An existing consumer keeps its size but for the seal, so acknowledgements need no memory. */
 void ledger_consumer_write(struct value_change *ledger, const struct ledger_consumer *consumer);
 /* False: there are no consumers. */
 bool ledger_slowest_consumer(const struct value *ledger, struct ledger_consumer *slowest);

@@ -18,16 +18,28 @@ enum ledger_element {
     ELEMENT_METADATA = 8,    /* likewise */
     ELEMENT_TALLY = 9,       /* a sum that an import has yet to bring to 0 */
     ELEMENT_TOMBSTONES = 10, /* a block of them, by its number */
+    ELEMENT_REFUSAL = 11,    /* of a timed id, by the bits of that */
     ELEMENT_ENTRY = STREAM_ENTRY
 };
 
 /* Of a name with its length. That of a tally has one byte more than an account's. */
 #define TEXT_BYTES_MAX (3 + LEDGER_NAME_BYTES_MAX)
 
-/* The head is that of a stream. In a configured ledger, the flags and numbers of 6 bytes follow. */
+/* The head is that of a stream. In a configured ledger, the flags and numbers of 6 bytes follow; in an extended one,
+ * more numbers and the chain. */
 #define HEAD_BYTES (1 + 2 * STREAM_ID_BYTES + 8u + STREAM_NUMBER_BYTES)
-enum { HEAD_DUE, HEAD_FORGOTTEN, HEAD_NUMBERS = 10 };
+enum {
+    HEAD_DUE,
+    HEAD_FORGOTTEN,
+    HEAD_NUMBERS = 10,
+    HEAD_REFUSED = 10,
+    HEAD_NEWEST_REFUSAL,
+    HEAD_SPELLED,
+    HEAD_ALL_NUMBERS = 20
+};
 #define HEAD_CONFIGURED_BYTES (HEAD_BYTES + 1 + HEAD_NUMBERS * STREAM_NUMBER_BYTES)
+#define HEAD_CHAIN_OFFSET (HEAD_BYTES + 1 + HEAD_ALL_NUMBERS * STREAM_NUMBER_BYTES)
+#define HEAD_EXTENDED_BYTES (HEAD_CHAIN_OFFSET + sizeof(struct ledger_chain))
 
 static inline enum ledger_element element_kind(struct iovec element)
 {

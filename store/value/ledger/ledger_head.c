@@ -5,7 +5,10 @@
 #define NUMBERS_OF(head)                                                                                               \
     {                                                                                                                  \
         &(head)->due_ms, &(head)->forgotten_ms, &(head)->keep_s, &(head)->dedup_s, &(head)->step_ms,                   \
-            &(head)->cutoff_ms, &(head)->blocks, &(head)->tombstones, &(head)->batches, &(head)->stage                 \
+            &(head)->cutoff_ms, &(head)->blocks, &(head)->tombstones, &(head)->batches, &(head)->stage,                \
+            &(head)->refused_ms, &(head)->newest_refusal_ms, &(head)->spelled_ms[0], &(head)->spelled_ms[1],           \
+            &(head)->spelled_ms[2], &(head)->spelled_ms[3], &(head)->spelled_ms[4], &(head)->spelled_ms[5],            \
+            &(head)->token, &(head)->chain_start                                                                       \
     }
 
 unsigned ledger_head_flags(const struct value *ledger)
@@ -26,7 +29,7 @@ uint64_t ledger_forgotten_ms(const struct value *ledger)
 
 void ledger_head_read(const struct value *ledger, struct ledger_head *head)
 {
-    uint64_t *const numbers[HEAD_NUMBERS] = NUMBERS_OF(head);
+    uint64_t *const numbers[HEAD_ALL_NUMBERS] = NUMBERS_OF(head);
     struct place place;
     *head = (struct ledger_head){.dedup_s = LEDGER_DEDUP_SECONDS_DEFAULT, .due_ms = LEDGER_NEVER_MS};
     if (ledger->count == 0) {
@@ -34,8 +37,12 @@ void ledger_head_read(const struct value *ledger, struct ledger_head *head)
     }
     const struct iovec element = value_first(ledger);
     head->flags = element_flags(element);
-    for (unsigned i = 0; i < HEAD_NUMBERS && head->flags != 0; i++) {
+    const bool is_extended = (head->flags & LEDGER_EXTENDED) != 0;
+    for (unsigned i = 0; i < (is_extended ? HEAD_ALL_NUMBERS : HEAD_NUMBERS) && head->flags != 0; i++) {
         *numbers[i] = head_number(element, i);
+    }
+    if (is_extended) {
+        memcpy(&head->chain, (const uint8_t *)element.iov_base + HEAD_CHAIN_OFFSET, sizeof head->chain);
     }
     stream_head_read(ledger, &head->journal);
     ledger_journal_end(ledger, &head->journal, &place);
@@ -44,8 +51,9 @@ void ledger_head_read(const struct value *ledger, struct ledger_head *head)
 
 void ledger_head_write(struct value_change *ledger, const struct ledger_head *head)
 {
-    const uint64_t *const numbers[HEAD_NUMBERS] = NUMBERS_OF(head);
-    uint8_t bytes[HEAD_CONFIGURED_BYTES] = {ELEMENT_HEAD};
+    const uint64_t *const numbers[HEAD_ALL_NUMBERS] = NUMBERS_OF(head);
+    const size_t len = (head->flags & LEDGER_EXTENDED) != 0 ? HEAD_EXTENDED_BYTES : HEAD_CONFIGURED_BYTES;
+    uint8_t bytes[HEAD_EXTENDED_BYTES] = {ELEMENT_HEAD};
     struct place place;
     if (head->flags == 0) {
         stream_head_write(ledger, &head->journal);
@@ -54,14 +62,15 @@ void ledger_head_write(struct value_change *ledger, const struct ledger_head *he
     uint8_t *to = stream_id_write(stream_id_write(bytes + 1, head->journal.last), head->journal.deleted);
     to = stream_number_write(to, head->journal.added, 8) + STREAM_NUMBER_BYTES;
     *to++ = (uint8_t)head->flags;
-    for (unsigned i = 0; i < HEAD_NUMBERS; i++) {
+    for (unsigned i = 0; i < HEAD_ALL_NUMBERS; i++) {
         to = stream_number_write(to, *numbers[i], STREAM_NUMBER_BYTES);
     }
+    memcpy(to, &head->chain, sizeof head->chain);
     const bool index_stays = ledger->value.count > 0 && value_at(&ledger->value, 0, &place) &&
                              element_flags(place.element) == head->flags &&
                              head_number(place.element, HEAD_DUE) == head->due_ms;
-    if (!index_stays || !value_overwrite(ledger, &place, (struct iovec){bytes + 1, sizeof bytes - 1})) {
-        ledger_put(ledger, (struct iovec){bytes, sizeof bytes});
+    if (!index_stays || !value_overwrite(ledger, &place, (struct iovec){bytes + 1, len - 1})) {
+        ledger_put(ledger, (struct iovec){bytes, len});
     }
     ledger->value.timed = true;
 }

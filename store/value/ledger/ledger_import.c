@@ -1,7 +1,9 @@
 #include "store/value/ledger/ledger_import.h"
 
 #include "store/arg.h"
+#include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
 
 #define NO_ACCOUNT "it names an account that has no record"
@@ -94,6 +96,11 @@ const char *import_head(struct ledger_import *import, uint64_t entries, uint64_t
     head->forgotten_ms = watermark_ms > 0 ? watermark_ms - LEDGER_ID_AHEAD_MS : 0;
     if (head->forgotten_ms > head->journal.deleted.ms) {
         return "the watermark does not fit 'last-trimmed'";
+    }
+    if (head->chain_start > head->journal.added ||
+        (head->chain_start >= head->journal.added - entries &&
+         memcmp(&head->chain.start, &head->chain.trimmed, sizeof head->chain.start) != 0)) {
+        return "'chain-start' does not fit the journal and the hashes";
     }
     head->cutoff_ms = head->forgotten_ms;
     head->journal.added -= entries;
@@ -244,7 +251,9 @@ const char *import_entry(struct ledger_import *import, struct ledger_entry *entr
         return error;
     }
     entry->alone = entry->kind == LEDGER_TRANSFER;
-    ledger_entry_append(import->ledger, NULL, entry);
+    struct ledger_hash chain;
+    const bool is_chained = ledger_chain_at(&import->ledger->value, &import->head, entry->n - 1, &chain);
+    ledger_entry_append(import->ledger, NULL, entry, is_chained ? &chain : NULL);
     import->head.journal.added = entry->n;
     import->head.journal.last = entry->at;
     tally_count(import->ledger, TALLY_ENTRIES, -1);
@@ -316,6 +325,16 @@ const char *import_record(struct ledger_import *import, const struct record *rec
         return open_hold(import, record);
     }
     record_write(import->ledger, record, NULL);
+    return NULL;
+}
+
+const char *import_refusal(struct ledger_import *import, const struct record *refusal)
+{
+    struct timed_id id;
+    if (!timed_id_parse(refusal->id, &id)) {
+        return "a refusal without a deadline needs a timed id";
+    }
+    refusal_add(import->ledger, &import->head, &id, refusal);
     return NULL;
 }
 

@@ -34,6 +34,8 @@ const char *import_entry(struct ledger_import *import, struct ledger_entry *entr
 /* A hold or a refusal. `detached`: the legs of an open hold whose entries are trimmed, else NULL. */
 const char *import_record(struct ledger_import *import, const struct record *record,
                           const struct ledger_legs *detached);
+/* One of ledger_refusal.h. */
+const char *import_refusal(struct ledger_import *import, const struct record *refusal);
 const char *import_tombstone(struct ledger_import *import, const uint8_t fingerprint[FINGERPRINT_BYTES],
                              const struct record *record);
 const char *import_consumer(struct ledger_import *import, const struct ledger_consumer *consumer);

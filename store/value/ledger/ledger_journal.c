@@ -6,14 +6,31 @@
 #include <xxhash.h>
 
 #include "store/arg.h"
+#include "store/value/ledger/ledger_hash.h"
 #include "store/value/ledger/ledger_order.h"
 
 /* A kind beside those of enum ledger_entry_kind, also part of the format: LEDGER_TRANSFER without a record. */
 #define KIND_ALONE 5u
-/* Where an entry has its kind and `left`. Its number follows. */
+/* Where an entry has its kind and `left`. Its number follows; in a chain, after a byte 0 and the hash. */
 #define KIND_OFFSET (1 + STREAM_ID_BYTES)
+#define HASH_OFFSET (KIND_OFFSET + 2)
 
 /* --- Reading entries ---------------------------------------------------------------------------------------------- */
+
+static inline bool has_hash(struct iovec element)
+{
+    return element.iov_len > HASH_OFFSET + sizeof(struct ledger_hash) &&
+           ((const uint8_t *)element.iov_base)[KIND_OFFSET + 1] == 0;
+}
+
+bool ledger_entry_hash(struct iovec element, struct ledger_hash *hash)
+{
+    if (!has_hash(element)) {
+        return false;
+    }
+    memcpy(hash, (const uint8_t *)element.iov_base + HASH_OFFSET, sizeof *hash);
+    return true;
+}
 
 static inline struct reader take_heading(struct iovec element, struct ledger_entry *entry)
 {
@@ -23,6 +40,7 @@ static inline struct reader take_heading(struct iovec element, struct ledger_ent
     entry->alone = (*r.at & 15) == KIND_ALONE;
     entry->kind = entry->alone ? LEDGER_TRANSFER : (enum ledger_entry_kind)(*r.at & 15);
     entry->left = *r.at++ >> 4;
+    r.at += has_hash(element) ? 1 + sizeof(struct ledger_hash) : 0;
     entry->n = take_number(&r);
     return r;
 }
@@ -168,12 +186,18 @@ unsigned ledger_entry_map(struct iovec element, uint32_t seed, struct value_map_
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
-void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry)
+void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry,
+                         struct ledger_hash *chain)
 {
-    uint8_t bytes[KIND_OFFSET + 1 + 3 * (NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX)];
+    uint8_t bytes[HASH_OFFSET + sizeof *chain + 3 * (size_t)(NUMBER_BYTES_MAX + AMOUNT_BYTES_MAX + TEXT_BYTES_MAX)];
     bytes[0] = ELEMENT_ENTRY;
     uint8_t *to = stream_id_write(bytes + 1, entry->at);
     *to++ = (uint8_t)((entry->alone ? KIND_ALONE : (unsigned)entry->kind) | entry->left << 4);
+    if (chain != NULL) {
+        ledger_hash_entry(chain, entry);
+        *to++ = 0;
+        to = mempcpy(to, chain, sizeof *chain);
+    }
     to = put_amount(put_number(to, entry->n), entry->leg.amount);
     to = put_amount(put_amount(to, entry->from_balance), entry->to_balance);
     to = put_number(put_number(to, entry->from_before), entry->to_before);

@@ -64,8 +64,11 @@ bool entry_valid(struct iovec element);
 void ledger_entry_read(struct ledger_entry *entry, struct iovec element);
 /* `place` is on the first entry of a change, and ends after its last. Balances and chains are not read. */
 void ledger_legs_read(struct place *place, struct ledger_entry *first, struct ledger_legs *legs);
-/* `last`: as for value_append. */
-void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry);
+/* The hash of the chain after this entry. False: it has none, and `hash` is unchanged. */
+bool ledger_entry_hash(struct iovec element, struct ledger_hash *hash);
+/* `last`: as for value_append. `chain` is the hash before the entry, and is advanced; NULL: there is no chain. */
+void ledger_entry_append(struct value_change *ledger, const struct place *last, const struct ledger_entry *entry,
+                         struct ledger_hash *chain);
 
 /* Sets `last` and `added` of `head` from the newest entry, so that a transfer need not write the head. `last` is then
  * the place of the last element. */

@@ -142,10 +142,10 @@ bool ledger_limits_allow(const struct value_change *ledger, struct iovec account
     return true;
 }
 
-void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount)
+void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount, uint64_t time_ms)
 {
     struct ledger_limits limits;
-    ledger_limits_read(&ledger->value, account, store_time_ms(ledger->store), &limits);
+    ledger_limits_read(&ledger->value, account, time_ms, &limits);
     for (unsigned i = 0; i < limits.n; i++) {
         usage_add(&limits.at[i].used[0], amount, 1);
     }

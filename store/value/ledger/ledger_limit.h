@@ -40,6 +40,6 @@ enum limit_change ledger_limit_set(struct value_change *ledger, struct ledger_ac
 /* May a transfer debit `amount`, after its earlier legs have debited `planned`? */
 bool ledger_limits_allow(const struct value_change *ledger, struct iovec account, int128 planned, int128 amount);
 /* Counts one transfer. */
-void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount);
+void ledger_limits_charge(struct value_change *ledger, struct iovec account, int128 amount, uint64_t time_ms);
 
 #endif

@@ -16,6 +16,7 @@ struct iovec ledger_label(struct iovec element)
         return (struct iovec){at + 1, 8};
     case ELEMENT_DUE:
         return (struct iovec){at + 1, element.iov_len - 1};
+    case ELEMENT_REFUSAL:
     case ELEMENT_ENTRY:
         return (struct iovec){at + 1, STREAM_ID_BYTES};
     default:
@@ -26,7 +27,8 @@ struct iovec ledger_label(struct iovec element)
 
 static bool is_named(uint64_t kind)
 {
-    return kind != ELEMENT_HEAD && kind != ELEMENT_TOMBSTONES && kind != ELEMENT_DUE && kind != ELEMENT_ENTRY;
+    return kind != ELEMENT_HEAD && kind != ELEMENT_TOMBSTONES && kind != ELEMENT_DUE && kind != ELEMENT_REFUSAL &&
+           kind != ELEMENT_ENTRY;
 }
 
 /* The kind, and the hash of a name or the time. Entries must have the same marks as in streams. */
@@ -37,7 +39,7 @@ static uint64_t mark_of(uint64_t kind, struct iovec label)
     if (is_named(kind)) {
         more = XXH3_64bits(label.iov_base, label.iov_len) >> 4;
     } else if (label.iov_len >= sizeof more) {
-        more = stream_number_read(label.iov_base, sizeof more);
+        more = stream_number_read(label.iov_base, sizeof more) >> (kind == ELEMENT_REFUSAL ? 4 : 0);
     }
     return stream_kind_rank((unsigned)kind) << LEDGER_MARK_BITS | (more < most ? more : most);
 }

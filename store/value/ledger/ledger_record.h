@@ -20,6 +20,7 @@ enum ledger_outcome {
     LEDGER_OVER_LIMIT,
     LEDGER_FINAL_MAX = LEDGER_OVER_LIMIT,
     /* These are not remembered: */
+    LEDGER_ID_NEW, /* only of ledger_id_find */
     LEDGER_ID_REUSED,
     LEDGER_ID_NOT_TIMED,
     LEDGER_ID_AHEAD,

@@ -8,8 +8,10 @@
 #include "store/value/ledger/ledger_retention.h"
 
 #include "store/plant.h"
+#include "store/value/ledger/ledger_chain.h"
 #include "store/value/ledger/ledger_consumer.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_tombstone.h"
 
 /* Without KEEP, younger entries are never trimmed. */
@@ -183,6 +185,9 @@ static unsigned trim_some(struct trimming *t)
         t->removed += legs.n;
         n += legs.n;
     }
+    if (n > 0 && (t->head.flags & LEDGER_CHAINED) != 0 && value_at(value, value->count - length + n - 1, &place)) {
+        (void)ledger_entry_hash(place.element, &t->head.chain.trimmed);
+    }
     value_remove_range(t->ledger, value->count - length, n);
     tombstones_end(&t->tombstones, t->ledger, &t->head);
     return n;
@@ -193,14 +198,12 @@ static unsigned trim_some(struct trimming *t)
 /* A backlog is due now rather than in the past, so that it does not hold up the expiry of other keys. */
 static uint64_t next_due_ms(const struct value_change *ledger, const struct ledger_head *head, uint64_t archived_n)
 {
-    uint64_t due_ms = LEDGER_NEVER_MS;
+    uint64_t due_ms = min_of(LEDGER_NEVER_MS, refusals_due_ms(&ledger->value, head));
     struct tombstone_block block;
     struct ledger_entry entry;
     struct place place;
-    if ((head->flags & LEDGER_KEEPS) == 0) {
-        return due_ms;
-    }
-    if (ledger_oldest_entry(&ledger->value, &entry) && entry.n + entry.left <= archived_n) {
+    if ((head->flags & LEDGER_KEEPS) != 0 && ledger_oldest_entry(&ledger->value, &entry) &&
+        entry.n + entry.left <= archived_n) {
         const uint64_t ripe_ms = entry.at.ms + head->keep_s * 1000;
         due_ms = min_of(due_ms, (ripe_ms + TRIM_INTERVAL_MS - 1) / TRIM_INTERVAL_MS * TRIM_INTERVAL_MS);
     }
@@ -227,6 +230,18 @@ void ledger_schedule(struct value_change *ledger)
     }
 }
 
+/* The ids from before these settings may have any spelling. */
+static void extend(const struct value_change *ledger, struct ledger_head *head)
+{
+    const uint64_t newest_ms = max_of(store_time_ms(ledger->store), head->journal.last.ms) + LEDGER_ID_AHEAD_MS;
+    for (unsigned i = 0; i < SPELLINGS && ledger->value.count > 1; i++) {
+        head->spelled_ms[i] = max_of(head->spelled_ms[i], newest_ms);
+    }
+    if ((head->flags & (LEDGER_KEEPS | LEDGER_CHAINED)) == LEDGER_KEEPS) {
+        ledger_chain_start(ledger, head);
+    }
+}
+
 void ledger_configure(struct value_change *ledger, struct ledger_head *head)
 {
     struct ledger_head old;
@@ -237,6 +252,9 @@ void ledger_configure(struct value_change *ledger, struct ledger_head *head)
     }
     if (head->dedup_s < old.dedup_s) {
         forget(ledger, head, LEDGER_NEVER_MS);
+    }
+    if (head->flags != old.flags && (head->flags & LEDGER_EXTENDED) != 0) {
+        extend(ledger, head);
     }
     ledger_head_write(ledger, head);
     ledger_schedule(ledger);
@@ -252,7 +270,8 @@ unsigned ledger_retain(struct value_change *ledger)
     }
     trimming_begin(&t, STREAM_ID_MAX, UINT64_MAX);
     unsigned n = purge_block(ledger, &t.head);
-    n += trim_some(&t);
+    n += refusals_purge(ledger, &t.head);
+    n += (t.head.flags & LEDGER_KEEPS) != 0 ? trim_some(&t) : 0;
     trimming_end(&t);
     return 1 + n / REMOVALS_PER_KEY;
 }

@@ -2,19 +2,22 @@
 #ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_RETENTION_H
 #define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_RETENTION_H
 
-#include "store/value/ledger/ledger.h"
+#include "store/value/ledger/ledger_element.h"
 
-/* How far the time in an id may be ahead of cluster time. */
+/* How far the time in an id may be ahead of its entries. */
 #define LEDGER_ID_AHEAD_MS UINT64_C(60000)
 
-/* No forgotten id that was accepted under TIMEDIDS has a later time. 0: nothing is forgotten. */
+/* No forgotten id that was accepted or refused under TIMEDIDS has a later time. 0: nothing is forgotten. */
 static inline uint64_t ledger_watermark_ms(const struct value *ledger)
 {
     const uint64_t forgotten_ms = ledger_forgotten_ms(ledger);
-    return forgotten_ms > 0 ? forgotten_ms + LEDGER_ID_AHEAD_MS : 0;
+    const struct iovec head = value_first(ledger);
+    const uint64_t refused_ms = head.iov_len == HEAD_EXTENDED_BYTES ? head_number(head, HEAD_REFUSED) : 0;
+    return forgotten_ms > 0 && forgotten_ms + LEDGER_ID_AHEAD_MS > refused_ms ? forgotten_ms + LEDGER_ID_AHEAD_MS
+                                                                              : refused_ms;
 }
 
-/* `head` is the ledger's, with new flags, KEEP or DEDUP. */
+/* `head` is the ledger's, with new flags, KEEP or DEDUP. With LEDGER_EXTENDED, KEEP starts the chain. */
 void ledger_configure(struct value_change *ledger, struct ledger_head *head);
 /* To be called when trimming may have become possible: after a change of consumers, or the first entry of an empty
  * journal. */

@@ -10,8 +10,8 @@
 #include "store/plant.h"
 #include "store/value/ledger/ledger_limit.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_refusal.h"
 #include "store/value/ledger/ledger_retention.h"
-#include "store/value/ledger/ledger_timed_id.h"
 
 /* One leg changes five elements, some microseconds. */
 #define WORK_LEG ((uint64_t)64 * KEYSPACE_WORK_KEY)
@@ -23,6 +23,9 @@ struct plan {
     struct value_change *ledger;
     unsigned flags;
     enum ledger_entry_kind kind;
+    const struct ledger_replay *replay;
+    uint64_t time_ms;         /* of the entries */
+    struct ledger_hash chain; /* before them */
     struct stream_head head;
     struct place last;    /* the last element of the ledger */
     bool starts_trimming; /* the journal is empty, so no trimming is scheduled */
@@ -35,9 +38,11 @@ struct plan {
 };
 
 static inline void plan_begin(struct plan *plan, struct value_change *ledger, unsigned flags,
-                              enum ledger_entry_kind kind)
+                              enum ledger_entry_kind kind, const struct ledger_replay *replay)
 {
     plan->ledger = ledger;
+    plan->replay = replay;
+    plan->time_ms = replay != NULL ? replay->ms : store_time_ms(ledger->store);
     plan->flags = flags;
     plan->kind = kind;
     plan->n = 0;
@@ -45,6 +50,12 @@ static inline void plan_begin(struct plan *plan, struct value_change *ledger, un
     plan->charges_limits = false;
     ledger_journal_end(&ledger->value, &plan->head, &plan->last);
     plan->starts_trimming = (flags & LEDGER_KEEPS) != 0 && !place_is(&plan->last, ELEMENT_ENTRY);
+    if ((flags & LEDGER_CHAINED) != 0 &&
+        !(place_is(&plan->last, ELEMENT_ENTRY) && ledger_entry_hash(plan->last.element, &plan->chain))) {
+        struct ledger_head head;
+        ledger_head_read(&ledger->value, &head);
+        plan->chain = head.chain.trimmed;
+    }
 }
 
 /* NULL: there is no such account. */
@@ -106,7 +117,8 @@ static inline enum ledger_outcome plan_payment(struct plan *plan, struct ledger_
     }
     if (from->has_limits && is_new) {
         plan->charges_limits = true;
-        if (!ledger_limits_allow(plan->ledger, from->name, plan_debits(plan, from->name), amount)) {
+        if (plan->replay == NULL &&
+            !ledger_limits_allow(plan->ledger, from->name, plan_debits(plan, from->name), amount)) {
             return LEDGER_OVER_LIMIT;
         }
     }
@@ -177,11 +189,12 @@ static bool plan_write_accounts(const struct plan *plan)
 
 static void plan_charge_limits(const struct plan *plan)
 {
+    const uint64_t now_ms = store_time_ms(plan->ledger->store);
     for (const struct ledger_account *account = plan->accounts; account < plan->accounts + plan->n_accounts;
          account++) {
         const int128 debits = account->has_limits ? plan_debits(plan, account->name) : 0;
         if (debits > 0) {
-            ledger_limits_charge(plan->ledger, account->name, debits);
+            ledger_limits_charge(plan->ledger, account->name, debits, plan->time_ms < now_ms ? plan->time_ms : now_ms);
         }
     }
 }
@@ -190,7 +203,7 @@ static void plan_charge_limits(const struct plan *plan)
 static struct stream_id plan_write(struct plan *plan, struct iovec id, struct iovec data, bool alone)
 {
     struct value_change *ledger = plan->ledger;
-    const struct stream_id first = ledger_next_id(plan->head.last, store_time_ms(ledger->store));
+    const struct stream_id first = ledger_next_id(plan->head.last, plan->time_ms);
     const struct place *last = plan_write_accounts(plan) ? &plan->last : NULL;
     for (unsigned i = 0; i < plan->n; i++) {
         struct ledger_entry *entry = &plan->entries[i];
@@ -200,7 +213,7 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
         entry->alone = alone;
         entry->id = id;
         entry->data = data;
-        ledger_entry_append(ledger, last, entry);
+        ledger_entry_append(ledger, last, entry, (plan->flags & LEDGER_CHAINED) != 0 ? &plan->chain : NULL);
         last = NULL;
         data.iov_len = 0;
         (void)keyspace_goes_on(ledger->store, WORK_LEG);
@@ -215,7 +228,7 @@ static struct stream_id plan_write(struct plan *plan, struct iovec id, struct io
 }
 
 void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind kind,
-                            const struct ledger_account *account, struct iovec text)
+                            const struct ledger_account *account, struct iovec text, const struct ledger_replay *replay)
 {
     const unsigned flags = ledger_flags(&ledger->value);
     struct plan plan;
@@ -223,7 +236,7 @@ void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind 
     if ((flags & LEDGER_KEEPS) == 0) {
         return;
     }
-    plan_begin(&plan, ledger, flags, kind);
+    plan_begin(&plan, ledger, flags, kind, replay);
     plan.entries[plan.n++] = (struct ledger_entry){.leg = {account->name, account->name, 0},
                                                    .n = plan.head.added + 1,
                                                    .from_balance = account->balance,
@@ -233,7 +246,11 @@ void ledger_journal_setting(struct value_change *ledger, enum ledger_entry_kind 
 
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
-static void replay(const struct record *record, uint64_t arguments, struct ledger_result *result)
+/* The journal does not say for how long a hold was made. So in the record of a replayed one, this stands for any time.
+ */
+#define ANY_PENDING_MS 1u
+
+static void repeat(const struct record *record, uint64_t arguments, struct ledger_result *result)
 {
     if (record->arguments != arguments) {
         *result = (struct ledger_result){.outcome = LEDGER_ID_REUSED};
@@ -244,33 +261,77 @@ static void replay(const struct record *record, uint64_t arguments, struct ledge
     }
 }
 
-/* Under TIMEDIDS: may a transfer be made with this id, which is not remembered? */
-static enum ledger_outcome judge_timed_id(const struct value *ledger, struct iovec id, uint64_t time_ms)
+bool ledger_recall(const struct value *ledger, unsigned flags, struct iovec id, uint64_t hash,
+                   struct ledger_result *result)
 {
-    uint64_t id_ms;
-    if (!timed_id_parse(id, &id_ms)) {
-        return LEDGER_ID_NOT_TIMED;
-    }
-    if (id_ms > time_ms + LEDGER_ID_AHEAD_MS) {
-        return LEDGER_ID_AHEAD;
-    }
-    const bool is_expired = id_ms <= ledger_watermark_ms(ledger) && !STORE_PLANT(STORE_PLANT_LEDGER_NO_WATERMARK);
-    return is_expired ? LEDGER_ID_EXPIRED : LEDGER_DONE;
-}
-
-bool ledger_recall(const struct value *ledger, struct iovec id, uint64_t hash, struct ledger_result *result)
-{
-    const unsigned flags = ledger_flags(ledger);
     struct record record;
+    struct ledger_id found;
     if ((flags & LEDGER_IMPORTING) != 0) {
         return false;
     }
-    if (record_find(ledger, flags, id, &record)) {
-        replay(&record, hash, result);
+    *result = (struct ledger_result){.outcome = ledger_id_find(ledger, flags, id, &found, &record)};
+    if (result->outcome == LEDGER_DONE) {
+        repeat(&record, hash, result);
         return true;
     }
-    *result = (struct ledger_result){.outcome = LEDGER_ID_EXPIRED};
-    return (flags & LEDGER_TIMED_IDS) != 0 && judge_timed_id(ledger, id, LEDGER_NEVER_MS) == LEDGER_ID_EXPIRED;
+    return result->outcome == LEDGER_ID_EXPIRED;
+}
+
+static void repeat_transfer(const struct record *record, const struct ledger_transfer *transfer,
+                            struct ledger_result *result)
+{
+    repeat(record, ledger_arguments_hash(&transfer->legs, transfer->pending_ms), result);
+    if (result->outcome == LEDGER_ID_REUSED && transfer->pending_ms > 0) {
+        repeat(record, ledger_arguments_hash(&transfer->legs, ANY_PENDING_MS), result);
+    }
+}
+
+struct admission {
+    struct ledger_id id;
+    uint64_t time_ms;
+    bool is_known;
+};
+
+/* False: the id alone decides the result. */
+static inline bool admit(const struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                         struct admission *a, struct ledger_result *result)
+{
+    struct record record;
+    *result = (struct ledger_result){.outcome = ledger_id_find(&ledger->value, flags, transfer->id, &a->id, &record)};
+    a->is_known = result->outcome == LEDGER_DONE;
+    if (a->is_known) {
+        repeat_transfer(&record, transfer, result);
+    } else if (!ledger_id_time(ledger->store, flags, &a->id, &a->time_ms)) {
+        result->outcome = LEDGER_ID_AHEAD;
+    }
+    return result->outcome == LEDGER_ID_NEW;
+}
+
+/* The same for a replay. The archive overrules a refusal, and in an exact replay also a tombstone, which the lost
+ * ledger had forgotten. */
+static bool admit_again(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                        struct admission *a, struct ledger_result *result)
+{
+    struct ledger_legs held;
+    struct record record;
+    *result = (struct ledger_result){.outcome = LEDGER_ID_REUSED};
+    a->time_ms = transfer->replay->ms;
+    a->is_known = ledger_id_find(&ledger->value, flags, transfer->id, &a->id, &record) == LEDGER_DONE;
+    if (a->is_known && record.state == STATE_REFUSED) {
+        record_close(ledger, &record);
+        (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);
+        if (a->id.is_timed) {
+            refusal_remove(ledger, &a->id.timed);
+        }
+    } else if (a->is_known && !transfer->replay->is_exact) {
+        if (record.state != STATE_DONE && record_legs(&ledger->value, &record, &held)) {
+            record.arguments = ledger_arguments_hash(&held, ANY_PENDING_MS);
+        }
+        repeat_transfer(&record, transfer, result);
+        return false;
+    }
+    a->id.text = transfer->id;
+    return !record_find(&ledger->value, 0, transfer->id, &record);
 }
 
 /* --- Transfers ---------------------------------------------------------------------------------------------------- */
@@ -288,12 +349,13 @@ static bool lacks_reserved(struct plan *plan, const struct ledger_leg *leg)
 }
 
 /* Makes the record of a refusal or a hold, or of any transfer below STORE_LEVEL_JOURNAL. */
-static void remember(struct value_change *ledger, const struct ledger_transfer *transfer,
+static void remember(struct value_change *ledger, struct iovec id, const struct ledger_transfer *transfer,
                      const struct ledger_result *result)
 {
     const uint64_t time_ms = store_time_ms(ledger->store);
-    struct record record = {.id = transfer->id,
-                            .arguments = ledger_arguments_hash(&transfer->legs, transfer->pending_ms),
+    struct record record = {.id = id,
+                            .arguments = ledger_arguments_hash(
+                                &transfer->legs, transfer->replay != NULL ? ANY_PENDING_MS : transfer->pending_ms),
                             .first = result->id};
     if (result->outcome != LEDGER_DONE) {
         record.state = STATE_REFUSED;
@@ -308,44 +370,55 @@ static void remember(struct value_change *ledger, const struct ledger_transfer *
     record_write(ledger, &record, record.state == STATE_PENDING ? &transfer->legs : NULL);
 }
 
+static inline void plan_transfer(struct plan *plan, struct value_change *ledger, unsigned flags,
+                                 const struct ledger_transfer *transfer, struct ledger_result *result)
+{
+    plan_begin(plan, ledger, flags, transfer->pending_ms > 0 ? LEDGER_PENDING : LEDGER_TRANSFER, transfer->replay);
+    do {
+        result->leg = (uint8_t)plan->n;
+        result->outcome = plan_leg(plan, &transfer->legs.at[plan->n], NULL);
+    } while (result->outcome == LEDGER_DONE && plan->n < transfer->legs.n);
+}
+
+bool ledger_transfer_try(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
+                         struct ledger_result *result)
+{
+    struct admission a;
+    struct plan plan;
+    if (admit(ledger, flags, transfer, &a, result)) {
+        plan_transfer(&plan, ledger, flags, transfer, result);
+    }
+    return a.is_known;
+}
+
 void ledger_transfer(struct value_change *ledger, unsigned flags, const struct ledger_transfer *transfer,
                      struct ledger_result *result)
 {
-    const struct ledger_legs *legs = &transfer->legs;
     const bool alone = transfer->pending_ms == 0 && !transfer->recorded;
-    struct record record;
+    struct admission a;
     struct plan plan;
-    if (record_find(&ledger->value, flags, transfer->id, &record)) {
-        replay(&record, ledger_arguments_hash(legs, transfer->pending_ms), result);
+    if (transfer->replay != NULL ? !admit_again(ledger, flags, transfer, &a, result)
+                                 : !admit(ledger, flags, transfer, &a, result)) {
         return;
     }
-    *result = (struct ledger_result){0};
-    if ((flags & LEDGER_TIMED_IDS) != 0) {
-        result->outcome = judge_timed_id(&ledger->value, transfer->id, store_time_ms(ledger->store));
-        if (result->outcome != LEDGER_DONE) {
-            return;
-        }
-    }
+    ledger_id_note(ledger, flags, &a.id);
     /* A refusal is final, so it must not rest on holds that have timed out and wait for their release. */
     do {
-        plan_begin(&plan, ledger, flags, transfer->pending_ms > 0 ? LEDGER_PENDING : LEDGER_TRANSFER);
-        do {
-            result->leg = (uint8_t)plan.n;
-            result->outcome = plan_leg(&plan, &legs->at[plan.n], NULL);
-        } while (result->outcome == LEDGER_DONE && plan.n < legs->n);
-    } while (result->outcome == LEDGER_NO_FUNDS && lacks_reserved(&plan, &legs->at[result->leg]) &&
+        plan_transfer(&plan, ledger, flags, transfer, result);
+    } while (result->outcome == LEDGER_NO_FUNDS && lacks_reserved(&plan, &transfer->legs.at[result->leg]) &&
              ledger_end_overdue(ledger, store_budgets()->step_legs) > 0);
     if (result->outcome == LEDGER_DONE) {
-        result->id = plan_write(&plan, transfer->id, legs->data, alone);
+        plan.time_ms = a.time_ms;
+        result->id = plan_write(&plan, a.id.text, transfer->legs.data, alone);
     }
-    if (result->outcome != LEDGER_DONE || !alone) {
-        remember(ledger, transfer, result);
+    if (result->outcome == LEDGER_DONE ? !alone : transfer->replay == NULL) {
+        remember(ledger, a.id.text, transfer, result);
     }
 }
 
 /* --- The ends of holds -------------------------------------------------------------------------------------------- */
 
-static const struct ledger_capture everything;
+static const struct ledger_ending timeout = {.kind = LEDGER_TIMEOUT};
 
 /* By which the retry of a post is recognised. Never 0. Part of the format. */
 static uint64_t capture_hash(const int128 *amounts, unsigned n)
@@ -356,21 +429,21 @@ static uint64_t capture_hash(const int128 *amounts, unsigned n)
     return XXH3_64bits(amounts, n * sizeof *amounts) | UINT64_C(1) << 63;
 }
 
-static enum ledger_outcome judge_capture(const struct ledger_legs *held, const struct ledger_capture *capture)
+static enum ledger_outcome judge_capture(const struct ledger_legs *held, const struct ledger_ending *ending)
 {
-    if (capture->n != 0 && capture->n != held->n) {
+    if (ending->n != 0 && ending->n != held->n) {
         return LEDGER_OTHER_LEGS;
     }
-    for (unsigned i = 0; i < capture->n; i++) {
-        if (capture->amounts[i] > held->at[i].amount) {
+    for (unsigned i = 0; i < ending->n; i++) {
+        if (ending->amounts[i] > held->at[i].amount) {
             return LEDGER_NOT_RESERVED;
         }
     }
     return LEDGER_DONE;
 }
 
-static void finish(struct value_change *ledger, struct record *record, enum ledger_entry_kind kind,
-                   const struct ledger_capture *capture, struct ledger_result *result)
+static void finish(struct value_change *ledger, struct record *record, const struct ledger_ending *ending,
+                   struct ledger_result *result)
 {
     char names[LEDGER_LEGS_MAX][2][LEDGER_NAME_BYTES_MAX];
     struct ledger_legs held;
@@ -379,11 +452,11 @@ static void finish(struct value_change *ledger, struct record *record, enum ledg
     const bool has_legs = record_legs(&ledger->value, record, &held);
     assert(has_legs);
     (void)has_legs;
-    plan_begin(&plan, ledger, ledger_flags(&ledger->value), kind);
-    *result = (struct ledger_result){.outcome = judge_capture(&held, capture)};
+    plan_begin(&plan, ledger, ledger_flags(&ledger->value), ending->kind, ending->replay);
+    *result = (struct ledger_result){.outcome = judge_capture(&held, ending)};
     for (unsigned i = 0; i < held.n && result->outcome == LEDGER_DONE; i++) {
         const struct ledger_leg leg = {name_copy(names[i][0], held.at[i].from), name_copy(names[i][1], held.at[i].to),
-                                       capture->n > 0 ? capture->amounts[i] : held.at[i].amount};
+                                       ending->n > 0 ? ending->amounts[i] : held.at[i].amount};
         in_part = in_part || leg.amount < held.at[i].amount;
         *result = (struct ledger_result){.outcome = plan_leg(&plan, &leg, &held.at[i].amount), .leg = (uint8_t)i};
     }
@@ -392,42 +465,66 @@ static void finish(struct value_change *ledger, struct record *record, enum ledg
     }
     record->end = result->id = plan_write(&plan, record->id, (struct iovec){0}, false);
     record_close(ledger, record);
-    record->state = kind != LEDGER_POST ? STATE_VOIDED : in_part ? STATE_POSTED_PART : STATE_POSTED;
-    if (capture->n > 0) {
-        record->capture = capture_hash(capture->amounts, capture->n);
+    record->state = ending->kind != LEDGER_POST ? STATE_VOIDED : in_part ? STATE_POSTED_PART : STATE_POSTED;
+    if (ending->n > 0) {
+        record->capture = capture_hash(ending->amounts, ending->n);
     } else if (held.n == 1) {
         record->capture = capture_hash(&held.at[0].amount, 1);
     }
     record_write(ledger, record, NULL);
 }
 
-void ledger_post(struct value_change *ledger, struct iovec id, const struct ledger_capture *capture,
-                 struct ledger_result *result)
+/* A replay names the amounts also of a post that did not. */
+static bool captures_same(const struct value *ledger, const struct record *record, const struct ledger_ending *ending)
 {
+    struct ledger_entry first;
+    struct ledger_legs posted;
+    struct place end;
+    if (ending->replay == NULL || !stream_seek(ledger, record->end, &end)) {
+        return ending->n > 0 ? capture_hash(ending->amounts, ending->n) == record->capture
+                             : record->state == STATE_POSTED;
+    }
+    ledger_legs_read(&end, &first, &posted);
+    bool is_same = posted.n == ending->n;
+    for (unsigned i = 0; is_same && i < posted.n; i++) {
+        is_same = posted.at[i].amount == ending->amounts[i];
+    }
+    return is_same;
+}
+
+void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct ledger_ending *ending,
+                     struct ledger_result *result)
+{
+    const unsigned flags = ledger_flags(&ledger->value);
+    const bool posts = ending->kind == LEDGER_POST;
+    struct ledger_id found;
     struct record record;
-    const bool found = record_find(&ledger->value, ledger_flags(&ledger->value), id, &record);
-    if (found && record.state == STATE_PENDING) {
-        finish(ledger, &record, LEDGER_POST, capture, result);
-    } else if (!found || !record_is_posted(&record)) {
+    const enum ledger_outcome outcome = ledger_id_find(&ledger->value, flags, id, &found, &record);
+    if (outcome != LEDGER_DONE) {
+        const bool is_expired = outcome == LEDGER_ID_EXPIRED && (flags & LEDGER_EXTENDED) != 0;
+        *result = (struct ledger_result){.outcome = is_expired ? outcome : LEDGER_NOT_PENDING};
+    } else if (record.state == STATE_PENDING) {
+        finish(ledger, &record, ending, result);
+    } else if (record.state < STATE_POSTED || posts != record_is_posted(&record)) {
         *result = (struct ledger_result){.outcome = LEDGER_NOT_PENDING};
-    } else if (capture->n > 0 ? capture_hash(capture->amounts, capture->n) != record.capture
-                              : record.state == STATE_POSTED_PART) {
+    } else if (posts && !captures_same(&ledger->value, &record, ending)) {
         *result = (struct ledger_result){.outcome = LEDGER_ID_REUSED};
     } else {
         *result = (struct ledger_result){.id = record.end, .replayed = true};
     }
 }
 
-void ledger_void(struct value_change *ledger, struct iovec id, struct ledger_result *result)
+/* Under TIMEDIDS, a refusal outlives its record. */
+static void keep_refusal(struct value_change *ledger, const struct record *record)
 {
-    struct record record;
-    const bool found = record_find(&ledger->value, ledger_flags(&ledger->value), id, &record);
-    if (found && record.state == STATE_PENDING) {
-        finish(ledger, &record, LEDGER_VOID, &everything, result);
-    } else if (found && (record.state == STATE_VOIDED || record.state == STATE_TIMED_OUT)) {
-        *result = (struct ledger_result){.id = record.end, .replayed = true};
-    } else {
-        *result = (struct ledger_result){.outcome = LEDGER_NOT_PENDING};
+    const unsigned wanted = LEDGER_TIMED_IDS | LEDGER_EXTENDED;
+    struct ledger_head head;
+    struct timed_id id;
+    if ((ledger_flags(&ledger->value) & wanted) == wanted && timed_id_parse(record->id, &id)) {
+        ledger_head_read(&ledger->value, &head);
+        refusal_add(ledger, &head, &id, record);
+        ledger_head_write(ledger, &head);
+        ledger_schedule(ledger);
     }
 }
 
@@ -445,11 +542,12 @@ unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
         record.id = name_copy(id, record.id);
         if (record.state == STATE_PENDING) {
             n += (unsigned)record.legs;
-            finish(ledger, &record, LEDGER_TIMEOUT, &everything, &result);
+            finish(ledger, &record, &timeout, &result);
         } else {
             n++;
             value_remove(ledger, &place);
             (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);
+            keep_refusal(ledger, &record);
             (void)keyspace_goes_on(ledger->store, WORK_LEG);
         }
     }

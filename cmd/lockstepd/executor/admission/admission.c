@@ -195,7 +195,7 @@ static bool is_cure(const struct executor *ex, const char *name, const struct st
             return memmem(key.iov_base, key.iov_len, RESERVE_MARK, strlen(RESERVE_MARK)) != NULL;
         }
         if (reserve_commands[i].rule == RESERVE_ABORT) {
-            return one->argc == 3 && arg_is(one->argv[2], "ABORT");
+            return one->argc <= 5 && arg_is(one->argv[one->argc - 1], "ABORT");
         }
         return reserve_commands[i].rule == RESERVE_ALWAYS || may_be_ledger(ex->config.store, one->database, key);
     }

@@ -6,7 +6,6 @@
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "store/arg.h"
 #include "store/settings.h"
-#include "store/settings_remove.h"
 
 bool records_read(struct group *first, const char *name, char text[RECORD_BYTES])
 {
@@ -42,7 +41,7 @@ void records_remove(struct group *first, const char *name, const char *text)
     const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("remove"), arg_of(name), arg_of("text"),
                                  arg_of(text)};
 
-    if (replica_feature_level(group_replica(first)) >= STORE_LEVEL_SETTINGS_REMOVE) {
+    if (replica_feature_level(group_replica(first)) >= STORE_LEVEL_SETTINGS_WHEN) {
         (void)executor_command(group_executor(first), argv, sizeof argv / sizeof argv[0], EXECUTOR_FOLLOW);
     }
 }

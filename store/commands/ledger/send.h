@@ -1,0 +1,54 @@
+/* Inside store/: LEDGER.SEND, a transfer between two ledgers. It consists of two *halves* with the same id: ordinary
+ * transfers, each with the ledger's clearing account for the other one. Both are tried before either is made. The same
+ * steps run within a shard and across shards. */
+#ifndef LOCKSTEP_STORE_COMMANDS_LEDGER_SEND_H
+#define LOCKSTEP_STORE_COMMANDS_LEDGER_SEND_H
+
+#include "store/commands/ledger/text.h"
+
+enum send_side { SEND_SOURCE, SEND_DESTINATION, SEND_SIDES };
+
+struct send_command {
+    unsigned argc;
+    struct iovec argv[9];
+};
+
+/* Borrows from the call, and from itself. */
+struct send {
+    struct send_command halves[SEND_SIDES], openings[SEND_SIDES];
+    struct iovec unit;
+    char clearings[SEND_SIDES][LEDGER_NAME_BYTES_MAX];
+};
+/* False: the error has been replied. */
+bool send_parse(struct store_call *call, struct send *send);
+
+/* What a half would do. Part of the format of operations. */
+enum send_verdict {
+    SEND_PAYS,
+    SEND_PAID,
+    SEND_REFUSES,
+    SEND_REFUSED,
+    SEND_LACKS_PAYER,
+    SEND_LACKS_PAYEE,
+    SEND_LACKS_BOTH
+};
+/* Above its enum send_verdict, a verdict has what both ledgers must agree on: TIMEDIDS, and a hash of the unit. */
+#define SEND_VERDICT_MASK 15
+#define SEND_TIMED_IDS 16
+#define SEND_UNIT_SHIFT 8
+/* In the place of a half's command: replies its verdict, or an error that the ledger would not remember. */
+void send_try_half(struct store_call *call);
+
+struct send_host {
+    /* False: an error has been replied, or the request has ended. */
+    bool (*try_halves)(void *ctx, const struct send *send, int64_t verdicts[SEND_SIDES]);
+    /* Runs a command that can't fail, and drops its reply. */
+    void (*run)(void *ctx, const struct send_command *command);
+    /* Runs the command whose reply the client gets. */
+    void (*answer)(void *ctx, const struct send_command *command, bool must_succeed);
+    void *ctx;
+};
+/* `call` gets the errors. */
+void send_run(struct store_call *call, const struct send *send, const struct send_host *host);
+
+#endif

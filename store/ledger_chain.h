@@ -1,0 +1,32 @@
+/* The hash chain of a ledger (docs/reference/ledger.md), for programs that recompute it. Pure. */
+#ifndef LOCKSTEP_STORE_LEDGER_CHAIN_H
+#define LOCKSTEP_STORE_LEDGER_CHAIN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+/* From this level on, a ledger with KEEP has a chain, and TIMEDIDS covers refusals, captures and spellings. */
+#define STORE_LEVEL_CHAIN 10u
+
+struct ledger_hash {
+    uint8_t bytes[32];
+};
+struct ledger_identity {
+    uint8_t bytes[16];
+};
+
+/* The values of an entry as clients see them, in this order. */
+#define STORE_LEDGER_FIELDS                                                                                            \
+    "entry", "n", "kind", "id", "from", "to", "amount", "from-balance", "to-balance", "left", "data"
+#define STORE_LEDGER_FIELDS_N 11u
+/* Adds the entry to the hash. False: no ledger has such an entry. */
+bool store_ledger_hash_entry(struct ledger_hash *hash, const struct iovec values[STORE_LEDGER_FIELDS_N]);
+
+/* A chain that starts after entry `n` begins with this hash, to which the balances are added: by the rank of their
+ * accounts, then by name. */
+struct ledger_hash store_ledger_hash_start(const struct ledger_identity *identity, uint64_t n);
+bool store_ledger_hash_balance(struct ledger_hash *hash, struct iovec account, struct iovec balance);
+uint64_t store_ledger_account_rank(struct iovec account);
+
+#endif

@@ -1,0 +1,36 @@
+/* Inside store/: the one rule by which transfers, captures and lookups find an id. It is remembered, new, or under
+ * TIMEDIDS too old to tell.
+ *
+ * A timed id is stored as its client spelled it, and looked up in each spelling that ids of its time have had. So
+ * clients that agree on a spelling pay for one lookup. */
+#ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ID_H
+#define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_ID_H
+
+#include "store/value/ledger/ledger_record.h"
+
+struct ledger_id {
+    /* public, read only */
+    struct iovec text; /* as it is stored, or is to be */
+    bool is_timed;
+    struct timed_id timed;
+    /* private */
+    char room[TIMED_ID_TEXT_MAX];
+};
+
+/* Reads don't upgrade a ledger, so they add the flag that a write at this feature level would set. */
+static inline unsigned ledger_flags_at(const struct value *ledger, unsigned level)
+{
+    return ledger_flags(ledger) | (level >= STORE_LEVEL_CHAIN ? LEDGER_EXTENDED : 0u);
+}
+
+/* Gives LEDGER_DONE with the record, whose id is id->text; or LEDGER_ID_NEW, LEDGER_ID_EXPIRED or LEDGER_ID_NOT_TIMED.
+ */
+enum ledger_outcome ledger_id_find(const struct value *ledger, unsigned flags, struct iovec text, struct ledger_id *id,
+                                   struct record *record);
+/* The time for the entries of a new id, which it is at most LEDGER_ID_AHEAD_MS ahead of. That is cluster time, or later
+ * while cluster time lags. False: the id is from the future. */
+bool ledger_id_time(const struct store *store, unsigned flags, const struct ledger_id *id, uint64_t *time_ms);
+/* To be called for each id that is stored. */
+void ledger_id_note(struct value_change *ledger, unsigned flags, const struct ledger_id *id);
+
+#endif

@@ -1,0 +1,138 @@
+#include "store/value/ledger/ledger_rewind.h"
+
+#include <assert.h>
+
+#include "store/value/ledger/ledger_chain.h"
+#include "store/value/ledger/ledger_consumer.h"
+#include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_record.h"
+
+#define REOPENED_MS UINT64_C(60000)
+#define WORK_LEG ((uint64_t)64 * KEYSPACE_WORK_KEY)
+
+/* The names are in `names`, so that they outlive changes. */
+struct copied_legs {
+    struct ledger_legs legs;
+    char names[LEDGER_LEGS_MAX][2][LEDGER_NAME_BYTES_MAX];
+};
+
+static bool is_acknowledged_after(const struct value *ledger, uint64_t n)
+{
+    struct ledger_consumer consumer;
+    struct place place;
+    for (bool more = ledger_first(ledger, ELEMENT_CONSUMER, &place); more; more = ledger_next(&place)) {
+        if (consumer_parse(place.element, &consumer) && consumer.n > n) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_only_timeouts_after(const struct value_change *ledger, const struct ledger_head *head, uint64_t n)
+{
+    struct ledger_entry first;
+    struct ledger_legs legs;
+    struct record record;
+    struct place place;
+    bool ok = ledger_entry_at(&ledger->value, &head->journal, n + 1, &place);
+    while (ok && place_is(&place, ELEMENT_ENTRY)) {
+        ledger_legs_read(&place, &first, &legs);
+        ok = first.kind == LEDGER_TIMEOUT && record_find(&ledger->value, 0, first.id, &record) &&
+             record.legs == legs.n && stream_id_compare(record.end, first.at) == 0;
+        (void)keyspace_goes_on(ledger->store, WORK_LEG);
+    }
+    return ok;
+}
+
+static void last_entry(const struct value *ledger, struct place *place, struct ledger_entry *entry)
+{
+    (void)value_at(ledger, ledger->count - 1, place);
+    ledger_entry_read(entry, place->element);
+}
+
+static void remove_last_entry(struct value_change *ledger)
+{
+    char names[2][LEDGER_NAME_BYTES_MAX];
+    struct ledger_account account;
+    struct ledger_entry entry;
+    struct place place;
+    last_entry(&ledger->value, &place, &entry);
+    const struct iovec accounts[] = {name_copy(names[0], entry.leg.from), name_copy(names[1], entry.leg.to)};
+    value_remove(ledger, &place);
+    for (unsigned i = 0; i < 2 && ledger_account_read(&ledger->value, accounts[i], &account); i++) {
+        account.last = i == 0 ? entry.from_before : entry.to_before;
+        ledger_account_write(ledger, &account);
+    }
+}
+
+/* If the hold's own entries are trimmed, those of its timeout have the legs. */
+static void recover_legs(struct value_change *ledger, const struct record *hold, struct copied_legs *to)
+{
+    struct ledger_entry first;
+    struct place place;
+    const bool is_trimmed = !record_legs(&ledger->value, hold, &to->legs);
+    if (is_trimmed) {
+        (void)stream_seek(&ledger->value, hold->end, &place);
+        ledger_legs_read(&place, &first, &to->legs);
+    }
+    for (unsigned i = 0; i < to->legs.n; i++) {
+        to->legs.at[i].from = name_copy(to->names[i][0], to->legs.at[i].from);
+        to->legs.at[i].to = name_copy(to->names[i][1], to->legs.at[i].to);
+    }
+    if (is_trimmed) {
+        record_detach(ledger, hold->id, &to->legs);
+    }
+}
+
+/* Gives the number of entries that it has removed. */
+static uint64_t reopen_last_hold(struct value_change *ledger)
+{
+    char id[LEDGER_NAME_BYTES_MAX];
+    struct ledger_account payer;
+    struct ledger_entry entry;
+    struct copied_legs held;
+    struct record hold;
+    struct place place;
+    last_entry(&ledger->value, &place, &entry);
+    const bool is_found = record_find(&ledger->value, 0, name_copy(id, entry.id), &hold);
+    assert(is_found);
+    recover_legs(ledger, &hold, &held);
+    for (unsigned i = 0; i < held.legs.n; i++) {
+        remove_last_entry(ledger);
+        if (ledger_account_read(&ledger->value, held.legs.at[i].from, &payer)) {
+            payer.reserved = amount_sum(payer.reserved, held.legs.at[i].amount);
+            ledger_account_write(ledger, &payer);
+        }
+        (void)keyspace_goes_on(ledger->store, WORK_LEG);
+    }
+    hold.state = STATE_PENDING;
+    hold.end = (struct stream_id){0};
+    hold.capture = 0;
+    hold.due_ms = keyspace_deadline_after(ledger->store, REOPENED_MS);
+    record_write(ledger, &hold, &held.legs);
+    return held.legs.n;
+}
+
+/* Only with KEEP does the journal show all changes of floors and states. */
+bool ledger_rewind(struct value_change *ledger, uint64_t n)
+{
+    struct ledger_head head;
+    struct stream_id last;
+    ledger_head_read(&ledger->value, &head);
+    if (n == head.journal.added) {
+        return true;
+    }
+    if ((head.flags & LEDGER_KEEPS) == 0 || !ledger_entry_id(&ledger->value, &head.journal, n, &last) ||
+        is_acknowledged_after(&ledger->value, n) || !has_only_timeouts_after(ledger, &head, n)) {
+        return false;
+    }
+    while (head.journal.added > n) {
+        head.journal.added -= reopen_last_hold(ledger);
+    }
+    head.journal.last = last;
+    if (n < head.chain_start) { /* the backup is older than the chain */
+        ledger_chain_start(ledger, &head);
+    }
+    ledger_head_write(ledger, &head);
+    return true;
+}

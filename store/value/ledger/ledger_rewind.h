@@ -1,0 +1,12 @@
+/* Inside store/: takes back timeouts. A restored ledger releases its holds as soon as it runs, although the lost
+ * history may have captured them in time. */
+#ifndef LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REWIND_H
+#define LOCKSTEP_STORE_VALUE_LEDGER_LEDGER_REWIND_H
+
+#include "store/value/ledger/ledger.h"
+
+/* Makes entry `n` the last one. Each hold that has timed out since is open for another minute. False, and nothing has
+ * changed: other entries follow, or a consumer has acknowledged one. Pauses. */
+bool ledger_rewind(struct value_change *ledger, uint64_t n);
+
+#endif
