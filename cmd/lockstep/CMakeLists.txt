@@ -2,7 +2,6 @@
 find_package(Threads REQUIRED)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium>=1.0.18)
 pkg_check_modules(LIBEDIT REQUIRED IMPORTED_TARGET libedit)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 pkg_check_modules(LIBCURL REQUIRED IMPORTED_TARGET libcurl>=7.86)
@@ -21,6 +20,8 @@ install(TARGETS lockstep)
 include(GNUInstallDirs)
 install(CODE "
     set(PROGRAM \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}/lockstep\")
+    configure_file(\"${CMAKE_CURRENT_SOURCE_DIR}/lockstep-ledger-archive@.service.in\"
+        \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/lockstep-ledger-archive@.service\" @ONLY)
     configure_file(\"${CMAKE_CURRENT_SOURCE_DIR}/lockstep-backup.service.in\"
         \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/lockstep-backup.service\" @ONLY)")
 foreach(program lockstep lockstepd) # bash looks for a file with the program's name

@@ -353,6 +353,11 @@ def guide_object_storage():
 
 
 @test
+def guide_ledger_service():
+    return run_guide("ledger-service", after="until [ -e /mnt/backup/books/000000/000000001.jsonl ]; do sleep 0.05; done")
+
+
+@test
 def guide_encrypt_backups():
     return run_guide("encrypt-backups")
 

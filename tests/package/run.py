@@ -19,6 +19,7 @@ sys.path.append(HERE)
 import backups  # noqa: E402
 import chart_shards  # noqa: E402, F401
 import connectors  # noqa: E402
+import ledger_archives  # noqa: E402
 import yaml  # noqa: E402
 from clean_debian import install_and_upgrade  # noqa: E402
 from cluster import ROOT, wait_for  # noqa: E402
@@ -115,7 +116,7 @@ def unit_is_good():
     """systemd knows all settings of the units, and finds little that it could still forbid."""
     levels = []
     for package, name in ((NAME + ".deb", "lockstepd.service"), (NAME + ".deb", "lockstep-backup.service"),
-                          (SYNC, "lockstep-sync@.service")):
+                          (NAME + ".deb", "lockstep-ledger-archive@.service"), (SYNC, "lockstep-sync@.service")):
         with scratch() as tree:
             subprocess.run(["dpkg-deb", "--extract", package, tree], check=True)
             unit = os.path.join(tree, "lib/systemd/system", name)
@@ -154,7 +155,8 @@ def chart_is_valid():
     validate = os.path.join(os.path.dirname(sys.executable), "kubernetes-validate")
     for settings in ([], OPTIONAL, ["shards=3"], OPTIONAL + ["shards=2"]):
         for version in ("1.25", "1.37"):
-            text, _ = render(HELM, CHART, *settings, values=[connectors.CONNECTORS, backups.BACKUP])
+            text, _ = render(HELM, CHART, *settings,
+                             values=[connectors.CONNECTORS, backups.BACKUP, ledger_archives.ARCHIVES])
             run = subprocess.run([validate, "--quiet", "--strict", "-k", version, "-"], input=text, text=True,
                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
             expect(run.returncode == 0, "Kubernetes %s: %s", version, run.stdout)

@@ -106,6 +106,24 @@ connectorResources:
   requests: {cpu: 100m, memory: 256Mi}
   limits: {memory: 512Mi}
 
+# Archivers of ledgers, each a Deployment of lockstep ledger archive: docs/guides/ledger-service.md. They get the cluster's
+# address, password and certificate. Each needs name, key, and either place or claimName.
+ledgerArchives: []
+#  - name: books
+#    key: "books:{eu}"
+#    db: 0
+#    place: s3://BUCKET/PREFIX
+#    claimName: "" # a PersistentVolumeClaim that you have made; the archive is its directory of the entry's name
+#    secretName: "" # its keys become variables, as for backup
+#    user: "" # an ACL user instead of default; its password is the key LOCKSTEP_PASSWORD of that secret
+#    encryptionSecretName: "" # as for backup, with the key backup.keys
+#    options: {} # for example {interval: 10, consumer: offsite}
+#    resources: {} # default: ledgerArchiveResources
+# An archiver needs about 130 bytes per account, plus up to 100 MB.
+ledgerArchiveResources:
+  requests: {cpu: 100m, memory: 256Mi}
+  limits: {memory: 512Mi}
+
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}

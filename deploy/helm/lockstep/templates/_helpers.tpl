@@ -90,3 +90,10 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
+
+{{/* Fails unless .Name, from an entry of the value .List, can be a part of an object's name. */}}
+{{- define "lockstep.checkName" -}}
+{{- if not (and (kindIs "string" .Name) (regexMatch "^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$" (toString .Name))) }}
+{{- fail (printf "each of the %s needs a name of up to 30 small letters, digits and dashes" .List) }}
+{{- end }}
+{{- end }}

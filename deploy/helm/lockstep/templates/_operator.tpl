@@ -19,7 +19,7 @@ tolerations: {{- toYaml . | nindent 4 }}
 {{- end }}
 {{- end }}
 
-{{/* The same for their containers. It ends within env. */}}
+{{/* The same for their containers. It ends within env. .Login, with user and secretName, replaces the user default. */}}
 {{- define "lockstep.clientContainer" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -29,7 +29,12 @@ securityContext:
   capabilities: {drop: [ALL]}
 env:
   - {name: LOCKSTEP_ADDR, value: "{{ include "lockstep.name" . }}.{{ .Release.Namespace }}.svc:7379"}
-  {{- with .Values.password }}{{ if .secretName }}
+  {{- $password := .Values.password }}
+  {{- with .Login }}
+  {{- $password = dict "secretName" (toJson .secretName) "key" "LOCKSTEP_PASSWORD" }}
+  - {name: LOCKSTEP_USER, value: {{ quote .user }}}
+  {{- end }}
+  {{- with $password }}{{ if .secretName }}
   - name: LOCKSTEP_PASSWORD
     valueFrom: {secretKeyRef: {name: {{ .secretName }}, key: {{ .key }}}}
   {{- end }}{{ end }}

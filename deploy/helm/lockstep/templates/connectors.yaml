@@ -1,7 +1,5 @@
 {{- range .Values.connectors }}
-{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$" (.name | default "" | toString)) }}
-{{- fail "each of the connectors needs a name of up to 30 small letters, digits and dashes" }}
-{{- end }}
+{{- include "lockstep.checkName" (dict "List" "connectors" "Name" .name) }}
 {{- $name := printf "%s-sync-%s" (include "lockstep.name" $) .name }}
 {{- $config := printf "name %s\n%s\n" (replace "-" "_" .name) (required (printf "the connector %s needs a config" .name) .config | trim) }}
 {{- /* Not the nodes' name: their services, disruption budget and network policy must not select these pods. */}}
