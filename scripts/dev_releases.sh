@@ -4,6 +4,7 @@
 #        ./dev releases walk [--programs DIR]
 #        ./dev releases secured [--programs DIR]
 #        ./dev releases repository [--programs DIR]
+#        ./dev releases ledger [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -22,6 +23,8 @@
 #
 # repository continues a backup repository of the last release, in a directory and in a bucket,
 # through an upgrade of the service and of the cluster. All its points must restore.
+#
+# ledger lets 0.4.0 and today's program take turns at a ledger's archive, through an upgrade.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test

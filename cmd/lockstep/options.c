@@ -337,6 +337,8 @@ static const struct {
     {NULL, "adopt"},
     {"lockstep autobackup", "prune"},
     {NULL, "encryption-key-file"},
+    {"lockstep ledger", "head"},
+    {"lockstep ledger", "hold-seconds"},
 };
 
 /* The lowest rank gets an abbreviation. */

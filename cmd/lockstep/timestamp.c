@@ -22,6 +22,9 @@ static bool take_part(const char **at, enum part part, int *value)
     if (len == 0 || (part == YEAR ? len != 4 : part != MILLISECOND && len > 2)) {
         return false;
     }
+    if (part <= DAY && text[len] == ':') { /* an offset west of Greenwich */
+        return false;
+    }
     *value = 0;
     for (size_t i = 0; i < (part == MILLISECOND ? 3 : len); i++) {
         *value = *value * 10 + (i < len ? text[i] - '0' : 0);

@@ -126,6 +126,7 @@ CHECKS = [
     release_run("walk", "walk"),
     release_run("secured", "secured"),
     release_run("repository", "repository"),
+    release_run("ledger", "ledger"),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),

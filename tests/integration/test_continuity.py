@@ -224,7 +224,7 @@ def a_ledger_archive_that_has_lost_its_files_does_not_begin_again():
 
 
 @test
-def a_ledger_archive_names_the_restore_that_it_follows():
+def a_copy_of_a_ledger_takes_over_its_archive_only_with_adopt():
     with Cluster(1) as cluster:
         history, books = history_of(cluster.leader()), Books(cluster).open("KEEP", 3600)
         books.archive()
@@ -232,9 +232,13 @@ def a_ledger_archive_names_the_restore_that_it_follows():
         with RestoredCluster(1, books.dir / "backup") as new:
             history_of(new.leader())
             moved = Books(new, place=books.place)
-            moved.pay()
-            moved.archive(says=history + ", from which the cluster was restored")
+            moved.archive(code=1, says=history + ", from which the cluster was restored")
+            moved.archive("--adopt")
+            books.pay()
             books.archive(code=1, says="is of another cluster")
+            moved.pay()
+            moved.archive()
+            moved.audit()
 
 
 @test

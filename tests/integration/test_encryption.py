@@ -352,7 +352,7 @@ def encrypted_ledger_archives_follow_a_rotation_and_never_turn_plain(cluster):
         books.wait_trimmed()
     expect_equal(set(op.needs(op.place)), {"plain", op.id, new}, "the keys in use")
     forgetful.run("archive", op.place, code=1, says=new)
-    forgetful.audit(code=1, says=op.id)
+    forgetful.audit(code=1, says=new)
     op.run("key", "rewrap", op.place)
     op.keep_first_key()
     expect_no_plaintext(op.files())

@@ -31,7 +31,7 @@ def uuid7():
 
 def write_lines(path, records):
     """With a checksum that matches."""
-    body = "".join(json.dumps(record, separators=(",", ":")) + "\n" for record in records).encode()
+    body = "".join(json.dumps(record, separators=(",", ":"), ensure_ascii=False) + "\n" for record in records).encode()
     path.write_bytes(body + b'{"type":"end","sha256":"%s"}\n' % hashlib.sha256(body).hexdigest().encode())
 
 
@@ -93,6 +93,10 @@ class Books:
     def run(self, action, *words, **expected):
         return self.lockstep("ledger", action, self.key, "--db", self.db, *words, **expected)
 
+    def code(self, action, *words):
+        return subprocess.run(self.argv("ledger", action, self.key, "--db", self.db, *words), capture_output=True,
+                              env=self.env, timeout=4 * PATIENCE, check=False).returncode
+
     def json(self, *words, **expected):
         return json.loads(self.run(*words, "--json", **expected))
 
@@ -149,6 +153,8 @@ def ledger_listings_keep_text_and_amounts(cluster):
 def ledger_command_line_is_checked(cluster):
     books = Books(cluster).open()
     for text, first, last in [("2024-02", "2024-02-01T00:00:00.000Z", "2024-02-29T23:59:59.999Z"),
+                              ("2024-02-05:00", "2024-02-01T05:00:00.000Z", "2024-03-01T04:59:59.999Z"),
+                              ("2024-05:00", "2024-01-01T05:00:00.000Z", "2025-01-01T04:59:59.999Z"),
                               ("2024-03-31+02:00", "2024-03-30T22:00:00.000Z", "2024-03-31T21:59:59.999Z"),
                               ("2024-03-01T17:30:00,123456789+0530", "2024-03-01T12:00:00.123Z", "2024-03-01T12:00:00.123Z"),
                               ("2024-12-31 23:59-05:00", "2025-01-01T04:59:00.000Z", "2025-01-01T04:59:59.999Z")]:
@@ -158,7 +164,8 @@ def ledger_command_line_is_checked(cluster):
         books.run("statement", "ann", "--from", text, code=2, says=text)
     books.run("statement", "ann", "--from", "today", "--to", "2024", code=2, says="later than")
     books.run("statement", code=2, says="KEY ACCOUNT")
-    books.run("audit", "--from", "2024", code=2, says="no option --from")
+    books.run("audit", "--to", "2024", code=2, says="no option --to")
+    books.run("archive", books.place, "--adopt", code=2, says="need --once")
     books.run("statement", "nobody", code=1, says="no account")
     books.audit(code=1, says="archive.json")
     Books(cluster, "absent").run("accounts", code=1, says="NOLEDGER")
@@ -249,8 +256,8 @@ def ledger_archive_continues_in_the_next_directory(cluster):
     (books.place / "000001").mkdir()
     (books.place / "000001/000001000.jsonl.part-abcdef").write_text("{")
     books.pay()
-    books.archive()
-    expect_equal(os.listdir(books.place / "000001"), ["000001000.jsonl"], "the files")
+    books.archive("--reindex")
+    expect_equal([name for name in os.listdir(books.place / "000001") if "jsonl" in name], ["000001000.jsonl"], "the files")
     books.audit(says="000001000.jsonl")
 
 

@@ -247,7 +247,10 @@ def releases_ledger_archives_continue() -> None:
             node = cluster.start()
             ledger, archive = functools.partial(stored_histories.ledger, PROGRAMS, node), ("--archive", folder / "archive")
             expect_answers_at([node], answers["end"], folder)
-            expect_equal(ledger(*stored_histories.STATEMENT, *archive), answers["statement"], "the statement")
+            statement, memos = json.loads(answers["statement"]), {}
+            for row in statement["entries"]:  # 0.4.0 showed DATA only for the first entry of an id
+                row["data"] = memos.setdefault(row["id"], row["data"])
+            expect_equal(json.loads(ledger(*stored_histories.STATEMENT, *archive)), statement, "the statement")
             ledger("archive", "books", folder / "archive", "--once")
             for transfer in ("trimmed", "unarchived"):
                 ledger("find", "books", transfer, "--offline", *archive)

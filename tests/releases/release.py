@@ -12,6 +12,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+import ledger_upgrade  # noqa: E402
 import offers  # noqa: E402
 import repository_upgrade  # noqa: E402
 import rolling  # noqa: E402
@@ -103,7 +104,7 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository"))):
+    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository", "ledger"))):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -114,6 +115,8 @@ def main():
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
     elif args.action == "repository":
         print(f"ok   from {recorded()[-1]}: {repository_upgrade.upgrade(programs_of(prebuilt, recorded()[-1]))}")
+    elif args.action == "ledger":
+        print(f"ok   from {ledger_upgrade.RELEASE}: {ledger_upgrade.upgrade(programs_of(prebuilt, ledger_upgrade.RELEASE))}")
     elif args.action == "secured":
         print(f"ok   from {WITHOUT_ADMISSION}: {secured_upgrade.upgrade(programs_of(prebuilt, WITHOUT_ADMISSION))}")
     else:

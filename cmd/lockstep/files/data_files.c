@@ -10,7 +10,10 @@ static const char *const data_names[] = {"snapshot-0*-0*[0-9a-f]", "entries-0*[0
 /* With how they begin: other programs write such names, too. */
 static const struct {
     const char *name, *start;
-} ledger_files[] = {{"archive.json", "{\"format\":"}, {"[0-9]*[0-9].jsonl", "{\"type\":\"segment\""}};
+} ledger_files[] = {{"archive.json", "{\"format\":"},
+                    {"[0-9]*[0-9].jsonl", "{\"type\":\"segment\""},
+                    {"[0-9]*-*.index", "{\"type\":"},
+                    {"owner-*.json", "{\"type\":\"owner\""}};
 static const char *const ignored_names[] = {"lockstep-scratch", "lost+found", "*.part", "*.part-??????", NULL};
 
 struct search {

@@ -4,18 +4,25 @@
 
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/listing.h"
 #include "cmd/lockstep/ledger/period.h"
+
+/* Stands for each key in the --archive of several ledgers. */
+#define LEDGER_KEY_MARK "{key}"
 
 /* Texts that were not given are NULL. */
 struct ledger_options {
     const char *operand; /* the one after KEY */
-    char *archive, *backup, *consumer, *match, *from, *to;
+    char *archive, *backup, *consumer, *match, *from, *to, *clearing, *head_text;
+    char **keys; /* of an audit */
+    unsigned n_keys;
+    struct chain head;
     struct period period; /* from `from` to `to` */
     enum listing_format format;
-    uint32_t database;   /* UINT32_MAX: not given */
-    uint32_t interval_s; /* 0: not given */
-    bool once, edited, quiet;
+    uint32_t database;           /* UINT32_MAX: not given */
+    uint32_t interval_s, hold_s; /* 0: not given */
+    bool once, edited, quiet, adopt, reindex;
 };
 
 int action_list(struct books *books, const struct ledger_options *options);
@@ -24,6 +31,7 @@ int action_statement(struct books *books, const struct ledger_options *options);
 int action_find(struct books *books, const struct ledger_options *options);
 int action_archive(struct books *books, const struct ledger_options *options);
 int action_audit(struct books *books, const struct ledger_options *options);
+int action_replay(struct books *books, const struct ledger_options *options);
 int action_export(struct books *books, const struct ledger_options *options);
 int action_import(struct books *books, const struct ledger_options *options);
 

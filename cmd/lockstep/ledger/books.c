@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/files/shard_text.h"
@@ -34,7 +35,7 @@ bool books_refused(struct books *books, const struct reply_item *reply)
     const bool is_old = memmem(reply->text, reply->len, "unknown command", 15) != NULL;
     const bool is_absent = reply_has_code(reply, "NOLEDGER") || reply_has_code(reply, "WRONGTYPE");
     books_fail(books, "%.*s%s", len, reply->text,
-               is_old      ? ". This needs Lockstep 0.4.0 or later on all nodes"
+               is_old      ? ". This needs a newer Lockstep on all nodes, and `lockstep upgrade`"
                : is_absent ? " (lockstep ledger list shows the ledgers of all databases)"
                            : "");
     books->is_transient =
@@ -85,21 +86,35 @@ static bool call_all(struct books *books, const char *const *const *commands, un
     return ok && target_finish(target) ? books->error[0] == '\0' : books_unreachable(books);
 }
 
-bool books_call(struct books *books, const char *const *words, struct iovec *array)
+struct iovec books_inside(const struct books *books)
 {
     const struct reply_cursor *inside = &books->target->inside;
+    return (struct iovec){(void *)(uintptr_t)inside->at, (size_t)(inside->end - inside->at)};
+}
+
+bool books_call(struct books *books, const char *const *words, struct iovec *array)
+{
     const bool ok = call_all(books, &words, 1);
     if (ok && array != NULL) {
-        *array = (struct iovec){(void *)(uintptr_t)inside->at, (size_t)(inside->end - inside->at)};
+        *array = books_inside(books);
     }
     return ok;
 }
 
 bool books_call_both(struct books *books, const char *const *first, const char *const *second, struct iovec replies[2])
 {
-    const char *const *const commands[] = {BOOKS_WORDS("MULTI"), first, second, BOOKS_WORDS("EXEC")};
-    bool ok = call_all(books, commands, 4);
-    for (unsigned i = 0; ok && i < 2; i++) {
+    return books_transact(books, (const char *const *const[]){first, second}, 2, replies);
+}
+
+bool books_transact(struct books *books, const char *const *const *commands, unsigned n, struct iovec *replies)
+{
+    const char *const **all = (const char *const **)record_allocated(calloc(n + 2, sizeof *all));
+    all[0] = BOOKS_WORDS("MULTI");
+    memcpy((void *)(all + 1), (const void *)commands, n * sizeof *all);
+    all[n + 1] = BOOKS_WORDS("EXEC");
+    bool ok = call_all(books, all, n + 2);
+    free((void *)all);
+    for (unsigned i = 0; ok && i < n; i++) {
         struct reply_cursor ahead = books->target->inside;
         struct reply_item item;
         ok = reply_read(&ahead, &item) && reply_is_error(&item)
@@ -127,18 +142,6 @@ bool books_info(struct books *books, struct record *info)
     info->n = 0;
     return books_call(books, BOOKS_WORDS("LEDGER.INFO", books_key), &reply) &&
            ((record_append_reply(info, reply) && record_get(info, "added").iov_len > 0) || books_malformed(books));
-}
-
-bool books_consumer(const struct record *info, const char *name, struct record *consumer)
-{
-    struct reply_cursor all = record_inside(record_get(info, "consumers"));
-    struct iovec one;
-    for (consumer->n = 0; record_take_value(&all, &one); consumer->n = 0) {
-        if (record_append_reply(consumer, one) && record_has(consumer, "name", name)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 struct group_history books_history(const struct books *books)

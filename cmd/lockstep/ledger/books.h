@@ -8,7 +8,7 @@
 #include "consensus/members/history.h"
 
 #define BOOKS_ERROR_MAX 2000u
-#define BOOKS_CURSOR_MAX 256u
+#define BOOKS_CURSOR_MAX 320u
 /* The arguments of a command, which are C strings. */
 #define BOOKS_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
@@ -34,14 +34,15 @@ bool books_got(const struct books *books, const char *code);
 
 /* `array` (may be NULL) borrows what is inside the reply until the next command: see record_inside. */
 bool books_call(struct books *books, const char *const *words, struct iovec *array);
-/* Two commands in one transaction. */
+/* Commands in one transaction. */
+bool books_transact(struct books *books, const char *const *const *commands, unsigned n, struct iovec *replies);
 bool books_call_both(struct books *books, const char *const *first, const char *const *second, struct iovec replies[2]);
+/* What is inside the reply that the target has just got. */
+struct iovec books_inside(const struct books *books);
 /* Splits the reply of a command like SCAN. */
 bool books_page(struct books *books, struct iovec reply, char cursor[BOOKS_CURSOR_MAX], struct reply_cursor *items);
 /* LEDGER.INFO, borrowed until the next command. */
 bool books_info(struct books *books, struct record *info);
-/* Finds a consumer in it. False: there is none, and `consumer` is empty. */
-bool books_consumer(const struct record *info, const char *name, struct record *consumer);
 /* Slots and prefixes move, so the history of the first shard's first group stands for the cluster. Its id is 0 if no
  * node names it to this user. */
 struct group_history books_history(const struct books *books);

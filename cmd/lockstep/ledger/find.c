@@ -5,6 +5,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/history.h"
+#include "store/timed_id.h"
 
 /* TIMEDIDS accepts an id a minute before its time. The rest is for ids from before that setting. */
 #define AHEAD_MS UINT64_C(3600000)
@@ -17,27 +18,44 @@ static const struct listing_column columns[] = {
 struct search {
     const char *id;
     struct period period;
-    bool is_unique; /* the id can't have been used again */
+    bool is_timed;
+    struct timed_id timed;
+    bool is_unique;     /* the id can't have been used again */
+    uint64_t expired_n; /* an entry at which it had expired; 0: none is known */
     struct listing listing;
 };
 
-static bool narrow(struct search *s, struct books *books)
+static bool seek(struct search *s, struct history *h, bool may_narrow)
 {
-    const uint64_t id_ms = period_id_ms(s->id);
-    struct record info;
-    if (!books_info(books, &info)) {
-        return false;
+    s->is_timed = timed_id_parse(request_word(s->id), &s->timed);
+    const uint64_t id_ms = s->is_timed ? timed_id_ms(&s->timed) : 0;
+    s->is_unique = may_narrow && h->info.has_timed_ids && id_ms > AHEAD_MS && id_ms < wall_ms() + AHEAD_MS;
+    s->period.first_ms = s->is_unique ? id_ms - AHEAD_MS : s->period.first_ms;
+    return history_seek(h, s->period.first_ms);
+}
+
+static bool matches(const struct search *s, const struct record *entry)
+{
+    struct timed_id other;
+    return s->is_timed ? timed_id_parse(record_get(entry, "id"), &other) && other.high == s->timed.high &&
+                             other.low == s->timed.low
+                       : record_has(entry, "id", s->id);
+}
+
+/* Once the watermark has passed an id, no transfer can begin with it. */
+static bool is_too_late(struct search *s, const struct history *h)
+{
+    if (s->expired_n == 0 && s->is_unique && h->is_sealed && timed_id_ms(&s->timed) <= h->segment.watermark_ms) {
+        s->expired_n = h->segment.added;
     }
-    s->is_unique = record_number(&info, "timedids") == 1 && id_ms > AHEAD_MS && id_ms < wall_ms() + AHEAD_MS;
-    s->period.first_ms = s->is_unique ? id_ms - AHEAD_MS : 0;
-    return true;
+    return s->expired_n > 0 && h->n > s->expired_n && s->listing.rows.len == 0;
 }
 
 static bool collect(struct search *s, struct history *h)
 {
     enum history_status status;
-    while ((status = history_next_past(h)) == HISTORY_ENTRY && h->ms <= s->period.last_ms) {
-        if (h->ms < s->period.first_ms || !record_has(&h->entry, "id", s->id)) {
+    while ((status = history_next_past(h)) == HISTORY_ENTRY && h->ms <= s->period.last_ms && !is_too_late(s, h)) {
+        if (h->ms < s->period.first_ms || !matches(s, &h->entry)) {
             continue;
         }
         struct record row = {0};
@@ -52,7 +70,7 @@ static bool collect(struct search *s, struct history *h)
             break;
         }
     }
-    return status == HISTORY_ENTRY || status == HISTORY_END;
+    return (status == HISTORY_ENTRY || status == HISTORY_END) && history_prove(h);
 }
 
 static int report_absent(const struct search *s, const struct history *h, bool is_offline)
@@ -77,8 +95,8 @@ int action_find(struct books *books, const struct ledger_options *options)
     struct search s = {
         .id = options->operand, .period = options->period, .listing = {.name = "entries", .columns = columns}};
     struct history h = {0};
-    const bool ok = (options->from != NULL || books->target == NULL || narrow(&s, books)) &&
-                    history_init(&h, books, options->archive, s.period.first_ms) && collect(&s, &h);
+    const bool ok =
+        history_init(&h, books, options->archive, false) && seek(&s, &h, options->from == NULL) && collect(&s, &h);
     int code = ok ? listing_print(&s.listing, options->format, NULL) : EXIT_FAILED;
     if (code == EXIT_OK && s.listing.rows.len == 0) {
         code = report_absent(&s, &h, books->target == NULL);

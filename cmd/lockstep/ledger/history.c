@@ -5,23 +5,28 @@
 #include <string.h>
 
 #include "cmd/lockstep/continuity/continuity.h"
+#include "cmd/lockstep/ledger/archive/owner.h"
 
 static bool fail_diverged(struct history *h, uint64_t n)
 {
     return books_fail(h->books,
                       "the journal does not continue entry %" PRIu64
                       ": the ledger was restored from a backup, or the archive was edited or is of another ledger. "
-                      "--offline reads the archive alone",
+                      "lockstep ledger replay brings lost transfers back, and --offline reads the archive alone",
                       n);
 }
 
 /* The journal is trimmed beyond the archive, so no entry can be compared. */
-static bool check_history(struct history *h, const struct segment *last)
+static bool check_history(struct history *h)
 {
+    struct owner owner;
+    if (!owner_read(&h->segments, &owner)) {
+        return false;
+    }
     const struct group_history live = books_history(h->books);
     struct continuity stored = {.what = "the archive",
                                 .remedy = "It may show transfers that the ledger lacks: --offline reads it alone",
-                                .id = last->history};
+                                .id = owner.history};
     const enum continuity_verdict verdict = continuity_compare(&stored, &live);
     if (verdict == CONTINUITY_FORKED || verdict == CONTINUITY_FOREIGN) {
         return books_fail(h->books, "%s", stored.message);
@@ -34,52 +39,122 @@ static bool check_history(struct history *h, const struct segment *last)
     return true;
 }
 
-/* A damaged last segment is reported when the reader reaches it. */
+/* Compares the last segment with the journal. Without a ledger, that segment names the index. A damaged one is reported
+ * when the reader reaches it. */
 static bool check_end(struct history *h)
 {
     struct segment last = {0};
     enum journal_status status = JOURNAL_OK;
-    if (segment_read(&h->segments, h->segments.last, &last)) {
-        status = journal_fetch(h->books, &last.last, &h->page);
+    if (h->segments.last > 0 && segment_read(&h->segments, h->segments.last, &last)) {
+        if (h->books->target != NULL) {
+            status = journal_fetch(h->books, &last.last, &h->page, NULL);
+        } else if (last.index[0] != '\0') {
+            (void)index_init(&h->index, &h->segments, last.index);
+        }
     }
     free(last.content.data);
     if (status == JOURNAL_TRIMMED) {
-        return check_history(h, &last);
+        return check_history(h);
     }
     return status == JOURNAL_DIVERGED ? fail_diverged(h, last.last.n) : status != JOURNAL_FAILED;
 }
 
-bool history_init(struct history *h, struct books *books, const char *archive, uint64_t from_ms)
+/* Then no listing is needed. */
+static bool ends_with_seal(struct history *h)
 {
-    struct record info;
-    *h = (struct history){.books = books, .added = UINT64_MAX, .known_ms = UINT64_MAX};
-    if (books->target != NULL) {
-        if (!books_info(books, &info)) {
-            return false;
-        }
-        h->added = record_number(&info, "added");
-        h->trimmed_n = h->added - record_number(&info, "entries");
-        h->known_ms = h->trimmed_n > 0 ? journal_id_ms(record_get(&info, "last-trimmed")) + 1 : 0;
-    }
-    if (archive == NULL) {
-        return true;
-    }
-    if (!segments_init(&h->segments, books, archive) || !segments_read_label(&h->segments)) {
+    const struct index_node *sealed = &h->index.path[0];
+    char name[SEGMENT_NAME_MAX];
+    h->segments.last = sealed->number;
+    return h->index.depth > 0 && !storage_has(&h->segments.storage, segment_name(sealed->number + 1, name)) &&
+           h->segments.storage.failure == STORAGE_ABSENT;
+}
+
+bool history_init(struct history *h, struct books *books, const char *archive, bool is_strict)
+{
+    *h = (struct history){.books = books, .is_strict = is_strict, .info.added = UINT64_MAX, .known_ms = UINT64_MAX};
+    if (archive != NULL && (!segments_init(&h->segments, books, archive) || !segments_read_label(&h->segments))) {
         return false;
     }
-    if (h->segments.consumer[0] == '\0') {
+    if (archive != NULL && h->segments.consumer[0] == '\0') {
         return books_fail(books, "%s. Give --archive the place to which lockstep ledger archive writes", books->error);
     }
-    return segments_list(&h->segments) && (books->target == NULL || h->segments.last == 0 || check_end(h)) &&
-           segments_seek(&h->segments, from_ms, &h->next_segment);
+    if (books->target != NULL) {
+        if (!journal_info(books, h->segments.consumer, &h->info)) {
+            return false;
+        }
+        h->known_ms = h->info.trimmed.n > 0 ? journal_id_ms(request_word(h->info.trimmed.id)) + 1 : 0;
+        h->chain = h->info.start;
+    }
+    h->lacks_index = h->info.seal[0] != '\0' && !index_init(&h->index, &h->segments, h->info.seal);
+    if (h->lacks_index && books->is_transient) {
+        return false;
+    }
+    return archive == NULL || (!is_strict && ends_with_seal(h)) || (segments_list(&h->segments) && check_end(h));
 }
 
 void history_fini(struct history *h)
 {
+    index_fini(&h->index);
     segments_fini(&h->segments);
     free(h->segment.content.data);
     free(h->page.data);
     free(h->room.data);
+}
+
+void history_seek_segment(struct history *h, uint64_t number)
+{
+    h->next_segment = number;
+}
+
+/* A file of release 0.4.0 does not say with which hash it begins, so the chain is followed from its start. */
+static bool seek_by_probes(struct history *h, uint64_t ms)
+{
+    struct segment found = {0};
+    const struct chain *start = &h->info.start;
+    bool ok = segments_list(&h->segments) && segments_seek(&h->segments, ms, UINT64_MAX, &h->next_segment);
+    if (ok && start->exists && h->next_segment > h->segments.first &&
+        segment_read(&h->segments, h->next_segment, &found) && !found.chain.exists && found.first.n > start->n + 1) {
+        ok = segments_seek(&h->segments, UINT64_MAX, start->n + 2, &h->next_segment);
+    }
+    free(found.content.data);
+    return ok;
+}
+
+bool history_seek(struct history *h, uint64_t ms)
+{
+    const struct index_node *node = h->index.depth > 0 && ms > 0 ? index_seek(&h->index, &h->segments, 0, ms) : NULL;
+    h->lacks_node = h->index.depth > 0 && ms > 0 && node == NULL;
+    h->knows_start = node != NULL && node->number > node->first;
+    h->known_ms = h->knows_start ? ms : h->known_ms;
+    if (node != NULL && (h->knows_start || node->number == 1)) {
+        h->next_segment = node->number;
+        return true;
+    }
+    return h->segments.consumer[0] == '\0' || seek_by_probes(h, ms);
+}
+
+bool history_seek_checkpoint(struct history *h, uint64_t ms, bool *found)
+{
+    struct segment first = {0};
+    *found = false;
+    if (h->index.depth == 0) {
+        return true;
+    }
+    const struct index_node *node = index_seek(&h->index, &h->segments, 0, ms);
+    if (node == NULL || node->checkpoint == 0) {
+        return node != NULL;
+    }
+    /* The index does not know the time before its first segment. */
+    const bool is_first = node->number == node->first,
+               ok = !is_first || segment_read(&h->segments, node->number, &first);
+    free(first.content.data);
+    *found = ok && (first.first.n <= 1 || journal_id_ms(request_word(first.first.id)) < ms);
+    if (*found) {
+        h->next_segment = node->checkpoint;
+        h->knows_start = true;
+        h->known_ms = ms;
+    }
+    return ok;
 }
 
 static bool has_segment(const struct history *h)
@@ -87,13 +162,58 @@ static bool has_segment(const struct history *h)
     return h->segments.last > 0 && h->next_segment <= h->segments.last;
 }
 
+static enum history_status fault_in_segment(struct history *h, const char *what)
+{
+    char name[SEGMENT_NAME_MAX];
+    books_fail(h->books, "%s/%s %s", h->segments.storage.name, segment_name(h->segment.number, name), what);
+    return HISTORY_FAULT;
+}
+
+static enum history_status check_seal(struct history *h)
+{
+    if (!index_covers(&h->index, h->segment.number)) {
+        return HISTORY_ENTRY;
+    }
+    const struct index_node *node = index_seek(&h->index, &h->segments, h->segment.number, 0);
+    if (node == NULL) {
+        h->lacks_node = true;
+        return h->books->is_transient ? HISTORY_FAILED : h->is_strict ? HISTORY_FAULT : HISTORY_ENTRY;
+    }
+    h->is_sealed = strcmp(node->digest, h->segment.digest) == 0;
+    h->checkpoint = h->is_sealed && node->checkpoint == node->number ? node : NULL;
+    return h->is_sealed ? HISTORY_ENTRY
+                        : fault_in_segment(h, "is not the file that was archived: it was edited or replaced");
+}
+
+/* A header's hash needs no trust: a wrong one does not lead to the ledger's. */
+static enum history_status check_header(struct history *h, const char *previous)
+{
+    const struct chain *stated = &h->segment.chain, known = h->chain;
+    if (stated->exists && known.exists && !chain_is_same_ledger(stated, &known)) {
+        return fault_in_segment(h, "is of another ledger");
+    }
+    if (stated->exists && stated->n >= known.n) {
+        h->chain = *stated;
+        h->is_unproven = h->is_unproven && (h->is_strict || !h->is_sealed);
+    }
+    if (previous[0] != '\0' && strcmp(previous, h->segment.previous) != 0) {
+        return fault_in_segment(h,
+                                "does not name the checksum of the file before it: one of them was edited or replaced");
+    }
+    if (stated->exists && known.exists && stated->n == known.n && !chain_is_same_point(stated, &known)) {
+        return fault_in_segment(h, "does not continue the hash of the entries before it: they were edited or replaced");
+    }
+    return HISTORY_ENTRY;
+}
+
 static enum history_status load_segment(struct history *h)
 {
-    char previous[TRAILER_DIGEST_MAX], name[SEGMENT_NAME_MAX];
+    char previous[TRAILER_DIGEST_MAX];
     const uint64_t number = h->next_segment > 0 ? h->next_segment : h->segments.first;
     struct iovec line;
     memcpy(previous, h->segment.digest, sizeof previous);
     h->next_segment = number + 1;
+    h->is_sealed = false;
     if (!segment_read(&h->segments, number, &h->segment)) {
         uint64_t next = 0;
         if (h->books->is_transient || !segments_next(&h->segments, number + 1, &next)) {
@@ -106,16 +226,29 @@ static enum history_status load_segment(struct history *h)
     }
     h->lines = &h->segment.content;
     h->at = h->segment.entries_at;
-    for (uint64_t n = h->segment.first.n; n <= h->n && lines_next(h->lines, &h->at, &line);) {
-        n++; /* was read from the journal */
+    for (uint64_t n = h->segment.first.n; n <= h->journal_n && lines_next(h->lines, &h->at, &line);) {
+        n++;
     }
     if (h->segment.last.n > h->n) {
         h->position = h->segment.last;
     }
-    if (previous[0] != '\0' && strcmp(previous, h->segment.previous) != 0) {
+    const enum history_status status = check_seal(h);
+    return status == HISTORY_ENTRY ? check_header(h, previous) : status;
+}
+
+/* If the journal no longer has the hash, it has no next entry either. */
+static enum history_status compare_chain(struct history *h)
+{
+    struct chain live;
+    if (!journal_chain_at(h->books, h->chain.n, &live)) {
+        return HISTORY_FAILED;
+    }
+    h->is_unproven = !live.exists;
+    if (live.exists && !chain_is_same_point(&live, &h->chain)) {
         books_fail(h->books,
-                   "%s/%s does not name the checksum of the file before it: one of them was edited or replaced",
-                   h->segments.storage.name, segment_name(number, name));
+                   "the archive's entries up to %" PRIu64
+                   " don't have the ledger's hash: they were edited, or are of another ledger",
+                   h->chain.n);
         return HISTORY_FAULT;
     }
     return HISTORY_ENTRY;
@@ -124,8 +257,12 @@ static enum history_status load_segment(struct history *h)
 static enum history_status load_page(struct history *h)
 {
     const bool has_archive = h->segments.consumer[0] != '\0', is_first = h->position.n == 0;
+    const enum history_status proof = h->is_unproven ? compare_chain(h) : HISTORY_ENTRY;
+    if (proof != HISTORY_ENTRY) {
+        return proof;
+    }
     h->page.len = h->at = 0;
-    const enum journal_status status = journal_fetch(h->books, &h->position, &h->page);
+    const enum journal_status status = journal_fetch(h->books, &h->position, &h->page, NULL);
     if (status == JOURNAL_FAILED || (status == JOURNAL_DIVERGED && !fail_diverged(h, h->position.n)) ||
         ((status == JOURNAL_TRIMMED || is_first) && has_archive && !segments_list(&h->segments))) {
         return HISTORY_FAILED;
@@ -133,6 +270,8 @@ static enum history_status load_page(struct history *h)
     if (has_segment(h)) {
         return HISTORY_ENTRY;
     }
+    h->is_unprovable = h->is_unprovable || h->is_unproven;
+    h->is_unproven = false;
     if (status == JOURNAL_OK) {
         h->lines = &h->page;
         return h->page.len > 0 ? HISTORY_ENTRY : HISTORY_END;
@@ -142,6 +281,27 @@ static enum history_status load_page(struct history *h)
     h->position = (struct journal_position){0};
     h->is_broken = true;
     return has_archive ? HISTORY_FAULT : HISTORY_FAILED;
+}
+
+static enum history_status link_entry(struct history *h)
+{
+    const bool is_live = h->lines == &h->page;
+    if (is_live && h->chain.n < h->info.after_trimmed.n) {
+        h->chain = h->info.after_trimmed;
+    }
+    h->before = h->chain;
+    if (!chain_add(&h->chain, &h->entry)) {
+        books_fail(h->books, "entry %" PRIu64 " has an invalid or unknown field", h->n);
+        return HISTORY_FAULT;
+    }
+    if (is_live) {
+        h->journal_n = h->n;
+    } else if (h->n <= h->info.start.n) { /* only the index can vouch for it */
+        h->is_unprovable = h->is_unprovable || (!h->is_sealed && (h->lacks_index || h->lacks_node));
+    } else if (h->info.start.exists && (h->is_strict || !h->is_sealed)) {
+        *(h->chain.n == h->n ? &h->is_unproven : &h->is_unprovable) = true;
+    }
+    return HISTORY_ENTRY;
 }
 
 static enum history_status take_line(struct history *h, struct iovec line)
@@ -159,23 +319,30 @@ static enum history_status take_line(struct history *h, struct iovec line)
         return HISTORY_FAULT;
     }
     h->ms = journal_id_ms(record_get(&h->entry, "entry"));
-    if (h->n == 0 && (n == 1 || n != h->trimmed_n + 1)) {
+    if (h->n == 0 && !h->knows_start && (n == 1 || n != h->info.trimmed.n + 1)) {
         h->known_ms = n == 1 ? 0 : h->ms + 1;
     }
     h->n = n;
     h->is_broken = false;
-    return HISTORY_ENTRY;
+    return link_entry(h);
 }
 
 enum history_status history_next(struct history *h)
 {
     struct iovec line;
+    h->checkpoint = NULL;
+    if (h->lacks_index && h->is_strict) {
+        h->lacks_index = false;
+        if (!index_init(&h->index, &h->segments, h->info.seal)) {
+            return HISTORY_FAULT;
+        }
+    }
     while (h->lines == NULL || !lines_next(h->lines, &h->at, &line)) {
         h->lines = NULL;
         const enum history_status status = has_segment(h)             ? load_segment(h)
                                            : h->books->target != NULL ? load_page(h)
                                                                       : HISTORY_END;
-        if (status == HISTORY_END && h->n == 0 && h->added > h->trimmed_n) {
+        if (status == HISTORY_END && h->n == 0 && h->info.added > h->info.trimmed.n) {
             h->known_ms = UINT64_MAX; /* the rest of the journal was trimmed meanwhile */
         }
         if (status != HISTORY_ENTRY) {
@@ -187,5 +354,24 @@ enum history_status history_next(struct history *h)
 
 enum history_status history_next_past(struct history *h)
 {
-    return h->n < h->added ? history_next(h) : HISTORY_END;
+    return h->n < h->info.added ? history_next(h) : HISTORY_END;
+}
+
+bool history_has_more_files(const struct history *h)
+{
+    return h->is_unproven || has_segment(h) || (h->lines == &h->segment.content && h->at < h->lines->len);
+}
+
+bool history_prove(struct history *h)
+{
+    enum history_status status = HISTORY_ENTRY;
+    while (h->is_unproven && status == HISTORY_ENTRY) {
+        status = history_next(h);
+    }
+    if (status == HISTORY_FAULT || (status != HISTORY_FAILED && h->is_unprovable)) {
+        return books_fail(h->books, "the ledger does not vouch for the archive: %s. --offline reads the archive alone",
+                          status == HISTORY_FAULT ? h->books->error
+                                                  : "files of its index or of its hash chain are missing");
+    }
+    return status != HISTORY_FAILED;
 }

@@ -1,21 +1,32 @@
 /* A ledger's entries in order: those of its archive, then those of its journal. If the journal is trimmed ahead of the
- * reader, the reader returns to the archive. Holds one file or page in memory. */
+ * reader, the reader returns to the archive. Holds one file or page in memory.
+ *
+ * A file in the sealed index is verified before its first entry is given. The entries of other files are *unproven*
+ * until their hash chain has led to a sealed file, or to the ledger. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_HISTORY_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_HISTORY_H
 
-#include "cmd/lockstep/ledger/archive/segments.h"
+#include "cmd/lockstep/ledger/archive/index.h"
 
 struct history {
     /* public, read only */
-    struct record entry; /* the current one, borrowed until the next call */
-    uint64_t n, ms;      /* its number and time; 0: none was read yet */
-    uint64_t known_ms;   /* after the first history_next: no entry from this time on was passed over */
+    struct record entry;                 /* the current one, borrowed until the next call */
+    uint64_t n, ms;                      /* its number and time; 0: none was read yet */
+    uint64_t known_ms;                   /* after the first history_next: no entry from this time on was passed over */
+    struct chain chain;                  /* after the entry, unless chain.n is lower */
+    struct chain before;                 /* before it */
+    const struct index_node *checkpoint; /* of the state before it; NULL: there is none */
+    struct journal_info info;            /* when reading began */
     struct segments segments;
     struct segment segment; /* the last one that was read */
+    uint64_t journal_n;     /* the last entry that was read from the journal */
+    bool is_sealed;         /* that one is in the index */
     /* private */
     struct books *books;
-    uint64_t added; /* when reading began */
-    uint64_t trimmed_n;
+    struct index index;
+    bool is_strict, lacks_index, lacks_node;
+    bool is_unproven, is_unprovable;
+    bool knows_start; /* known_ms is from the index */
     uint64_t next_segment;
     struct journal_position position; /* the end of `lines` */
     const struct lines *lines;        /* of `segment` or `page`; NULL: none */
@@ -31,12 +42,24 @@ enum history_status {
     HISTORY_FAILED
 };
 
-/* Begins at or before `from_ms`, if the history reaches back so far. `archive` may be NULL. Fails if the journal
- * contradicts the archive. Call history_fini in any case. */
-bool history_init(struct history *history, struct books *books, const char *archive, uint64_t from_ms);
+/* `archive` may be NULL. Fails if the journal contradicts the archive. `is_strict`: a damaged index is a fault, and the
+ * seal proves no entry. Call history_fini in any case. */
+bool history_init(struct history *history, struct books *books, const char *archive, bool is_strict);
 void history_fini(struct history *history);
+
+/* One of these comes before the first entry. This one begins at or before the time, if the history reaches back so far.
+ */
+bool history_seek(struct history *history, uint64_t ms);
+/* Begins with the last checkpoint before the time. `*found` is false if there is none: then nothing has changed. */
+bool history_seek_checkpoint(struct history *history, uint64_t ms, bool *found);
+void history_seek_segment(struct history *history, uint64_t number);
+
 enum history_status history_next(struct history *history);
 /* The same, but ends with the entry that was the newest at history_init. */
 enum history_status history_next_past(struct history *history);
+/* Are files left to read, or entries unproven? */
+bool history_has_more_files(const struct history *history);
+/* Reads on until the entries so far are proven. Call it before anything is reported. */
+bool history_prove(struct history *history);
 
 #endif

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "cmd/lockstep/ledger/period.h"
+
 void journal_position_set(struct journal_position *position, const struct record *entry)
 {
     const struct iovec id = record_get(entry, "entry");
@@ -22,6 +24,70 @@ uint64_t journal_id_ms(struct iovec id)
         ms = 10 * ms + (uint64_t)(digits[i] - '0');
     }
     return ms;
+}
+
+static bool find_consumer(const struct record *info, const char *name, struct record *consumer)
+{
+    struct reply_cursor all = record_inside(record_get(info, "consumers"));
+    struct iovec one;
+    for (consumer->n = 0; record_take_value(&all, &one); consumer->n = 0) {
+        if (record_append_reply(consumer, one) && record_has(consumer, "name", name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool journal_info(struct books *books, const char *consumer, struct journal_info *info)
+{
+    struct record all, own;
+    if (!books_info(books, &all)) {
+        return false;
+    }
+    *info =
+        (struct journal_info){.added = record_number(&all, "added"),
+                              .watermark_ms = record_number(&all, "watermark"),
+                              .keep_s = record_get(&all, "keep").iov_len > 0 ? record_number(&all, "keep") : UINT64_MAX,
+                              .has_timed_ids = record_number(&all, "timedids") == 1,
+                              .start = chain_of(&all, "start-hash", 0),
+                              .has_consumer = find_consumer(&all, consumer, &own)};
+    info->trimmed.n = info->added - record_number(&all, "entries");
+    snprintf(info->trimmed.id, sizeof info->trimmed.id, "%.*s", RECORD_SHOWN(record_get(&all, "last-trimmed")));
+    info->after_trimmed = chain_of(&all, "trimmed-hash", info->trimmed.n);
+    journal_position_set(&info->acknowledged, &own);
+    snprintf(info->seal, sizeof info->seal, "%.*s", RECORD_SHOWN(record_get(&own, "seal")));
+    return true;
+}
+
+bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain)
+{
+    char digits[RECORD_DIGITS_MAX];
+    struct record info = {0};
+    struct iovec reply;
+    (void)record_digits(digits, n);
+    const bool ok = books_call(books, BOOKS_WORDS("LEDGER.INFO", books_key, "AT", digits), &reply) &&
+                    (record_append_reply(&info, reply) || books_malformed(books));
+    *chain = chain_of(&info, "hash", n);
+    return ok;
+}
+
+bool journal_acknowledge(struct books *books, const char *consumer, const struct journal_position *position,
+                         const struct chain *chain, const char *seal)
+{
+    char n[RECORD_DIGITS_MAX];
+    const char *words[10] = {"LEDGER.ACK", books_key, consumer, n, position->id}, **more = words + 5;
+    struct chain_text text;
+    (void)record_digits(n, position->n);
+    if (chain != NULL && position->n >= chain->start) {
+        text = chain_format(chain);
+        *more++ = "HASH";
+        *more++ = text.hash;
+    }
+    if (seal != NULL) {
+        *more++ = "SEAL";
+        *more = seal;
+    }
+    return books_call(books, words, NULL);
 }
 
 bool journal_take(struct reply_cursor *reply, struct record *entry)
@@ -62,7 +128,8 @@ static enum journal_status check_position(const struct journal_position *positio
     return found.n == position->n && found.hash == position->hash ? JOURNAL_OK : JOURNAL_DIVERGED;
 }
 
-static bool append_transfers(struct reply_cursor *page, struct journal_position *position, struct lines *to)
+static bool append_transfers(struct reply_cursor *page, struct journal_position *position, struct lines *to,
+                             struct journal_month *month)
 {
     struct reply_cursor last = {0};
     struct record entry;
@@ -71,6 +138,14 @@ static bool append_transfers(struct reply_cursor *page, struct journal_position 
         const struct reply_cursor at = *page;
         if (!journal_take(page, &entry) || (n > 0 && record_number(&entry, "n") != n + 1)) {
             return false;
+        }
+        if (month != NULL) {
+            const uint64_t ms = journal_id_ms(record_get(&entry, "entry"));
+            month->end_ms = month->end_ms > 0 ? month->end_ms : period_month_end_ms(ms);
+            month->is_over = ms > month->end_ms;
+            if (month->is_over) {
+                break;
+            }
         }
         record_to_json(to, &entry);
         if (record_has(&entry, "left", "0")) {
@@ -85,7 +160,8 @@ static bool append_transfers(struct reply_cursor *page, struct journal_position 
     return true;
 }
 
-enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to)
+enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to,
+                                  struct journal_month *month)
 {
     const char *start = position->n > 0 ? position->id : "-";
     struct record info = {0};
@@ -99,8 +175,9 @@ enum journal_status journal_fetch(struct books *books, struct journal_position *
     }
     struct reply_cursor page = record_inside(replies[1]);
     const enum journal_status status = position->n > 0 ? check_position(position, &info, &page) : JOURNAL_OK;
-    return status != JOURNAL_OK || append_transfers(&page, position, to) || books_malformed(books) ? status
-                                                                                                   : JOURNAL_FAILED;
+    return status != JOURNAL_OK || append_transfers(&page, position, to, month) || books_malformed(books)
+               ? status
+               : JOURNAL_FAILED;
 }
 
 bool journal_leg_of(struct books *books, const struct record *entry, struct journal_leg *leg)

@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEP_LEDGER_JOURNAL_H
 
 #include "cmd/lockstep/ledger/books.h"
+#include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/money.h"
 
 #define JOURNAL_ID_MAX 48u
@@ -19,14 +20,43 @@ void journal_position_set(struct journal_position *position, const struct record
 /* The time in an entry id; 0 for null. */
 uint64_t journal_id_ms(struct iovec id);
 
+#define JOURNAL_SEAL_MAX 129u
+
+/* LEDGER.INFO. */
+struct journal_info {
+    uint64_t added, watermark_ms;
+    uint64_t keep_s; /* UINT64_MAX: none */
+    bool has_timed_ids;
+    struct journal_position trimmed;
+    struct chain start, after_trimmed;
+    /* Of the consumer that was asked for */
+    bool has_consumer;
+    struct journal_position acknowledged;
+    char seal[JOURNAL_SEAL_MAX];
+};
+bool journal_info(struct books *books, const char *consumer, struct journal_info *info);
+
 enum journal_status {
     JOURNAL_OK,
     JOURNAL_TRIMMED,  /* the entry after the position is gone */
     JOURNAL_DIVERGED, /* the journal never had the entry at the position */
     JOURNAL_FAILED    /* books->error says why */
 };
-/* Appends a line for each entry of the next whole transfers, if there are any, and advances the position. */
-enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to);
+/* The ledger's chain after entry `n`. It does not exist if the journal does not reach that entry. */
+bool journal_chain_at(struct books *books, uint64_t n, struct chain *chain);
+
+/* Limits pages to the month of the first entry. Starts as zeros. */
+struct journal_month {
+    uint64_t end_ms;
+    bool is_over; /* the next entry is in a later one */
+};
+/* Appends a line for each entry of the next whole transfers, if there are any, and advances the position. `month` may
+ * be NULL. */
+enum journal_status journal_fetch(struct books *books, struct journal_position *position, struct lines *to,
+                                  struct journal_month *month);
+/* `chain` and `seal` may be NULL. */
+bool journal_acknowledge(struct books *books, const char *consumer, const struct journal_position *position,
+                         const struct chain *chain, const char *seal);
 /* Takes [id, fields] from a reply. False: there is none. */
 bool journal_take(struct reply_cursor *reply, struct record *entry);
 

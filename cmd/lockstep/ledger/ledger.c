@@ -22,7 +22,9 @@ static const char usage_text[] =
     "  find KEY ID             show the entries of a transfer, also after -IDEXPIRED\n"
     "  archive KEY PLACE       keep copying the journal to PLACE, so that the ledger can\n"
     "                          trim it\n"
-    "  audit KEY               recompute all balances and reserves from the history\n"
+    "  audit KEY...            verify the hash chain, and recompute all balances and\n"
+    "                          reserves; with several ledgers, also check their clearing\n"
+    "  replay KEY PLACE        after a restore: make the archived transfers again\n"
     "  export KEY FILE         write the ledger to a new file as JSON Lines; this needs\n"
     "                          as much memory as a node\n"
     "  import KEY FILE         create the ledger from such a file (-: standard input)\n"
@@ -36,17 +38,25 @@ static const char usage_text[] =
     "                          one (default: ports 7379 to 7381 on this machine)\n"
     "  --db N                  the ledger's database (default 0)\n"
     "  --match PATTERN         list, accounts: only names that match this glob pattern\n"
-    "  --from TIME             statement, find: from the start of this day, month, etc.\n"
+    "  --from TIME             statement, find: from the start of this day, month, etc.;\n"
+    "                          audit: from the last checkpoint before it\n"
     "  --to TIME               statement, find: until its end\n"
-    "  --archive PLACE         statement, find, audit: read trimmed entries from there\n"
+    "  --archive PLACE         statement, find, audit: read trimmed entries from there;\n"
+    "                          with several ledgers, {key} stands for each one's key\n"
+    "  --head N:HASH           audit, replay: verify a head that an earlier audit printed\n"
+    "  --clearing ACCOUNT      audit: this account of all ledgers must add up to 0\n"
+    "  --hold-seconds S        replay: when the replayed open holds time out (default\n"
+    "                          604800, a week)\n"
     "  --offline               with --archive: read only the archive, without a cluster\n"
     "  --consumer NAME         archive: the consumer of a new archive (default: archive)\n"
     "  --interval SECONDS      archive: time between files that are not full (default 60,\n"
     "                          or the ledger's KEEP if that is shorter)\n"
     "  --once                  archive: exit when the present entries are stored\n"
+    "  --adopt                 with --once: this cluster has replaced the archive's owner\n"
+    "  --reindex               with --once: index all files anew, and add checkpoints\n"
     "  --backup BACKUP         export: read this backup, not a snapshot of the cluster\n"
     "  --edited                import: accept a file without a matching checksum\n"
-    "  --csv                   list, accounts, statement, find: print CSV\n" KEYS_TEXT
+    "  --csv                   list, accounts, statement, find, replay: print CSV\n" KEYS_TEXT
     "  --json                  print one JSON object (not for archive)\n"
     "  --timeout-ms T          time to connect (default 5000)\n"
     "  --quiet                 don't show the progress\n"
@@ -58,7 +68,7 @@ static const char usage_text[] =
     "\n"
     "Exit codes:\n"
     "  0  done; the audit agrees; the transfer was found\n" EXIT_TEXT
-    "  3  the audit found faults; no transfer had the id\n"
+    "  3  the audit found faults; no transfer had the id; a replay was incomplete\n"
     "  4  audit or find found nothing, but a part of the history was not available\n"
     "\n"
     "See also: lockstep backup, and the guide Archive and audit a ledger\n";
@@ -73,8 +83,9 @@ static const struct action {
     {"accounts", "KEY", 1, " match csv json ", action_accounts},
     {"statement", "KEY ACCOUNT", 2, " from to archive offline csv json ", action_statement},
     {"find", "KEY ID", 2, " from to archive offline csv json ", action_find},
-    {"archive", "KEY PLACE", 2, " consumer interval once ", action_archive},
-    {"audit", "KEY", 1, " archive offline json ", action_audit},
+    {"archive", "KEY PLACE", 2, " consumer interval once adopt reindex ", action_archive},
+    {"audit", "KEY", 1, " archive offline from head clearing json ", action_audit},
+    {"replay", "KEY PLACE", 2, " head hold-seconds csv json ", action_replay},
     {"export", "KEY FILE", 2, " backup json ", action_export},
     {"import", "KEY FILE", 2, " edited json ", action_import},
 };
@@ -85,7 +96,8 @@ static const struct action *choose_action(struct books *books, int argc, char **
 {
     for (const struct action *action = actions; action < actions + sizeof actions / sizeof actions[0]; action++) {
         if (strcmp(action->name, argv[0]) == 0) {
-            const bool fits = argc - 1 == action->n_operands && (argc < 3 || argv[2][0] != '\0');
+            const bool fits = (action->run == action_audit ? argc > 1 : argc - 1 == action->n_operands) &&
+                              (argc < 3 || argv[2][0] != '\0');
             return fits || books_fail(books, "%s wants %s", action->name, action->operands) ? action : NULL;
         }
     }
@@ -118,6 +130,25 @@ static bool read_time(struct books *books, const char *option, const char *text,
            books_fail(books, "%s wants a time such as 2027-03-31 or 2027-03-31T14:30+02:00, not \"%s\"", option, text);
 }
 
+static bool check_keys(struct books *books, const struct ledger_options *o)
+{
+    if (o->n_keys < 2) {
+        return o->clearing == NULL || books_fail(books, "--clearing needs several ledgers");
+    }
+    for (unsigned i = 1; i < o->n_keys; i++) {
+        for (unsigned k = 0; k < i; k++) {
+            if (strcmp(o->keys[i], o->keys[k]) == 0) {
+                return books_fail(books, "the ledger %s is named twice", o->keys[i]);
+            }
+        }
+    }
+    if (o->head_text != NULL || books->target == NULL) {
+        return books_fail(books, "--head and --offline are for one ledger");
+    }
+    return o->archive == NULL || strstr(o->archive, LEDGER_KEY_MARK) != NULL ||
+           books_fail(books, "each ledger has its own archive: write " LEDGER_KEY_MARK " for its key in --archive");
+}
+
 static bool check_values(struct books *books, struct ledger_options *o)
 {
     struct period to;
@@ -130,6 +161,13 @@ static bool check_values(struct books *books, struct ledger_options *o)
     }
     if (o->consumer != NULL && strlen(o->consumer) >= SEGMENTS_CONSUMER_MAX) {
         return books_fail(books, "--consumer has at most %u bytes", SEGMENTS_CONSUMER_MAX - 1);
+    }
+    if ((o->adopt || o->reindex) && !o->once) {
+        return books_fail(books, "--adopt and --reindex need --once: they don't belong into a service");
+    }
+    if (o->head_text != NULL && !chain_parse_head(o->head_text, &o->head)) {
+        return books_fail(
+            books, "--head wants what an audit prints after \"head:\": a number, a colon and 64 hexadecimal digits");
     }
     return books->target != NULL || o->archive != NULL || books_fail(books, "--offline needs --archive");
 }
@@ -152,21 +190,28 @@ int command_ledger(int argc, char **argv)
                                         {.name = "consumer", .text = &o.consumer},
                                         {.name = "interval", .u32 = &o.interval_s, .min = 1, .max = 86400},
                                         {.name = "once", .flag = &o.once},
+                                        {.name = "adopt", .flag = &o.adopt},
+                                        {.name = "reindex", .flag = &o.reindex},
+                                        {.name = "head", .text = &o.head_text},
+                                        {.name = "clearing", .text = &o.clearing},
+                                        {.name = "hold-seconds", .u32 = &o.hold_s, .min = 1, .max = 366 * 86400},
                                         {.name = "backup", .text = &o.backup},
                                         {.name = "edited", .flag = &o.edited},
                                         {.name = "csv", .flag = &csv},
                                         {.name = "json", .flag = &json},
                                         {.name = NULL}};
     const struct command_line line = {
-        .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = 3};
+        .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = 10000};
     int code = options_read(&line, argc, argv);
     if (code != OPTIONS_OK) {
         return code;
     }
     struct books books = {.target = offline ? NULL : &target, .database = o.database != UINT32_MAX ? o.database : 0};
     const struct action *action = choose_action(&books, argc - optind, argv + optind);
+    o.keys = argv + optind + 1;
+    o.n_keys = action != NULL && action->run == action_audit ? (unsigned)(argc - optind - 1) : 0;
     if (action == NULL || !check_rules(&books, action, rules + COMMON_RULES) || !check_values(&books, &o) ||
-        (csv && json && !books_fail(&books, "give either --csv or --json"))) {
+        !check_keys(&books, &o) || (csv && json && !books_fail(&books, "give either --csv or --json"))) {
         fprintf(stderr, "lockstep ledger: %s (lockstep ledger --help)\n", books.error);
         return EXIT_USAGE;
     }

@@ -54,13 +54,10 @@ static int compare_cb(const void *one, const void *other)
 
 static bool take_details(struct survey *s, const struct reply_item *reply, struct record *details)
 {
-    const struct reply_cursor *inside = &s->books->target->inside;
     if (reply_is_error(reply)) {
         return books_refused(s->books, reply);
     }
-    return record_append_reply(details,
-                               (struct iovec){(void *)(uintptr_t)inside->at, (size_t)(inside->end - inside->at)}) ||
-           books_malformed(s->books);
+    return record_append_reply(details, books_inside(s->books)) || books_malformed(s->books);
 }
 
 /* The details fill the columns that the row lacks. */

@@ -1,8 +1,8 @@
 #include "cmd/lockstep/ledger/period.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cmd/lockstep/timestamp.h"
 
@@ -29,18 +29,10 @@ bool period_parse(const char *text, uint64_t now_ms, struct period *period)
     return true;
 }
 
-uint64_t period_id_ms(const char *id)
+uint64_t period_month_end_ms(uint64_t ms)
 {
-    static const char digits[] = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-    const bool is_uuid = strlen(id) == 36 && id[8] == '-' && id[13] == '-' && id[14] == '7';
-    const size_t base = is_uuid ? 16 : 32, len = is_uuid ? 13 : strlen(id) == 26 ? 10 : 0;
-    uint64_t ms = 0;
-    for (size_t i = 0; i < len; i += is_uuid && i == 7 ? 2 : 1) {
-        const char *digit = memchr(digits, toupper((unsigned char)id[i]), base);
-        if (digit == NULL) {
-            return 0;
-        }
-        ms = ms * base + (uint64_t)(digit - digits);
-    }
-    return ms;
+    const time_t seconds = (time_t)(ms / 1000);
+    struct tm day = {0};
+    (void)gmtime_r(&seconds, &day);
+    return (uint64_t)timegm(&(struct tm){.tm_year = day.tm_year, .tm_mon = day.tm_mon + 1, .tm_mday = 1}) * 1000 - 1;
 }

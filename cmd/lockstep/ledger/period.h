@@ -1,4 +1,4 @@
-/* Reads times as people write them, and as ids contain them. Pure. */
+/* Reads times as people write them. Pure. */
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_PERIOD_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_PERIOD_H
 
@@ -14,7 +14,7 @@ struct period {
 /* A year, month, day, minute, second or millisecond of ISO 8601, in UTC unless an offset follows; "today", "yesterday";
  * or milliseconds since 1970. */
 bool period_parse(const char *text, uint64_t now_ms, struct period *period);
-/* The time in a UUIDv7 or ULID; 0: the id is neither. */
-uint64_t period_id_ms(const char *id);
+/* The last millisecond of this month in UTC. */
+uint64_t period_month_end_ms(uint64_t ms);
 
 #endif

@@ -263,7 +263,7 @@ static struct iovec keep(struct lines *room, const char *text, size_t len)
     return (struct iovec){room->data + room->len - len, len};
 }
 
-static bool decode_hex(struct iovec *value)
+bool record_decode_hex(struct iovec *value)
 {
     unsigned char *bytes = value->iov_base;
     bool ok = value->iov_len % 2 == 0;
@@ -294,7 +294,7 @@ static const char *add_json(struct record *record, const char *key, const json_t
     }
     if (is_hex_name(name)) {
         name.iov_len -= HEX_SUFFIX_BYTES;
-        if (!decode_hex(&value)) {
+        if (!record_decode_hex(&value)) {
             return "must have two hexadecimal digits for each byte";
         }
     }
@@ -327,4 +327,11 @@ bool record_from_json(struct record *record, struct iovec line, struct lines *ro
     }
     json_decref(object);
     return ok;
+}
+
+bool record_from_lines(struct record *record, const struct lines *lines, size_t *at, struct lines *room)
+{
+    char error[RECORD_ERROR_MAX];
+    struct iovec line;
+    return lines_next(lines, at, &line) && record_from_json(record, line, room, error);
 }

@@ -40,6 +40,8 @@ bool record_has(const struct record *record, const char *name, const char *value
 /* 0 unless the field is a natural number. */
 uint64_t record_number(const struct record *record, const char *name);
 struct iovec record_digits(char digits[RECORD_DIGITS_MAX], uint64_t number);
+/* Replaces hexadecimal digits by their bytes. */
+bool record_decode_hex(struct iovec *value);
 /* Orders byte strings, as memcmp does. */
 int record_compare(struct iovec a, struct iovec b);
 
@@ -59,5 +61,7 @@ void record_to_json(struct lines *to, const struct record *record);
 /* Parses a JSON object, and leaves out its nulls. The record borrows from `line` and from `room`, which is overwritten.
  */
 bool record_from_json(struct record *record, struct iovec line, struct lines *room, char error[RECORD_ERROR_MAX]);
+/* The same for the line at *at, and advances. False: there is none, or it is invalid. */
+bool record_from_lines(struct record *record, const struct lines *lines, size_t *at, struct lines *room);
 
 #endif

@@ -1,11 +1,14 @@
 /* `lockstep ledger statement`: an account's entries in a period. The ledger answers from its index if it still has the
- * period; otherwise the history is scanned. */
+ * period; otherwise the history is scanned: the period, and on to the next entry of the account or the next checkpoint.
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/files/point.h"
 #include "cmd/lockstep/ledger/actions.h"
+#include "cmd/lockstep/ledger/archive/checkpoint.h"
 #include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/memos.h"
 
 static const struct listing_column columns[] = {{"time", LISTING_TEXT},
                                                 {"n", LISTING_COUNT},
@@ -26,6 +29,7 @@ struct statement {
     struct money_total totals[JOURNAL_SIDES];
     money_t opening, change;
     bool has_opening;
+    struct memos memos;
 };
 
 /* JOURNAL_SIDES: the entry is about other accounts. */
@@ -36,9 +40,10 @@ static enum journal_side side_of(const struct statement *s, const struct record 
                                                           : JOURNAL_SIDES;
 }
 
-static void add_row(struct statement *s, const struct record *entry, const struct journal_leg *leg)
+/* `memo` is null if it is unknown. */
+static void add_row(struct statement *s, const struct record *entry, const struct journal_leg *leg, struct iovec memo)
 {
-    static const char *const copied[] = {"n", "kind", "id", "data"};
+    static const char *const copied[] = {"n", "kind", "id"};
     const bool pays = side_of(s, entry) == JOURNAL_FROM;
     struct record row = {0};
     char time[40];
@@ -48,6 +53,11 @@ static void add_row(struct statement *s, const struct record *entry, const struc
         if (record_get(entry, copied[i]).iov_base != NULL) {
             record_append(&row, copied[i], record_get(entry, copied[i]));
         }
+    }
+    if (memo.iov_len > 0) {
+        record_append(&row, "data", memo);
+    } else if (memo.iov_base == NULL) {
+        memos_want(&s->memos, record_get(entry, "id"));
     }
     record_append(&row, "counterparty", record_get(entry, pays ? "to" : "from"));
     record_append(&row, !leg->moves ? "hold" : pays ? "debit" : "credit", record_get(entry, "amount"));
@@ -81,31 +91,46 @@ static bool read_ledger(struct statement *s)
             if (!journal_take(&entries, &entry) || !journal_leg_of(s->books, &entry, &leg)) {
                 return books_malformed(s->books);
             }
-            add_row(s, &entry, &leg);
+            add_row(s, &entry, &leg, record_get(&entry, "data"));
         }
         snprintf(end, sizeof end, "%.*s", RECORD_SHOWN(record_get(&page, "next")));
     }
-    return true;
+    return memos_ask(&s->memos, s->books);
+}
+
+/* An account that the checkpoint lacks was opened later. Without a ledger, it may also not exist. */
+static bool take_checkpoint(struct statement *s, struct history *h)
+{
+    const struct iovec name = request_word(s->options->operand);
+    struct balances near = {0};
+    const bool ok = checkpoint_read_near(&h->segments, h->checkpoint, name, &near);
+    const struct balance *balance = named_find(&near.accounts, (struct named){name, 0});
+    s->opening = balance != NULL ? balance->amount : 0;
+    s->has_opening = balance != NULL || s->books->target != NULL;
+    balances_fini(&near);
+    return ok;
 }
 
 /* Each entry has the account's balance, so the nearest one on either side gives the opening balance. */
-static bool take_entry(struct statement *s, const struct history *h)
+static bool take_entry(struct statement *s, const struct history *h, struct balances *open)
 {
     const enum journal_side side = side_of(s, &h->entry);
     const struct period *period = &s->options->period;
     struct journal_leg leg;
-    if (side == JOURNAL_SIDES) {
-        return true;
-    }
     if (!journal_leg_of(s->books, &h->entry, &leg)) {
         return false;
+    }
+    balances_follow_holds(open, &h->entry, &leg);
+    if (side == JOURNAL_SIDES) {
+        return true;
     }
     if (h->ms < period->first_ms || !s->has_opening) {
         s->opening = h->ms < period->first_ms ? leg.after[side] : leg.before[side];
         s->has_opening = true;
     }
     if (h->ms >= period->first_ms && h->ms <= period->last_ms && (leg.moves || leg.reserves || leg.releases)) {
-        add_row(s, &h->entry, &leg);
+        add_row(s, &h->entry, &leg,
+                open->lacks_memo ? (struct iovec){0} : (struct iovec){open->memo.data, open->memo.len});
     }
     return true;
 }
@@ -120,19 +145,27 @@ static bool fail_too_early(struct statement *s, uint64_t known_ms)
                             time, s->options->archive == NULL ? ", or give --archive" : "");
 }
 
-static bool scan(struct statement *s, uint64_t from_ms)
+/* `goes_back`: begins with the checkpoint before the period, or else with the first entry. */
+static bool scan(struct statement *s, bool goes_back)
 {
     const struct period *period = &s->options->period;
     enum history_status status = HISTORY_ENTRY;
+    struct balances open = {0};
     struct history h;
-    bool ok = history_init(&h, s->books, s->options->archive, from_ms);
+    bool has_checkpoint = false;
+    bool ok = history_init(&h, s->books, s->options->archive, false) &&
+              (!goes_back || history_seek_checkpoint(&h, period->first_ms, &has_checkpoint)) &&
+              (has_checkpoint || history_seek(&h, goes_back ? 0 : period->first_ms));
     while (ok && status == HISTORY_ENTRY && !(s->has_opening && h.ms > period->last_ms)) {
         status = history_next_past(&h);
-        ok = (status == HISTORY_END || (status == HISTORY_ENTRY && take_entry(s, &h))) &&
+        const bool uses_checkpoint = h.checkpoint != NULL && !s->has_opening && (goes_back || h.ms > period->last_ms);
+        ok = (status == HISTORY_END ||
+              (status == HISTORY_ENTRY && (!uses_checkpoint || take_checkpoint(s, &h)) && take_entry(s, &h, &open))) &&
              (h.known_ms <= period->first_ms || fail_too_early(s, h.known_ms));
     }
-    if (ok && status == HISTORY_END && s->books->target == NULL && from_ms == period->first_ms &&
-        h.ms <= period->last_ms) {
+    balances_fini(&open);
+    ok = ok && history_prove(&h);
+    if (ok && status == HISTORY_END && s->books->target == NULL && !goes_back && h.ms <= period->last_ms) {
         char time[40];
         point_format_time(time, h.ms);
         fprintf(stderr, "lockstep ledger statement: note: the archive ends at %s\n", time);
@@ -144,7 +177,7 @@ static bool scan(struct statement *s, uint64_t from_ms)
 static bool read_offline(struct statement *s)
 {
     const uint64_t from_ms = s->options->period.first_ms;
-    return scan(s, from_ms) && (s->has_opening || from_ms == 0 || scan(s, 0)) &&
+    return scan(s, false) && (s->has_opening || from_ms == 0 || scan(s, true)) &&
            (s->has_opening ||
             books_fail(s->books, "the archive has no entry of the account \"%s\"", s->options->operand));
 }
@@ -168,8 +201,9 @@ static bool read_online(struct statement *s, char *unit, size_t size)
         return true;
     }
     free(s->listing.rows.data);
+    memos_fini(&s->memos);
     *s = fresh;
-    return books_got(s->books, "TRIMMED") && scan(s, s->options->period.first_ms);
+    return books_got(s->books, "TRIMMED") && scan(s, false);
 }
 
 int action_statement(struct books *books, const struct ledger_options *options)
@@ -178,6 +212,10 @@ int action_statement(struct books *books, const struct ledger_options *options)
     char unit[32] = "", amounts[4][MONEY_TEXT_MAX], from[40], to[40];
     struct record summary = {0};
     const bool ok = books->target != NULL ? read_online(&s, unit, sizeof unit) : read_offline(&s);
+    if (ok) {
+        memos_fill(&s.memos, books, options->archive, options->period.first_ms, &s.listing.rows);
+    }
+    memos_fini(&s.memos);
     point_format_time(from, options->period.first_ms);
     point_format_time(to, options->period.last_ms);
     record_append(&summary, "account", request_word(options->operand));

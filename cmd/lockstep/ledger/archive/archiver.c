@@ -1,10 +1,10 @@
-/* `lockstep ledger archive`: reads the journal, writes the next segment, and only then acknowledges its entries.
+/* `lockstep ledger archive`: reads the journal, writes and indexes the next segment, and only then acknowledges its
+ * entries.
  *
  * The archive is the only state. After a crash, an outage, or a race that another archiver has won, the archiver drops
  * what it has in memory, and resumes after the last segment.
  *
- * A ledger outlives histories: it is moved, restored, and exported to other clusters. So the journal's own entry
- * decides whether it continues the archive. The history id tells the operator what has happened. */
+ * The ledger must continue the archive's hash chain, and its cluster must be the archive's owner. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -12,9 +12,9 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/continuity/continuity.h"
 #include "cmd/lockstep/ledger/actions.h"
-#include "cmd/lockstep/ledger/archive/segments.h"
+#include "cmd/lockstep/ledger/archive/indexer.h"
+#include "cmd/lockstep/ledger/archive/owner.h"
 
 #define SEGMENT_BYTES ((size_t)16 << 20)
 #define INTERVAL_S_DEFAULT 60u
@@ -27,35 +27,32 @@ struct archiver {
     const struct ledger_options *options;
     struct seeds seeds; /* as given: a redirection replaces those of the target */
     struct segments segments;
-    struct segment open;       /* being filled */
-    uint64_t stored_n;         /* the last entry before it */
-    uint64_t due_ms;           /* when it is written even if it is not full */
-    bool is_registered;        /* only once: a consumer that an operator has destroyed stays so */
-    bool is_new;               /* this process registers the consumer, and has not seen a file yet */
-    struct continuity history; /* of the last file, compared at the last resumption */
-    /* From the last LEDGER.INFO */
-    uint64_t added, trimmed, interval_ms;
-    bool has_consumer;
-    struct journal_position acknowledged;
+    struct segment open;              /* being filled */
+    uint64_t stored_number, stored_n; /* the last segment and entry before it */
+    uint64_t due_ms;                  /* when it is written even if it is not full */
+    bool is_registered;               /* only once: a consumer that an operator has destroyed stays so */
+    bool is_new;                      /* this process registers the consumer, and has not seen a file yet */
+    bool reindexes;                   /* until the ledger has the new seal */
+    struct journal_month month;       /* of the open segment */
+    struct indexer indexer;
+    struct owner owner;
+    char seal[JOURNAL_SEAL_MAX]; /* the ledger's, from which the indexer has continued */
+    struct journal_info info;    /* the last one */
 };
 
 enum step { STEP_CONTINUE, STEP_RESUME, STEP_DONE, STEP_FAILED };
 
 static bool read_info(struct archiver *a, const char *name)
 {
-    struct record info, consumer;
-    if (!books_info(a->books, &info)) {
-        return false;
-    }
-    /* Entries that wait for their file should not outstay KEEP. */
-    const uint64_t keep_s = record_get(&info, "keep").iov_len > 0 ? record_number(&info, "keep") : UINT64_MAX;
+    return journal_info(a->books, name, &a->info);
+}
+
+/* Entries that wait for their file should not outstay KEEP. */
+static uint64_t interval_ms(const struct archiver *a)
+{
+    const uint64_t keep_s = a->info.keep_s;
     const uint64_t default_s = keep_s > INTERVAL_S_DEFAULT ? INTERVAL_S_DEFAULT : keep_s > 0 ? keep_s : 1;
-    a->interval_ms = 1000 * (a->options->interval_s > 0 ? a->options->interval_s : default_s);
-    a->added = record_number(&info, "added");
-    a->trimmed = a->added - record_number(&info, "entries");
-    a->has_consumer = books_consumer(&info, name, &consumer);
-    journal_position_set(&a->acknowledged, &consumer);
-    return true;
+    return 1000 * (a->options->interval_s > 0 ? a->options->interval_s : default_s);
 }
 
 static bool fail_acknowledged(struct archiver *a, const char *consumer)
@@ -65,7 +62,7 @@ static bool fail_acknowledged(struct archiver *a, const char *consumer)
         "the consumer \"%s\" has acknowledged entries up to %" PRIu64
         ", which %s lacks. Check the path, and restore lost files. A second archive needs another --consumer. To "
         "archive again what the journal still has, remove the consumer with LEDGER.CONSUMER DESTROY",
-        consumer, a->acknowledged.n, a->segments.storage.name);
+        consumer, a->info.acknowledged.n, a->segments.storage.name);
 }
 
 /* The restored consumer stands at the end of a segment, and the restored journal has everything after that. */
@@ -74,29 +71,46 @@ static bool fail_diverged(struct archiver *a)
     const uint64_t n = a->open.last.n;
     char name[SEGMENT_NAME_MAX], advice[200] = "";
     uint64_t number = 0;
-    if (read_info(a, a->segments.consumer) && a->acknowledged.n > 0 && segments_list(&a->segments) &&
-        segments_seek(&a->segments, journal_id_ms(request_word(a->acknowledged.id)) + 1, &number) &&
-        segment_read(&a->segments, number, &a->open) && a->open.last.n == a->acknowledged.n &&
-        strcmp(a->open.last.id, a->acknowledged.id) == 0) {
+    if (read_info(a, a->segments.consumer) && a->info.acknowledged.n > 0 && segments_list(&a->segments) &&
+        segments_seek(&a->segments, UINT64_MAX, a->info.acknowledged.n + 1, &number) &&
+        segment_read(&a->segments, number, &a->open) && a->open.last.n == a->info.acknowledged.n &&
+        strcmp(a->open.last.id, a->info.acknowledged.id) == 0) {
         snprintf(advice, sizeof advice,
                  ". Or continue this one: move the files after %s elsewhere, and keep them, since they show the lost "
                  "transfers",
                  segment_name(number, name));
     }
-    const char *cause = a->history.id != 0 ? a->history.message : ""; /* without an id it would tell of an adoption */
     return books_fail(a->books,
                       "the journal does not continue entry %" PRIu64
-                      " of %s: the ledger was restored from a backup, or is another one. Check --addr, or start a new "
-                      "archive in another place, with another --consumer%s%s%s",
-                      n, a->segments.storage.name, advice, cause[0] != '\0' ? "\n" : "", cause);
+                      " of %s: the ledger was restored from a backup, or is another one, or files were edited or "
+                      "written by a copy. Check --addr. Only after a restore, run lockstep ledger replay. Otherwise "
+                      "start a new archive in another place, with another --consumer%s",
+                      n, a->segments.storage.name, advice);
 }
 
-static bool acknowledge(struct archiver *a, const struct journal_position *stored)
+/* Indexes the open segment, which is stored, and acknowledges it. Another archiver's new seal has precedence. */
+static enum step acknowledge(struct archiver *a)
 {
-    char n[RECORD_DIGITS_MAX];
-    (void)record_digits(n, stored->n);
-    return books_call(a->books, BOOKS_WORDS("LEDGER.ACK", books_key, a->segments.consumer, n, stored->id), NULL) ||
-           (books_got(a->books, "NOENTRY") && fail_diverged(a));
+    const struct index_node *node = &a->indexer.node;
+    const bool is_indexed = a->indexer.segments != NULL;
+    if (is_indexed && (!indexer_add(&a->indexer, &a->open) || !read_info(a, a->segments.consumer))) {
+        return STEP_FAILED;
+    }
+    if (is_indexed && !a->reindexes && strcmp(a->info.seal, a->seal) != 0 && strcmp(a->info.seal, node->link) != 0) {
+        indexer_fini(&a->indexer);
+        return STEP_RESUME;
+    }
+    if (!journal_acknowledge(a->books, a->segments.consumer, &a->open.last, is_indexed ? &node->chain : NULL,
+                             is_indexed ? node->link : NULL)) {
+        (void)(books_got(a->books, "NOENTRY") && fail_diverged(a));
+        return STEP_FAILED;
+    }
+    memcpy(a->seal, node->link, sizeof a->seal);
+    if (a->reindexes && !read_info(a, a->segments.consumer)) {
+        return STEP_FAILED;
+    }
+    a->reindexes = a->reindexes && node->link[0] != '\0' && strcmp(a->info.seal, a->seal) != 0;
+    return a->reindexes ? STEP_RESUME : STEP_CONTINUE;
 }
 
 /* Another archiver stores before it acknowledges, so the consumer is always read before the archive. */
@@ -107,11 +121,11 @@ static bool claim(struct archiver *a)
     if (!read_info(a, name)) {
         return false;
     }
-    a->segments.trimmed = a->trimmed;
+    a->segments.trimmed = a->info.trimmed.n;
     if (!segments_read_label(&a->segments)) {
         return false;
     }
-    if (labelled[0] == '\0' && a->acknowledged.n > 0) {
+    if (labelled[0] == '\0' && a->info.acknowledged.n > 0) {
         return fail_acknowledged(a, name);
     }
     return segments_write_label(&a->segments, labelled[0] != '\0' ? labelled : name) &&
@@ -120,17 +134,16 @@ static bool claim(struct archiver *a)
                        labelled));
 }
 
-/* Has another archiver written the open segment? If not, the caller's suspicion stands. */
+/* Has another archiver written a further segment? If not, the caller's suspicion stands. */
 static enum step check_overtaken(struct archiver *a)
 {
-    return !segments_list(&a->segments)         ? STEP_FAILED
-           : a->segments.last >= a->open.number ? STEP_RESUME
-                                                : STEP_CONTINUE;
+    return !segments_list(&a->segments)          ? STEP_FAILED
+           : a->segments.last > a->stored_number ? STEP_RESUME
+                                                 : STEP_CONTINUE;
 }
 
-static enum step read_page(struct archiver *a)
+static enum step judge_page(struct archiver *a, enum journal_status status)
 {
-    const enum journal_status status = journal_fetch(a->books, &a->open.last, &a->open.content);
     if (status == JOURNAL_DIVERGED) {
         fail_diverged(a);
     } else if (status == JOURNAL_TRIMMED) {
@@ -156,25 +169,68 @@ static enum step check_consumer(struct archiver *a)
         return STEP_FAILED;
     }
     a->is_new = a->is_new && a->stored_n == 0;
-    if (a->is_new || a->acknowledged.n <= (a->stored_n > 0 ? a->stored_n : a->segments.trimmed)) {
+    if ((a->is_new && a->info.seal[0] == '\0') ||
+        a->info.acknowledged.n <= (a->stored_n > 0 ? a->stored_n : a->segments.trimmed)) {
         return STEP_CONTINUE;
     }
     const enum step step = check_overtaken(a);
     return step != STEP_CONTINUE || fail_acknowledged(a, a->segments.consumer) ? step : STEP_FAILED;
 }
 
-/* `a->open` is the last file, if there is one. */
-static void compare_history(struct archiver *a)
+static enum step check_continues(struct archiver *a)
 {
-    const struct group_history live = books_history(a->books);
-    a->history = (struct continuity){
-        .what = "the archive's last file",
-        .remedy = "The archive follows the first ledger that continues it, so never give it to a copy",
-        .id = a->open.history,
-        .live = live};
-    if (a->open.last.n > 0 && live.id != 0) {
-        (void)continuity_compare(&a->history, &live);
+    struct journal_position position = a->open.last;
+    struct lines page = {0};
+    const enum journal_status status = position.n > 0 ? journal_fetch(a->books, &position, &page, NULL) : JOURNAL_OK;
+    free(page.data);
+    return judge_page(a, status);
+}
+
+/* An owner from a reindex would stop a service whose user may not ask for the history id. */
+static enum owner_claim claim_of(const struct ledger_options *options)
+{
+    return options->adopt ? OWNER_ALWAYS : options->reindex ? OWNER_NEVER : OWNER_IF_NONE;
+}
+
+static bool enrol(struct archiver *a)
+{
+    const char *name = a->segments.consumer;
+    if (!owner_check(&a->segments, claim_of(a->options), &a->owner) || !read_info(a, name)) {
+        return false;
     }
+    if (a->is_registered) {
+        return true;
+    }
+    if (a->owner.history == 0 && !a->options->reindex && a->info.start.exists) {
+        fputs("lockstep ledger archive: warning: a copy of the ledger could take over the archive, until the first "
+              "shard is at feature level 10 and this user may run LOCKSTEP STATUS\n",
+              stderr);
+    }
+    a->is_new = a->is_new || !a->info.has_consumer;
+    a->is_registered = books_call(a->books, BOOKS_WORDS("LEDGER.CONSUMER", "CREATE", books_key, name), NULL);
+    return a->is_registered;
+}
+
+static bool lacks_indexer(const struct archiver *a)
+{
+    return a->info.start.exists && a->indexer.segments == NULL;
+}
+
+static bool begin_indexer(struct archiver *a)
+{
+    if (!lacks_indexer(a)) {
+        return !a->reindexes || a->info.start.exists ||
+               books_fail(a->books, "--reindex needs a ledger with KEEP, at feature level 10");
+    }
+    memcpy(a->seal, a->info.seal, sizeof a->seal);
+    return indexer_begin(&a->indexer, &a->segments, &a->info, a->reindexes);
+}
+
+static void note_stored(struct archiver *a)
+{
+    a->stored_number = a->open.number;
+    a->stored_n = a->open.last.n;
+    a->month = (struct journal_month){0};
 }
 
 /* A ledger that does not match the archive gets neither a consumer nor an acknowledgement. */
@@ -186,62 +242,57 @@ static enum step resume(struct archiver *a)
                                                              segment_settle(segments, segments->last)))) {
         return STEP_FAILED;
     }
-    const struct journal_position stored = a->open.last;
-    a->stored_n = stored.n;
-    compare_history(a);
-    segment_begin_next(&a->open, a->history.live.id);
-    const enum step step = stored.n > 0 ? read_page(a) : STEP_CONTINUE;
-    if (step != STEP_CONTINUE) {
-        return step;
+    note_stored(a);
+    enum step step = check_continues(a);
+    if (step == STEP_CONTINUE) {
+        step = enrol(a) ? check_consumer(a) : STEP_FAILED;
     }
-    if (a->history.message[0] != '\0') {
-        fprintf(stderr, "lockstep ledger archive: the journal continues the archive. Note that %s\n",
-                a->history.message);
-        a->history.message[0] = '\0';
+    if (step == STEP_CONTINUE) {
+        step = !begin_indexer(a) ? STEP_FAILED : a->stored_n > 0 ? acknowledge(a) : STEP_CONTINUE;
     }
-    if (!a->is_registered && !read_info(a, segments->consumer)) {
-        return STEP_FAILED;
-    }
-    a->is_new = a->is_new || (!a->is_registered && !a->has_consumer);
-    a->is_registered =
-        a->is_registered ||
-        books_call(a->books, BOOKS_WORDS("LEDGER.CONSUMER", "CREATE", books_key, segments->consumer), NULL);
-    return a->is_registered && (stored.n == 0 || acknowledge(a, &stored)) ? check_consumer(a) : STEP_FAILED;
+    segment_begin_next(&a->open);
+    return step;
 }
 
 static enum step store(struct archiver *a)
 {
     char name[SEGMENT_NAME_MAX];
-    const enum step step = check_consumer(a);
-    a->due_ms = now_ms() + a->interval_ms;
-    if (step != STEP_CONTINUE) {
-        return step;
+    enum step step = check_consumer(a);
+    a->due_ms = now_ms() + interval_ms(a);
+    if (step != STEP_CONTINUE || lacks_indexer(a)) {
+        return step == STEP_FAILED ? step : STEP_RESUME;
     }
+    if (!owner_check(&a->segments, claim_of(a->options), &a->owner)) {
+        return STEP_FAILED;
+    }
+    a->open.chain = a->indexer.node.chain;
+    memcpy(a->open.index, a->indexer.node.link, sizeof a->open.index);
+    a->open.watermark_ms = a->info.has_timed_ids ? a->info.watermark_ms : 0;
+    a->open.added = a->info.added;
     if (!segment_write(&a->segments, &a->open)) {
         return a->segments.storage.failure == STORAGE_EXISTS ? STEP_RESUME : STEP_FAILED;
     }
-    if (!acknowledge(a, &a->open.last)) {
-        return STEP_FAILED;
-    }
-    if (!a->options->quiet) {
+    step = acknowledge(a);
+    if (step != STEP_FAILED && !a->options->quiet) {
         printf("%s: up to entry %" PRIu64 "\n", segment_name(a->open.number, name), a->open.last.n);
         (void)fflush(stdout);
     }
-    a->stored_n = a->open.last.n;
     a->is_new = false;
-    segment_begin_next(&a->open, a->open.history);
-    return STEP_CONTINUE;
+    note_stored(a);
+    segment_begin_next(&a->open);
+    return step;
 }
 
 /* `goal` is the entry after which --once ends. */
 static enum step advance(struct archiver *a, uint64_t goal)
 {
     const uint64_t before = a->open.last.n;
-    enum step step = read_page(a);
-    const bool is_current = a->open.last.n - before < JOURNAL_PAGE_ENTRIES / 2;
+    enum step step = judge_page(a, journal_fetch(a->books, &a->open.last, &a->open.content, &a->month));
+    const bool is_current = !a->month.is_over && a->open.last.n - before < JOURNAL_PAGE_ENTRIES / 2;
     const bool is_done = a->options->once && (is_current || a->open.last.n >= goal);
     if (step == STEP_CONTINUE && a->open.last.n > a->stored_n &&
-        (is_done || a->open.content.len >= SEGMENT_BYTES || (is_current && now_ms() >= a->due_ms))) {
+        (is_done || a->month.is_over || a->open.content.len >= SEGMENT_BYTES ||
+         (is_current && now_ms() >= a->due_ms))) {
         step = store(a);
     }
     if (step == STEP_CONTINUE && is_current && !is_done) {
@@ -261,7 +312,7 @@ static bool may_pass(const struct archiver *a)
 /* Only an archiver that has started waits for the end of an outage: before that, a wrong option is more likely. */
 static bool run(struct archiver *a)
 {
-    const uint64_t goal = a->added;
+    const uint64_t goal = a->info.added;
     enum step step = STEP_RESUME;
     while (step == STEP_CONTINUE || step == STEP_RESUME) {
         step = step == STEP_RESUME ? resume(a) : advance(a, goal);
@@ -270,6 +321,7 @@ static bool run(struct archiver *a)
             pause_ms(RETRY_MS);
             a->books->target->seeds = a->seeds;
             a->due_ms = 0;
+            indexer_fini(&a->indexer);
             step = STEP_RESUME;
         }
     }
@@ -285,13 +337,15 @@ static void stop_cb(int number)
 
 int action_archive(struct books *books, const struct ledger_options *options)
 {
-    struct archiver a = {.books = books, .options = options, .seeds = books->target->seeds};
+    struct archiver a = {
+        .books = books, .options = options, .seeds = books->target->seeds, .reindexes = options->reindex};
     if (!options->once) {
         books->target->patience_ms = OUTAGE_MS;
         (void)signal(SIGINT, stop_cb);
         (void)signal(SIGTERM, stop_cb);
     }
     const bool ok = segments_init(&a.segments, books, options->operand) && claim(&a) && run(&a);
+    indexer_fini(&a.indexer);
     segments_fini(&a.segments);
     free(a.open.content.data);
     return ok ? EXIT_OK : EXIT_FAILED;

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "consensus/members/history.h"
-
 #define LABEL "archive.json"
 #define FORMAT "1"
 #define PER_DIRECTORY 1000u
@@ -16,7 +14,7 @@
 #define SUFFIX ".jsonl"
 
 /* Passes on an error of the storage that proves nothing about the archive. */
-static bool fail_storage(struct segments *s)
+bool segments_fail_storage(struct segments *s)
 {
     books_fail(s->books, "%s", s->storage.error);
     s->books->is_transient = true;
@@ -36,14 +34,13 @@ void segments_fini(struct segments *s)
     storage_fini(&s->storage);
 }
 
-/* Overwrites `content`. */
-static bool read_file(struct segments *s, const char *name, struct lines *content)
+bool segments_read_file(struct segments *s, const char *name, struct lines *content)
 {
     size_t len;
     char *data = storage_get_bytes(&s->storage, name, &len);
     if (data == NULL) {
         const bool is_lost = s->storage.failure == STORAGE_ABSENT || s->storage.failure == STORAGE_DAMAGED;
-        return is_lost ? books_fail(s->books, "%s", s->storage.error) : fail_storage(s);
+        return is_lost ? books_fail(s->books, "%s", s->storage.error) : segments_fail_storage(s);
     }
     free(content->data);
     *content = (struct lines){data, len, len};
@@ -52,13 +49,20 @@ static bool read_file(struct segments *s, const char *name, struct lines *conten
 
 static bool create_file(struct segments *s, const char *name, const struct lines *content)
 {
-    return storage_put_bytes(&s->storage, name, content->data, content->len) || fail_storage(s);
+    return storage_put_bytes(&s->storage, name, content->data, content->len) || segments_fail_storage(s);
 }
 
 /* A volume that is unmounted leaves nothing, or an empty directory. Neither is an archive without entries. */
 static bool check_mounted(struct segments *s)
 {
-    return storage_is_remote(&s->storage) || storage_has(&s->storage, LABEL) || fail_storage(s);
+    return storage_is_remote(&s->storage) || storage_has(&s->storage, LABEL) || segments_fail_storage(s);
+}
+
+bool segments_add_file(struct segments *s, const char *name, const struct lines *content)
+{
+    return check_mounted(s) &&
+           (create_file(s, name, content) ||
+            (s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, name) || segments_fail_storage(s))));
 }
 
 static bool check_label(struct segments *s, const struct record *label)
@@ -82,7 +86,7 @@ bool segments_read_label(struct segments *s)
     struct lines content = {0}, room = {0};
     char error[RECORD_ERROR_MAX];
     struct record label;
-    const bool is_read = read_file(s, LABEL, &content);
+    const bool is_read = segments_read_file(s, LABEL, &content);
     if (!is_read || !record_from_json(&label, (struct iovec){content.data, content.len}, &room, error)) {
         label.n = 0;
     }
@@ -117,7 +121,7 @@ bool segments_write_label(struct segments *s, const char *consumer)
                           "with conditional writes, or a directory",
                           s->storage.name);
     }
-    return s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, LABEL) || fail_storage(s)) &&
+    return s->storage.failure == STORAGE_EXISTS && (storage_settle(&s->storage, LABEL) || segments_fail_storage(s)) &&
            segments_read_label(s);
 }
 
@@ -155,7 +159,7 @@ static void name_cb(void *names, const char *name, uint64_t stamp)
 
 static bool list(struct segments *s, const char *folder, struct lines *names)
 {
-    return (storage_list(&s->storage, folder, name_cb, names) || fail_storage(s)) && check_mounted(s);
+    return (storage_list(&s->storage, folder, name_cb, names) || segments_fail_storage(s)) && check_mounted(s);
 }
 
 static bool find(struct segments *s, int64_t from, int step, uint64_t *number)
@@ -187,7 +191,7 @@ bool segments_list(struct segments *s)
     return find(s, INT64_MAX, -1, &s->last) && (s->last == 0 || s->first > 0 || segments_next(s, 1, &s->first));
 }
 
-bool segments_seek(struct segments *s, uint64_t ms, uint64_t *number)
+bool segments_seek(struct segments *s, uint64_t ms, uint64_t n, uint64_t *number)
 {
     struct segment probe = {0};
     bool ok = true;
@@ -195,10 +199,10 @@ bool segments_seek(struct segments *s, uint64_t ms, uint64_t *number)
     for (uint64_t high = ms > 0 ? s->last : 0; ok && *number < high;) {
         const uint64_t middle = high - (high - *number) / 2;
         uint64_t at = middle;
-        while (ok && at != 0 && at <= high && !segment_read(s, at, &probe)) {
-            ok = !s->books->is_transient && segments_next(s, at + 1, &at);
+        while (ok && at != 0 && at <= high && !segment_read(s, at, &probe) && !s->books->is_transient) {
+            ok = segments_next(s, at + 1, &at);
         }
-        if (at != 0 && at <= high && journal_id_ms(request_word(probe.first.id)) < ms) {
+        if (at != 0 && at <= high && journal_id_ms(request_word(probe.first.id)) < ms && probe.first.n < n) {
             *number = at;
         } else {
             high = middle - 1;
@@ -212,7 +216,7 @@ bool segments_seek(struct segments *s, uint64_t ms, uint64_t *number)
 static const char *parse(struct segment *segment, struct lines *room)
 {
     struct lines *content = &segment->content;
-    char error[RECORD_ERROR_MAX], history[HISTORY_TEXT_BYTES];
+    char error[RECORD_ERROR_MAX];
     struct record record;
     struct iovec line;
     if (!lines_previous(content, &content->len, &line) || !record_from_json(&record, line, room, error) ||
@@ -228,13 +232,18 @@ static const char *parse(struct segment *segment, struct lines *room)
         return "its first line has the number of another file";
     }
     snprintf(segment->previous, sizeof segment->previous, "%.*s", RECORD_SHOWN(record_get(&record, "previous")));
-    snprintf(history, sizeof history, "%.*s", RECORD_SHOWN(record_get(&record, "history")));
-    segment->history = history_id_parse(history);
+    snprintf(segment->index, sizeof segment->index, "%.*s", RECORD_SHOWN(record_get(&record, "index")));
+    segment->chain = chain_of(&record, "hash", 0);
+    segment->watermark_ms = record_number(&record, "watermark");
+    segment->added = record_number(&record, "added");
     if (lines_next(content, &(size_t){segment->entries_at}, &line) && record_from_json(&record, line, room, error)) {
         journal_position_set(&segment->first, &record);
     }
     if (lines_previous(content, &(size_t){content->len}, &line) && record_from_json(&record, line, room, error)) {
         journal_position_set(&segment->last, &record);
+    }
+    if (segment->first.n > segment->chain.n) {
+        segment->chain.n = segment->first.n - 1;
     }
     return segment->first.n > 0 && segment->last.n >= segment->first.n ? NULL : "its entries can't be read";
 }
@@ -244,7 +253,7 @@ bool segment_read(struct segments *s, uint64_t number, struct segment *segment)
     char name[SEGMENT_NAME_MAX];
     struct lines room = {0};
     *segment = (struct segment){.number = number, .content = segment->content};
-    if (!read_file(s, segment_name(number, name), &segment->content)) {
+    if (!segments_read_file(s, segment_name(number, name), &segment->content)) {
         return s->storage.failure == STORAGE_ABSENT && check_mounted(s) &&
                books_fail(s->books, "%s/%s is missing: restore it from a copy", s->storage.name, name);
     }
@@ -254,33 +263,46 @@ bool segment_read(struct segments *s, uint64_t number, struct segment *segment)
                                        s->storage.name, name, fault);
 }
 
-void segment_begin_next(struct segment *segment, uint64_t history)
+void segment_begin_next(struct segment *segment)
 {
-    char digits[RECORD_DIGITS_MAX], id[HISTORY_TEXT_BYTES];
+    segment->number++;
+    memcpy(segment->previous, segment->digest, sizeof segment->previous);
+    segment->content.len = segment->entries_at = 0;
+    segment->chain = (struct chain){0};
+}
+
+static void write_header(const struct segment *segment, struct lines *to)
+{
+    char digits[3][RECORD_DIGITS_MAX];
     struct record header = {0};
+    struct chain_text text;
     record_append(&header, "type", request_word("segment"));
-    record_append(&header, "number", record_digits(digits, ++segment->number));
-    record_append(&header, "previous", request_word(segment->digest));
-    history_id_format(history, id);
-    if (history != 0) {
-        record_append(&header, "history", request_word(id));
+    record_append(&header, "number", record_digits(digits[0], segment->number));
+    record_append(&header, "previous", request_word(segment->previous));
+    if (segment->chain.exists) {
+        chain_append(&header, &segment->chain, &text);
+        record_append(&header, "index", request_word(segment->index));
+        record_append(&header, "watermark", record_digits(digits[1], segment->watermark_ms));
+        record_append(&header, "added", record_digits(digits[2], segment->added));
     }
-    segment->history = history;
-    segment->content.len = 0;
-    record_to_json(&segment->content, &header);
-    segment->entries_at = segment->content.len;
+    record_to_json(to, &header);
 }
 
 bool segment_write(struct segments *s, struct segment *segment)
 {
     char name[SEGMENT_NAME_MAX];
-    trailer_digest_of(&segment->content, segment->digest);
-    trailer_write(&segment->content, segment->digest);
-    return check_mounted(s) && create_file(s, segment_name(segment->number, name), &segment->content);
+    struct lines file = {0};
+    write_header(segment, &file);
+    lines_add(&file, segment->content.data, segment->content.len);
+    trailer_digest_of(&file, segment->digest);
+    trailer_write(&file, segment->digest);
+    const bool ok = check_mounted(s) && create_file(s, segment_name(segment->number, name), &file);
+    free(file.data);
+    return ok;
 }
 
 bool segment_settle(struct segments *s, uint64_t number)
 {
     char name[SEGMENT_NAME_MAX];
-    return storage_settle(&s->storage, segment_name(number, name)) || fail_storage(s);
+    return storage_settle(&s->storage, segment_name(number, name)) || segments_fail_storage(s);
 }

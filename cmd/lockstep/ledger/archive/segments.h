@@ -25,7 +25,10 @@ struct segment {
     uint64_t number;
     struct lines content; /* without the trailer */
     size_t entries_at;
-    uint64_t history; /* the id of the cluster that the entries were read from; 0: unknown */
+    /* From its header, if the ledger had a chain */
+    struct chain chain;           /* before its entries */
+    char index[JOURNAL_SEAL_MAX]; /* the seal of the file before */
+    uint64_t watermark_ms, added; /* no transfer after this entry has a timed id up to this time */
     struct journal_position first, last;
     char previous[TRAILER_DIGEST_MAX], digest[TRAILER_DIGEST_MAX];
 };
@@ -41,15 +44,22 @@ bool segments_write_label(struct segments *segments, const char *consumer);
 bool segments_list(struct segments *segments);
 /* Finds the lowest number from `from` on that has a file; 0: none has. */
 bool segments_next(struct segments *segments, uint64_t from, uint64_t *number);
-/* The last intact segment that begins before this time, or else the first. Reads O(log n) files. */
-bool segments_seek(struct segments *segments, uint64_t ms, uint64_t *number);
+/* The last intact segment that begins before this time and this entry, or else the first. Reads O(log n) files, and
+ * takes those in cold storage for older ones. */
+bool segments_seek(struct segments *segments, uint64_t ms, uint64_t n, uint64_t *number);
+
+/* For other files. An error is transient unless the file is missing or damaged. Reading overwrites `content`. */
+bool segments_read_file(struct segments *segments, const char *name, struct lines *content);
+/* Succeeds also if the file exists, so its name must determine its content. */
+bool segments_add_file(struct segments *segments, const char *name, const struct lines *content);
+bool segments_fail_storage(struct segments *segments);
 
 const char *segment_name(uint64_t number, char name[SEGMENT_NAME_MAX]);
 /* Reads a segment and verifies its checksum. If it is missing or damaged, the error is not transient. */
 bool segment_read(struct segments *segments, uint64_t number, struct segment *segment);
 /* Turns a segment into its successor, without entries. The caller appends them, and advances `last`. */
-void segment_begin_next(struct segment *segment, uint64_t history);
-/* False with STORAGE_EXISTS: another archiver has been faster. */
+void segment_begin_next(struct segment *segment);
+/* Writes header, entries and trailer. False with STORAGE_EXISTS: another archiver has been faster. */
 bool segment_write(struct segments *segments, struct segment *segment);
 /* Completes the creation of a segment that exists: its writer may have died before the name was durable. */
 bool segment_settle(struct segments *segments, uint64_t number);

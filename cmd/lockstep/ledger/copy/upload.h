@@ -12,7 +12,8 @@ struct upload {
     bool existed;
     /* private */
     struct books *books;
-    uint64_t sum; /* of the records' hashes: their order differs between clusters */
+    char token[RECORD_DIGITS_MAX]; /* tells it from other imports; "": the cluster is below feature level 10 */
+    uint64_t sum;                  /* of the records' hashes: their order differs between clusters */
 };
 
 /* Discards what an interrupted import has left. If it succeeds, upload_commit or upload_abort must follow. */

@@ -1,0 +1,50 @@
+/* The index of an archive: an authenticated skip list with one small file for each segment. A node has the checksum of
+ * its segment, and links to O(log n) earlier nodes. The ledger keeps the *seal*, a link to the newest node. So a reader
+ * finds and verifies any segment from the live ledger, without reading another segment, or any older file.
+ *
+ * A link is "NUMBER:SHA256", and names its file. So writers never conflict, and what a crash or a restore leaves over
+ * is never read. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_INDEX_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_INDEX_H
+
+#include "cmd/lockstep/ledger/archive/segments.h"
+
+#define INDEX_LINK_MAX JOURNAL_SEAL_MAX
+#define INDEX_DEPTH_MAX 66u
+
+/* The files of nodes and checkpoints. */
+bool index_file_read(struct segments *segments, const char *link, struct lines *content);
+bool index_file_write(struct segments *segments, uint64_t number, const struct lines *content,
+                      char link[INDEX_LINK_MAX]);
+
+/* Starts as zeros; free content.data at the end. */
+struct index_node {
+    char link[INDEX_LINK_MAX];       /* to itself */
+    char digest[TRAILER_DIGEST_MAX]; /* of the segment */
+    uint64_t number;
+    uint64_t n, ms;      /* of the segment's last entry */
+    struct chain chain;  /* after it */
+    uint64_t first;      /* the segment with which the index begins */
+    uint64_t checkpoint; /* the newest one so far that has a checkpoint; 0: none */
+    uint64_t due_bytes;  /* of further segments until the next one */
+    struct lines content;
+};
+bool index_node_read(struct segments *segments, const char *link, struct index_node *node);
+/* Sets `link` and `content`. `previous` is all zeros before the first node. `parts` are from checkpoint_write, or
+ * empty. */
+bool index_node_write(struct segments *segments, struct index_node *node, const struct index_node *previous,
+                      const struct lines *parts);
+
+/* Keeps the path of the last search, so that a walk reads each node once. All zeros: there is no index. */
+struct index {
+    unsigned depth;
+    struct index_node path[INDEX_DEPTH_MAX]; /* from the sealed node on */
+};
+bool index_init(struct index *index, struct segments *segments, const char *seal);
+void index_fini(struct index *index);
+bool index_covers(const struct index *index, uint64_t number);
+/* The first node from this number on whose segment reaches this time, or else the sealed one. Borrowed until the next
+ * search. NULL: an error. */
+const struct index_node *index_seek(struct index *index, struct segments *segments, uint64_t number, uint64_t ms);
+
+#endif

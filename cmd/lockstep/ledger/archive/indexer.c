@@ -1,0 +1,155 @@
+#include "cmd/lockstep/ledger/archive/indexer.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/ledger/archive/rewind.h"
+#include "cmd/lockstep/ledger/history.h"
+#include "cmd/lockstep/ledger/period.h"
+
+/* A checkpoint begins each month, and follows so many times the size of the last one in segments. */
+#define CHECKPOINT_SPACING 16u
+
+/* Begins before the first segment from `number` on whose hash is known, or else after the last one. */
+static bool find_start(struct indexer *x, const struct journal_info *info, uint64_t number)
+{
+    struct segments *segments = x->segments;
+    struct segment s = {.last = info->trimmed};
+    bool ok = true, is_found = false;
+    for (; ok && !is_found && segments->last > 0 && number <= segments->last; number++) {
+        ok = segment_read(segments, number, &s);
+        is_found = s.chain.exists || s.first.n <= info->start.n + 1;
+    }
+    free(s.content.data);
+    x->node = (struct index_node){
+        .number = s.number - is_found, .n = is_found ? s.first.n - 1 : s.last.n, .chain = info->start};
+    x->node.first = x->node.number + 1;
+    memcpy(x->node.digest, is_found ? s.previous : s.digest, sizeof x->node.digest);
+    if (!ok || x->node.n <= info->start.n) {
+        return ok;
+    }
+    if (is_found) {
+        x->node.chain.n = s.chain.n;
+        x->node.chain.hash = s.chain.hash;
+        return true;
+    }
+    if (journal_chain_at(segments->books, x->node.n, &x->node.chain) && !x->node.chain.exists) {
+        books_fail(segments->books, "the journal was trimmed meanwhile");
+        segments->books->is_transient = true;
+    }
+    return x->node.chain.exists;
+}
+
+static bool load_balances(struct indexer *x)
+{
+    struct books *books = x->segments->books;
+    struct history h;
+    bool ok = history_init(&h, books, x->segments->storage.name, false);
+    history_seek_segment(&h, x->node.checkpoint);
+    for (bool is_first = true; ok && h.n < x->node.n; is_first = false) {
+        ok = history_next(&h) == HISTORY_ENTRY && h.is_sealed &&
+             (!is_first || (h.checkpoint != NULL && checkpoint_read_accounts(&h.segments, h.checkpoint, &x->balances) &&
+                            checkpoint_read_holds(&h.segments, h.checkpoint, &x->balances))) &&
+             balances_follow(&x->balances, books, &h.entry);
+    }
+    history_fini(&h);
+    return ok;
+}
+
+/* The last checkpoint may have been moved to cold storage. */
+static bool find_balances(struct indexer *x)
+{
+    struct segments *s = x->segments;
+    x->has_balances = x->node.checkpoint > 0 && load_balances(x);
+    if (!x->has_balances) {
+        balances_fini(&x->balances);
+        x->node.due_bytes = 0;
+        const uint64_t from = x->node.number < s->last || s->last == 0 ? x->node.number + 1 : s->last;
+        x->has_balances = rewind_balances(s->books, s->storage.name, from, x->node.n, &x->balances);
+    }
+    if (!x->has_balances && books_got(s->books, "NOPERM")) {
+        fputs("lockstep ledger archive: warning: the archive gets no checkpoints: allow this user +ledger.scan "
+              "+ledger.holds\n",
+              stderr);
+        return true;
+    }
+    return x->has_balances;
+}
+
+bool indexer_begin(struct indexer *x, struct segments *segments, const struct journal_info *info, bool from_first)
+{
+    x->segments = segments;
+    if (info->seal[0] != '\0' && !from_first) {
+        return index_node_read(segments, info->seal, &x->node) && find_balances(x);
+    }
+    return find_start(x, info, from_first ? segments->first : segments->last) && find_balances(x);
+}
+
+void indexer_fini(struct indexer *x)
+{
+    free(x->node.content.data);
+    balances_fini(&x->balances);
+    *x = (struct indexer){0};
+}
+
+static bool fail_foreign(struct indexer *x, const struct segment *segment)
+{
+    char name[SEGMENT_NAME_MAX];
+    return books_fail(x->segments->books,
+                      "%s/%s does not fit the ledger's hash chain: it was edited, or is of another ledger. lockstep "
+                      "ledger audit tells more",
+                      x->segments->storage.name, segment_name(segment->number, name));
+}
+
+static bool follow_entries(struct indexer *x, const struct segment *segment, struct index_node *node)
+{
+    struct lines room = {0};
+    struct record entry;
+    bool ok = strcmp(segment->previous, x->node.digest) == 0 &&
+              (!segment->chain.exists || (chain_is_same_ledger(&segment->chain, &node->chain) &&
+                                          chain_is_same_point(&segment->chain, &node->chain)));
+    for (size_t at = segment->entries_at; ok && at < segment->content.len;) {
+        ok = record_from_lines(&entry, &segment->content, &at, &room) && record_number(&entry, "n") == ++node->n &&
+             chain_add(&node->chain, &entry) &&
+             (!x->has_balances || balances_follow(&x->balances, x->segments->books, &entry));
+    }
+    free(room.data);
+    return ok || fail_foreign(x, segment);
+}
+
+static bool add_next(struct indexer *x, const struct segment *segment)
+{
+    const uint64_t bytes = segment->content.len - segment->entries_at;
+    struct index_node node = x->node;
+    struct lines parts = {0};
+    bool ok = true;
+    node.content = (struct lines){0};
+    node.number = segment->number;
+    node.ms = journal_id_ms(request_word(segment->last.id));
+    memcpy(node.digest, segment->digest, sizeof node.digest);
+    if (x->has_balances && (node.due_bytes == 0 || node.ms > period_month_end_ms(x->node.ms))) {
+        ok = checkpoint_write(x->segments, node.number, &x->balances, &parts, &node.due_bytes);
+        node.checkpoint = node.number;
+        node.due_bytes *= CHECKPOINT_SPACING;
+    }
+    node.due_bytes -= bytes < node.due_bytes ? bytes : node.due_bytes;
+    ok = ok && follow_entries(x, segment, &node) && index_node_write(x->segments, &node, &x->node, &parts);
+    free(parts.data);
+    free(x->node.content.data);
+    x->node = node;
+    return ok;
+}
+
+bool indexer_add(struct indexer *x, const struct segment *segment)
+{
+    struct segment earlier = {0};
+    bool ok = true;
+    if (segment->number <= x->node.number) {
+        return strcmp(segment->digest, x->node.digest) == 0 || fail_foreign(x, segment);
+    }
+    while (ok && x->node.number + 1 < segment->number) {
+        ok = segment_read(x->segments, x->node.number + 1, &earlier) && add_next(x, &earlier);
+    }
+    free(earlier.content.data);
+    return ok && add_next(x, segment);
+}

@@ -1,0 +1,171 @@
+/* Each transfer between two ledgers changes their clearing accounts by opposite amounts. Accounts that must cancel are
+ * read in one transaction, so transfers may continue. */
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/format.h"
+#include "cmd/lockstep/ledger/audit/audit.h"
+#include "cmd/lockstep/ledger/balances.h"
+#include "store/ledger.h"
+
+#define ACCOUNT_MAX 160u
+
+struct clearing {
+    struct books *books;
+    const struct ledger_options *options;
+    void *compared; /* names of accounts, each with the number of its ledger */
+    json_int_t n_compared;
+    json_t *faults;
+    bool ok;
+};
+
+/* An account that does not exist counts as 0. */
+static bool sum_of(struct books *books, const char *const *keys, const char *const *accounts, unsigned n, money_t *sum)
+{
+    struct command {
+        const char *words[4];
+    } *commands = record_allocated(calloc(n, sizeof *commands));
+    const char *const **list = (const char *const **)record_allocated(calloc(n, sizeof *list));
+    struct iovec *replies = record_allocated(calloc(n, sizeof *replies)), value;
+    for (unsigned i = 0; i < n; i++) {
+        commands[i] = (struct command){{"LEDGER.BALANCE", keys[i], accounts[i], NULL}};
+        list[i] = commands[i].words;
+    }
+    bool ok = books_transact(books, list, n, replies);
+    *sum = 0;
+    for (unsigned i = 0; ok && i < n; i++) {
+        struct reply_cursor reply = record_inside(replies[i]);
+        money_t balance = 0;
+        ok = record_take_value(&reply, &value) || books_malformed(books);
+        if (ok && value.iov_base != NULL) {
+            reply = record_inside(value);
+            ok = (record_take_value(&reply, &value) && money_parse(value, &balance)) || books_malformed(books);
+        }
+        *sum += balance;
+    }
+    free(commands);
+    free((void *)list);
+    free(replies);
+    return ok;
+}
+
+/* No payment runs between ledgers that no transaction can read together. */
+static bool sum_apart(struct books *books, const char *const *keys, const char *const *accounts, unsigned n,
+                      money_t *sum)
+{
+    bool ok = books_got(books, "CROSSSLOT");
+    for (unsigned i = 0; ok && i < n; i++) {
+        money_t balance;
+        ok = sum_of(books, keys + i, accounts + i, 1, &balance);
+        *sum += balance;
+    }
+    return ok;
+}
+
+static void compare(struct clearing *c, const char *const *keys, const char *const *accounts, unsigned n)
+{
+    char text[MONEY_TEXT_MAX];
+    money_t sum = 0;
+    c->ok = c->ok && (sum_of(c->books, keys, accounts, n, &sum) || sum_apart(c->books, keys, accounts, n, &sum));
+    c->n_compared += n;
+    if (c->ok && sum != 0) {
+        books_fail(c->books, "\"%s\" of %s and \"%s\" of %s add up to %s instead of 0", accounts[0], keys[0],
+                   accounts[1], n == 2 ? keys[1] : "the others", money_format(text, sum));
+        (void)json_array_append_new(c->faults, json_bytes(c->books->error, strlen(c->books->error), &(bool){false}));
+    }
+}
+
+/* `account` is empty if there is none. */
+static bool read_account(struct books *books, const char *key, const char *name, struct record *account)
+{
+    struct iovec reply;
+    account->n = 0;
+    return books_call(books, BOOKS_WORDS("LEDGER.ACCOUNT", key, name), &reply) &&
+           (record_append_reply(account, reply) || books_malformed(books));
+}
+
+static void name_for(char name[ACCOUNT_MAX], const char *key, struct iovec unit)
+{
+    snprintf(name, ACCOUNT_MAX, STORE_LEDGER_CLEARING "%s%s%.*s", key, unit.iov_len > 0 ? ":" : "", RECORD_SHOWN(unit));
+}
+
+static void account_cb(void *ctx, void *item)
+{
+    struct clearing *c = ctx;
+    const struct named *own = item;
+    char name[ACCOUNT_MAX], other[ACCOUNT_MAX];
+    struct record account;
+    snprintf(name, sizeof name, "%.*s", RECORD_SHOWN(own->name));
+    if (!c->ok || named_find(&c->compared, *own) != NULL) {
+        return;
+    }
+    const char *key = c->options->keys[own->leg];
+    c->ok = read_account(c->books, key, name, &account);
+    for (unsigned i = 0; c->ok && i < c->options->n_keys; i++) {
+        name_for(other, c->options->keys[i], record_get(&account, "unit"));
+        if (i != own->leg && strcmp(name, other) == 0) {
+            name_for(other, key, record_get(&account, "unit"));
+            (void)named_add(&c->compared, (struct named){request_word(other), i}, sizeof *own);
+            compare(c, BOOKS_WORDS(key, c->options->keys[i]), BOOKS_WORDS(name, other), 2);
+            return;
+        }
+    }
+}
+
+static bool find_accounts(struct clearing *c, unsigned i, void **accounts)
+{
+    static const char pattern[] = STORE_LEDGER_CLEARING "*";
+    char cursor[BOOKS_CURSOR_MAX] = "0";
+    do {
+        struct reply_cursor page;
+        struct iovec reply, name;
+        if (!books_call(c->books,
+                        BOOKS_WORDS("LEDGER.SCAN", c->options->keys[i], cursor, "MATCH", pattern, "COUNT", "5000"),
+                        &reply) ||
+            !books_page(c->books, reply, cursor, &page)) {
+            return false;
+        }
+        while (record_take_value(&page, &name)) {
+            (void)named_add(accounts, (struct named){name, i}, sizeof(struct named));
+        }
+    } while (strcmp(cursor, "0") != 0);
+    return true;
+}
+
+/* The accounts of --clearing cancel over all ledgers. */
+static void compare_shared(struct clearing *c)
+{
+    const struct ledger_options *o = c->options;
+    const char **accounts = (const char **)record_allocated(calloc(o->n_keys, sizeof *accounts));
+    struct record account;
+    for (unsigned i = 0; c->ok && i < o->n_keys; i++) {
+        accounts[i] = o->clearing;
+        c->ok = read_account(c->books, o->keys[i], o->clearing, &account) &&
+                (account.n > 0 ||
+                 books_fail(c->books, "%s has no account \"%s\": check --clearing", o->keys[i], o->clearing));
+    }
+    compare(c, (const char *const *)o->keys, accounts, o->n_keys);
+    free((void *)accounts);
+}
+
+json_t *audit_clearing(struct books *books, const struct ledger_options *options)
+{
+    struct clearing c = {.books = books, .options = options, .faults = json_array(), .ok = true};
+    void *accounts = NULL;
+    for (unsigned i = 0; c.ok && i < options->n_keys; i++) {
+        c.ok = find_accounts(&c, i, &accounts);
+    }
+    named_each(accounts, account_cb, &c);
+    if (options->clearing != NULL) {
+        compare_shared(&c);
+    }
+    tdestroy(accounts, free);
+    tdestroy(c.compared, free);
+    const json_int_t n_faults = (json_int_t)json_array_size(c.faults);
+    json_t *report = c.ok ? json_pack("{s:b, s:I, s:I, s:O}", "ok", n_faults == 0, "accounts", c.n_compared, "faults",
+                                      n_faults, "messages", c.faults)
+                          : NULL;
+    json_decref(c.faults);
+    return report;
+}

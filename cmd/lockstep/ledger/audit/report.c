@@ -1,0 +1,119 @@
+/* `lockstep ledger audit`: runs the checks for one or several ledgers, and prints their reports. */
+#include <limits.h>
+#include <string.h>
+
+#include "cmd/lockstep/format.h"
+#include "cmd/lockstep/ledger/audit/audit.h"
+
+static const char *text_of(const json_t *report, const char *name)
+{
+    return json_string_value(json_object_get(report, name));
+}
+
+static long long number_of(const json_t *report, const char *name)
+{
+    return json_integer_value(json_object_get(report, name));
+}
+
+static int worse(int code, const json_t *report)
+{
+    if (report == NULL) {
+        return EXIT_FAILED;
+    }
+    return code == EXIT_PARTLY || number_of(report, "faults") > 0 ? EXIT_PARTLY
+           : text_of(report, "incomplete") != NULL                ? EXIT_NOT_LOOKED
+                                                                  : code;
+}
+
+static void print_faults(const json_t *report)
+{
+    const json_t *messages = json_object_get(report, "messages");
+    for (size_t i = 0; i < json_array_size(messages); i++) {
+        printf("FAULT: %s\n", json_string_value(json_array_get(messages, i)));
+    }
+}
+
+static void print_ledger(const json_t *report)
+{
+    const bool ok = worse(EXIT_OK, report) == EXIT_OK;
+    print_faults(report);
+    if (text_of(report, "incomplete") != NULL) {
+        printf("INCOMPLETE: %s\n", text_of(report, "incomplete"));
+    }
+    if (text_of(report, "file") != NULL) {
+        printf("last file: %s, sha256 %s\n", text_of(report, "file"), text_of(report, "sha256"));
+    }
+    if (number_of(report, "unhashed") > 0) {
+        printf("note: no hash chain covers %lld entries: an edit that keeps the balances may go unnoticed\n",
+               number_of(report, "unhashed"));
+    }
+    if (ok && number_of(report, "first") > 1) {
+        printf("checked from the checkpoint before entry %lld\n", number_of(report, "first"));
+    }
+    if (text_of(report, "head") != NULL) {
+        printf("head: %s\n", text_of(report, "head"));
+    }
+    printf("%lld entries, %lld accounts, %lld faults%s\n", number_of(report, "entries"), number_of(report, "accounts"),
+           number_of(report, "faults"), ok ? ": all balances and reserves agree" : "");
+}
+
+static json_t *audit_one_of_several(struct books *books, const struct ledger_options *o, const char *key)
+{
+    const char *mark = o->archive != NULL ? strstr(o->archive, LEDGER_KEY_MARK) : NULL;
+    char archive[PATH_MAX];
+    if (mark != NULL) {
+        snprintf(archive, sizeof archive, "%.*s%s%s", (int)(mark - o->archive), o->archive, key,
+                 mark + strlen(LEDGER_KEY_MARK));
+    }
+    books->key = request_word(key);
+    json_t *report = audit_ledger(books, o, mark != NULL ? archive : NULL);
+    if (report == NULL) {
+        books_fail(books, "%s: %s", key, books->error);
+    } else if (o->format != LISTING_JSON) {
+        printf("ledger %s\n", key);
+        print_ledger(report);
+        putchar('\n');
+    }
+    (void)json_object_set_new(report, "ledger", json_bytes(key, strlen(key), &(bool){false}));
+    return report;
+}
+
+static int audit_several(struct books *books, const struct ledger_options *o)
+{
+    json_t *ledgers = json_array();
+    int code = target_find_shards(books->target) || books_unreachable(books) ? EXIT_OK : EXIT_FAILED;
+    books->target->is_sharded = false; /* commands keep their order */
+    for (unsigned i = 0; code != EXIT_FAILED && i < o->n_keys; i++) {
+        json_t *report = audit_one_of_several(books, o, o->keys[i]);
+        code = worse(code, report);
+        (void)json_array_append_new(ledgers, report);
+    }
+    json_t *clearing = code != EXIT_FAILED ? audit_clearing(books, o) : NULL;
+    code = worse(code, clearing);
+    if (clearing != NULL && o->format == LISTING_JSON) {
+        json_print(json_pack("{s:b, s:O, s:O}", "ok", code == EXIT_OK, "ledgers", ledgers, "clearing", clearing));
+    } else if (clearing != NULL) {
+        print_faults(clearing);
+        printf("%lld clearing accounts between these ledgers, %lld faults\n", number_of(clearing, "accounts"),
+               number_of(clearing, "faults"));
+    }
+    json_decref(ledgers);
+    json_decref(clearing);
+    return code;
+}
+
+int action_audit(struct books *books, const struct ledger_options *options)
+{
+    if (options->n_keys > 1) {
+        return audit_several(books, options);
+    }
+    json_t *report = audit_ledger(books, options, options->archive);
+    const int code = worse(EXIT_OK, report);
+    if (report != NULL && options->format == LISTING_JSON) {
+        json_print(json_incref(report));
+    } else if (report != NULL) {
+        print_ledger(report);
+    }
+    json_decref(report);
+    return code;
+}

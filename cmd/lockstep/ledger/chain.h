@@ -1,0 +1,35 @@
+/* A point of a ledger's hash chain, which the tools recompute from entries. Pure. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_CHAIN_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_CHAIN_H
+
+#include "cmd/lockstep/ledger/record.h"
+#include "store/ledger_chain.h"
+
+#define CHAIN_HASH_MAX (2 * sizeof(struct ledger_hash) + 1)
+
+/* All zeros: there is no chain. */
+struct chain {
+    bool exists;
+    struct ledger_identity identity;
+    uint64_t start; /* so many entries came before the chain */
+    uint64_t n;     /* the entry after which it has this hash; at least `start` */
+    struct ledger_hash hash;
+};
+
+/* From the fields "id" and "chain-start", and the one with the hash after entry `n`. */
+struct chain chain_of(const struct record *record, const char *hash_field, uint64_t n);
+struct chain_text {
+    char identity[CHAIN_HASH_MAX], start[RECORD_DIGITS_MAX], hash[CHAIN_HASH_MAX];
+};
+struct chain_text chain_format(const struct chain *chain);
+/* Appends "id", "chain-start" and "hash", which borrow `text`. */
+void chain_append(struct record *record, const struct chain *chain, struct chain_text *text);
+/* Reads "N:HASH". It has no identity. */
+bool chain_parse_head(const char *text, struct chain *head);
+
+bool chain_is_same_ledger(const struct chain *a, const struct chain *b);
+bool chain_is_same_point(const struct chain *a, const struct chain *b);
+/* Advances if this is the next entry. False: it is invalid. */
+bool chain_add(struct chain *chain, const struct record *entry);
+
+#endif

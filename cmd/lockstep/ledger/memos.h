@@ -1,0 +1,22 @@
+/* The DATA for a statement's rows. Only the first entry of a transfer or hold has it, and that one may be about other
+ * accounts, or from before the period. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_MEMOS_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_MEMOS_H
+
+#include "cmd/lockstep/ledger/balances.h"
+
+/* Starts as zeros. */
+struct memos {
+    /* private */
+    struct balances wanted; /* a hold for each id, which is inferred until its memo is found */
+    uint64_t n_missing;
+};
+void memos_want(struct memos *memos, struct iovec id);
+/* Asks the ledger about transfers that are in its journal. */
+bool memos_ask(struct memos *memos, struct books *books);
+/* Searches the archive, which may be NULL, for holds that were open at this time, and adds all memos to the rows
+ * without "data". Prints a note if some are still missing. */
+void memos_fill(struct memos *memos, struct books *books, const char *archive, uint64_t ms, struct lines *rows);
+void memos_fini(struct memos *memos);
+
+#endif

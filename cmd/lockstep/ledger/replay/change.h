@@ -1,0 +1,28 @@
+/* Turns the archived entries of one change into the LEDGER.REPLAY that makes them. Pure. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_CHANGE_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_CHANGE_H
+
+#include "cmd/lockstep/ledger/journal.h"
+
+#define CHANGE_WORDS_MAX 80u
+
+/* Starts as zeros but for what is public. */
+struct change {
+    /* public */
+    struct iovec key;
+    uint32_t hold_s;
+    bool is_exact;
+    struct journal_position previous; /* the entry before it; advances */
+    /* public, read only: once it is whole */
+    bool is_whole;
+    unsigned argc;
+    struct iovec argv[CHANGE_WORDS_MAX];
+    /* private */
+    struct lines words, memo;
+};
+
+/* Adds the next entry. False: the change is invalid. */
+bool change_add(struct change *change, const struct record *entry);
+void change_fini(struct change *change);
+
+#endif

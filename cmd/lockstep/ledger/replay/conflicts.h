@@ -1,0 +1,24 @@
+/* What an appended replay must leave out, although the ledger would take it: a setting that would undo a newer one, and
+ * the second payment of an id, which would pass for a retry. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_CONFLICTS_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_CONFLICTS_H
+
+#include "cmd/lockstep/ledger/balances.h"
+
+/* Starts as zeros. */
+struct conflicts {
+    /* private */
+    void *subjects, *settings; /* of the journal's entries since the fork */
+    void *ids;                 /* that were judged */
+    struct lines name;
+};
+
+/* Reads the journal after the fork. The archive ends at `end_ms`. */
+bool conflicts_init(struct conflicts *conflicts, struct books *books, struct journal_position fork, uint64_t end_ms);
+void conflicts_fini(struct conflicts *conflicts);
+
+enum conflict { CONFLICT_NONE, CONFLICT_PRESENT, CONFLICT_NEWER_SETTING, CONFLICT_REUSED_ID };
+/* For one entry of each archived change, in their order. */
+enum conflict conflicts_judge(struct conflicts *conflicts, const struct record *entry);
+
+#endif

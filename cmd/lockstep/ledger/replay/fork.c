@@ -1,0 +1,136 @@
+#include "cmd/lockstep/ledger/replay/fork.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct comparison {
+    struct books *books, offline;
+    struct history archive;
+    struct journal_info info;
+    struct journal_position base; /* the journal is not trimmed beyond it */
+    struct journal_position read; /* the end of `page` */
+    struct lines page, room;
+    size_t at;
+    struct chain chain; /* the archive's, at the last common entry */
+    bool has_parted, has_met_head;
+};
+
+static bool fail_foreign(struct comparison *c)
+{
+    return books_fail(c->books,
+                      "the archive does not have the ledger's entry %" PRIu64
+                      ": it is of another ledger or was edited, or files are missing, or the journal was trimmed "
+                      "beyond the restored point",
+                      c->base.n > 0 ? c->base.n : 1);
+}
+
+/* Compares the journal's next entry. */
+static bool compare(struct comparison *c, const struct journal_position *archived)
+{
+    struct journal_position live = {0};
+    struct record entry;
+    if (c->at == c->page.len) {
+        c->at = c->page.len = 0;
+        const enum journal_status status = journal_fetch(c->books, &c->read, &c->page, NULL);
+        if (status != JOURNAL_OK) {
+            return status != JOURNAL_FAILED && fail_foreign(c);
+        }
+    }
+    if (record_from_lines(&entry, &c->page, &c->at, &c->room)) {
+        journal_position_set(&live, &entry);
+    }
+    c->has_parted = live.n != archived->n || live.hash != archived->hash;
+    return true;
+}
+
+static bool take_entry(struct comparison *c, struct fork *f)
+{
+    const struct history *h = &c->archive;
+    const bool is_first = f->end.n == 0;
+    journal_position_set(&f->end, &h->entry);
+    if ((is_first && h->n > c->base.n + 1) || (h->n == c->base.n && strcmp(f->end.id, c->base.id) != 0)) {
+        return fail_foreign(c);
+    }
+    if (is_first) {
+        c->chain = h->before;
+    }
+    if (h->n == c->base.n) {
+        c->read = f->end;
+    }
+    if (h->n > c->base.n && !c->has_parted && !compare(c, &f->end)) {
+        return false;
+    }
+    if (h->n >= c->base.n && !c->has_parted && record_has(&h->entry, "left", "0")) {
+        f->common = f->end;
+        c->chain = h->chain;
+    }
+    return true;
+}
+
+/* Without a common chain, only a common entry or an empty journal shows that they belong together. */
+static bool check_kinship(struct comparison *c, struct fork *f)
+{
+    struct chain live;
+    f->is_same_chain = chain_is_same_ledger(&c->archive.chain, &c->info.start);
+    f->has_other_chain = c->archive.chain.exists && !f->is_same_chain;
+    if (f->end.n < c->base.n) {
+        return fail_foreign(c);
+    }
+    if (f->is_same_chain && c->chain.exists) {
+        return journal_chain_at(c->books, c->chain.n, &live) &&
+               (chain_is_same_point(&live, &c->chain) || fail_foreign(c));
+    }
+    return f->common.hash != 0 || c->info.added == 0 || fail_foreign(c);
+}
+
+/* An interrupted replay may have passed the head. */
+static bool seek(struct comparison *c, const struct chain *head)
+{
+    struct history *h = &c->archive;
+    uint64_t number = 0;
+    if (!head->exists || head->n >= c->base.n) {
+        return segments_list(&h->segments) && history_seek(h, journal_id_ms(request_word(c->base.id)));
+    }
+    const bool ok = segments_list(&h->segments) && segments_seek(&h->segments, UINT64_MAX, head->n + 1, &number);
+    history_seek_segment(h, number);
+    return ok;
+}
+
+static bool walk(struct comparison *c, const struct ledger_options *options, struct fork *f)
+{
+    struct history *h = &c->archive;
+    enum history_status status = HISTORY_FAILED;
+    if (!history_init(h, &c->offline, options->operand, false)) {
+        return books_fail(c->books, "%s", c->offline.error);
+    }
+    if (!journal_info(c->books, h->segments.consumer, &c->info)) {
+        return false;
+    }
+    c->base = c->info.has_consumer ? c->info.acknowledged : c->info.trimmed;
+    c->base.hash = 0;
+    c->read = c->base;
+    *f = (struct fork){.common = c->base, .has_consumer = c->info.has_consumer};
+    const bool ok = seek(c, &options->head);
+    while (ok && (status = history_next(h)) == HISTORY_ENTRY) {
+        c->has_met_head = c->has_met_head || chain_is_same_point(&h->chain, &options->head);
+        if (!take_entry(c, f)) {
+            return false;
+        }
+    }
+    if (status != HISTORY_END) {
+        return books_fail(c->books, "%s", c->offline.error);
+    }
+    return !options->head.exists || c->has_met_head ||
+           books_fail(c->books, "the archive's entries don't lead to --head");
+}
+
+bool fork_find(struct books *books, const struct ledger_options *options, struct fork *fork)
+{
+    struct comparison c = {.books = books, .offline = {.key = books->key, .database = books->database}};
+    const bool ok = walk(&c, options, fork) && check_kinship(&c, fork);
+    history_fini(&c.archive);
+    free(c.page.data);
+    free(c.room.data);
+    return ok;
+}
