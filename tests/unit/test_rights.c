@@ -271,6 +271,19 @@ START_TEST(a_node_that_joined_lets_nobody_in_before_it_knows_the_users)
 }
 END_TEST
 
+START_TEST(a_large_request_at_a_node_that_joined_can_be_retried)
+{
+    struct client c;
+    fake_fresh_us = 0;
+    fake_config.n_joined = 1;
+    rights_attach(fake_sessions->rights);
+    client_open(&c, 3);
+    session_malformed(c.session, NULL, "ERR Protocol error: unauthenticated multibulk length");
+    ck_assert_str_eq(client_output(&c), "-LOADING Redis is loading the dataset in memory\r\n");
+    client_close(&c);
+}
+END_TEST
+
 START_TEST(a_node_that_joined_a_cluster_without_passwords_serves_all)
 {
     char text[8];
@@ -355,6 +368,7 @@ int main(void)
     tcase_add_test(tests, clients_are_not_doubtful_for_ever);
     tcase_add_test(tests, old_content_does_not_replace_the_file_of_users);
     tcase_add_test(tests, a_node_that_joined_lets_nobody_in_before_it_knows_the_users);
+    tcase_add_test(tests, a_large_request_at_a_node_that_joined_can_be_retried);
     tcase_add_test(tests, a_node_that_joined_a_cluster_without_passwords_serves_all);
     tcase_add_test(tests, a_node_that_stops_writes_the_newest_users);
     tcase_add_test(tests, protected_mode_refuses_other_machines);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
@@ -203,6 +204,7 @@ void session_malformed(void *data, struct conn *conn, const char *text)
     struct session *s = data;
 
     (void)conn;
-    replies_error(s, text);
+    /* Until a new node knows the users, it limits all requests as before a login. This one may be valid later. */
+    replies_error(s, s->owner->rights->is_ignorant ? ERROR_LOADING : text);
     session_finish(s);
 }
