@@ -82,7 +82,8 @@ def package(name="lockstep"):
         run, _, path = note.read().partition(" ")
         if run != RUN:
             command = [os.path.join(ROOT, "scripts", "deb.sh"), build, name]
-            path = subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True).stdout.strip()
+            env = dict(os.environ, DPKG_DEB_COMPRESSOR_LEVEL="1")  # other tests wait, and sanitizers make large programs
+            path = subprocess.run(command, env=env, stdout=subprocess.PIPE, check=True, text=True).stdout.strip()
             note.truncate(0)
             note.write(RUN + " " + path)
         return path
