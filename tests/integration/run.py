@@ -115,7 +115,7 @@ def run_child(name, function, options, hiccups, pipe):
         keep_data_in_memory()
     if hiccups is not None:
         cluster.start_hiccups(hiccups)
-    timeout_s = TIMEOUT_S + TIMEOUT_FACTOR * load_slow().get(name, Cost()).seconds
+    timeout_s = cluster.SLOWDOWN * (TIMEOUT_S + TIMEOUT_FACTOR * load_slow().get(name, Cost()).seconds)
     pipe.send(run_one(name, function, options, timeout_s))
 
 
