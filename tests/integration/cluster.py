@@ -62,6 +62,8 @@ class Timeout(AssertionError):
 SLOWDOWN = 5 if sanitizer() == "tsan" else 1  # for time limits; its programs compute about twenty times as long
 # Seconds. What comes true comes true long before, on any machine; only a failure takes this long.
 PATIENCE = 60.0 * SLOWDOWN
+# Flags for tests that accept no change of the leader and no aborted move, which a busy machine would cause.
+CALM = ["--election-timeout-ms", str(1000 * SLOWDOWN)]
 
 
 retries = []  # a reason for each retry of this process; run.py prints and counts them

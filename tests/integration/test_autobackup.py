@@ -9,7 +9,7 @@ import threading
 import time
 from pathlib import Path
 
-from cluster import Cluster, Process, RespError, group_folder, wait_for
+from cluster import CALM, Cluster, Process, RespError, group_folder, wait_for
 from harness import expect, expect_equal, test
 from shards import ShardedCluster, sharded_test
 from storage import FakeStorage, MinIO, environment
@@ -19,7 +19,7 @@ from test_merge_life import restored as restored_regions
 from test_object_storage import run as run_with
 from test_shard_backup import check_filled, dumped_keys, fill, give_without_opening, restored
 from test_shard_recover import expect_whole, recover
-from test_shard_regions import CALM, REGIONS, expect_values
+from test_shard_regions import REGIONS, expect_values
 from test_shard_regions import fill as fill_prefixes
 
 EAGER = ["--point-every", "50ms", "--upload-every", "200ms", "--pause-percent", 50, "--timeout-ms", 30000]

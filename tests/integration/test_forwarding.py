@@ -1,6 +1,6 @@
 """Commands that followers forward, and the replies that come back."""
 
-from cluster import PATIENCE, Cluster, RespError
+from cluster import CALM, PATIENCE, Cluster, RespError
 from harness import expect, expect_equal, expect_rss, test
 
 VALUE_BYTES = 1 << 20
@@ -40,7 +40,7 @@ def more_reads_than_a_link_holds_are_answered():
 @test
 def more_replies_of_writes_than_a_link_holds_are_answered():
     """The same with GETEX, which is a write: its replies can't wait for room, as it is executed when it is logged."""
-    with Cluster(3) as cluster:
+    with Cluster(3, flags=CALM) as cluster:
         write_values(cluster)
         expect_all(cluster, 150, "GETEX", "PERSIST")
 
@@ -48,7 +48,7 @@ def more_replies_of_writes_than_a_link_holds_are_answered():
 @test
 def more_writes_than_a_link_holds_are_executed():
     """200 writes of 1 MiB at once at a follower."""
-    with Cluster(3) as cluster:
+    with Cluster(3, flags=CALM) as cluster:
         with cluster.followers()[0].client(timeout=PATIENCE) as client:
             replies = client.pipeline([("SET", "big:%d" % (i % KEYS), VALUES[i % KEYS]) for i in range(200)])
         expect_equal(replies, ["OK"] * 200, "replies")

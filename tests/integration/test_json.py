@@ -3,7 +3,7 @@
 import json
 import os
 
-from cluster import Cluster
+from cluster import CALM, Cluster
 from harness import expect_equal, expect_error, test
 from shards import ShardedCluster
 from test_backup import addr, run
@@ -55,7 +55,7 @@ def check_notifications(node, key):
 
 @test
 def documents_work_at_any_node_and_survive_a_move():
-    with ShardedCluster((1, 1)) as cluster:
+    with ShardedCluster((1, 1), flags=CALM) as cluster:
         node = cluster.first.nodes[0]
         near, far = (cluster.key_in(shard) for shard in cluster.shards)
         check_protocols(node, near)

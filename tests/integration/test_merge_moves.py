@@ -3,10 +3,10 @@
 import concurrent.futures
 import threading
 
-from cluster import wait_for
+from cluster import CALM, wait_for
 from harness import expect_equal, test
 from shards import ShardedCluster
-from test_shard_regions import CALM, REGIONS, tool
+from test_shard_regions import REGIONS, tool
 
 COUNTERS = ["cart:n%d" % i for i in range(8)]
 LARGE, STOCK, FIELDS = "cart:{a}large", "stock:{a}", 3000  # slot 15495

@@ -3,7 +3,7 @@
 import json
 import os
 
-from cluster import wait_for
+from cluster import CALM, wait_for
 from harness import expect, expect_equal, expect_error, test
 from shards import SLOTS, ShardedCluster, key_in_slots, key_slot
 from test_backup import run
@@ -11,7 +11,7 @@ from test_cli import lockstep
 from test_feed import FEED
 from test_shard_backup import address, restored
 from test_shard_recover import recover
-from test_shard_regions import CALM, REGIONS, expect_values, fill, tool, tool_json
+from test_shard_regions import REGIONS, expect_values, fill, tool, tool_json
 
 HALVES = (range(SLOTS // 2), range(SLOTS // 2, SLOTS))
 SELL = "for _, key in ipairs(KEYS) do redis.call('DECRBY', key, ARGV[1]) end return 1"

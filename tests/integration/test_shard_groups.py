@@ -1,6 +1,6 @@
 """What the server does for the further groups of shards with regions. Each shard has one node in eu, and one in us."""
 
-from cluster import RespError, wait_for
+from cluster import CALM, RespError, wait_for
 from faults import FaultyDisks
 from harness import expect, expect_equal
 from shards import Shard, insist, key_slot, sharded_test
@@ -11,7 +11,6 @@ from test_shard_backup import address
 from test_shard_plain import scan
 
 REGIONS = ("eu", "us")
-CALM = ["--election-timeout-ms", 1000]
 LIBRARY = "#!lua name=%s\nredis.register_function('%s', function(keys) return redis.call('GET', keys[1]) end)"
 
 

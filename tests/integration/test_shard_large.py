@@ -4,7 +4,7 @@ import json
 import random
 import threading
 
-from cluster import RespError, wait_for
+from cluster import CALM, RespError, wait_for
 from harness import expect, expect_equal, expect_same_content
 from shards import key_slot, sharded_test
 
@@ -106,7 +106,7 @@ def a_slow_move_keeps_up_with_writes(cluster):
     expect(all(cluster.first.leader().call("GET", key) == b"b" * LONG for key in keys), "the values differ")
 
 
-@sharded_test((3,))
+@sharded_test((3,), flags=CALM)
 def the_first_shard_counts_its_keys_while_they_change(cluster):
     """The counters of slots come with the second shard. A move compares their checksums."""
     leader, count = cluster.first.leader(), 200000

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 import browser
-from cluster import HOST, PATIENCE, RespError, free_ports, lockstep_path, release_ports, wait_for
+from cluster import CALM, HOST, PATIENCE, RespError, free_ports, lockstep_path, release_ports, wait_for
 from harness import Skip, expect, expect_equal, expect_error, test
 from shards import SLOTS, ShardedCluster, key_slot, parse_slots, sharded_test
 from test_cli import lockstep
@@ -160,7 +160,7 @@ def a_plan_without_room_fails_and_leaves_the_shard_in_service(cluster):
     expect_filled(cluster, 500)
 
 
-@sharded_test([2, 1])
+@sharded_test([2, 1], flags=CALM)
 def a_slot_that_is_hot_at_a_follower_is_isolated(cluster):
     key, follower = cluster.key_in(cluster.first), cluster.first.followers()[0]
     others = [("GET", "n%d" % i) for i in range(1000) if key_slot("n%d" % i) < SLOTS // 2]

@@ -2,14 +2,14 @@
 
 import subprocess
 
-from cluster import HOST, RespError, lockstep_path, wait_for
+from cluster import CALM, HOST, RespError, lockstep_path, wait_for
 from faults import FaultyDisks
 from harness import expect, expect_equal
 from shards import sharded_test
 from test_backup import run, run_json
 from test_prefixes import expect_gift_is_followed
 from test_shard_backup import address
-from test_shard_regions import CALM, REGIONS, counting, expect_values, fill, groups_of, tool, tool_json
+from test_shard_regions import REGIONS, counting, expect_values, fill, groups_of, tool, tool_json
 
 
 def state_at(node, prefix):

@@ -5,7 +5,7 @@ import json
 import os
 import threading
 
-from cluster import HOST, Client, RespError, wait_for
+from cluster import CALM, HOST, Client, RespError, wait_for
 from harness import expect, expect_equal, test
 from shards import SLOTS, insist, sharded_test
 from test_backup import run, run_json
@@ -15,8 +15,6 @@ from test_import import Redis, expect_same
 from test_shard_backup import address, dumped_keys, restored
 
 REGIONS = ("eu", "us")
-# A leader that changes on a busy machine may cost an error, which these tests don't accept.
-CALM = ["--election-timeout-ms", 1000]
 
 
 def tool(cluster, *words, code=0):

@@ -6,7 +6,7 @@ import os
 import subprocess
 import threading
 
-from cluster import HOST, Process, RespError, wait_for
+from cluster import CALM, HOST, Process, RespError, wait_for
 from harness import expect, expect_equal, expect_error, test
 from shards import ShardedCluster, parse_slots, sharded_test
 from test_backup import LOCKSTEP, run, run_json
@@ -170,7 +170,7 @@ def feed_once(cluster, name):
 def feed_follows_keys_across_shards():
     """One follower runs all the time, and one catches up twice with several moves. A shard restarts, and the number of
     another one is used twice."""
-    with ShardedCluster((1,), flags=FEED) as cluster:
+    with ShardedCluster((1,), flags=[*FEED, *CALM]) as cluster:
         printed = os.path.join(cluster.dir, "printed")
         begin(cluster.first)
         for name in ("live", "late"):
