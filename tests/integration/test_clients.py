@@ -6,7 +6,7 @@ import socket
 import subprocess
 import threading
 
-from cluster import CALM, HOST, PATIENCE, SLOWDOWN, UNSETTLED, Cluster, RespError, note_retry, wait_for
+from cluster import CALM, HOST, PATIENCE, UNSETTLED, Cluster, RespError, note_retry, sanitizer, wait_for
 from harness import TRIES, Skip, expect, expect_equal, expect_error, settled, test, undisturbed
 
 MIB = 1 << 20
@@ -72,7 +72,7 @@ def pipelined_commands_keep_their_order():
 @test
 def big_values():
     """Values of 1, 8 and 15 MiB on followers and leader; larger commands get an error and the connection lives on."""
-    with Cluster(3, flags=CALM if SLOWDOWN > 1 else []) as cluster:
+    with Cluster(3, flags=CALM if sanitizer() else []) as cluster:
         kept = []  # was there the same leader from the first to the last of them? A busy machine changes it now and then
         while not any(kept):
             expect(len(kept) < TRIES, "big values unseated the leader, %d times in a row", TRIES)
