@@ -52,12 +52,7 @@ static bool build_again(const void *data, size_t size, void **again, size_t *len
     store_batch_init(&batch, BATCH_BYTES_MAX);
     store_entry_reader_init(&reader, data, size);
     while (fits && store_entry_next(&reader)) {
-        const enum store_status status =
-            reader.request.command == NULL
-                ? store_batch_add_transaction(&batch, reader.request.watches, reader.request.n_watches,
-                                              reader.request.commands, reader.request.n_commands)
-                : store_batch_add(&batch, reader.request.argv, reader.request.argc);
-        fits = status == STORE_OK;
+        fits = store_batch_add_request(&batch, &reader.request) == STORE_OK;
     }
     fits = fits && !reader.no_memory;
     store_entry_reader_fini(&reader);
