@@ -26,7 +26,7 @@
 #define CHANNEL 2u     /* pinned: frames are understood by other versions */
 
 enum { TYPE_REQUEST = 1, TYPE_REPLY, TYPE_RESET, TYPE_STOP, TYPE_GO, TYPE_JUDGED, TYPE_BUSY, TYPE_NUMBERED };
-enum { TYPE_CALLS = 10, TYPE_SCRIPT };
+enum { TYPE_CALLS = 10, TYPE_SCRIPT, TYPE_PARKED };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -57,6 +57,7 @@ static struct {
     struct client_request requests[REQUESTS_MAX];
     unsigned n_requests;
     bool submitting;
+    bool is_draining;
     bool link_up[2]; /* to nodes 2 and 3 */
     uint64_t link_bytes, backlog;
     uint64_t first_numbers[2]; /* sent, by their highest bit; 0: none yet */
@@ -124,7 +125,7 @@ static bool sent_cb(void *ctx, uint64_t peer, const struct iovec *pieces, unsign
         return false;
     const uint8_t *head = pieces[0].iov_base;
     check(head[0] == CHANNEL && head[1] == 1);
-    check((head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED) || head[2] == TYPE_CALLS || head[2] == TYPE_SCRIPT);
+    check((head[2] >= TYPE_REQUEST && head[2] <= TYPE_NUMBERED) || (head[2] >= TYPE_CALLS && head[2] <= TYPE_PARKED));
     const size_t route = head[2] == TYPE_NUMBERED ? 24 : head[2] == TYPE_JUDGED ? 8 : 0; /* bytes before the items */
     check(pieces[0].iov_len == HEAD_BYTES + route);
     sent_items_check(n == 2 ? pieces[1].iov_base : head, n == 2 ? pieces[1].iov_len : 0,
@@ -342,9 +343,11 @@ static void weather(uint8_t what)
     default:
         if ((what & 0xfc) == 0xfc) {
             executor_drain(run.executor);
+            run.is_draining = true;
         } else if ((what & 0xf0) == 0xe0) {
             const struct iovec del[] = {{"DEL", 3}, {"a", 1}};
-            check(executor_command(run.executor, del, 2, (what & 8) != 0 ? EXECUTOR_FOLLOW : EXECUTOR_DROP));
+            check(executor_command(run.executor, del, 2, (what & 8) != 0 ? EXECUTOR_FOLLOW : EXECUTOR_DROP) ==
+                  !run.is_draining);
         } else if ((what & 0xf0) == 0xd0) {
             prefix_change(what >> 2 & 3);
         } else if ((what & 0x80) != 0) {
