@@ -262,7 +262,8 @@ static bool take(struct reply_reader *reader, struct reply_element *element)
     } else if (element->kind == REPLY_REAL) {
         memcpy(&element->real, value, sizeof element->real);
     } else if (element->kind == REPLY_BOOLEAN) {
-        element->integer = value[0] != 0;
+        element->integer = value[0];
+        return value[0] <= 1;
     } else if (fixed > 0) {
         memcpy(&n, value, sizeof n);
     }
