@@ -30,7 +30,7 @@ static size_t unit_bytes(const struct collection_reader *r, const uint8_t *from,
     if (!r->counted) {
         return COUNT_BYTES;
     }
-    const uint8_t *at = packed_length_check(from, from + len, &element);
+    const uint8_t *at = len > 0 ? packed_length_check(from, from + len, &element) : NULL;
     if (at == NULL) {
         return len < PACKED_LENGTH_BYTES_MAX ? len + 1 : 0;
     }
