@@ -269,7 +269,7 @@ static bool take(struct reply_reader *reader, struct reply_element *element)
     }
     if (!is_text(element->kind)) {
         element->n = n;
-        return element->kind != REPLY_FORMS || n == 2;
+        return n == 2 || (element->kind != REPLY_FORMS && element->kind != REPLY_PAIR && element->kind != REPLY_ROW);
     }
     if (reader->left < n ||
         (element->kind == REPLY_STATUS && (n == 0 || memchr(reader->at, 0, n) != reader->at + n - 1))) {
