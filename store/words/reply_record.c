@@ -262,13 +262,14 @@ static bool take(struct reply_reader *reader, struct reply_element *element)
     } else if (element->kind == REPLY_REAL) {
         memcpy(&element->real, value, sizeof element->real);
     } else if (element->kind == REPLY_BOOLEAN) {
-        element->integer = value[0] != 0;
+        element->integer = value[0];
+        return value[0] <= 1;
     } else if (fixed > 0) {
         memcpy(&n, value, sizeof n);
     }
     if (!is_text(element->kind)) {
         element->n = n;
-        return element->kind != REPLY_FORMS || n == 2;
+        return n == 2 || (element->kind != REPLY_FORMS && element->kind != REPLY_PAIR && element->kind != REPLY_ROW);
     }
     if (reader->left < n ||
         (element->kind == REPLY_STATUS && (n == 0 || memchr(reader->at, 0, n) != reader->at + n - 1))) {
