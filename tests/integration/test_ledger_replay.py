@@ -147,6 +147,21 @@ def ledger_replay_appends_the_rest_after_an_interruption(cluster):
 
 
 @cluster_test(1)
+def ledger_replay_takes_no_header_for_its_head(cluster):
+    """The forged file says that the chain starts after its entries, with the noted hash."""
+    books = Books(cluster).open("KEEP", 3600)
+    books.run("export", books.dir / "old")
+    books.pay()
+    books.archive()
+    head, (header, *opened, paid) = head_of(books), read_lines(books.files()[0])
+    write_lines(books.files()[0], [header | {"chain-start": paid["n"], "hash": head[-64:]}, *opened, paid | {"to": "bob"}])
+    books.call("DROP", "FORCE")
+    books.run("import", books.dir / "old")
+    books.run("replay", books.place, "--head", head, code=1, says="does not cover")
+    expect_equal(books.call("BALANCE", "bob"), [[0, 0]], "the forger's balance")
+
+
+@cluster_test(1)
 def ledger_replay_fills_an_empty_ledger_but_no_other(cluster):
     books = Books(cluster).open("KEEP", 3600)
     books.pay(2)

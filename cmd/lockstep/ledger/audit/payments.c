@@ -1,14 +1,12 @@
 #include "cmd/lockstep/ledger/audit/payments.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include <xxhash.h>
 
+#include "cmd/lockstep/redis/files/temporary.h"
 #include "store/timed_id.h"
 
 #define PENDING_BYTES ((size_t)128 << 10)
@@ -27,16 +25,8 @@ static bool fail_file(struct books *books)
 
 static FILE *open_unnamed(void)
 {
-    const char *directory = getenv("TMPDIR");
-    char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/lockstep-audit-XXXXXX",
-             directory != NULL && directory[0] != '\0' ? directory : "/tmp");
-    const int fd = mkostemp(path, O_CLOEXEC);
-    if (fd < 0) {
-        return NULL;
-    }
-    (void)unlink(path);
-    return record_allocated(fdopen(fd, "w+"));
+    const int fd = temporary_open();
+    return fd >= 0 ? record_allocated(fdopen(fd, "w+")) : NULL;
 }
 
 bool payments_add(struct payments *payments, struct books *books, struct iovec id, uint64_t n)

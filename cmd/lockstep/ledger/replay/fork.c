@@ -114,6 +114,12 @@ static bool walk(struct comparison *c, const struct ledger_options *options, str
     const bool ok = seek(c, &options->head);
     while (ok && (status = history_next(h)) == HISTORY_ENTRY) {
         c->has_met_head = c->has_met_head || chain_is_same_point(&h->chain, &options->head);
+        if (h->n > c->base.n && h->n <= options->head.n && h->before.n + 1 != h->chain.n) {
+            return books_fail(c->books,
+                              "--head does not cover entry %" PRIu64
+                              ": the files were edited, or the backup is older than the hash chain",
+                              h->n);
+        }
         if (!take_entry(c, f)) {
             return false;
         }
