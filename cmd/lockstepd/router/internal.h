@@ -62,6 +62,7 @@ struct routed {
     struct router_input input;
     uint8_t *body; /* of its message. NULL while this node's executor has the request */
     bool may_change;
+    uint32_t script;     /* by which its destination was guessed (crossings.h); 0: none */
     uint64_t expires_us; /* as exec_request.expires_us */
     uint64_t refused_ms; /* when it first found no node, or came back; 0: never */
     uint64_t at_ms;      /* queued: not before then to the same destination. Sent: when */
@@ -166,7 +167,7 @@ void router_wake(struct router_queue *q);
 /* Sets `to.shard` and `head.reach` by the present owners. Returns NULL, or an error. The one for ROUTER_ONE_SHARD also
  * sets `outcome`. */
 const char *reach_resolve(struct routed *r);
-/* A script of the request needs keys of other shards. From now on the queue sends it to the coordinator. */
+/* A script of the request needs keys of other shards. The request goes to the coordinator. */
 void reach_widen(struct routed *r);
 
 /* --- body.c ------------------------------------------------------------------------------------------------------- */

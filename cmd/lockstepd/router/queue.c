@@ -128,6 +128,9 @@ static void give(struct routed *r, struct iovec reply)
         request->ops->end(request);
         q->is_replying = false;
     }
+    if (r->script != 0 && r->outcome == EXEC_EXECUTED) {
+        crossings_executed(&q->crossings, r->script, is_coordinated(r));
+    }
     if (r->is_settled && !q->is_closed && q->ops->invalidate != NULL) {
         q->ops->invalidate(q, (struct iovec){.iov_len = 0});
     }

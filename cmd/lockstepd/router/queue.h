@@ -15,10 +15,9 @@
 #define LOCKSTEP_LOCKSTEPD_ROUTER_QUEUE_H
 
 #include "cmd/lockstepd/executor/render.h"
+#include "cmd/lockstepd/router/crossings.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/router/router.h"
-
-#define ROUTER_SCRIPTS_MAX 32u
 
 struct router_queue;
 
@@ -107,8 +106,7 @@ struct router_queue {
     unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
     uint64_t poll_ms; /* between two checks whether the client has taken its replies; 0: no tunnel is stalled */
-    uint32_t scripts[ROUTER_SCRIPTS_MAX]; /* hashes of the latest scripts that have needed several shards */
-    unsigned n_scripts;                   /* ever added */
+    struct crossings crossings;
 };
 
 void router_queue_init(struct router_queue *queue, struct router *router, const struct router_queue_ops *ops);

@@ -9,6 +9,13 @@ bool router_spans(const struct router *router, const struct group *group)
     return shards_have_transactions(shards_of(router->shards, group));
 }
 
+bool router_has_coordinator(const struct router *router, const struct group *group)
+{
+    const struct shard *first = shards_get(shards_of(router->shards, group), 0);
+
+    return first == NULL || first->is_led;
+}
+
 /* --- Owners ------------------------------------------------------------------------------------------------------- */
 
 struct owners {
@@ -82,28 +89,17 @@ struct iovec router_script_of(const struct store_request *one)
     return runs ? argv[1] : (struct iovec){.iov_len = 0};
 }
 
-/* True if the queue remembers one of the request's scripts. With `adds` it remembers all of them afterwards. */
-static bool find_scripts(struct router_queue *q, const struct store_request *in, bool adds)
+/* Of all scripts of the request; 0: it has none. */
+static uint32_t hash_scripts(const struct store_request *in)
 {
-    bool has_any = false;
+    uint32_t hash = 0;
 
     for (unsigned i = 0; i < store_request_count(in); i++) {
         const struct store_request one = store_request_at(in, i);
         const struct iovec script = router_script_of(&one);
-        if (script.iov_len == 0) {
-            continue;
-        }
-        const uint32_t hash = (uint32_t)name_hash(script, 0);
-        bool has = false;
-        for (unsigned k = 0; k < q->n_scripts && k < ROUTER_SCRIPTS_MAX && !has; k++) {
-            has = q->scripts[k] == hash;
-        }
-        if (adds && !has) {
-            q->scripts[q->n_scripts++ % ROUTER_SCRIPTS_MAX] = hash;
-        }
-        has_any = has_any || has;
+        hash = script.iov_len > 0 ? (uint32_t)name_hash(script, hash) | 1 : hash;
     }
-    return has_any;
+    return hash;
 }
 
 void reach_widen(struct routed *r)
@@ -112,8 +108,10 @@ void reach_widen(struct routed *r)
     struct iovec *words;
 
     r->input.flags |= ROUTER_COORDINATED;
-    if (routed_read(r, &in, &words)) {
-        (void)find_scripts(r->queue, &in, true);
+    r->script = 0;
+    const uint32_t script = routed_read(r, &in, &words) ? hash_scripts(&in) : 0;
+    if (script != 0) {
+        crossings_declined(&r->queue->crossings, script);
     }
     free(words);
 }
@@ -132,7 +130,11 @@ static const char *inspect(struct routed *r, unsigned *shard)
         *shard = only_shard(&o);
         error = o.groups.are_spread ? destination_spread_error(o.groups.node) : NULL;
     }
-    if (error == NULL && r->queue->n_scripts > 0 && find_scripts(r->queue, &in, false)) {
+    const bool may_guess =
+        error == NULL && *shard != ROUTER_SEVERAL_SHARDS && (r->input.flags & ROUTER_COORDINATED) == 0;
+    r->script = may_guess && r->queue->crossings.n_added > 0 ? hash_scripts(&in) : 0;
+    if (r->script != 0 && crossings_expect(&r->queue->crossings, r->script) &&
+        router_has_coordinator(r->queue->router, r->input.to.group)) {
         *shard = ROUTER_SEVERAL_SHARDS;
     }
     free(words);
@@ -146,7 +148,7 @@ const char *reach_resolve(struct routed *r)
     const struct group *group = PLANT(PLANT_OWNERS_OF_FIRST_GROUP) ? router->modules[0].group : to->group;
     const bool spans = router_spans(router, to->group), has_several = to->slot == STORE_SEVERAL_SLOTS;
     const bool may_be_known =
-        r->queue->n_scripts > 0 && spans && r->request != NULL && r->input.head.kind != FORWARD_PING;
+        r->queue->crossings.n_added > 0 && spans && r->request != NULL && r->input.head.kind != FORWARD_PING;
     unsigned shard = to->slot < KEY_SLOTS ? router_owner(router, group, to->slot) : to->shard;
     const char *error = has_several || may_be_known ? inspect(r, &shard) : NULL;
     const bool is_coordinated =

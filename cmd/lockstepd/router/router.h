@@ -49,6 +49,8 @@ unsigned router_owner_of_key(const struct router *router, const struct group *gr
 unsigned router_shard_of(const struct router *router, const struct destination *to, const struct store_request *in);
 /* May requests use several slots? That depends on the feature levels of all shards. */
 bool router_spans(const struct router *router, const struct group *group);
+/* False if the first shard has no leader that this node knows of. */
+bool router_has_coordinator(const struct router *router, const struct group *group);
 /* The text, SHA-1 or name of the script that a command runs, also inside IDMP or CHECK. Empty: it runs none. */
 struct iovec router_script_of(const struct store_request *command);
 /* Sessions add to them. */

@@ -5,17 +5,20 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/router/resp_bounds.h"
+#include "store/merge.h"
 
 /* These commands mean something else in a transaction, or can abort it. */
 #define NOT_PLAIN                                                                                                      \
     (COMMAND_SCRIPT | COMMAND_GUARD | COMMAND_BLOCKING | COMMAND_LEDGER | COMMAND_PUBSUB | COMMAND_NO_MULTI |          \
-     COMMAND_ALL_KEYS)
+     COMMAND_ALL_KEYS | COMMAND_INSPECTS)
 
+/* A merge group refuses a whole transaction for one command. */
 unsigned batched_parts(const struct staging *st, const struct router_input *input)
 {
     return session_pipeline_order(st->session) == PIPELINE_ORDER_BATCH && input->head.kind == FORWARD_COMMAND &&
            (input->flags & ROUTER_NEEDS_SESSION) == 0 && input->to.slot < KEY_SLOTS &&
-           (input->in->command->flags & NOT_PLAIN) == 0;
+           (input->in->command->flags & NOT_PLAIN) == 0 && input->in->command->reaches == NULL &&
+           !store_is_merge_group(group_name(input->to.group));
 }
 
 /* An error in place of the array, such as -UNKNOWN, holds for each command. */

@@ -61,19 +61,13 @@ void staging_answer(struct staging *st, enum exec_outcome outcome, struct iovec 
     request->ops->end(request);
 }
 
-static bool has_coordinator(const struct staging *st, const struct group *group)
-{
-    const struct shard *first = shards_get(shards_of(st->session->owner->shards, group), 0);
-
-    return first == NULL || first->is_led;
-}
-
 /* Another request may have caused the failure. So a read over several shards tries alone before the coordinator gets
  * it. */
 void staging_fall_back(struct staging *st)
 {
     struct staged *at = staged_after(&st->requests);
-    const bool tries_alone = st->n_running > 1 || (st->validated != NULL && !has_coordinator(st, at->input.to.group) &&
+    const bool tries_alone = st->n_running > 1 || (st->validated != NULL &&
+                                                   !router_has_coordinator(staging_router(st), at->input.to.group) &&
                                                    ++at->n_failures < OWN_RUNS_MAX);
 
     for (unsigned i = 0; i < st->n_running; i++, at = staged_after(&at->link)) {
@@ -152,11 +146,26 @@ static bool advance(struct staging *st)
     return true;
 }
 
+/* A connection parses only a part of its input in each loop iteration, and each further batch costs two commits. */
+static bool awaits_input(struct staging *st)
+{
+    const bool has_grown = st->has_grown;
+
+    st->has_grown = false;
+    return has_grown && session_pipeline_order(st->session) == PIPELINE_ORDER_BATCH &&
+           conn_query_bytes(st->session->conn) > 0 && st->n_requests < RUN_REQUESTS_MAX &&
+           st->request_bytes < RUN_BYTES_MAX;
+}
+
 static void step_cb(struct step *step)
 {
     struct staging *st = LIST_OWNER(step, struct staging, step);
 
     if (st->session->conn == NULL) {
+        return;
+    }
+    if (awaits_input(st)) {
+        schedule(st);
         return;
     }
     while (st->n_running == 0 && st->n_requests > 0) {
@@ -237,6 +246,7 @@ bool staging_takes(struct staging *st, struct exec_request *request, const struc
     request->clears = 0;
     list_push(&st->requests, &new->link);
     st->n_requests++;
+    st->has_grown = true;
     st->request_bytes += new->bytes;
     if (st->n_running == 0) {
         schedule(st);

@@ -25,6 +25,7 @@ struct staging {
     struct staged *reserved;
     unsigned last_shard; /* of the last request that was not held */
     struct step step;
+    bool has_grown;     /* since the last step */
     unsigned n_running; /* the first so many requests are the run; 0: there is none */
     struct router_operation operation;
     struct validated *validated;
