@@ -118,7 +118,11 @@ enum plant {
     PLANT_TIME_FOLLOWS_SLOWEST,     /* of two wall clocks the lower counts, however wrong it is */
     PLANT_OUTAGES_ADD_UP,           /* a spare replaces a member after several short outages */
     PLANT_REPLACED_EARLY,           /* a member is removed before its replacement has the data */
-    PLANT_TRIAL_UNDRAINED,          /* a participant begins its trial before its log is applied */
+    PLANT_TRIAL_UNDRAINED,          /* an early trial uses keys that entries in flight write */
+    PLANT_WRITE_BEHIND_PREPARE,     /* a write passes the locks of a prepare that is not applied yet */
+    PLANT_RELEASE_UNCONFIRMED,      /* a participant of a read-only batch does not confirm that it leads */
+    PLANT_RELEASE_UNLOGGED_TIME,    /* a read-only batch shows expiry that no entry has logged */
+    PLANT_NO_REST,                  /* long scripts across shards follow each other while other work waits */
     PLANT_WRITE_IN_TRIAL,           /* a participant proposes writes during its trial */
     PLANT_VOTE_EARLY,               /* a participant votes before it has applied its prepare */
     PLANT_ABORT_ALONE,              /* a prepared participant aborts after a timeout */

@@ -26,6 +26,9 @@
 #define STORE_CROSS_SWAPDB                                                                                             \
     "CROSSSLOT SWAPDB needs a cluster with one shard: not executed, use MOVE or RENAME for each key"
 
+/* From this feature level on, a batch that only reads takes no locks. */
+#define STORE_LEVEL_RELEASE 10u
+
 /* Which keys a request may use. */
 enum store_reach {
     STORE_REACH_SLOT,   /* those of one slot, as in Redis Cluster */
@@ -57,6 +60,10 @@ struct store_failure {
 const struct store_failure *store_trial_failure(const struct store_scripts *scripts);
 /* Of all keys that the trial has used so far. */
 struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
+/* From STORE_LEVEL_RELEASE on: true if the trial has changed no key so far, nor sent another shard a write. */
+bool store_trial_only_reads(const struct store_scripts *scripts);
+/* True if the trial may have found something expired that a read of the store would still find. */
+bool store_trial_anticipates(const struct store_scripts *scripts);
 /* Gives a trial that has used no key yet a later store_trial.time_ms, and another store_trial.origin_ms. */
 void store_trial_move(struct store_scripts *scripts, uint64_t time_ms, uint64_t origin_ms);
 
@@ -85,6 +92,9 @@ struct store_cross_host {
 void store_trial_coordinate(struct store_scripts *scripts, const struct store_cross_host *host);
 /* Before the first request: makes participants of these shards, with an empty frame. False: the trial has failed. */
 bool store_trial_invite(struct store_scripts *scripts, uint64_t shards);
+/* After the last request: sends what is collected, so that the last frames will be empty. False: the trial has failed.
+ */
+bool store_trial_flush(struct store_scripts *scripts);
 /* Makes the last exchange, if there are participants. `replies` is the record of all calls of store_trial_run: it has
  * gaps until now, so offsets in it change. False: the trial has failed. */
 bool store_trial_finish(struct store_scripts *scripts, struct reply_record *replies);

@@ -100,6 +100,10 @@ enum store_plant {
     STORE_PLANT_READ_SLOTS_UNLOCKED,       /* slots that a batch has only read are not locked */
     STORE_PLANT_FINISH_OWN_TIME,           /* finish applies the effects at its own time */
     STORE_PLANT_PREPARE_UNRESERVED,        /* a prepared batch reserves no memory */
+    STORE_PLANT_EARLY_PASSES_BARRIER,      /* an early trial runs behind a flush, or a command of a node */
+    STORE_PLANT_EARLY_TOKENS,              /* an early trial hands out tokens */
+    STORE_PLANT_EARLY_RECEIPTS,            /* an early trial looks for idempotency records */
+    STORE_PLANT_EARLY_STEPS,               /* an early trial ends overdue holds */
     STORE_PLANT_MERGE_ADOPT_EARLY          /* an heir takes shares before the seal */
 };
 

@@ -44,8 +44,8 @@ struct store_batch_step {
 };
 
 /* Borrows the effects. The request must be alone in an entry that has the trial's time, and that directly follows the
- * state on which the trial ran. That entry may be logged in parts (store/parts.h). It is refused, and changes nothing,
- * unless store_may_prepare. */
+ * state on which the trial ran, or the entries that an early trial has missed. That entry may be logged in parts
+ * (store/parts.h). It is refused, and changes nothing, unless store_may_prepare. */
 void store_step_prepare(struct store_batch_step *step, const struct store_prepared *batch);
 /* For the entry that has the coordinator's own effects. `participants` has a bit for each shard. */
 void store_step_commit(struct store_batch_step *step, struct store_batch_id id, uint64_t participants);
@@ -73,6 +73,9 @@ bool store_slot_is_locked(const struct store *store, unsigned slot);
 unsigned store_locked_slots(const struct store *store);
 /* True if the request names or watches a key of a locked slot, or is about all keys while a batch is prepared. */
 bool store_request_meets_lock(const struct store *store, const struct store_request *request);
+/* The same for the locks of a batch that is about to be prepared. */
+bool store_request_meets_slots(const struct store *store, const struct store_request *request,
+                               const struct slot_set *locks);
 /* True if a slot of the move is locked. It may be frozen, but `finish` still changes its keys and the move's checksum,
  * and `give` is refused. */
 bool store_move_meets_lock(const struct store *store);

@@ -3,9 +3,10 @@
  * a script that never ends stops nobody but its leader's writes.
  *
  * The requests of a log entry run one after the other in a *trial*: on an overlay of the store, as it will be at the
- * time of the entry. The trial gives the entry that is to be logged, and the replies of the scripts. The store must
- * hold everything that is before the entry in the log, and must not change until the trial has ended. Knows nothing of
- * Raft. Loop thread only. */
+ * time of the entry. The trial gives the entry that is to be logged, and the replies of the scripts. The store must not
+ * change until the trial has ended. It holds everything that is before the entry in the log, unless the trial is
+ * *early*: then a request that may depend on the missing entries is *postponed*. Knows nothing of Raft. Loop thread
+ * only. */
 #ifndef LOCKSTEP_STORE_SCRIPT_H
 #define LOCKSTEP_STORE_SCRIPT_H
 
@@ -63,6 +64,8 @@ struct store_script_host {
     /* A ledger needs more than store_budgets.backlog_steps (store/overdue.h). True: the host logs the steps, and the
      * trial fails. False, or NULL: the trial takes them all. */
     bool (*has_backlog)(void *ctx, unsigned database, struct iovec name);
+    /* Needed for early trials: may one of the missing entries write a key with this store_key_hash? */
+    bool (*is_pending)(void *ctx, uint64_t hash);
     /* redis.log; the levels are Redis's, from 0 (debug) to 3 (warning). */
     void (*log)(void *ctx, int level, const char *text, size_t len);
     void *ctx;
@@ -94,6 +97,7 @@ struct store_trial {
     size_t len;
     uint64_t time_ms; /* of the entry, as is the level */
     unsigned level;
+    bool is_early;      /* not with STORE_REACH_CLUSTER, nor in a store that merges */
     uint64_t origin_ms; /* of a participant: the time from which TTLs count; 0: `time_ms` */
     /* Bytes that the requests may add to store_memory; UINT64_MAX: no limit. A command that would pass `memory_left` is
      * refused, unless its request has written already. A request that passes `memory_max` ends, and leaves nothing
@@ -108,7 +112,7 @@ void store_trial_begin(struct store_scripts *scripts, const struct store_trial *
 /* What the requests have added to store_memory so far. */
 uint64_t store_trial_growth(const struct store_scripts *scripts);
 /* Run the next request, and add one record to the entry `effects`, unless it is STORE_TRIAL_LATER. The first request of
- * a trial never is. */
+ * a trial never is, unless the trial is early. */
 enum store_trial_result store_trial_run(struct store_scripts *scripts, const struct store_request *request,
                                         struct store_batch *effects, struct reply_record *replies);
 /* The same for a request without scripts, for which no memory is reserved because its bound is rough (store/growth.h).
@@ -118,5 +122,15 @@ enum store_trial_result store_trial_measure(struct store_scripts *scripts, const
 /* After STORE_TRIAL_ANSWERED: the checksum of the replies to the request's effects; 0 if it has none. */
 uint32_t store_trial_checksum(const struct store_scripts *scripts);
 void store_trial_end(struct store_scripts *scripts);
+
+/* As store_entry_keys, for an entry that an early trial would miss. False: a trial may depend on more of the entry than
+ * these keys, and must wait until it is applied. */
+bool store_entry_allows_trial(const struct store *store, const void *data, size_t len,
+                              void (*each)(void *ctx, uint64_t hash), void *ctx);
+/* If store_script_host.ask returns this text, the running request is postponed. */
+extern const char store_trial_postponed[];
+/* After STORE_TRIAL_LATER, or a participant's frame: true if that was postponed. It may have run in part, and has left
+ * no effect. */
+bool store_trial_is_postponed(const struct store_scripts *scripts);
 
 #endif

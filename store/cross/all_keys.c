@@ -2,6 +2,7 @@
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/commands/number.h"
+#include "store/guards/guard.h"
 #include "store/keyspace/state.h"
 #include "store/scan_position.h"
 #include "store/script/engine.h"
@@ -29,10 +30,40 @@ static uint64_t sum_of(const struct store_scripts *s, struct tickets t)
     return sum;
 }
 
+bool cross_takes_request(const struct store_scripts *s, const struct store_request *request)
+{
+    if (s->cross.all_shards == 0 || !store_trial_only_reads(s)) {
+        return true;
+    }
+    for (unsigned i = 0; i < store_request_count(request); i++) {
+        const struct store_request one = store_request_at(request, i);
+        if ((one.command->flags & COMMAND_READ) == 0 && !guard_changes_nothing(one.command, one.argv, one.argc)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The writes of other requests would make a read of all keys lock all slots. */
+static void leave_mixed_batch(struct store_scripts *s)
+{
+    if (!s->writes || s->request == 0 || s->has_written || s->trial.level < STORE_LEVEL_RELEASE) {
+        return;
+    }
+    if (s->cross.exchange.is_spread) {
+        trial_fail(s, STORE_FAILURE_LATER);
+    } else {
+        trial_postpone(s);
+    }
+}
+
 /* The trials of all shards overlap in time, so no slot is counted twice. */
 uint64_t cross_lock_all(struct store_scripts *s)
 {
     const struct store_cross_host *host = &s->cross.exchange.host;
+    if (s->cross.all_shards == 0 && s->ended == NULL) {
+        leave_mixed_batch(s);
+    }
     if (s->cross.all_shards == 0 && s->ended == NULL) {
         const struct iovec name = arg_of("dbsize");
         const struct operation count = operation_of(OPERATION_SLOTS, &name, 1, 0);

@@ -14,7 +14,6 @@
 void store_trial_coordinate(struct store_scripts *s, const struct store_cross_host *host)
 {
     s->cross.exchange.host = *host;
-    s->cross.all_shards = 0;
 }
 
 void store_scripts_set_admission(struct store_scripts *s, const struct store_cross_admission *admission)
@@ -31,6 +30,13 @@ void cross_request_begin(struct store_scripts *s)
     c->uses_reserve = c->admission != NULL && c->admission->is_for_reserve(s->host.ctx, s->caller.request);
     c->exchange.is_spread = false;
     c->exchange.has_effects = false;
+}
+
+bool store_trial_flush(struct store_scripts *s)
+{
+    assert(s->failure.kind == STORE_FAILURE_NONE);
+    trial_resume(s);
+    return exchange_flush(s, false);
 }
 
 bool store_trial_finish(struct store_scripts *s, struct reply_record *replies)

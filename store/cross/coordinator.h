@@ -74,6 +74,8 @@ void cross_ledger_send(const struct cross_call *call);
 void cross_all_keys(const struct cross_call *call);
 /* Makes all shards participants, and returns a bit for each. The trial fails unless every slot is open in one. */
 uint64_t cross_lock_all(struct store_scripts *s);
+/* False: the request may write, and would then make the trial's reads of all keys lock all slots. */
+bool cross_takes_request(const struct store_scripts *s, const struct store_request *request);
 
 /* --- transfers ---------------------------------------------------------------------------------------------------- */
 

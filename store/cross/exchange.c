@@ -5,6 +5,7 @@
 
 #include "store/budgets.h"
 #include "store/entry/format.h"
+#include "store/guards/guard.h"
 #include "store/parts.h"
 #include "store/script/engine.h"
 
@@ -71,6 +72,13 @@ static void run_here(struct store_scripts *s, const struct operation *operation)
     }
 }
 
+static bool may_write(const struct operation *operation)
+{
+    const struct store_request *r = &operation->request;
+    return operation->kind == OPERATION_TEXTS ||
+           (operation->kind == OPERATION_RUN && !guard_changes_nothing(r->command, r->argv, r->argc));
+}
+
 static void add_to_frame(struct store_scripts *s, unsigned shard, const struct operation *operation)
 {
     struct exchange *x = &s->cross.exchange;
@@ -82,6 +90,7 @@ static void add_to_frame(struct store_scripts *s, unsigned shard, const struct o
     }
     x->participants |= UINT64_C(1) << shard;
     x->is_spread = true;
+    s->writes = s->writes || may_write(operation);
     x->frames[shard].data = reserve(s, x->frames[shard].data, &x->frames[shard].capacity, len, 1);
     if (s->ended != NULL) {
         return;

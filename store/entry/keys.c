@@ -1,9 +1,12 @@
-/* Which keys an entry touches by name, without applying it: what a replica that answers reads locally must know of
- * entries that it has received and not applied yet. */
+/* Which keys an entry touches by name, without applying it: what local reads and early trials must know of entries that
+ * are not applied yet. */
+#include "store/arg.h"
 #include "store/entry/format.h"
+#include "store/guards/receipt.h"
 #include "store/merge.h"
 #include "store/merge/payload.h"
 #include "store/plant.h"
+#include "store/script.h"
 #include "store/settings.h"
 #include "store/slots/table.h"
 
@@ -11,6 +14,7 @@ struct walk {
     void (*each)(void *ctx, uint64_t hash);
     void *ctx;
     const struct store *store;
+    bool is_for_trial;
     bool named; /* no command touches keys that it does not name */
 };
 
@@ -21,10 +25,19 @@ static void walk_key(void *ctx, struct iovec key, unsigned use)
     walk->each(walk->ctx, store_key_hash(walk->store, key));
 }
 
+/* Such as settings and the texts of scripts. An early trial uses no idempotency records. */
+static bool changes_shared_state(const struct store_command *command)
+{
+    return (command->flags & (COMMAND_INTERNAL | COMMAND_WRITE)) == (COMMAND_INTERNAL | COMMAND_WRITE) &&
+           command->keys[0].use == 0 && strcmp(command->name, RECEIPT_COMMAND) != 0;
+}
+
 static void walk_command(struct walk *walk, const struct store_command *command, const struct iovec *argv,
                          unsigned argc)
 {
-    if ((command->flags & COMMAND_INTERNAL) != 0 && strcmp(command->name, STORE_MERGE_COMMAND) == 0) {
+    if (walk->is_for_trial && changes_shared_state(command)) {
+        walk->named = false;
+    } else if ((command->flags & COMMAND_INTERNAL) != 0 && strcmp(command->name, STORE_MERGE_COMMAND) == 0) {
         walk->named = payload_command_keys(argv, argc, walk_key, walk) && walk->named;
     } else if ((command->flags & COMMAND_WRITE) != 0 && !slots_command_is_quiet(command, argv)) {
         walk->named = store_command_keys(command, argv, argc, walk_key, walk) && walk->named;
@@ -38,6 +51,10 @@ static void walk_batch(struct walk *walk, const struct store_request *step)
 {
     struct store_prepared batch;
     struct store_entry_reader reader;
+    if (walk->is_for_trial) { /* which sees only the locks that are applied */
+        walk->named = walk->named && !arg_is(step->argv[1], "prepare");
+        return;
+    }
     if (!prepared_read(&batch, step->argv, step->argc) || STORE_PLANT(STORE_PLANT_PREPARE_UNSEEN)) {
         return;
     }
@@ -56,10 +73,8 @@ static bool is_batch(const struct store_command *command)
     return (command->flags & COMMAND_INTERNAL) != 0 && strcmp(command->name, STORE_BATCH_COMMAND) == 0;
 }
 
-bool store_entry_keys(const struct store *store, const void *data, size_t len, void (*each)(void *ctx, uint64_t hash),
-                      void *ctx)
+static bool walk_entry(struct walk walk, const void *data, size_t len)
 {
-    struct walk walk = {.each = each, .ctx = ctx, .store = store, .named = true};
     struct store_entry_reader reader;
     store_entry_reader_init(&reader, data, len);
     while (store_entry_next(&reader)) {
@@ -78,4 +93,17 @@ bool store_entry_keys(const struct store *store, const void *data, size_t len, v
     const bool complete = !reader.no_memory;
     store_entry_reader_fini(&reader);
     return walk.named && complete && (entry_header_load(data).flags & ENTRY_IS_LAST_PART) == 0;
+}
+
+bool store_entry_keys(const struct store *store, const void *data, size_t len, void (*each)(void *ctx, uint64_t hash),
+                      void *ctx)
+{
+    return walk_entry((struct walk){.each = each, .ctx = ctx, .store = store, .named = true}, data, len);
+}
+
+bool store_entry_allows_trial(const struct store *store, const void *data, size_t len,
+                              void (*each)(void *ctx, uint64_t hash), void *ctx)
+{
+    const struct walk walk = {.each = each, .ctx = ctx, .store = store, .is_for_trial = true, .named = true};
+    return walk_entry(walk, data, len) || STORE_PLANT(STORE_PLANT_EARLY_PASSES_BARRIER);
 }

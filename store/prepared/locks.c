@@ -76,7 +76,13 @@ bool store_request_meets_lock(const struct store *store, const struct store_requ
         (STORE_PLANT(STORE_PLANT_WRITE_IGNORES_LOCK) && !is_read(request))) {
         return false;
     }
-    struct search search = {.locks = &batch->locks};
+    return store_request_meets_slots(store, request, &batch->locks);
+}
+
+bool store_request_meets_slots(const struct store *store, const struct store_request *request,
+                               const struct slot_set *locks)
+{
+    struct search search = {.locks = locks};
     store_request_each_slot(store, request, search_cb, &search);
     for (unsigned i = 0; i < store_request_count(request) && !search.found; i++) {
         search.found = is_about_all_keys(store_request_at(request, i));

@@ -18,6 +18,7 @@
 static void add(struct store_scripts *s, const struct store_request *command, uint64_t reply_hash)
 {
     s->effects_lost = s->effects_lost || store_batch_add_request(&s->effects, command) != STORE_OK;
+    s->writes = s->writes || s->serves;
     if (STORE_PLANT(STORE_PLANT_TRIAL_UNCHECKED)) {
         return;
     }

@@ -82,6 +82,7 @@ struct store_scripts {
     enum store_reach reach;
     unsigned request, n_requests; /* the number of the one that runs, and how many have begun */
     struct store_failure failure;
+    bool writes;              /* a request of the trial has effects, or may get some in another shard */
     struct cross cross;       /* at the coordinator */
     bool serves;              /* the trial is a participant's ... */
     struct slot_set locks;    /* ... and has used these slots */
@@ -95,7 +96,7 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
                    struct store_reply *reply);
 
 /* Must a command that adds so many bytes be refused? Never in a request that has written: it would stay half done. */
-bool trial_is_full(const struct store_scripts *s, uint64_t bytes);
+bool trial_is_full(struct store_scripts *s, uint64_t bytes);
 size_t trial_argument_bytes(const struct iovec *argv, unsigned argc);
 /* Forgets why the last request has ended. */
 void trial_resume(struct store_scripts *s);
@@ -121,6 +122,8 @@ void effects_settle_cb(void *ctx, const struct key *key, struct iovec name);
 void trial_fail(struct store_scripts *s, enum store_failure_kind kind);
 void trial_fail_at(struct store_scripts *s, enum store_failure_kind kind, unsigned slot);
 void trial_fail_with(struct store_scripts *s, const struct store_failure *failure);
+/* Ends the running request without effects; the earlier ones stand. No other shard has got a part of it. */
+void trial_postpone(struct store_scripts *s);
 /* Is the slot open here, and not locked? Does another shard serve it? If neither, requests must wait. */
 bool trial_may_use(const struct store_scripts *s, unsigned slot);
 bool trial_is_foreign(const struct store_scripts *s, unsigned slot);

@@ -29,6 +29,10 @@ static int fcall_main(lua_State *lua)
     struct iovec name;
     name.iov_base = (void *)(uintptr_t)lua_tolstring(lua, -1, &name.iov_len);
     lua_getfield(lua, 2, "callback");
+    if (s->trial.is_early && lua_getupvalue(lua, -1, 1) != NULL) { /* changes of its variables could not be undone */
+        trial_postpone(s);
+        return 0;
+    }
     interpreter_push_strings(lua, run->keys, run->n_keys);
     interpreter_push_strings(lua, run->args, run->n_args);
     if (lua_pcall(lua, 2, 1, 1) != 0) {

@@ -1,5 +1,5 @@
 /* The Lua state. It lives from one script to the next, and keeps what it has compiled. It is made anew after a script
- * that was ended, and when it holds too much. */
+ * that was ended for good, and when it holds too much. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -313,7 +313,7 @@ void interpreter_call(struct store_scripts *s, lua_CFunction main, void *ctx, st
         reply->len = begin;
         reply->reply.ops->error(&reply->reply, error, strlen(error));
     }
-    if (s->ended != NULL) {
+    if (s->ended != NULL && s->ended != store_trial_postponed) {
         interpreter_close(s);
     } else {
         lua_settop(s->lua, 0);

@@ -14,6 +14,7 @@
 #include "store/keyspace/watch/watch.h"
 #include "store/merge/hooks.h"
 #include "store/overdue/settle.h"
+#include "store/plant.h"
 #include "store/script/ranges.h"
 #include "store/slots/table.h"
 #include "store/value/tree/node.h"
@@ -211,6 +212,28 @@ static void note_lifespan(struct overlay *o, const struct key *key)
     }
 }
 
+/* The command uses state that entries may change without naming a key. */
+static void need_all_entries(struct overlay *o)
+{
+    o->conflicts = o->conflicts || o->is_pending != NULL;
+}
+
+/* The command sees whether something beneath with this deadline has expired. */
+static void note_expiry(struct overlay *o, uint64_t deadline_ms)
+{
+    o->anticipates = o->anticipates || (deadline_ms <= o->store->time_ms && o->store->time_ms > o->beneath->time_ms);
+}
+
+/* An earlier entry would end overdue parts at another time, which a ledger's journal shows. */
+static void note_deadlines(struct overlay *o, const struct key *key)
+{
+    note_lifespan(o, key);
+    note_expiry(o, mutation_due_ms(key));
+    if (value_next_deadline(key) <= o->store->time_ms && !STORE_PLANT(STORE_PLANT_EARLY_STEPS)) {
+        need_all_entries(o);
+    }
+}
+
 /* From now on the overlay's selected database alone tells whether there is such a key. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
@@ -222,7 +245,10 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
                                 ? table_find(table, touched->hash - database, name.iov_base, name.iov_len)
                                 : NULL;
     o->hidden[database] += key != NULL;
-    note_lifespan(o, key);
+    o->conflicts = o->conflicts || (o->is_pending != NULL && o->is_pending(o->pending_ctx, touched->hash - database));
+    if (key != NULL && key_has_deadline(key)) {
+        note_deadlines(o, key);
+    }
     if (key != NULL && is_alive(o, key)) {
         if (key_type(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
@@ -241,6 +267,9 @@ static void copy_fills(struct overlay *o, unsigned database, struct iovec name)
 {
     const struct tokens *from = &o->beneath->tokens;
     const unsigned bucket = fill_bucket(database, name);
+    if (fill_find(from, database, name) != NULL) { /* the fill of another key may displace it, or prolong it */
+        need_all_entries(o);
+    }
     if (!o->fills_ended && !o->fills_copied[bucket]) {
         fills_copy(&o->store->tokens, from, bucket);
         o->fills_copied[bucket] = true;
@@ -265,7 +294,7 @@ static void settle(struct overlay *o, struct iovec name, bool reads)
 {
     const uint64_t time_ms = o->store->time_ms;
     const struct key *key = deadlines_are_due(&o->store->deadlines, time_ms) ? keyspace_find(o->store, name) : NULL;
-    if (key == NULL || o->settle == NULL || (reads && key_type(key) == KEYSPACE_HASH)) {
+    if (key == NULL || o->settle == NULL || o->conflicts || (reads && key_type(key) == KEYSPACE_HASH)) {
         return;
     }
     const bool is_tried = keyspace_is_tried(o->store, key), is_large = key_large(key) != NULL;
@@ -436,6 +465,9 @@ void overlay_touch_guard(struct overlay *o, const struct guard *guard)
     }
     database_select(o->store, selected);
     o->ahead = o->ahead || guard_is_ahead(o->store, guard);
+    if (guard->is_once && !STORE_PLANT(STORE_PLANT_EARLY_RECEIPTS)) {
+        need_all_entries(o);
+    }
 }
 
 /* Copy in what the command touches in the selected database. */
@@ -522,6 +554,8 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     o->reads = (command->flags & (COMMAND_WRITE | COMMAND_LOGGED)) == 0;
     if ((command->flags & COMMAND_ALL_KEYS) != 0) {
         overlay_depends_on(o, store_next_deadline_ms(o->beneath));
+        note_expiry(o, store_next_deadline_ms(o->beneath));
+        need_all_entries(o);
     }
     o->flushes_all = arg_is(words->argv[0], "flushall");
     const unsigned n_databases = command_databases(command, behind.argv, behind.argc, databases);
@@ -531,9 +565,16 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     }
     database_select(o->store, words->database);
     touch_all(o, command, &behind);
+    if (o->conflicts) {
+        database_select(o->store, 0);
+        return;
+    }
     unshare_flushed(o, words);
-    const uint64_t changes = o->changes, revision = o->store->revision;
+    const uint64_t changes = o->changes, revision = o->store->revision, token = o->store->tokens.last;
     call_execute(&call);
+    if (o->store->tokens.last != token && !STORE_PLANT(STORE_PLANT_EARLY_TOKENS)) {
+        need_all_entries(o);
+    }
     /* A write that leaves the value as it is may still change cells: SADD of a member, or DEL of a hidden key. */
     o->changes += o->store->merge != NULL && !call.has_failed &&
                   (command->flags & (COMMAND_WRITE | COMMAND_INTERNAL)) == COMMAND_WRITE;
@@ -593,12 +634,13 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
     o->settle = NULL;
+    o->is_pending = NULL;
     o->store->origin_ms = 0;
     o->changes = 0;
     o->copied = 0;
     o->shared = 0;
     o->postings = 0;
-    o->ahead = false;
+    o->ahead = o->conflicts = o->anticipates = false;
     o->store->is_part = !keyspace_is_whole(o->beneath);
     /* A flush is refused also if no ledger with money was copied in. */
     for (unsigned i = 0; i < STORE_DATABASES; i++) {

@@ -37,6 +37,8 @@ struct overlay {
     uint64_t copied;          /* bytes of store_memory that came from beneath */
     uint64_t shared;          /* ... of them in large collections and blank pages, which take no memory here */
     bool ahead;               /* a guard asked for a revision that the log has not given yet (guard_is_ahead) */
+    bool conflicts;           /* with a missing entry; no further command is executed */
+    bool anticipates;         /* it has found something expired that is not yet by the time of the store beneath */
     struct lifespan lifespan; /* of the keys that were looked up beneath, and of those that were written */
     /* public */
     uint64_t postings; /* bytes that the changes are estimated to add to the indexes beneath */
@@ -44,6 +46,9 @@ struct overlay {
      * until the first overlay_step. NULL, as after overlay_begin: keys are used as they are. */
     void (*settle)(void *ctx, const struct key *key, struct iovec name);
     void *settle_ctx;
+    /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
+    bool (*is_pending)(void *ctx, uint64_t hash);
+    void *pending_ctx;
     /* private */
     struct store *beneath; /* only its knowledge of which keys are used changes */
     struct beneath view;

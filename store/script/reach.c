@@ -11,9 +11,33 @@
 
 /* --- Failures ----------------------------------------------------------------------------------------------------- */
 
+const char store_trial_postponed[] = "ERR the request is postponed"; /* no client gets this */
+
+void trial_postpone(struct store_scripts *s)
+{
+    s->ended = s->ended != NULL && s->ended != s->trial.no_memory ? s->ended : store_trial_postponed;
+}
+
+bool store_trial_is_postponed(const struct store_scripts *s)
+{
+    return s->ended == store_trial_postponed || s->overlay.conflicts;
+}
+
+/* A participant's locks and memory may be free once the missing entries are applied, and the first shard may then
+ * coordinate. */
+static bool may_pass_later(const struct store_scripts *s, enum store_failure_kind kind)
+{
+    return s->trial.is_early && (s->serves ? s->ended == NULL || s->ended == s->trial.no_memory
+                                           : kind == STORE_FAILURE_FOREIGN && store_shard(s->store) == 0);
+}
+
 void trial_fail_with(struct store_scripts *s, const struct store_failure *failure)
 {
     const bool has_checked = s->cross.checks_first && s->failure.kind == STORE_FAILURE_NONE;
+    if (may_pass_later(s, failure->kind)) {
+        trial_postpone(s);
+        return;
+    }
     if (s->failure.kind != STORE_FAILURE_NONE && s->failure.request <= failure->request) {
         return;
     }

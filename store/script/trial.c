@@ -50,9 +50,11 @@ bool store_request_has_script(const struct store_request *request)
 
 const char trial_reads_too_much[] = "ERR the script reads too much data: not executed";
 
-static void check_copied(struct store_scripts *s)
+static void check_overlay(struct store_scripts *s)
 {
-    if (s->ended == NULL && overlay_bytes(&s->overlay) > OVERLAY_BYTES_MAX) {
+    if (s->overlay.conflicts) {
+        trial_postpone(s);
+    } else if (s->ended == NULL && overlay_bytes(&s->overlay) > OVERLAY_BYTES_MAX) {
         s->ended = trial_reads_too_much;
     }
 }
@@ -140,7 +142,7 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
         s->has_written = true;
     }
     check_growth(s, row, growth);
-    check_copied(s);
+    check_overlay(s);
 }
 
 /* --- Requests ----------------------------------------------------------------------------------------------------- */
@@ -204,7 +206,9 @@ static void run_across(struct store_scripts *s, const struct store_command *comm
 static void run_one(struct store_scripts *s, const struct store_command *command, const struct store_queued *words,
                     bool is_once, struct reply_record *reply)
 {
-    if ((command->flags & COMMAND_SCRIPT) != 0) {
+    if (s->trial.is_early && (command->flags & COMMAND_ALL_KEYS) != 0) {
+        trial_postpone(s);
+    } else if ((command->flags & COMMAND_SCRIPT) != 0) {
         const size_t begin = reply->len;
         eval_command(s, command, words, reply);
         forbid_retry(s, reply, begin);
@@ -271,7 +275,8 @@ static bool admits(struct store_scripts *s, const struct guard *guard, const str
         return cross_admits(s, guard, receipt, reply);
     }
     overlay_touch_guard(&s->overlay, guard);
-    if (s->overlay.ahead || s->ended != NULL || (guard->is_once && receipt_answers(s->overlay.store, receipt, reply))) {
+    if (s->overlay.ahead || s->overlay.conflicts || s->ended != NULL ||
+        (guard->is_once && receipt_answers(s->overlay.store, receipt, reply))) {
         return false;
     }
     for (unsigned i = 0; i < request->n_watches; i++) {
@@ -353,6 +358,14 @@ static bool is_here(const struct store_scripts *s, const struct store_request *r
            (s->reach == STORE_REACH_CLUSTER || slots_allow(s->store, request));
 }
 
+/* No script of the trial gets to see what such a command does. */
+static bool has_only_pending_key(const struct store_scripts *s, const struct store_request *request)
+{
+    const struct store_command *command = request->command;
+    return s->trial.is_early && command->keys[0].first == 1 && command->keys[0].last == 1 &&
+           command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
+}
+
 /* Commands of nodes, such as evictions and changes of settings, don't run on the overlay. Later scripts run when those
  * are applied. */
 static enum store_trial_result run_plain(struct store_scripts *s, const struct store_request *request,
@@ -362,8 +375,9 @@ static enum store_trial_result run_plain(struct store_scripts *s, const struct s
     if (store_batch_add_request(to, request) != STORE_OK) {
         return STORE_TRIAL_LATER;
     }
-    if (s->spoiled) {
-        return STORE_TRIAL_LOGGED; /* no script looks at the overlay any more */
+    s->writes = true;
+    if (s->spoiled || s->overlay.conflicts || has_only_pending_key(s, request)) {
+        return STORE_TRIAL_LOGGED; /* no script will look at its result */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
         s->runs_plain = true;
@@ -422,7 +436,7 @@ static bool ask_cb(void *ctx)
 {
     struct store_scripts *s = ctx;
     interpreter_ask(s);
-    check_copied(s);
+    check_overlay(s);
     return s->ended == NULL || !s->overlay.reads;
 }
 
@@ -452,10 +466,10 @@ static enum store_status add_effects(struct store_scripts *s, struct store_batch
 
 void trial_resume(struct store_scripts *s)
 {
-    if (s->ended != NULL) {
+    if (s->ended != NULL && s->ended != store_trial_postponed) {
         interpreter_close(s); /* if a command was ended outside of a script, the state is still there */
-        s->ended = NULL;
     }
+    s->ended = NULL;
 }
 
 /* Other shards can't undo their parts of a request. So the whole trial fails, unless the request is logged. */
@@ -473,6 +487,23 @@ static enum store_trial_result end_across(struct store_scripts *s, struct store_
     return is_logged ? STORE_TRIAL_ANSWERED : STORE_TRIAL_FAILED;
 }
 
+/* Logs the effects of the request that has run. Its reply begins at `begin`. */
+static enum store_trial_result end_request(struct store_scripts *s, struct store_batch *to,
+                                           struct reply_record *replies, size_t begin)
+{
+    const char *error = error_of_run(s, replies);
+    enum store_status status = error == NULL ? add_effects(s, to, &error) : STORE_OK;
+    if (error != NULL) {
+        refuse(s, replies, begin, error);
+        status = error != store_trial_postponed ? effects_add_to(s, to, NULL) : STORE_FULL;
+    }
+    if (status != STORE_OK) {
+        replies->len = begin;
+        return STORE_TRIAL_LATER;
+    }
+    return STORE_TRIAL_ANSWERED;
+}
+
 static enum store_trial_result run_next(struct store_scripts *s, const struct store_request *request,
                                         struct store_batch *to, struct reply_record *replies, bool measures)
 {
@@ -483,15 +514,18 @@ static enum store_trial_result run_next(struct store_scripts *s, const struct st
     assert(s->failure.kind == STORE_FAILURE_NONE);
     trial_resume(s);
     s->request = s->n_requests++;
+    if (!cross_takes_request(s, request)) {
+        return STORE_TRIAL_LATER;
+    }
     if (s->reach != STORE_REACH_CLUSTER && needs_indexes(request)) {
-        s->spoiled = true;
+        s->spoiled = s->writes = true;
         return store_batch_add_request(to, request) == STORE_OK ? STORE_TRIAL_LOGGED : STORE_TRIAL_LATER;
     }
     if (s->reach != STORE_REACH_CLUSTER && request->command != NULL && !measures &&
         !store_request_has_script(request)) {
         return run_plain(s, request, to);
     }
-    if (s->spoiled || begin > REPLIES_BYTES_MAX) {
+    if (s->spoiled || s->overlay.conflicts || begin > REPLIES_BYTES_MAX) {
         return STORE_TRIAL_LATER;
     }
     effects_clear(s);
@@ -502,23 +536,17 @@ static enum store_trial_result run_next(struct store_scripts *s, const struct st
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_TRIAL_FAILED;
     }
-    if (s->reach == STORE_REACH_CLUSTER && (s->cross.exchange.is_spread || !store_request_has_script(request))) {
+    if (s->overlay.conflicts || (s->trial.is_early && s->ended == s->trial.no_memory)) {
+        trial_postpone(s);
+    }
+    if (s->cross.exchange.host.exchange != NULL && !s->writes) {
+        s->writes = !is_without_effect(s);
+    }
+    if (s->reach == STORE_REACH_CLUSTER && s->ended != store_trial_postponed &&
+        (s->cross.exchange.is_spread || !store_request_has_script(request))) {
         return end_across(s, to, replies);
     }
-    if (s->overlay.ahead) { /* the request has not run */
-        return STORE_TRIAL_LATER;
-    }
-    const char *error = error_of_run(s, replies);
-    enum store_status status = error == NULL ? add_effects(s, to, &error) : STORE_OK;
-    if (error != NULL) {
-        refuse(s, replies, begin, error);
-        status = effects_add_to(s, to, NULL);
-    }
-    if (status != STORE_OK) {
-        replies->len = begin;
-        return STORE_TRIAL_LATER;
-    }
-    return STORE_TRIAL_ANSWERED;
+    return s->overlay.ahead ? STORE_TRIAL_LATER : end_request(s, to, replies, begin);
 }
 
 enum store_trial_result store_trial_run(struct store_scripts *s, const struct store_request *request,
@@ -553,6 +581,8 @@ static void begin_overlay(struct store_scripts *s)
     overlay_begin(&s->overlay, s->trial.time_ms, s->trial.level);
     s->overlay.settle = effects_settle_cb;
     s->overlay.settle_ctx = s;
+    s->overlay.is_pending = s->trial.is_early ? s->host.is_pending : NULL;
+    s->overlay.pending_ctx = s->host.ctx;
     s->overlay.store->origin_ms = s->trial.origin_ms != store_time_ms(s->overlay.store) ? s->trial.origin_ms : 0;
 }
 
@@ -563,7 +593,8 @@ void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
     s->reach = STORE_REACH_SLOT;
     s->request = s->n_requests = 0;
     s->failure.kind = STORE_FAILURE_NONE;
-    s->serves = false;
+    s->serves = s->writes = false;
+    s->cross.all_shards = 0;
     s->spoiled = false;
     s->texts_flushed = false;
     s->libraries_copied = false;
@@ -592,9 +623,13 @@ size_t trial_argument_bytes(const struct iovec *argv, unsigned argc)
     return bytes;
 }
 
-bool trial_is_full(const struct store_scripts *s, uint64_t bytes)
+bool trial_is_full(struct store_scripts *s, uint64_t bytes)
 {
-    return !s->has_written && store_trial_growth(s) + bytes >= s->trial.memory_left;
+    const bool is_full = !s->has_written && store_trial_growth(s) + bytes >= s->trial.memory_left;
+    if (is_full && s->trial.is_early) { /* the missing entries count with their worst case */
+        trial_postpone(s);
+    }
+    return is_full;
 }
 
 uint64_t store_trial_growth(const struct store_scripts *s)
@@ -609,6 +644,16 @@ struct lifespan store_trial_lifespan(const struct store_scripts *s)
     const struct lifespan span = s->overlay.lifespan;
     const bool is_late = s->trial.origin_ms != 0 && s->trial.origin_ms < span.from_ms;
     return is_late && span.until_ms == span.from_ms + 1 ? (struct lifespan){span.from_ms, span.from_ms} : span;
+}
+
+bool store_trial_only_reads(const struct store_scripts *s)
+{
+    return !s->writes && s->trial.level >= STORE_LEVEL_RELEASE;
+}
+
+bool store_trial_anticipates(const struct store_scripts *s)
+{
+    return s->overlay.anticipates;
 }
 
 void store_trial_end(struct store_scripts *s)

@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/executor/executor.h"
 #include "consensus/replica.h"
+#include "consensus/replica/commit_time.h"
 #include "store/levels.h"
 
 #define PROPOSALS_MAX 16u
@@ -81,6 +82,16 @@ bool replica_accepts_growth(const struct replica *replica)
 {
     (void)replica;
     return !fake.disk_full;
+}
+uint64_t replica_commit_us_min(const struct replica *replica)
+{
+    (void)replica;
+    return 0;
+}
+bool replica_apply_is_due(const struct replica *replica)
+{
+    (void)replica;
+    return false;
 }
 uint64_t replica_stored(const struct replica *replica)
 {

@@ -114,8 +114,9 @@ struct config {
     uint64_t maxmemory_clients_safe;                /* set by node_start, 0 before */
     uint64_t wal_segment_bytes, space_reserve_bytes, inflight_bytes, log_tail_bytes;
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
-    bool feed;           /* note changes for XREAD of __feed__ */
-    bool repeat_writes;  /* requests wait longer for a leader */
+    bool feed;          /* note changes for XREAD of __feed__ */
+    bool repeat_writes; /* requests wait longer for a leader */
+    uint32_t cross_script_ms_max;
     uint64_t feed_bytes; /* of the files on this node; 0: none */
     uint32_t snapshot_age_s;
     uint32_t batch_bytes_max; /* target size of one log entry */

@@ -109,6 +109,9 @@ static const struct config_option options[] = {
      "With several shards, which commands of a pipeline take effect in order. connection: all, so a pipeline waits at "
      "each change of shard. slot: only those of the same hash slot, which is much faster. batch: all, and a pipeline "
      "that often changes shard becomes one transaction, which needs the first shard."},
+    {"cross-shard-script-timeout-ms", CONFIG_NUMBER32, FIELD(cross_script_ms_max), 1, 10000, "10000", CONFIG_CLUSTER,
+     "A script that uses keys of several shards stops their writes while it runs. After this many milliseconds it ends "
+     "with an error, and changes nothing."},
     {"shard-balance", CONFIG_BALANCE, FIELD(shard_balance), 0, 0, "manual", CONFIG_CLUSTER,
      "manual: slots move between shards only on request. auto: the cluster also moves them when its shards have been "
      "out of balance for some minutes."},

@@ -33,7 +33,8 @@ struct executor_config {
     /* Commands that wait to be proposed: above half of it the executor is congested, above all of it writes are
      * parked. Commands that another node has: congested above an eighth. */
     uint64_t queue_bytes_max;
-    bool waits_long; /* requests wait for a leader for at least 30 election timeouts */
+    bool waits_long;              /* requests wait for a leader for at least 30 election timeouts */
+    uint32_t cross_script_ms_max; /* the time limit of a script that uses other shards; 0: that of all scripts */
     /* For so long requests wait for a leader, and forwarded ones for their replies. */
     uint32_t forward_timeout_ms;
     uint32_t election_timeout_ms;
@@ -64,8 +65,10 @@ struct executor_stats {
     /* Reads from this node's own memory: answered at once, after waiting for an entry, in session mode, in stale mode,
      * and refused because the copy was too old. */
     uint64_t reads_local, reads_waited, reads_session, reads_stale, reads_too_stale;
-    uint64_t reads_confirmed; /* by a round of echoes */
-    uint64_t reads_riding;    /* executed together with a log entry */
+    uint64_t reads_diverted;                /* forwarded, because that is quicker than waiting for an entry */
+    uint64_t reads_confirmed;               /* by a round of echoes */
+    uint64_t reads_riding;                  /* executed together with a log entry */
+    uint64_t early_trials, early_conflicts; /* writes/early.h */
     uint64_t forwarded_out, forwarded_in;
     uint64_t writes_retried;    /* lost with a leader or a link before they were executed, and routed again */
     uint64_t unknown, tryagain; /* errors that a client was told */
@@ -85,6 +88,8 @@ void executor_free(struct executor *executor);
 
 /* A committed entry; replica_fsm.apply. False: it is not applied yet. */
 bool executor_apply(struct executor *executor, uint64_t index, const void *data, size_t len, struct proposal *proposal);
+/* False while an early trial pauses; for replica_fsm.may_apply. */
+bool executor_may_apply(const struct executor *executor);
 /* Is an entry half applied, or a read half done? Then the content must stay where it is. */
 bool executor_uses_store(const struct executor *executor);
 /* The index of the entry that is being applied, or is half applied. 0: there is none. */
@@ -193,6 +198,7 @@ void executor_set_maxmemory(struct executor *executor, uint64_t bytes, uint64_t 
 /* In a merge group with a limit: writes that may add data wait while the data is above `bytes`. 0: they don't. */
 void executor_pause_above(struct executor *executor, uint64_t bytes);
 void executor_set_waits_long(struct executor *executor, bool waits_long);
+void executor_set_cross_script_limit(struct executor *executor, uint32_t ms);
 void executor_set_batch_bytes(struct executor *executor, uint32_t bytes); /* executor_config.batch_bytes_max */
 /* The group's election timeout, by which requests wait for a leader and for answers. Also forward_timeout_ms. */
 void executor_set_timeouts(struct executor *executor, uint32_t election_timeout_ms, uint32_t forward_timeout_ms);

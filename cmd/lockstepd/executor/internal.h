@@ -32,6 +32,7 @@
 #include "cmd/lockstepd/executor/reads/read.h"
 #include "cmd/lockstepd/executor/routing/route.h"
 #include "cmd/lockstepd/executor/routing/sharding.h"
+#include "cmd/lockstepd/executor/writes/early.h"
 #include "cmd/lockstepd/executor/writes/reclaim.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
 #include "cmd/lockstepd/executor/work/work.h"
@@ -85,6 +86,7 @@ struct executor {
     struct settlement settlement;
     struct reclaims reclaims;
     struct transactions *transactions; /* NULL until transactions_open */
+    struct early early;
 };
 
 /* --- Figures ------------------------------------------------------------------------------------------------------ */

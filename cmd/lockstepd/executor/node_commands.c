@@ -2,8 +2,10 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/arg.h"
 #include "store/reply_record.h"
+#include "store/settings.h"
 
 struct node_command {
     struct exec_request request; /* first */
@@ -65,6 +67,9 @@ static bool submit(struct executor *ex, const struct iovec *argv, unsigned argc,
 
 bool executor_command(struct executor *ex, const struct iovec *argv, unsigned argc, enum executor_if_moved if_moved)
 {
+    if (transactions_are_on(ex) && arg_is(argv[0], STORE_SETTINGS_COMMAND)) {
+        participant_leave_gaps(ex);
+    }
     return submit(ex, argv, argc, if_moved, &(struct node_command){.done = NULL});
 }
 

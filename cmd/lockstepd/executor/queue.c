@@ -413,7 +413,7 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
 {
     const struct executor *ex = request->session->executor;
     const uint64_t began_us = shard_wait_began_us(request, now_us);
-    const uint64_t open_us = ex->transactions != NULL ? ex->transactions->participant.open_us : 0;
+    const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +
            (request->is_impatient ? txn_timeout_us(ex) / 2 : route_patience_us(ex));

@@ -9,14 +9,16 @@
 struct work_limits {
     unsigned entries_in_flight; /* proposed and not applied yet */
     unsigned round_trips;       /* after which the coordinator's batch takes no further request */
-    unsigned victims;     /* keys chosen for eviction in one loop iteration, or for one write; microseconds each */
-    size_t forward_bytes; /* above which a frame of forwarded requests, or of their replies, is sent early */
-    size_t move_bytes;    /* of one batch of a slot move */
+    unsigned victims;        /* keys chosen for eviction in one loop iteration, or for one write; microseconds each */
+    size_t forward_bytes;    /* above which a frame of forwarded requests, or of their replies, is sent early */
+    size_t move_bytes;       /* of one batch of a slot move */
+    unsigned slow_commit_us; /* from this commit time on, requests spend CPU time to avoid waiting for a commit */
 };
 
 #define WORK_LIMITS_DEFAULT                                                                                            \
     {                                                                                                                  \
-        .entries_in_flight = 4, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20, .move_bytes = 64u << 10 \
+        .entries_in_flight = 4, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20,                         \
+        .move_bytes = 64u << 10, .slow_commit_us = 700                                                                 \
     }
 
 /* Returns the defaults, unless a test links its own definition. */

@@ -6,28 +6,21 @@
 #define PRODUCERS 50u
 #define JOBS 10u
 
-static struct executor_stats stats_of(struct sharded *s, unsigned shard)
-{
-    struct executor_stats stats;
-
-    executor_stats(shard_step_leader(s, shard)->groups[0].executor, &stats);
-    return stats;
-}
-
 static uint64_t entries(struct sharded *s)
 {
-    return stats_of(s, SHARD_A).batches + stats_of(s, SHARD_B).batches + stats_of(s, SHARD_C).batches;
+    return cross_step_stats(s, SHARD_A).batches + cross_step_stats(s, SHARD_B).batches +
+           cross_step_stats(s, SHARD_C).batches;
 }
 
 static void require_cost(struct sharded *s, const char *lines, const char *reply, unsigned n_entries,
                          unsigned round_trips)
 {
-    const uint64_t entries_before = entries(s), trips_before = stats_of(s, SHARD_A).cross_round_trips;
+    const uint64_t entries_before = entries(s), trips_before = cross_step_stats(s, SHARD_A).cross_round_trips;
 
     cross_step_expect(s, SHARD_B, lines, reply);
     shard_step_run(s, 100 * MS);
     shard_step_require(s, entries(s) - entries_before == n_entries, "a batch takes 2P + 1 entries");
-    shard_step_require(s, stats_of(s, SHARD_A).cross_round_trips - trips_before == round_trips,
+    shard_step_require(s, cross_step_stats(s, SHARD_A).cross_round_trips - trips_before == round_trips,
                        "only replies that are needed cost round trips");
 }
 
@@ -104,10 +97,11 @@ static void cross_unnamed_shard_silent(struct sim_cluster *first)
     cross_step_start(&count, shard_step_leader(s, SHARD_A), "MULTI ; KEYS none ; INCR {B}n ; EXEC ; GET {B}n");
     cross_step_expect(s, SHARD_B, "MSET {a}k 1 {b}k 1", "OK");
     shard_step_run(s, 500 * MS);
-    const uint64_t aborts = stats_of(s, SHARD_A).cross_aborts;
+    const uint64_t aborts = cross_step_stats(s, SHARD_A).cross_aborts;
     shard_step_run(s, 500 * MS);
     cross_step_expect(s, SHARD_B, "MSET {a}k 2 {b}k 2", "OK");
-    shard_step_require(s, aborts > 0 && stats_of(s, SHARD_A).cross_aborts == aborts, "waiting requests abort nothing");
+    shard_step_require(s, aborts > 0 && cross_step_stats(s, SHARD_A).cross_aborts == aborts,
+                       "waiting requests abort nothing");
     cross_step_release(s);
     cross_step_finish(&script, "1 2");
     cross_step_finish(&count, "1");
@@ -184,13 +178,13 @@ static void cross_one_time_busy(struct sim_cluster *first)
                       "1");
     shard_step_run(s, 200 * MS);
     for (unsigned i = 0; i < 5; i++) {
-        const uint64_t aborts = stats_of(s, SHARD_A).cross_aborts;
+        const uint64_t aborts = cross_step_stats(s, SHARD_A).cross_aborts;
         cross_step_expect(s, SHARD_A,
                           "EVAL local`a,b={},{}for`i=1,1500`do`a[i],b[i]='{a}'..i,'{b}'..i`end`"
                           "a,b=redis.call('EXISTS',unpack(a)),redis.call('EXISTS',unpack(b))"
                           "return{a-b,a>0`and`a<1500} 2 {a}k {b}k",
                           "0 1");
-        shard_step_require(s, stats_of(s, SHARD_A).cross_aborts <= aborts + 1, "the second run has one time");
+        shard_step_require(s, cross_step_stats(s, SHARD_A).cross_aborts <= aborts + 1, "the second run has one time");
         cross_step_expect(s, SHARD_A, "EVAL return#redis.call('KEYS','{[ab]}[0-9]*')%2 2 {a}k {b}k", "0");
         cross_step_expect(s, SHARD_A,
                           "EVAL local`t,at=redis.call('TIME'),redis.call('GET',KEYS[2])"

@@ -132,6 +132,49 @@ void cross_step_hold_committed(struct sharded *s, struct pipeline *p, const char
     faults_cut(s, SHARD_A, SHARD_C, true);
 }
 
+void cross_step_slow_down(struct sharded *s, unsigned shard)
+{
+    static const char *const writes[] = {"INCR {A}slow", "INCR {B}slow", "INCR {C}slow"};
+
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        s->clusters[shard].nodes[i].disk.latency_us = 1000 * SECOND;
+        s->clusters[shard].nodes[i].disk.latency_max_us = 40 * MS;
+    }
+    for (unsigned i = 0; i < 60; i++) {
+        (void)shard_step_ask(s, shard, writes[shard]);
+    }
+}
+
+struct executor_stats cross_step_stats(struct sharded *s, unsigned shard)
+{
+    struct executor_stats stats;
+
+    executor_stats(shard_step_leader(s, shard)->groups[0].executor, &stats);
+    return stats;
+}
+
+struct proposals {
+    const struct executor *executor;
+    uint64_t n;
+};
+
+static bool has_proposed(struct sharded *s, void *arg)
+{
+    const struct proposals *before = arg;
+    struct executor_stats stats;
+
+    (void)s;
+    executor_stats(before->executor, &stats);
+    return stats.batches > before->n;
+}
+
+void cross_step_await_proposal(struct sharded *s, unsigned shard)
+{
+    struct proposals before = {shard_step_leader(s, shard)->groups[0].executor, cross_step_stats(s, shard).batches};
+
+    (void)sharded_until(s, has_proposed, &before, "the leader proposes an entry");
+}
+
 void cross_step_release(struct sharded *s)
 {
     sim_world_log(&s->world, "the links between shards heal");

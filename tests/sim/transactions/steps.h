@@ -6,6 +6,7 @@
 #ifndef LOCKSTEP_TESTS_SIM_TRANSACTIONS_STEPS_H
 #define LOCKSTEP_TESTS_SIM_TRANSACTIONS_STEPS_H
 
+#include "cmd/lockstepd/executor/executor.h"
 #include "tests/sim/shards/steps.h"
 
 enum { SHARD_A, SHARD_B, SHARD_C };
@@ -30,6 +31,12 @@ void cross_step_await_change(struct sharded *s, const char *key);
 /* Starts a transaction that writes {a}k, at the coordinator, and returns at its commit point. The outcome does not
  * reach the participants, so they stay prepared until cross_step_release. */
 void cross_step_hold_committed(struct sharded *s, struct pipeline *p, const char *lines);
+/* Each write to a disk of the shard takes 40 ms from now on, and its nodes have noticed that. */
+void cross_step_slow_down(struct sharded *s, unsigned shard);
+/* Of the shard's leader. */
+struct executor_stats cross_step_stats(struct sharded *s, unsigned shard);
+/* Returns right after the shard's leader has proposed its next entry. */
+void cross_step_await_proposal(struct sharded *s, unsigned shard);
 /* Ends all cuts between shards. */
 void cross_step_release(struct sharded *s);
 

@@ -5,10 +5,13 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/plant.h"
+#include "consensus/replica/commit_time.h"
 #include "store/slots.h"
 
 /* A follower asks no more often for entries that clients wait for. */
 #define ASK_US 1000u
+/* An older round trip is measured again. */
+#define TRIP_AGE_US_MAX 1000000u
 
 void executor_received(struct executor *ex, uint64_t index, const void *data, size_t len)
 {
@@ -165,6 +168,25 @@ void executor_prefetch(struct executor *ex, unsigned database, const struct iove
 
 /* --- Reads that wait ---------------------------------------------------------------------------------------------- */
 
+void local_reads_note_trip(struct local_reads *l, uint64_t sent_us, uint64_t now_us)
+{
+    if (sent_us <= now_us && (now_us - sent_us <= l->trip_us || now_us - l->trip_at_us > TRIP_AGE_US_MAX)) {
+        l->trip_us = now_us - sent_us;
+        l->trip_at_us = now_us;
+    }
+}
+
+/* The leader answers without the entries in flight. They take a round trip too, and a sync on top. A read that follows
+ * waiting ones would have to wait for those first. */
+static bool leader_is_quicker(const struct executor *ex, const struct exec_session *s)
+{
+    const struct local_reads *l = &ex->local_reads;
+    const uint64_t sync_us = replica_commit_us_min(ex->replica);
+
+    return sync_us >= ex->limits.slow_commit_us && s->away == 0 && route_leader(ex) != 0 &&
+           (l->trip_us < sync_us || exec_now_us(ex) - l->trip_at_us > TRIP_AGE_US_MAX);
+}
+
 bool local_read_submit(struct executor *ex, struct exec_request *request, const struct store_request *in)
 {
     struct local_read read = {.session = request->session,
@@ -173,6 +195,10 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
                               .in = in};
     const enum verdict verdict = judge(ex, &read);
 
+    if (verdict == WAIT && leader_is_quicker(ex, request->session)) {
+        ex->stats.reads_diverted++;
+        return false;
+    }
     if (verdict == NO || !exec_keep_record(request, in)) {
         return false;
     }

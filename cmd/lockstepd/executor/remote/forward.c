@@ -213,6 +213,10 @@ static void answered(struct executor *ex, struct exec_request *request, const st
     request->written = reply->has_written ? reply->revision : 0;
     request->clears = reply->clears;
     s->alive_us = ex->forward.replied_us;
+    if (!is_numbered(reply->number)) {
+        local_reads_note_trip(&ex->local_reads, request->deadline_us - ex->config.forward_timeout_ms * UINT64_C(1000),
+                              ex->forward.replied_us);
+    }
     calls_answered(ex, request, reply);
     give_reply(request, reply);
     stops_look_at(ex, s);

@@ -28,7 +28,7 @@ static bool find_horizon(const struct executor *ex, struct store_batch_id *horiz
 static struct txn_head head_for(const struct executor *ex, unsigned shard, enum txn_kind kind)
 {
     return (struct txn_head){.kind = (uint8_t)kind,
-                             .is_doubted = store_commit_is_doubted(ex->config.store, shard),
+                             .flags = store_commit_is_doubted(ex->config.store, shard) ? TXN_DOUBTED : 0,
                              .committed = store_committed(ex->config.store, shard)};
 }
 
@@ -106,6 +106,10 @@ static void blame_size(struct executor *ex)
 /* Requests that name keys of a silent shard have left the batch. Others show only now that they need it. */
 static bool may_send(struct executor *ex, const struct store_frame *frames, unsigned n)
 {
+    if (ex->scripts.has_script && obstacles_is_resting(ex)) {
+        blame_first(ex, (struct store_failure){.kind = STORE_FAILURE_BROKEN, .shard = 0});
+        return false;
+    }
     for (unsigned i = 0; i < n; i++) {
         assert(frames[i].shard > 0);
         assert(frames[i].shard < STORE_SHARDS_MAX);
@@ -119,6 +123,12 @@ static bool may_send(struct executor *ex, const struct store_frame *frames, unsi
         }
     }
     return true;
+}
+
+/* After store_trial_flush: the batch needs no locks. */
+static bool releases(const struct executor *ex)
+{
+    return store_trial_only_reads(ex->scripts.engine) && ex->transactions->coordinator.writers == 0;
 }
 
 static void send_frame(struct executor *ex, const struct store_frame *frame, bool is_last)
@@ -136,7 +146,8 @@ static void send_frame(struct executor *ex, const struct store_frame *frame, boo
     const struct txn_body body = {
         .times.clock = {ex->scripts.time_ms, has_times ? replica_cluster_time(ex->replica) : 0},
         .bytes = frame->request};
-    struct txn_head head = head_for(ex, frame->shard, is_last ? TXN_PREPARE : TXN_RUN);
+    struct txn_head head = head_for(ex, frame->shard, !is_last ? TXN_RUN : releases(ex) ? TXN_RELEASE : TXN_PREPARE);
+    head.flags |= c->time.logs_time ? TXN_LOGS_TIME : 0;
     head.has_times = has_times;
     head.number = part->frames;
     head.id = c->id;
@@ -153,6 +164,7 @@ static bool share_batch(struct executor *ex)
     if (c->batch == NULL && find_horizon(ex, &c->id)) {
         c->batch = ex->scripts.batch;
         c->batch->is_shared = true;
+        c->began_us = exec_now_us(ex);
         c->full_us = c->full_us != 0 ? c->full_us : exec_now_us(ex) + txn_timeout_us(ex) / COORDINATOR_TIMEOUT_PART;
         c->alive_us = exec_now_us(ex) + txn_timeout_us(ex) / TXN_REPEATS;
     }
@@ -213,7 +225,7 @@ bool coordinator_begin(struct executor *ex)
     struct coordinator *c = &ex->transactions->coordinator;
     assert(c->batch == NULL);
     assert(c->participants == 0);
-    c->voted = c->failed = 0;
+    c->voted = c->failed = c->writers = c->holding_up = 0;
     c->round_trips = c->requests = 0;
     store_trial_coordinate(ex->scripts.engine, &(struct store_cross_host){.owner = owner_cb,
                                                                           .shards = shards_cb,
@@ -234,11 +246,24 @@ bool coordinator_is_full(const struct executor *ex)
                                 c->batch->replies.len >= STORE_STAMPS_BYTES_MAX / 4);
 }
 
-void coordinator_finish(struct executor *ex, struct store_batch *effects)
+/* All reads must be done before the first participant is released. False: they must run again. */
+static bool finish_reads(struct executor *ex)
+{
+    struct coordinator *c = &ex->transactions->coordinator;
+
+    return !store_trial_flush(ex->scripts.engine) || c->participants == 0 ||
+           one_time_accepts(ex, &c->time, c->participants);
+}
+
+static void collect_votes(struct executor *ex, struct store_batch *effects)
 {
     struct coordinator *c = &ex->transactions->coordinator;
     struct store_batch_step step;
 
+    if (store_trial_only_reads(ex->scripts.engine) && !finish_reads(ex)) {
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
+        return;
+    }
     if (!store_trial_finish(ex->scripts.engine, &ex->scripts.batch->replies)) {
         scripts_fail(ex, store_trial_failure(ex->scripts.engine));
     } else if (c->voted != c->participants) {
@@ -246,11 +271,24 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
     } else if (c->participants != 0 && !one_time_accepts(ex, &c->time, c->participants)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
-    } else if (c->participants != 0) {
+    } else if (c->participants != 0 && !releases(ex)) {
         store_step_commit(&step, c->id, c->participants);
         if (store_batch_add_request(effects, &step.request) != STORE_OK) {
             blame_size(ex);
         }
+    }
+}
+
+void coordinator_finish(struct executor *ex, struct store_batch *effects)
+{
+    const struct coordinator *c = &ex->transactions->coordinator;
+    const uint64_t open_us = c->batch != NULL ? exec_now_us(ex) - c->began_us : 0;
+
+    if (ex->scripts.failure.kind == STORE_FAILURE_NONE) {
+        collect_votes(ex, effects);
+    }
+    if (open_us > txn_timeout_us(ex) / 2 && c->failed == 0 && (c->holding_up != 0 || txn_holds_up_work(ex))) {
+        obstacles_rest(ex, open_us);
     }
 }
 
@@ -273,6 +311,9 @@ static void take_answer(struct executor *ex, unsigned shard, const struct txn_he
         resp_buffer_clear(&part->reply);
         resp_buffer_append(&part->reply, body.iov_base, body.iov_len);
         part->frames++;
+        c->time.anticipates = c->time.anticipates || (head->flags & TXN_ANTICIPATES) != 0;
+        c->writers |= (head->flags & TXN_ONLY_READS) == 0 ? txn_bit(shard) : 0;
+        c->holding_up |= (head->flags & TXN_HOLDS_UP) != 0 ? txn_bit(shard) : 0;
         c->awaited &= ~txn_bit(shard);
         c->voted |= head->kind == TXN_VOTE ? txn_bit(shard) : 0;
         c->failed |= part->reply.failed ? txn_bit(shard) : 0;

@@ -32,6 +32,8 @@ struct coordinator {
     /* Sets of shards. */
     uint64_t participants, awaited, voted;
     uint64_t failed;
+    uint64_t writers, holding_up; /* by the flags of their answers */
+    uint64_t began_us;            /* with the first frame */
     unsigned round_trips, requests;
     uint64_t full_us;  /* the end of the round; 0: none has begun */
     uint64_t alive_us; /* when the participants are told next that the batch still runs */
@@ -46,7 +48,8 @@ struct coordinator {
 bool coordinator_begin(struct executor *ex);
 /* Should the trial take no further request? */
 bool coordinator_is_full(const struct executor *ex);
-/* Collect the votes, and add the commit record. Otherwise the trial has failed (scripts_fail). */
+/* After the last request. Unless the trial has failed, or fails now (scripts_fail), this collects the votes, and adds
+ * the commit record if the participants have prepared. */
 void coordinator_finish(struct executor *ex, struct store_batch *effects);
 
 /* --- Events (state.h) --------------------------------------------------------------------------------------------- */

@@ -16,8 +16,10 @@ bool txn_frame_read(struct iovec frame, struct txn_head *head, struct iovec *bod
     const bool has_body =
         head->kind == TXN_RUN || head->kind == TXN_PREPARE || head->kind == TXN_REPLY || head->kind == TXN_VOTE;
     const size_t times = head->has_times != 0 ? sizeof(union txn_times) : 0;
-    return head->kind >= TXN_RUN && head->kind <= TXN_READY && body->iov_len >= times &&
-           body->iov_len <= (has_body ? times + TXN_BODY_BYTES_MAX : 0);
+    return head->kind >= TXN_RUN && head->kind <= TXN_RELEASE && body->iov_len >= times &&
+           body->iov_len <= (has_body                    ? times + TXN_BODY_BYTES_MAX
+                             : head->kind == TXN_RELEASE ? times
+                                                         : 0);
 }
 
 bool txn_take_times(const struct txn_head *head, struct iovec *body, union txn_times *times)

@@ -17,18 +17,31 @@ enum txn_kind {
     TXN_PROBE,   /* the same, and asks for TXN_READY */
     /* From a participant. */
     TXN_REPLY,   /* to TXN_RUN; or to TXN_PREPARE, if the trial has failed */
-    TXN_VOTE,    /* the reply to TXN_PREPARE */
+    TXN_VOTE,    /* the reply to TXN_PREPARE or TXN_RELEASE */
     TXN_DROPPED, /* it has no trial of that batch */
     TXN_WORKING, /* the reply will follow */
     TXN_ASK,     /* for TXN_OUTCOME */
-    TXN_READY    /* it could begin a trial */
+    TXN_READY,   /* it could begin a trial */
+    /* From the coordinator, in place of TXN_PREPARE, if all replies had TXN_ONLY_READS. */
+    TXN_RELEASE /* end the trial, confirm leadership, and vote */
+};
+
+/* Part of the format. Older nodes send none, and ignore them. */
+enum txn_flags {
+    /* From the coordinator. */
+    TXN_DOUBTED = 1u << 0,   /* store_commit_is_doubted of `committed` */
+    TXN_LOGS_TIME = 1u << 1, /* an invited participant logs its time before it runs frame 1 */
+    /* In a reply or vote. */
+    TXN_ONLY_READS = 1u << 2,  /* store_trial_only_reads */
+    TXN_ANTICIPATES = 1u << 3, /* store_trial_anticipates */
+    TXN_HOLDS_UP = 1u << 4     /* writes or a move wait for the trial */
 };
 
 struct txn_head {
     uint8_t channel, kind;
-    uint8_t has_times;  /* 1: the body begins with a union txn_times */
-    uint8_t is_doubted; /* 1: store_commit_is_doubted of `committed` */
-    uint32_t number;    /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
+    uint8_t has_times; /* 1: the body begins with a union txn_times */
+    uint8_t flags;
+    uint32_t number; /* of the frame in the receiver's trial, from 0; or of the frame that is answered */
     struct store_batch_id id;
     struct store_batch_id committed; /* from the coordinator: the receiver's last committed batch */
 };
@@ -46,7 +59,7 @@ union txn_times {
 
 static inline bool txn_is_from_coordinator(const struct txn_head *head)
 {
-    return head->kind <= TXN_PROBE;
+    return head->kind <= TXN_PROBE || head->kind == TXN_RELEASE;
 }
 
 /* `body` borrows from the frame. False: it is malformed. */

@@ -14,6 +14,11 @@ bool obstacles_is_silent(const struct executor *ex, unsigned shard)
     return (ex->transactions->obstacles.silent & txn_bit(shard)) != 0 || txn_leader(ex, shard) == 0;
 }
 
+bool obstacles_is_resting(const struct executor *ex)
+{
+    return ex->transactions->obstacles.rests_until_us != 0;
+}
+
 static enum exec_outcome judge_slot(const struct executor *ex, unsigned slot)
 {
     const struct transactions *t = ex->transactions;
@@ -41,6 +46,9 @@ static enum exec_outcome judge_awaited(const struct executor *ex, unsigned await
         return judge_slot(ex, awaited - AWAITS_SLOT);
     }
     const unsigned shard = awaited - AWAITS_SHARD;
+    if (shard == 0) {
+        return obstacles_is_resting(ex) ? EXEC_SLOT_LOCKED : EXEC_UNDECIDED;
+    }
     if ((links->shards(links->ctx) & txn_bit(shard)) == 0) {
         return judge_slot(ex, STORE_NO_SLOT);
     }
@@ -67,7 +75,7 @@ enum exec_outcome obstacles_judge(const struct executor *ex, const struct exec_r
     /* Commands of nodes, such as SCRIPT LOAD for all shards, can't be parked. They queue behind the trial. */
     const bool is_of_node = request->session->is_internal || request->only_here;
 
-    if (ex->transactions->participant.batch != NULL && !is_of_node && !PLANT(PLANT_WRITE_IN_TRIAL)) {
+    if (!is_of_node && participant_holds_back(ex, request, in)) {
         return EXEC_SLOT_LOCKED;
     }
     struct verdict v = {ex, request->awaited != 0 ? judge_awaited(ex, request->awaited) : EXEC_UNDECIDED};
@@ -76,6 +84,9 @@ enum exec_outcome obstacles_judge(const struct executor *ex, const struct exec_r
     }
     if (store_shard(ex->config.store) != 0 || replica_feature_level(ex->replica) < STORE_LEVEL_PREPARED) {
         return EXEC_SEVERAL_SLOTS;
+    }
+    if (obstacles_is_resting(ex) && !is_of_node && store_request_has_script(in)) {
+        return EXEC_SLOT_LOCKED;
     }
     store_request_each_slot(ex->config.store, in, judge_slot_cb, &v);
     return v.outcome;
@@ -107,6 +118,10 @@ enum exec_outcome obstacles_await_slot(struct executor *ex, struct exec_request 
 
 enum exec_outcome obstacles_await_shard(struct executor *ex, struct exec_request *request, unsigned shard)
 {
+    if (shard == 0 && obstacles_is_resting(ex)) {
+        request->awaited = AWAITS_SHARD;
+        return EXEC_SLOT_LOCKED;
+    }
     if (shard == 0 || shard >= STORE_SHARDS_MAX) {
         return obstacles_await_slot(ex, request, STORE_NO_SLOT);
     }
@@ -119,6 +134,15 @@ enum exec_outcome obstacles_await_shard(struct executor *ex, struct exec_request
 void obstacles_add_silent(struct executor *ex, uint64_t shards)
 {
     ex->transactions->obstacles.silent |= shards;
+}
+
+void obstacles_rest(struct executor *ex, uint64_t duration_us)
+{
+    struct transactions *t = ex->transactions;
+
+    if (!PLANT(PLANT_NO_REST)) {
+        t->obstacles.rests_until_us = t->busy_us = exec_now_us(ex) + duration_us;
+    }
 }
 
 /* --- They pass ---------------------------------------------------------------------------------------------------- */
@@ -155,6 +179,12 @@ void obstacles_turn(struct executor *ex)
         end_backoff(ex);
     } else if (o->closed_until_us != 0) {
         executor_turn_at(ex, o->closed_until_us);
+    }
+    if (o->rests_until_us != 0 && exec_now_us(ex) >= o->rests_until_us) {
+        o->rests_until_us = 0;
+        queues_wake(&ex->queues);
+    } else if (o->rests_until_us != 0) {
+        executor_turn_at(ex, o->rests_until_us);
     }
     if (o->silent != 0 && replica_is_leader(ex->replica) && txn_repeat_is_due(ex, &o->probe_us)) {
         for (uint64_t left = o->silent; left != 0; left &= left - 1) {

@@ -5,7 +5,8 @@
  *   a slot is frozen or locked here                     an entry changes that
  *   a participant has said that a slot is not open      an owner changes, or after a backoff
  *   a shard has no leader, or has failed an exchange    its leader answers a probe
- *   this node runs a participant's trial                it has prepared, or dropped the trial */
+ *   this node runs a participant's trial                the trial has ended, if it locks other slots
+ *   scripts across shards rest after a long batch       as much time has passed again */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_OBSTACLES_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_TRANSACTIONS_OBSTACLES_H
 
@@ -17,6 +18,7 @@ struct obstacles {
     uint64_t probe_us;
     struct slot_set closed;
     uint64_t closed_until_us; /* 0: no backoff runs */
+    uint64_t rests_until_us;  /* 0: scripts don't rest */
 };
 
 /* What keeps this write out of a batch? EXEC_UNDECIDED: nothing. */
@@ -30,6 +32,10 @@ enum exec_outcome obstacles_await_slot(struct executor *ex, struct exec_request 
 enum exec_outcome obstacles_await_shard(struct executor *ex, struct exec_request *request, unsigned shard);
 
 void obstacles_add_silent(struct executor *ex, uint64_t shards);
+/* Scripts may use no other shard for this long. They await shard 0 meanwhile. */
+void obstacles_rest(struct executor *ex, uint64_t duration_us);
+bool obstacles_is_resting(const struct executor *ex);
+
 void obstacles_shard_is_ready(struct executor *ex, unsigned shard);
 void obstacles_directory_changed(struct executor *ex);
 void obstacles_turn(struct executor *ex);

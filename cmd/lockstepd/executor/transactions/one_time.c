@@ -5,7 +5,7 @@
 
 /* Waits until the shard's own cluster time has reached `time_ms`, so that no other shard's clock expires a key early.
  * A clock that takes more than an election timeout for that leaves the trial earlier, and its lifespan shows it. */
-static bool move_trial(struct executor *ex, uint64_t time_ms, uint64_t origin_ms)
+static bool move_trial(struct executor *ex, uint64_t time_ms, uint64_t origin_ms, bool logs_time)
 {
     struct scripts *s = &ex->scripts;
     const uint64_t end_us = txn_deadline_us(ex, 0);
@@ -19,6 +19,9 @@ static bool move_trial(struct executor *ex, uint64_t time_ms, uint64_t origin_ms
     }
     time_ms = now_ms < time_ms ? now_ms : time_ms;
     s->time_ms = time_ms > s->time_ms ? time_ms : s->time_ms;
+    if (logs_time && !scripts_log_time(ex, exec_now_us(ex) + TXN_COMMIT_TIMEOUTS * txn_timeout_us(ex))) {
+        return false;
+    }
     store_trial_move(s->engine, s->time_ms, origin_ms);
     return true;
 }
@@ -40,6 +43,7 @@ void one_time_begin(struct executor *ex, struct one_time *state)
     struct scripts *s = &ex->scripts;
 
     state->answered = LIFESPAN_ALWAYS;
+    state->anticipates = false;
     for (uint64_t left = state->to_invite; left != 0; left &= left - 1) {
         state->to_invite &= obstacles_is_silent(ex, txn_first(left)) ? ~txn_bit(txn_first(left)) : UINT64_MAX;
     }
@@ -48,7 +52,10 @@ void one_time_begin(struct executor *ex, struct one_time *state)
     }
     if (!store_trial_invite(s->engine, state->to_invite)) {
         scripts_fail(ex, store_trial_failure(s->engine));
-    } else if (move_trial(ex, state->answered.from_ms, 0) && reclaims_hold_up_batch(ex, s->batch)) {
+    } else if (!move_trial(ex, state->answered.from_ms, 0, state->logs_time)) {
+        state->to_invite = 0;
+        scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_BUSY, .slot = STORE_NO_SLOT});
+    } else if (reclaims_hold_up_batch(ex, s->batch)) {
         scripts_fail(ex, &(struct store_failure){.kind = STORE_FAILURE_AGAIN});
     }
 }
@@ -56,9 +63,12 @@ void one_time_begin(struct executor *ex, struct one_time *state)
 bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants)
 {
     const struct lifespan span = lifespan_overlap(state->answered, store_trial_lifespan(ex->scripts.engine));
-    const bool accepts = !lifespan_is_empty(span) || PLANT(PLANT_LIFESPANS_IGNORED);
+    const bool only_reads = store_trial_only_reads(ex->scripts.engine) && !PLANT(PLANT_RELEASE_UNLOGGED_TIME);
+    const bool is_unlogged = only_reads && (state->anticipates || store_trial_anticipates(ex->scripts.engine));
+    const bool accepts = (!lifespan_is_empty(span) && !is_unlogged) || PLANT(PLANT_LIFESPANS_IGNORED);
 
     state->to_invite = accepts ? 0 : participants;
+    state->logs_time = !accepts && only_reads;
     return accepts;
 }
 
@@ -77,15 +87,15 @@ uint64_t one_time_origin_ms(struct executor *ex, struct txn_clock clock)
 
 uint64_t one_time_trial_ms(const struct executor *ex, uint64_t origin_ms, uint64_t now_ms)
 {
-    const uint64_t applied_ms = store_time_ms(ex->config.store);
+    const uint64_t logged_ms = ex->scripts.is_early ? ex->early.time_ms : store_time_ms(ex->config.store);
 
     if (origin_ms == 0 || origin_ms > now_ms) {
         return now_ms;
     }
-    return origin_ms > applied_ms ? origin_ms : applied_ms;
+    return origin_ms > logged_ms ? origin_ms : logged_ms;
 }
 
-bool one_time_follow(struct executor *ex, uint64_t origin_ms)
+bool one_time_follow(struct executor *ex, uint64_t origin_ms, bool logs_time)
 {
-    return move_trial(ex, origin_ms, origin_ms);
+    return move_trial(ex, origin_ms, origin_ms, logs_time);
 }

@@ -2,12 +2,11 @@
 
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "consensus/plant.h"
+#include "store/conversion.h"
 #include "store/cross.h"
 #include "store/recovery.h"
 
-/* An answer may take three commits: `finish`, the waiting writes, and `prepare`. The coordinator is kept waiting for
- * them for so many election timeouts. A log that has stalled stops the first shard's writes for that long, once. */
-#define COMMIT_TIMEOUTS 4u
+#define GAPS_US 2000000u
 
 static void set_state(struct participant *p, enum participant_state state)
 {
@@ -29,8 +28,11 @@ static void notify(struct executor *ex, uint64_t node, enum txn_kind kind, struc
 static void answer(struct executor *ex, enum txn_kind kind)
 {
     struct participant *p = &ex->transactions->participant;
-    const struct txn_head head = {
-        .kind = (uint8_t)kind, .has_times = p->origin_ms != 0, .number = p->head.number, .id = p->head.id};
+    const struct txn_head head = {.kind = (uint8_t)kind,
+                                  .has_times = p->origin_ms != 0,
+                                  .flags = p->flags,
+                                  .number = p->head.number,
+                                  .id = p->head.id};
 
     (void)txn_send(ex, 0, p->node, head,
                    (struct txn_body){.times.lifespan = p->lifespan, .bytes = {p->reply.data, p->reply.len}});
@@ -47,21 +49,35 @@ static bool may_take_part(const struct executor *ex)
 
 /* --- On the scripts' stack ---------------------------------------------------------------------------------------- */
 
+static uint8_t flags_of_trial(const struct executor *ex)
+{
+    const struct store_scripts *engine = ex->scripts.engine;
+
+    return (uint8_t)((store_trial_only_reads(engine) ? TXN_ONLY_READS : 0) |
+                     (store_trial_anticipates(engine) ? TXN_ANTICIPATES : 0) |
+                     (txn_holds_up_work(ex) ? TXN_HOLDS_UP : 0));
+}
+
 /* True: the last frame has run, and its reply waits for the vote. */
 static bool run_frames(struct executor *ex, struct store_batch *effects)
 {
     struct participant *p = &ex->transactions->participant;
 
     do {
-        const bool is_last = p->head.kind == TXN_PREPARE;
-        if (p->head.number == 1 && p->began_empty && !one_time_follow(ex, p->origin_ms)) {
+        const bool is_last = p->head.kind != TXN_RUN;
+        if (p->head.number == 1 && p->began_empty &&
+            !one_time_follow(ex, p->origin_ms, (p->head.flags & TXN_LOGS_TIME) != 0)) {
             return false;
         }
         reply_record_clear(&p->reply);
         p->reply.max = TXN_BODY_BYTES_MAX;
         const bool has_run = store_trial_serve(ex->scripts.engine, (struct iovec){p->frame.data, p->frame.len}, is_last,
                                                effects, &p->reply);
+        if (store_trial_is_postponed(ex->scripts.engine)) {
+            return false;
+        }
         resp_buffer_clear(&p->frame);
+        p->flags = flags_of_trial(ex);
         p->lifespan = store_trial_lifespan(ex->scripts.engine);
         if (ex->scripts.gives_up || p->reply.failed) {
             return false;
@@ -93,6 +109,15 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
     return is_added;
 }
 
+/* An early trial may follow a `finish` that is in flight. If that does not end its batch, the log refuses `prepare`. */
+static bool may_prepare(const struct executor *ex, struct store_batch_id id)
+{
+    const struct store_prepared *prepared = store_prepared(ex->config.store);
+
+    return ex->scripts.is_early && prepared != NULL ? store_batch_id_compare(id, prepared->id) > 0
+                                                    : store_may_prepare(ex->config.store, id);
+}
+
 bool participant_run(struct executor *ex, struct store_batch *entry)
 {
     struct participant *p = &ex->transactions->participant;
@@ -100,19 +125,37 @@ bool participant_run(struct executor *ex, struct store_batch *entry)
 
     assert(p->state == PARTICIPANT_RUNNING);
     store_batch_init(&effects, STORE_PREPARED_BYTES_MAX);
-    const bool prepares =
-        store_may_prepare(ex->config.store, p->head.id) && run_frames(ex, &effects) && add_prepare(ex, &effects, entry);
+    const bool has_run = may_prepare(ex, p->head.id) && run_frames(ex, &effects);
+    const bool releases = p->head.kind == TXN_RELEASE;
+    const bool prepares = has_run && (releases ? effects.count == 0 : add_prepare(ex, &effects, entry));
     store_batch_fini(&effects);
     if (prepares) {
         set_state(p, PARTICIPANT_PREPARING);
+        p->may_pass = true;
+        p->locks =
+            releases ? NULL : store_trial_locks(ex->scripts.engine); /* no trial begins before `prepare` is applied */
+        queues_wake(&ex->queues);
     }
-    if (prepares && PLANT(PLANT_VOTE_EARLY)) {
+    if (prepares && PLANT(releases ? PLANT_RELEASE_UNCONFIRMED : PLANT_VOTE_EARLY)) {
         answer(ex, TXN_VOTE);
     }
     return prepares;
 }
 
 /* --- The trial ---------------------------------------------------------------------------------------------------- */
+
+/* A write carries the waiting reads of its session as riders, which may meet the locks, too. */
+bool participant_holds_back(const struct executor *ex, const struct exec_request *request,
+                            const struct store_request *in)
+{
+    const struct participant *p = &ex->transactions->participant;
+
+    if (p->batch == NULL || !p->may_pass) {
+        return p->batch != NULL && !PLANT(PLANT_WRITE_IN_TRIAL);
+    }
+    return p->locks != NULL && !PLANT(PLANT_WRITE_BEHIND_PREPARE) &&
+           (!list_empty(&request->session->reads) || store_request_meets_slots(ex->config.store, in, p->locks));
+}
 
 static void become_idle(struct executor *ex)
 {
@@ -144,9 +187,9 @@ void participant_vote(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
     const struct store_prepared *prepared = store_prepared(ex->config.store);
-    const bool may_commit = p->state == PARTICIPANT_PREPARING && prepared != NULL &&
-                            store_batch_id_compare(prepared->id, p->head.id) == 0 &&
-                            store_trial_rehearse(ex->scripts.engine);
+    const bool is_prepared = prepared != NULL && store_batch_id_compare(prepared->id, p->head.id) == 0;
+    const bool may_commit = p->state == PARTICIPANT_PREPARING &&
+                            (p->head.kind == TXN_RELEASE || (is_prepared && store_trial_rehearse(ex->scripts.engine)));
 
     if (may_commit && p->state == PARTICIPANT_PREPARING) {
         answer(ex, TXN_VOTE);
@@ -163,6 +206,7 @@ void participant_batch_ends(struct executor *ex)
     }
     p->batch->scripts = 0; /* a trial never runs twice */
     p->batch = NULL;
+    p->may_pass = false;
     queues_wake(&ex->queues);
 }
 
@@ -174,12 +218,29 @@ bool participant_takes_merges(struct executor *ex)
     return !p->holds_merges;
 }
 
+void participant_leave_gaps(struct executor *ex)
+{
+    ex->transactions->participant.gaps_until_us = exec_now_us(ex) + GAPS_US;
+}
+
+/* Batches that follow each other in this way leave no moment without locks. Parked requests may need one, and so do the
+ * conversion of a prefix and some settings. */
+static bool may_follow_finish(const struct executor *ex)
+{
+    const struct participant *p = &ex->transactions->participant;
+
+    return p->finish_us != 0 && p->head.kind == TXN_PREPARE && early_is_on(ex) && list_empty(&ex->queues.waiting) &&
+           exec_now_us(ex) >= p->gaps_until_us &&
+           !store_marker_next(ex->config.store, &(unsigned){0}, &(struct store_marker){0});
+}
+
 static void begin_if_free(struct executor *ex)
 {
     struct participant *p = &ex->transactions->participant;
 
-    if (p->batch != NULL || store_prepared(ex->config.store) != NULL || ex->work.kind == WORK_ENTRY ||
-        admission_is_paused(ex) || (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
+    if (p->batch != NULL || (store_prepared(ex->config.store) != NULL && !may_follow_finish(ex)) ||
+        ex->work.kind == WORK_ENTRY || admission_is_paused(ex) ||
+        (!list_empty(&ex->queues.due) && !PLANT(PLANT_WRITES_STARVE))) {
         return;
     }
     if (p->holds_merges) { /* they go first, or a stream of batches would starve them */
@@ -189,6 +250,7 @@ static void begin_if_free(struct executor *ex)
     eviction_look_ahead(ex);
     p->batch = writes_add_trial(ex);
     if (p->batch != NULL) {
+        p->batch->drains = p->head.kind != TXN_PREPARE; /* the trial will stay open */
         set_state(p, PARTICIPANT_RUNNING);
     } else {
         drop(ex);
@@ -237,7 +299,7 @@ void participant_receive(struct executor *ex, uint64_t node, const struct txn_he
     if (store_batch_id_compare(head->id, p->horizon) > 0) {
         p->horizon = head->id;
         p->committed = head->committed;
-        p->is_doubted = head->is_doubted != 0;
+        p->is_doubted = (head->flags & TXN_DOUBTED) != 0;
     }
     if (order > 0) {
         drop(ex);
@@ -267,7 +329,7 @@ static bool is_working(const struct executor *ex)
     }
     return (p->state == PARTICIPANT_RUNNING && ex->scripts.batch == p->batch) ||
            (p->batch != NULL && p->batch->is_applied) || /* the rehearsal */
-           exec_now_us(ex) - p->frame_us < COMMIT_TIMEOUTS * txn_timeout_us(ex);
+           exec_now_us(ex) - p->frame_us < TXN_COMMIT_TIMEOUTS * txn_timeout_us(ex);
 }
 
 static void advance_trial(struct executor *ex)
@@ -280,7 +342,7 @@ static void advance_trial(struct executor *ex)
     }
     executor_turn_at(ex, p->deadline_us);
     if (p->batch != NULL && ex->scripts.batch == p->batch) {
-        p->open_us = exec_now_us(ex);
+        ex->transactions->busy_us = exec_now_us(ex);
     }
     if (p->state == PARTICIPANT_INVITED) {
         begin_if_free(ex);

@@ -10,10 +10,14 @@
 
 /* Frames that show life, or that ask again, are sent so often in an election timeout. */
 #define TXN_REPEATS 4u
+/* An answer may take three commits: `finish`, the waiting writes, and `prepare`. Other shards are kept waiting for a
+ * log for so many election timeouts. A log that has stalled stops their writes for that long, once. */
+#define TXN_COMMIT_TIMEOUTS 4u
 
 struct transactions {
     struct transaction_links links;
     bool is_stopped;
+    uint64_t busy_us; /* until then, requests have waited for an open trial or a rest, and not for a missing shard */
     struct coordinator coordinator;
     struct participant participant;
     struct obstacles obstacles;
@@ -45,6 +49,8 @@ static inline uint64_t txn_timeout_us(const struct executor *ex)
 uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
 /* True once for each of TXN_REPEATS; `*next_us` 0 makes it true at once. Lets the loop turn for the next time. */
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
+/* True if plain writes or a move wait for this shard's open trial. */
+bool txn_holds_up_work(const struct executor *ex);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);
 struct txn_body {

@@ -22,6 +22,14 @@ bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us)
     return is_due;
 }
 
+bool txn_holds_up_work(const struct executor *ex)
+{
+    const struct store *store = ex->config.store;
+
+    return store_move(store)->stage != STORE_MOVE_NONE || writes_have_plain_one(ex) ||
+           (store_shard(store) != 0 && !list_empty(&ex->queues.waiting));
+}
+
 uint64_t txn_leader(const struct executor *ex, unsigned shard)
 {
     const struct transactions *t = ex->transactions;

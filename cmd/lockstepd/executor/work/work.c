@@ -120,7 +120,7 @@ bool executor_apply(struct executor *ex, uint64_t index, const void *data, size_
     struct work *w = &ex->work;
 
     assert(w->kind != WORK_ENTRY);
-    scripts_give_up(ex); /* if they run, another node leads now */
+    scripts_make_way(ex, proposal != NULL);
     w->entry = (struct work_entry){index, data, len, proposal};
     w->entry_waits = w->kind == WORK_READ;
     return !w->entry_waits && run(ex, WORK_ENTRY, apply_main);

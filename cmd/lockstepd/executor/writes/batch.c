@@ -29,6 +29,7 @@ struct exec_batch *batch_new(struct executor *ex)
 void batch_free(struct exec_batch *batch)
 {
     assert(list_empty(&batch->requests));
+    list_remove(&batch->link);
     if (batch->is_shared) {
         transactions_batch_ends(batch);
     }
@@ -66,7 +67,11 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
         return status;
     }
     batch->bytes += batch->commands.len - before + BATCH_COMMAND_BYTES;
-    batch->scripts += batch_needs_trial(request, in) ? 1 : 0;
+    if (batch_needs_trial(request, in)) {
+        batch->scripts++;
+        batch->drains = batch->drains || request->reach == EXEC_REACH_CLUSTER || request->is_measured ||
+                        (request->session->wants & WIRE_WANTS_WORDS) != 0;
+    }
     batch->changes_users = batch->changes_users || store_changes_users(in->command);
     if (in->command == batch->executor->sharding.command && !batch->changes_slots && sharding_is_changed_by(in)) {
         batch->changes_slots = true;

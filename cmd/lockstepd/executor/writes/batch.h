@@ -16,7 +16,7 @@
 struct exec_batch {
     struct proposal proposal;
     struct executor *executor;
-    struct list link;            /* in the queue of batches that are not proposed */
+    struct list link;            /* in the queue of batches that are not proposed, then in early.unread */
     struct list requests;        /* commands and riders, in the order in which they take effect */
     struct store_batch commands; /* the entry while it grows ... */
     void *data;                  /* ... and when it is sealed. What is proposed belongs to the replica */
@@ -29,6 +29,8 @@ struct exec_batch {
     unsigned clients;    /* the commands among them whose clients may soon send the next one */
     unsigned tags;       /* the commands with exec_request.tag */
     uint64_t expires_us; /* the earliest exec_request.expires_us; 0: there is none */
+    uint64_t position;   /* among the proposals (early.h) */
+    size_t entry_len;    /* of what was proposed, with its stamps */
     bool proposed, is_applied;
     bool is_shared; /* with other shards, by two-phase commit (transactions/state.h) */
     bool changes_users;
@@ -36,6 +38,7 @@ struct exec_batch {
     /* If there are scripts among the commands, the log gets this instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
     unsigned run_max; /* commands that the next trial takes; 0: all */
+    bool drains;      /* its trial is not early */
     void *effects;    /* NULL: they have not run */
     size_t effects_len;
     size_t effects_sent;         /* bytes of them that were proposed as parts (store/parts.h) */

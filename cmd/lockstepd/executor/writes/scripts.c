@@ -6,7 +6,6 @@
 #include "cmd/lockstepd/util/coroutine.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
-#include "consensus/plant.h"
 #include "store/arg.h"
 #include "store/cross_admission.h"
 #include "store/parts.h"
@@ -25,6 +24,21 @@ static void pause_if_due(struct executor *ex, uint64_t now_us)
     }
 }
 
+static const char *check_time(const struct executor *ex, uint64_t ran_ms)
+{
+    const struct scripts *s = &ex->scripts;
+    const uint32_t cross_ms_max = ex->config.cross_script_ms_max;
+
+    if (s->loads && ran_ms >= LOAD_TIME_MAX_MS) {
+        return ERROR_LOAD_TIME;
+    }
+    if (ran_ms >= SCRIPT_TIME_MAX_MS) {
+        return ERROR_SCRIPT_TIME;
+    }
+    const bool crosses = s->has_script && ex->stats.cross_round_trips > s->round_trips;
+    return crosses && cross_ms_max != 0 && ran_ms >= cross_ms_max ? ERROR_CROSS_SCRIPT_TIME : NULL;
+}
+
 static const char *ask_cb(void *ctx)
 {
     struct executor *ex = ctx;
@@ -38,16 +52,14 @@ static const char *ask_cb(void *ctx)
     if (s->gives_up) {
         return ERROR_TRYAGAIN;
     }
-    if (s->request == NULL) {
-        return NULL; /* the frames of a participant, or the end of the trial */
-    }
-    if (s->killed) {
+    if (s->request != NULL && s->killed) {
         return ERROR_SCRIPT_KILLED;
     }
-    if (s->loads && now_us - s->request_us > (uint64_t)LOAD_TIME_MAX_MS * 1000) {
-        return ERROR_LOAD_TIME;
+    if (s->is_early && replica_apply_is_due(ex->replica)) {
+        return store_trial_postponed;
     }
-    return now_us - s->request_us > (uint64_t)SCRIPT_TIME_MAX_MS * 1000 ? ERROR_SCRIPT_TIME : NULL;
+    /* The frames of a participant, and the end of the trial, belong to no request. */
+    return s->request != NULL ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
 }
 
 static void calls_cb(void *ctx, const struct store_command *command)
@@ -71,10 +83,14 @@ static void calls_cb(void *ctx, const struct store_command *command)
 /* This node's monitors see the call in any case. */
 static void called_cb(void *ctx, const struct store_script_call *call, bool failed)
 {
-    const struct executor *ex = ctx;
+    struct executor *ex = ctx;
     const struct store_script_node *node = ex->config.script_node;
     const bool reports = ex->scripts.request->session->reports;
 
+    if (++ex->scripts.n_calls <= ex->scripts.n_counted) {
+        return;
+    }
+    ex->scripts.n_counted++;
     node->observe(node->ctx, call,
                   SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
     if (reports) {
@@ -191,6 +207,30 @@ bool scripts_wait(struct executor *ex)
     return !s->gives_up;
 }
 
+static bool is_drained(const struct executor *ex)
+{
+    return ex->writes.gather.entries == 0 && ex->work.kind != WORK_ENTRY;
+}
+
+static bool is_time_logged(const struct executor *ex)
+{
+    return is_drained(ex) && store_time_ms(ex->config.store) >= ex->scripts.time_ms;
+}
+
+bool scripts_log_time(struct executor *ex, uint64_t deadline_us)
+{
+    struct scripts *s = &ex->scripts;
+
+    assert(!s->is_early);
+    s->logs_time = true;
+    executor_turn_again(ex);
+    while (!is_time_logged(ex) && exec_now_us(ex) < deadline_us && scripts_wait(ex)) {
+        executor_turn_at(ex, deadline_us);
+    }
+    s->logs_time = false;
+    return !s->gives_up && is_time_logged(ex);
+}
+
 void scripts_fail(struct executor *ex, const struct store_failure *failure)
 {
     assert(failure->kind != STORE_FAILURE_NONE);
@@ -218,6 +258,8 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     s->has_script = store_request_has_script(in);
     s->loads = is_load(in);
     s->request = request;
+    s->round_trips = ex->stats.cross_round_trips;
+    s->n_calls = 0;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
         request->clears |= EXEC_NO_READS;
     }
@@ -240,11 +282,10 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
     struct exec_request *request = NULL;
     struct store_entry_reader reader;
     unsigned scripts_left = s->batch->scripts;
-    const bool coordinates = coordinator_begin(ex);
+    const bool coordinates = !s->is_early && coordinator_begin(ex);
 
     store_entry_reader_init(&reader, s->batch->data, s->batch->len);
     while (takes_more(ex, effects, coordinates) && store_entry_next(&reader)) {
-        const uint64_t round_trips = ex->stats.cross_round_trips;
         request = batch_next_write(s->batch, request);
         begin_request(ex, request, &reader.request);
         store_trial_reach(s->engine, reach_of(ex, request, coordinates));
@@ -252,24 +293,26 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         if (result == STORE_TRIAL_FAILED) {
             scripts_fail(ex, store_trial_failure(s->engine));
         }
+        s->n_counted = result == STORE_TRIAL_LATER ? s->n_counted : 0;
         if (result == STORE_TRIAL_LATER || result == STORE_TRIAL_FAILED) {
+            request->clears = 0;
             break;
         }
         request->is_answered = result == STORE_TRIAL_ANSWERED;
         request->checksum = store_trial_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
-        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->stats.cross_round_trips != round_trips)) {
+        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->stats.cross_round_trips != s->round_trips)) {
             ex->transactions->coordinator.requests++;
         }
     }
     s->request = NULL;
     s->has_script = false;
-    if (coordinates && !s->gives_up && s->failure.kind == STORE_FAILURE_NONE) {
+    if (coordinates && !s->gives_up) {
         coordinator_finish(ex, effects);
     }
     store_entry_reader_fini(&reader);
-    return s->failure.kind == STORE_FAILURE_NONE;
+    return s->failure.kind == STORE_FAILURE_NONE && (s->n_run > 0 || !s->is_early);
 }
 
 static void run_main(void *ctx)
@@ -287,6 +330,7 @@ static void run_main(void *ctx)
                                       .time_ms = s->time_ms,
                                       .origin_ms = takes_part ? ex->transactions->participant.origin_ms : 0,
                                       .level = s->level,
+                                      .is_early = s->is_early,
                                       .memory_left = admission_left(ex),
                                       .memory_max = admission_left_max(ex),
                                       .not_here = is_sharded ? ERROR_SLOT_MOVING : ERROR_GIVING,
@@ -295,6 +339,9 @@ static void run_main(void *ctx)
                                       .no_memory = replica_accepts_growth(ex->replica) ? ERROR_OOM : ERROR_NOSPACE};
     store_trial_begin(s->engine, &trial);
     const bool has_run = takes_part ? participant_run(ex, &effects) : run_requests(ex, &effects);
+    if (s->is_early && store_trial_is_postponed(s->engine)) {
+        early_conflicted(batch);
+    }
     s->growth = store_trial_growth(s->engine);
     store_trial_end(s->engine);
     if (!has_run || s->gives_up ||
@@ -368,6 +415,19 @@ void scripts_give_up(struct executor *ex)
     s->failure.kind = STORE_FAILURE_NONE;
 }
 
+bool executor_may_apply(const struct executor *ex)
+{
+    return !scripts_are_running(ex) || !ex->scripts.is_early;
+}
+
+void scripts_make_way(struct executor *ex, bool is_own)
+{
+    if (!is_own || (scripts_are_running(ex) && !ex->scripts.logs_time)) {
+        ex->scripts.n_counted = 0;
+        scripts_give_up(ex);
+    }
+}
+
 enum exec_script scripts_running(const struct executor *ex, uint64_t *since_us)
 {
     const struct scripts *s = &ex->scripts;
@@ -399,9 +459,9 @@ bool scripts_answer_at_once(struct executor *ex, struct exec_request *request, c
     return true;
 }
 
-bool scripts_may_run(const struct executor *ex)
+bool scripts_may_run(const struct exec_batch *batch)
 {
-    return ex->writes.gather.entries == 0 && ex->work.kind != WORK_ENTRY;
+    return is_drained(batch->executor) || early_may_try(batch);
 }
 
 static bool begin(struct executor *ex, struct exec_batch *batch)
@@ -409,6 +469,8 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     struct scripts *s = &ex->scripts;
     const unsigned level = replica_feature_level(ex->replica);
 
+    s->is_early = !is_drained(ex);
+    ex->stats.early_trials += s->is_early;
     s->time_ms = replica_cluster_time(ex->replica);
     if (batch->is_shared) {
         s->time_ms = one_time_trial_ms(ex, ex->transactions->participant.origin_ms, s->time_ms);
@@ -434,17 +496,22 @@ bool scripts_run(struct executor *ex, struct exec_batch *batch)
     if (s->batch != NULL && s->term != replica_term(ex->replica)) {
         scripts_give_up(ex);
     }
-    if (PLANT(PLANT_TRIAL_UNDRAINED) && s->batch == NULL && batch->is_shared && ex->work.kind != WORK_ENTRY) {
-        (void)begin(ex, batch);
-    }
-    if (s->batch == NULL && (!scripts_may_run(ex) || !begin(ex, batch))) {
+    if (s->batch == NULL && (!scripts_may_run(batch) || !begin(ex, batch))) {
         return false;
     }
     assert(s->batch == batch);
+    if (s->logs_time && is_drained(ex) && !is_time_logged(ex)) {
+        writes_propose_time(ex, s->time_ms, s->level);
+    }
     if (!s->done) {
         return false;
     }
     s->batch = NULL;
+    if (batch->effects == NULL && s->is_early && batch->drains) { /* a participant keeps its frame */
+        reply_record_clear(&batch->replies);
+        executor_turn_again(ex);
+        return false;
+    }
     if (batch->effects == NULL) {
         batch_forget_effects(batch);
         return false;
@@ -495,6 +562,7 @@ bool scripts_init(struct executor *ex)
                                            .called = called_cb,
                                            .check_user = check_user_cb,
                                            .has_backlog = has_backlog_cb,
+                                           .is_pending = early_is_pending_cb,
                                            .ctx = ex};
     struct scripts *s = &ex->scripts;
 

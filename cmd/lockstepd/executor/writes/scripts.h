@@ -1,7 +1,7 @@
 /* Inside the executor: runs the scripts of a batch before the batch becomes a log entry (store/script.h). The scripts
- * see what is before the entry in the log. So they run when everything that this leader has proposed is applied, and
- * nothing more is proposed until their effects are. Consensus and reads go on meanwhile: after 5 ms a script pauses,
- * and goes on in the next turn of the event loop.
+ * see what is before the entry in the log. So they run when everything that this leader has proposed is applied, or
+ * early (early.h), and nothing more is proposed until their effects are. Consensus and reads go on meanwhile: after 5
+ * ms a script pauses, and goes on in the next turn of the event loop.
  *
  * Requests across shards run in the same trial, which then also pauses to wait for other shards (transactions/). */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_SCRIPTS_H
@@ -25,6 +25,8 @@ struct scripts {
     bool done;                /* ... and have ended */
     bool gives_up;
     bool waits; /* in scripts_wait */
+    bool is_early;
+    bool logs_time; /* in scripts_log_time */
     struct store_failure failure;
     bool has_script;     /* a request runs, and has a script */
     bool killed;         /* the request that runs */
@@ -33,9 +35,11 @@ struct scripts {
     uint64_t request_us; /* when the request that runs began */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
-    unsigned n_run;   /* requests that have run */
-    uint64_t growth;  /* what they add to the data */
-    uint64_t time_ms; /* of the entry */
+    uint64_t round_trips;        /* executor_stats.cross_round_trips before that request */
+    unsigned n_calls, n_counted; /* of its scripts; the first n_counted were counted before it was postponed */
+    unsigned n_run;              /* requests that have run */
+    uint64_t growth;             /* what they add to the data */
+    uint64_t time_ms;            /* of the entry */
     unsigned level;
     struct proposal part; /* of all parts but last ones: nobody waits for them */
 };
@@ -44,7 +48,7 @@ bool scripts_init(struct executor *ex);
 void scripts_fini(struct executor *ex);
 
 /* May the scripts of the next batch run now? Otherwise an entry has to be applied first. */
-bool scripts_may_run(const struct executor *ex);
+bool scripts_may_run(const struct exec_batch *batch);
 /* Run the scripts of the oldest batch. True: their effects can be proposed. False: ask again in the next turn. */
 bool scripts_run(struct executor *ex, struct exec_batch *batch);
 /* Propose the next parts of effects that are too large for one entry, and have `len` bytes with their stamps.
@@ -54,6 +58,11 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
 void scripts_go_on(struct executor *ex);
 /* On the scripts' stack: pause until scripts_wake. False: they are being given up. */
 bool scripts_wait(struct executor *ex);
+/* On the scripts' stack, before the trial has used a key: log its time in an empty entry, and wait until that is
+ * applied. store_trial_move must follow. False: they are being given up, or the deadline has passed. */
+bool scripts_log_time(struct executor *ex, uint64_t deadline_us);
+/* Before an entry is applied, which this leader has proposed or not: give up the trial, unless it allows for that. */
+void scripts_make_way(struct executor *ex, bool is_own);
 /* If they wait, go on with them now. */
 void scripts_wake(struct executor *ex);
 /* The oldest batch can't be proposed as it is, and its trial must be dropped. The first reason counts. */

@@ -201,6 +201,8 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
     switch (status) {
     case REPLICA_OK:
         batch->proposed = true;
+        batch->entry_len = len;
+        early_proposed(batch);
         ex->writes.user_changes += batch->changes_users;
         admission_proposed(ex, batch);
         gather_proposed(&ex->writes.gather, batch->clients, exec_now_us(ex));
@@ -220,7 +222,21 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
     }
 }
 
-/* The same, after the scripts of the batch have run. */
+void writes_propose_time(struct executor *ex, uint64_t time_ms, unsigned level)
+{
+    struct exec_batch *tick = batch_new(ex);
+
+    if (tick == NULL) {
+        return;
+    }
+    tick->number = 0; /* it overtakes the queue, whose batches must not count as applied with it */
+    if (store_batch_seal(&tick->commands, time_ms, level, &tick->effects, &tick->effects_len) != STORE_OK ||
+        !propose_one(ex, tick)) {
+        batch_free(tick);
+    }
+}
+
+/* As propose_one, after the scripts of the batch have run. */
 static bool run_and_propose(struct executor *ex, struct exec_batch *batch)
 {
     const bool has_begun = batch->effects != NULL || ex->scripts.batch == batch;
@@ -310,7 +326,7 @@ void writes_withdraw(struct executor *ex, struct exec_batch *batch)
 /* A batch with scripts gathers commands until it can run. */
 static bool may_close(const struct executor *ex)
 {
-    return ex->writes.open->scripts == 0 || scripts_may_run(ex);
+    return ex->writes.open->scripts == 0 || scripts_may_run(ex->writes.open);
 }
 
 bool executor_takes_merges(const struct executor *ex)
@@ -411,6 +427,22 @@ void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
+static bool has_plain_write(const struct exec_batch *batch)
+{
+    return (batch->data != NULL ? batch->count : batch->commands.count) > batch->scripts;
+}
+
+bool writes_have_plain_one(const struct executor *ex)
+{
+    const struct writes *w = &ex->writes;
+    bool has = w->open != NULL && has_plain_write(w->open);
+
+    for (struct list *l = w->queue.next; l != &w->queue && !has; l = l->next) {
+        has = has_plain_write(LIST_OWNER(l, struct exec_batch, link));
+    }
+    return has;
+}
+
 bool writes_are_idle(const struct executor *ex)
 {
     const struct writes *w = &ex->writes;
@@ -424,6 +456,7 @@ bool writes_init(struct executor *ex)
 
     list_init(&w->queue);
     gather_init(&w->gather);
+    early_init(&ex->early);
     return admission_init(ex);
 }
 

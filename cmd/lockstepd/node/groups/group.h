@@ -28,7 +28,8 @@ struct group_settings {
     bool read_grants; /* followers do so too */
     bool rebuild;     /* a quarantined replica rebuilds its content automatically */
     bool hand_over_when_slow;
-    bool waits_long;       /* executor_config.waits_long */
+    bool waits_long; /* executor_config.waits_long */
+    uint32_t cross_script_ms_max;
     uint64_t memory_bytes; /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;

@@ -1,0 +1,99 @@
+#include "cmd/lockstepd/executor/writes/early.h"
+
+#include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/writes/batch.h"
+#include "consensus/plant.h"
+#include "consensus/replica/commit_time.h"
+
+/* After a conflict, all trials wait for the log for so many commits. Scripts on one key then share a batch. */
+#define DRAIN_COMMITS 10u
+#define READ_BYTES_MAX ((size_t)1024 * 1024)   /* of one entry */
+#define FREE_BYTES_MIN ((uint64_t)1024 * 1024) /* below the memory limit */
+
+void early_init(struct early *e)
+{
+    list_init(&e->unread);
+}
+
+void early_proposed(struct exec_batch *batch)
+{
+    struct early *e = &batch->executor->early;
+
+    batch->position = ++e->proposed;
+    list_push(&e->unread, &batch->link);
+}
+
+static bool is_in_flight(const struct executor *ex, uint64_t position)
+{
+    return position > ex->early.proposed - ex->writes.gather.entries;
+}
+
+static void note_key_cb(void *ctx, uint64_t hash)
+{
+    const struct exec_batch *batch = ctx;
+    uint64_t *written = batch->executor->early.written;
+
+    written[hash % EARLY_SLOTS] = written[hash / EARLY_SLOTS % EARLY_SLOTS] = batch->position;
+}
+
+bool early_is_pending_cb(void *executor, uint64_t hash)
+{
+    const struct executor *ex = executor;
+    const uint64_t *written = ex->early.written;
+
+    return is_in_flight(ex, written[hash % EARLY_SLOTS]) &&
+           is_in_flight(ex, written[hash / EARLY_SLOTS % EARLY_SLOTS]) && !PLANT(PLANT_TRIAL_UNDRAINED);
+}
+
+/* Reading a large entry would hold up the loop, and fill the filter. */
+static void read_entry(struct executor *ex, struct exec_batch *batch)
+{
+    const void *data = batch->effects != NULL ? batch->effects : batch->data;
+
+    list_remove(&batch->link);
+    ex->early.time_ms = store_entry_time_ms(data, batch->entry_len);
+    if (batch->entry_len > READ_BYTES_MAX ||
+        !store_entry_allows_trial(ex->config.store, data, batch->entry_len, note_key_cb, batch)) {
+        ex->early.barrier = batch->position;
+    }
+}
+
+bool early_is_on(const struct executor *ex)
+{
+    return replica_commit_us_min(ex->replica) >= ex->limits.slow_commit_us && ex->origin == 0 &&
+           replica_accepts_growth(ex->replica) && admission_excess(ex, FREE_BYTES_MIN) == 0;
+}
+
+/* A monitor would see the calls of a script that is then postponed. */
+static bool is_monitored(const struct executor *ex)
+{
+    const struct store_script_node *node = ex->config.script_node;
+
+    return node != NULL && node->is_monitored(node->ctx);
+}
+
+bool early_may_try(const struct exec_batch *batch)
+{
+    struct executor *ex = batch->executor;
+    struct early *e = &ex->early;
+
+    if (batch->drains || !early_is_on(ex) || work_is_paused(&ex->work) ||
+        (!batch->is_shared && (exec_now_us(ex) < e->drains_until_us || is_monitored(ex)))) {
+        return false;
+    }
+    while (!list_empty(&e->unread)) {
+        read_entry(ex, LIST_OWNER(e->unread.next, struct exec_batch, link));
+    }
+    return !is_in_flight(ex, e->barrier);
+}
+
+void early_conflicted(struct exec_batch *batch)
+{
+    struct executor *ex = batch->executor;
+
+    ex->stats.early_conflicts++;
+    batch->drains = true;
+    if (!batch->is_shared) {
+        ex->early.drains_until_us = exec_now_us(ex) + DRAIN_COMMITS * replica_commit_us_min(ex->replica);
+    }
+}

@@ -1,0 +1,32 @@
+#include "consensus/replica/commit_time.h"
+
+#include "consensus/replica/internal.h"
+
+static uint64_t quorum_rtt_us(const struct replica *r)
+{
+    uint64_t sorted[1 + sizeof r->peers.list / sizeof r->peers.list[0]] = {0}; /* begins with this node */
+    unsigned n = 1;
+
+    for (unsigned i = 0; i < r->peers.n; i++) {
+        const struct replica_peer *peer = &r->peers.list[i];
+        if (peer->id == 0 || !peer->voter) {
+            continue;
+        }
+        unsigned at = n++;
+        for (; sorted[at - 1] > peer->echo.rtt_min_us; at--) {
+            sorted[at] = sorted[at - 1];
+        }
+        sorted[at] = peer->echo.rtt_min_us;
+    }
+    return sorted[n / 2];
+}
+
+uint64_t replica_commit_us_min(const struct replica *r)
+{
+    struct wal_stats stats = {0};
+
+    if (r->log.wal != NULL) {
+        wal_stats(r->log.wal, &stats);
+    }
+    return stats.min_write_us + (replica_leads(r) ? quorum_rtt_us(r) : 0);
+}
