@@ -13,6 +13,8 @@
 
 /* Offsets, lengths and buffer addresses of disk requests are multiples of this (O_DIRECT). */
 #define ENV_BLOCK 4096u
+/* So many writes to one file can run in parallel: see open_lanes. */
+#define ENV_WRITE_LANES 4u
 
 enum env_status {
     ENV_OK = 0,
@@ -64,11 +66,12 @@ enum env_disk_op {
 };
 
 /* One asynchronous disk request, embedded by its owner, who keeps it and its buffer alive until `cb`.
- * Writes of one file run in the order submitted, and a read sees every write that had completed when the read was
- * submitted. There is no other order between requests. */
+ * Writes of one file and lane run in the order submitted, and a read sees every write that had completed when the read
+ * was submitted. There is no other order between requests. Writes in different lanes must not share a block. */
 struct env_disk_req {
     /* public */
     enum env_disk_op op;
+    unsigned lane; /* of a write to a file that is not a bulk file; 0 unless open_lanes has succeeded */
     struct env_file *file;
     uint64_t offset;
     void *buf;
@@ -82,6 +85,11 @@ struct env_disk_req {
     /* private */
     void *impl;
     int impl_status;
+};
+
+/* Limits the rate of writes of all logs in a process (consensus/wal/overlap.h). Zero at first. */
+struct env_write_budget {
+    uint64_t spent_until_us;
 };
 
 struct env_ops {
@@ -121,6 +129,9 @@ struct env_ops {
     /* While `defer` is set, a successful write to a file that is not a bulk file does not wake the loop. Its callback
      * fires when another event does, before the end of that loop iteration. Optional. */
     void (*defer_writes)(struct env *env, bool defer);
+    /* Make all ENV_WRITE_LANES lanes usable, and return the budget, which is valid as long as the env. NULL: writes
+     * can't run in parallel here. Further calls are cheap, and return the same. Optional. */
+    struct env_write_budget *(*open_lanes)(struct env *env);
 
     /* One line of log text without newline. Levels: 0 error, 1 warning, 2 info, 3 debug. */
     void (*log)(struct env *env, int level, const char *text);

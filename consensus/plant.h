@@ -19,6 +19,13 @@ enum plant {
     PLANT_STALE_READ,           /* reads are not confirmed by a round of echoes */
     PLANT_STALE_LEASE,          /* a leader reads from memory without looking whether its lease still runs (jepsen/) */
     PLANT_LOST_TRUNCATE,        /* a completed write is reported for entries that were replaced while it ran */
+    PLANT_LATER_WRITE_COUNTS,   /* a log write is reported although an earlier one is still in flight */
+    PLANT_MARK_IN_FLIGHT,       /* a record says that writes are durable which are still in flight */
+    PLANT_OVERLAP_SEGMENTS,     /* a segment is begun while a write to the one before is in flight */
+    PLANT_CLIP_OLDEST_WRITE,    /* of overlapping writes, only the oldest notices that its entries were replaced */
+    PLANT_PADDING_AS_MARK,      /* padding suppresses the idle mark */
+    PLANT_PADDING_UNCOUNTED,    /* padding does not make a snapshot due */
+    PLANT_PADDING_IN_RESERVE,   /* padding uses up the disk's reserve */
     PLANT_LEARNER_COUNTS,       /* learners count when an entry is committed (jepsen/) */
     PLANT_LOST_DISK,            /* a node that lost its disk is accepted under its old id (jepsen/) */
     PLANT_LOST_EXPIRY,          /* the cluster time of a node that was restarted stands still (jepsen/) */

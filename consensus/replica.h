@@ -482,6 +482,7 @@ struct replica_info {
     uint64_t term_start_index; /* index of the first entry of this leader's term, 0 if not leader */
     bool ready;                /* it leads, and takes proposals */
     uint64_t inflight_bytes, tail_bytes;
+    uint64_t wal_overlapped, wal_padding_bytes; /* as in struct wal_stats */
     uint64_t entries_proposed, elections, reads_confirmed, read_rounds, frames_sent, frames_dropped, frames_received;
     uint64_t digest_mismatches;
     uint64_t

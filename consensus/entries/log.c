@@ -119,6 +119,7 @@ enum replica_status replica_log_open(struct replica *r, const char **error)
 {
     const struct wal_config config = {.segment_bytes = r->config.segment_bytes,
                                       .entry_bytes = r->config.entry_bytes_max + REPLICA_CONFIGURATION_BYTES,
+                                      .reserve_bytes = r->config.space_reserve_bytes,
                                       .start_index = r->snapshots.newest.index,
                                       .start_term = r->snapshots.newest.term,
                                       .restored = r->votes.state.starts == 0,

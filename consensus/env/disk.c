@@ -2,8 +2,8 @@
  *
  * A request is linked into the queue of its class through its private fields, so submitting allocates nothing and can't
  * fail. A thread runs the request, and links it into the env's done list. The loop calls back everything in that list
- * after its poll phase. The thread wakes it for that, unless the request is a deferred write. Writes run in the order
- * in which they were submitted, since one thread runs them all.
+ * after its poll phase. The thread wakes it for that, unless the request is a deferred write. The writes of a lane run
+ * in the order in which they were submitted, since each lane has one thread.
  *
  * Stopping: each thread finishes its current request, returns the others as ENV_CANCELED, and ends. */
 #include <errno.h>
@@ -39,9 +39,9 @@ static bool is_close(const struct env_disk_req *req)
     return req->file != NULL && req == &req->file->close_req;
 }
 
-static void enqueue(struct env_uv *env, enum disk_class class, struct env_disk_req *req)
+static void enqueue(struct env_uv *env, unsigned thread, struct env_disk_req *req)
 {
-    struct disk_queue *queue = &env->threads[class].queue;
+    struct disk_queue *queue = &env->threads[thread].queue;
     pthread_mutex_lock(&queue->mutex);
     list_push(&queue->head, &queue->tail, req);
     pthread_mutex_unlock(&queue->mutex);
@@ -249,7 +249,14 @@ void env_uv_submit(struct env *base, struct env_disk_req *req)
         done(env, req, ENV_CANCELED, false);
         return;
     }
-    enqueue(env, class_of(req), req);
+    if (req->lane == 0) {
+        enqueue(env, class_of(req), req);
+        return;
+    }
+    assert(env->has_lanes);
+    assert(req->lane < ENV_WRITE_LANES);
+    assert(class_of(req) == DISK_WRITES);
+    enqueue(env, DISK_CLASSES + req->lane - 1, req);
 }
 
 static void file_close_now(struct env_uv *env, struct env_file *file)
@@ -332,12 +339,12 @@ static void done_cb(uv_poll_t *poll, int status, int events)
     }
     env_uv_disk_drain(env);
     pthread_mutex_lock(&env->done_mutex);
-    bool gone = env->exited == DISK_CLASSES;
+    bool gone = env->exited == env->n_threads;
     pthread_mutex_unlock(&env->done_mutex);
     if (!gone || env->threads_joined) {
         return;
     }
-    for (unsigned i = 0; i < DISK_CLASSES; i++) {
+    for (unsigned i = 0; i < env->n_threads; i++) {
         if (env->threads[i].started) {
             pthread_join(env->threads[i].thread, NULL);
         }
@@ -366,14 +373,13 @@ static void queue_stop(struct disk_queue *queue)
 void env_uv_disk_stop(struct env_uv *env)
 {
     env->closing = true;
-    for (unsigned i = 0; i < DISK_CLASSES; i++) {
+    for (unsigned i = 0; i < env->n_threads; i++) {
         queue_stop(&env->threads[i].queue);
     }
 }
 
-static bool thread_start(struct env_uv *env, enum disk_class class)
+static bool thread_start(struct env_uv *env, struct disk_thread *thread, enum disk_class class)
 {
-    struct disk_thread *thread = &env->threads[class];
     thread->env = env;
     thread->class = class;
     pthread_mutex_init(&thread->queue.mutex, NULL);
@@ -388,6 +394,41 @@ static bool thread_start(struct env_uv *env, enum disk_class class)
     const int error = pthread_create(&thread->thread, &attributes, thread_main, thread);
     (void)pthread_attr_destroy(&attributes);
     return error == 0;
+}
+
+/* Start threads until there are `n`. False: not all could be started. */
+static bool threads_start(struct env_uv *env, unsigned n)
+{
+    unsigned failed = 0;
+    sigset_t all;
+    sigset_t before;
+
+    sigfillset(&all); /* the main thread handles signals */
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    for (unsigned i = env->n_threads; i < n; i++) {
+        struct disk_thread *thread = &env->threads[i];
+        thread->started = thread_start(env, thread, i < DISK_CLASSES ? (enum disk_class)i : DISK_WRITES);
+        failed += !thread->started;
+    }
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    env->n_threads = n;
+    pthread_mutex_lock(&env->done_mutex);
+    env->exited += failed;
+    pthread_mutex_unlock(&env->done_mutex);
+    return failed == 0;
+}
+
+/* Only with O_DIRECT. Otherwise each fdatasync also waits for the other writes, and may take the error of one of them,
+ * which would then count as durable. */
+struct env_write_budget *env_uv_open_lanes(struct env *base)
+{
+    static _Thread_local struct env_write_budget budget; /* all groups of a process run on one loop */
+    struct env_uv *env = (struct env_uv *)base;
+
+    if (env->direct && !env->closing && env->n_threads < DISK_THREADS_MAX) {
+        env->has_lanes = threads_start(env, DISK_THREADS_MAX);
+    }
+    return env->has_lanes ? &budget : NULL;
 }
 
 /* False: there is no handle to close. */
@@ -413,17 +454,7 @@ enum env_status env_uv_disk_start(struct env_uv *env)
     if (!poll_start(env)) {
         return ENV_NO_MEMORY;
     }
-    /* The main thread handles signals. */
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    for (unsigned i = 0; i < DISK_CLASSES; i++) {
-        env->threads[i].started = thread_start(env, (enum disk_class)i);
-        env->exited += !env->threads[i].started;
-    }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (env->exited > 0) {
+    if (!threads_start(env, DISK_CLASSES)) {
         env_uv_disk_stop(env); /* closes as after env_uv_close, with nobody to tell */
         wake_loop(env);
         return ENV_NO_MEMORY;

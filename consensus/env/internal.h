@@ -12,7 +12,7 @@
 
 #define ENV_UV_NAME_BYTES 256u
 
-/* An open file. The loop thread counts its requests; one disk thread at a time works on it. */
+/* An open file. The loop thread counts its requests; the disk threads work on it. */
 struct env_file {
     int fd;
     bool bulk;
@@ -34,6 +34,9 @@ struct disk_queue {
  * and pure computing delay nothing else. */
 enum disk_class { DISK_WRITES, DISK_READS, DISK_NAMES, DISK_BULK, DISK_WORK, DISK_CLASSES };
 
+/* The thread for DISK_WRITES is lane 0. Those of the other lanes follow the classes, and start with open_lanes. */
+#define DISK_THREADS_MAX (DISK_CLASSES + ENV_WRITE_LANES - 1)
+
 struct disk_thread {
     struct env_uv *env;
     enum disk_class class;
@@ -51,7 +54,9 @@ struct env_uv {
     uint64_t random[4];
     uint8_t *zeros; /* ENV_UV_ZEROS_BYTES, aligned, never written */
 
-    struct disk_thread threads[DISK_CLASSES];
+    struct disk_thread threads[DISK_THREADS_MAX];
+    unsigned n_threads; /* with a queue; one that could not be started counts as exited */
+    bool has_lanes;
     uv_poll_t done_poll;
     uv_check_t done_check; /* calls back the done list, whatever has woken the loop */
     int done_fd;           /* eventfd: something is in the done list, or a thread has ended */
@@ -96,6 +101,7 @@ void env_uv_disk_stop(struct env_uv *env);
 void env_uv_disk_drain(struct env_uv *env);
 void env_uv_submit(struct env *env, struct env_disk_req *req);
 void env_uv_defer_writes(struct env *env, bool defer);
+struct env_write_budget *env_uv_open_lanes(struct env *env);
 void env_uv_close_file(struct env *env, struct env_file *file);
 uint64_t env_uv_free_bytes(struct env *env);
 

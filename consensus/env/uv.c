@@ -235,6 +235,7 @@ static const struct env_ops uv_ops = {
     .free_bytes = env_uv_free_bytes,
     .submit = env_uv_submit,
     .defer_writes = env_uv_defer_writes,
+    .open_lanes = env_uv_open_lanes,
     .log = log_line,
     .fail_stop = fail_stop,
 };

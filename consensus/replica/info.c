@@ -113,6 +113,8 @@ static void log_info(const struct replica *r, struct replica_info *info)
     info->first = wal_first(r->log.wal);
     info->wal_writes = stats.writes;
     info->wal_bytes = stats.bytes;
+    info->wal_overlapped = stats.overlapped;
+    info->wal_padding_bytes = stats.padding_bytes;
     info->wal_last_us = stats.last_write_us;
     info->wal_max_us = stats.max_write_us;
     info->wal_ewma_us = stats.ewma_write_us;

@@ -18,7 +18,7 @@ static void count(struct replica *r, uint64_t index, size_t len)
     const uint64_t every = r->config.snapshots.keep_bytes / (COMPACTION_POINTS / 2);
     const uint64_t apart = every > POINT_BYTES_MIN ? every : POINT_BYTES_MIN;
 
-    c->bytes += len + ENTRY_BYTES;
+    c->bytes += len + ENTRY_BYTES + (PLANT(PLANT_PADDING_UNCOUNTED) ? 0 : wal_gap_before(r->log.wal, index));
     if (c->n_points > 0 && c->bytes - c->points[c->n_points - 1].bytes < apart) {
         return;
     }

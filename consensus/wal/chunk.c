@@ -3,9 +3,14 @@
 
 #include "consensus/wal/internal.h"
 
+static size_t spares_max(const struct wal *wal)
+{
+    return wal->budget != NULL ? WAL_SPARE_CHUNKS : 2;
+}
+
 static struct wal_chunk *chunk_new(struct wal *wal, size_t need)
 {
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < spares_max(wal); i++) {
         struct wal_chunk *spare = wal->spare[i];
         if (spare != NULL && spare->cap >= need) {
             wal->spare[i] = NULL;
@@ -41,7 +46,7 @@ void wal_chunk_free(struct wal_chunk *chunk)
 
 void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk)
 {
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < spares_max(wal); i++) {
         if (wal->spare[i] == NULL && chunk->cap <= WAL_CHUNK_BYTES + ENV_BLOCK) {
             wal->spare[i] = chunk;
             return;

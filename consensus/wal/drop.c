@@ -145,7 +145,7 @@ static void drop_done_cb(struct env_disk_req *req, enum env_status status)
     wal_segments_has_space(wal);
     wal_segments_prepare(wal);
     if (wal->flush_seq > wal->durable_seq) {
-        wal_write_submit(wal); /* may have waited for a file */
+        wal_submit(wal); /* may have waited for a file */
     }
 }
 

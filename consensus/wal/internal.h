@@ -1,5 +1,5 @@
-/* What the files of the WAL share: wal.c (interface), write.c (buffers and disk writes), segment.c (files), drop.c,
- * recover.c, scan.c and read.c. Nobody else includes this. */
+/* What the files of the WAL share: wal.c (interface), write.c (buffers), submit.c (disk writes), segment.c (files),
+ * drop.c, recover.c, scan.c and read.c. Nobody else includes this. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_INTERNAL_H
 #define LOCKSTEP_CONSENSUS_WAL_INTERNAL_H
 
@@ -8,12 +8,15 @@
 #include "consensus/wal/wal.h"
 #include "consensus/wal/format.h"
 #include "consensus/wal/index.h"
+#include "consensus/wal/overlap.h"
 
 #define WAL_SEGMENT_BYTES_DEFAULT (16u << 20)
 #define WAL_SEGMENT_BYTES_MAX (1u << 30)
 #define WAL_ENTRY_BYTES_DEFAULT (8u << 20) /* of wal_config.entry_bytes */
 /* One disk write carries at most this, unless a single record is larger. */
 #define WAL_CHUNK_BYTES (4u << 20)
+/* Buffers kept for reuse: one for each write in flight, and the open one. */
+#define WAL_SPARE_CHUNKS (ENV_WRITE_LANES + 1u)
 /* When nothing was appended for this long, one mark is written. It protects the last records against being taken for a
  * torn tail. */
 #define WAL_IDLE_MARK_US 100000u
@@ -57,6 +60,10 @@ struct wal_chunk {
     uint64_t last_index; /* last index of the log once this is durable; lower if entries are replaced meanwhile */
     uint64_t entry_bytes;
     uint64_t n_entries;
+    /* Set when it is submitted. */
+    struct env_disk_req req;
+    struct wal_overlap_write write;
+    bool is_written; /* it only waits for earlier writes */
 };
 
 struct wal_read_op;
@@ -79,8 +86,8 @@ struct wal {
     /* The chain of records. */
     uint64_t seq; /* of the last record appended */
     uint64_t durable_seq;
-    uint64_t chain; /* `check` of the last record appended */
-    bool last_is_mark;
+    uint64_t chain;    /* `check` of the last record appended */
+    bool last_is_mark; /* padding does not count */
 
     /* Segments, ascending without gap: `segments[i].generation == segments[0].generation + i`. */
     struct wal_segment *segments;
@@ -108,19 +115,22 @@ struct wal {
     bool retrying;
     uint64_t retry_us;
 
-    /* Chunks, oldest first; the first may be in flight, the last may be open. */
+    /* Chunks, oldest first; the first `n_submitted` are in flight, the last may be open. */
     struct wal_chunk *head;
     struct wal_chunk *tail;
-    struct wal_chunk *open;        /* records go into this one: the last, or NULL */
-    struct wal_chunk *reserved;    /* in the order in which they will be used */
-    struct wal_chunk *spare[2];    /* buffers kept for reuse */
+    struct wal_chunk *open;     /* records go into this one: the last, or NULL */
+    struct wal_chunk *reserved; /* in the order in which they will be used */
+    struct wal_chunk *spare[WAL_SPARE_CHUNKS];
     uint8_t last_block[ENV_BLOCK]; /* the last, partial block of the last closed chunk */
     size_t last_block_used;
-    bool writing;
+    unsigned n_submitted;
+    struct wal_chunk *submitted; /* the last of them, or NULL */
     uint32_t writing_generation;
     uint64_t flush_seq; /* write everything up to here, as soon as possible */
-    struct env_disk_req write_req;
-    uint64_t write_start_us;
+    struct wal_overlap overlap;
+    struct env_write_budget *budget; /* NULL until the env has opened its lanes */
+    struct env_timer overlap_timer;
+    uint64_t overlap_due_us; /* of that timer; 0: it is not set */
     uint64_t pending_bytes;
     struct env_timer idle_timer;
     bool idle_armed;
@@ -143,7 +153,7 @@ bool wal_is_refusal(enum env_status status);
 bool wal_chunk_reserve(struct wal *wal, size_t need);
 /* Give back what was reserved and not used. */
 void wal_chunk_unreserve(struct wal *wal);
-/* The chunk is no longer needed. Up to two buffers of the usual size are kept for reuse. */
+/* The chunk is no longer needed. A few buffers of the usual size are kept for reuse. */
 void wal_chunk_recycle(struct wal *wal, struct wal_chunk *chunk);
 void wal_chunk_free(struct wal_chunk *chunk); /* may be NULL */
 
@@ -156,12 +166,18 @@ void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry,
 bool wal_write_mark(struct wal *wal, bool may_roll);
 /* Append a reset, and forget all entries. False: no memory, and nothing has changed. */
 bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term);
-void wal_write_submit(struct wal *wal);
+/* Fill the open chunk up to the end of a block, if there is room, so that the next chunk shares no block with it. */
+void wal_write_pad(struct wal *wal);
 void wal_write_close_chunk(struct wal *wal);
 void wal_write_clip(struct wal *wal, uint64_t from);
 void wal_write_idle_cb(struct env_timer *timer);
 void wal_write_arm_idle(struct wal *wal);
 void wal_write_fini(struct wal *wal);
+
+/* submit.c */
+/* Start the next write, if it may start now. */
+void wal_submit(struct wal *wal);
+void wal_submit_due_cb(struct env_timer *timer);
 
 /* drop.c */
 /* Begin to remove the oldest segment, if that is due. True: an operation is under way. */

@@ -2,7 +2,7 @@
  *
  * The log is a chain: each record names the checksum of the record before it, and has the next sequence number. Let S
  * be the sequence number of the last record that can be reached from the first one. There may be intact records after
- * it, since a disk may write the later blocks of a write before the earlier ones. They are not part of the log, but
+ * it, since a disk may write later blocks, or later writes (submit.c), first. They are not part of the log, but
  * they are evidence. Each record says which sequence number was known to be durable when it was written. And a segment
  * is only begun when everything before it is durable. Let M be the highest sequence number that is known to be durable
  * from any record or segment.
@@ -14,8 +14,9 @@
  * prevent this, one more record says that everything before it is durable. An idle log writes this record at most
  * WAL_IDLE_MARK_US after its last write. Closing the log writes it, too.
  *
- * Cutting writes nothing. The records after the cut can't become part of the log again. The first new record contains a
- * random number, so its checksum is new. No old record refers to that checksum.
+ * The records after the cut must never become part of the log again. The first new record contains a random number, so
+ * no old record refers to its checksum. But the write of that record may be torn too: it could leave the header of the
+ * first cut record (the stump), and happen to supply the bytes that its payload lacked. So cutting erases the stump.
  *
  * The records that were read may not be durable yet: after a crash of the process alone, the system may have them only
  * in memory. So the blocks of all records above M are written again before they count as durable.
@@ -211,7 +212,7 @@ static enum wal_status resume(struct wal_recovery *rec)
                  rec->end_generation, (unsigned long long)rec->end_offset, (unsigned long long)wal->index.last);
         env->ops->log(env, 1, text);
     }
-    if (rec->seq > rec->mark) {
+    if (rec->seq > rec->mark || rec->has_stump) {
         struct wal_segment *segment = &wal->segments[wal->current];
         enum env_status status = env->ops->write_sync(env, segment->file, rec->tail_offset, rec->tail, rec->tail_len);
         if (status != ENV_OK) {

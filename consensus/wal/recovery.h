@@ -45,6 +45,7 @@ struct wal_recovery {
     size_t tail_cap;
     size_t tail_len;
     uint64_t tail_offset;
+    bool has_stump; /* a torn record may begin at the end of the chain; in `tail` it is erased */
 };
 
 /* scan.c: read all files, and follow the chain of records to its end. Refuses a log in which anything durable is

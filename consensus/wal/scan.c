@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/little_endian.h"
 #include "consensus/wal/recovery.h"
 
 /* Grow a scratch buffer without keeping its content. */
@@ -213,7 +214,8 @@ static size_t search_behind(struct wal_recovery *rec, const struct wal_found *fo
     return n;
 }
 
-/* Keep the blocks that hold records above the mark, and the last, partial block, which the next write continues. */
+/* Keep the blocks that hold records above the mark, and the last, partial block, which the next write continues. A
+ * stump may begin a block: then that block is kept too, as zeros. */
 static bool keep_tail(struct wal_recovery *rec, const struct wal_header *header, size_t end)
 {
     size_t from = end;
@@ -222,7 +224,7 @@ static bool keep_tail(struct wal_recovery *rec, const struct wal_header *header,
         from = (size_t)rec->offsets[first - header->first_seq] * 8;
     }
     from = from / ENV_BLOCK * ENV_BLOCK;
-    size_t len = wal_round_block(end - from);
+    size_t len = wal_round_block(end - from + (rec->has_stump ? 1 : 0));
     if (!scratch(&rec->tail, &rec->tail_cap, len > 0 ? len : ENV_BLOCK)) {
         return false;
     }
@@ -303,6 +305,7 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     rec->behind_bytes = 0;
     /* Every write ends with zeros up to the end of a block. What follows may be old bytes of a recycled file. */
     (void)search_behind(rec, found, end, wal_round_block(end));
+    rec->has_stump = rec->behind_bytes > 0 && end < found->size && le_get64(rec->buf + end) != 0;
     rec->n_used++;
     return keep_tail(rec, header, end) ? WAL_OK : WAL_NO_MEMORY;
 }

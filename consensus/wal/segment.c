@@ -148,7 +148,7 @@ static void create_done_cb(struct env_disk_req *req, enum env_status status)
     wal_segments_has_space(wal);
     wal_segments_prepare(wal);
     if (wal->flush_seq > wal->durable_seq) {
-        wal_write_submit(wal);
+        wal_submit(wal);
     }
 }
 

@@ -53,19 +53,21 @@ static void config_complete(struct wal *wal, const struct wal_config *config)
 
 static enum wal_status timers_init(struct wal *wal)
 {
-    wal->idle_timer.data = wal;
-    wal->idle_timer.cb = wal_write_idle_cb;
-    wal->retry_timer.data = wal;
-    wal->retry_timer.cb = wal_segments_retry_cb;
-    enum env_status status = wal->env->ops->timer_init(wal->env, &wal->idle_timer);
-    if (status != ENV_OK) {
-        return wal_status_of(status);
+    struct env_timer *const timers[] = {&wal->idle_timer, &wal->retry_timer, &wal->overlap_timer};
+
+    wal->idle_timer = (struct env_timer){.data = wal, .cb = wal_write_idle_cb};
+    wal->retry_timer = (struct env_timer){.data = wal, .cb = wal_segments_retry_cb};
+    wal->overlap_timer = (struct env_timer){.data = wal, .cb = wal_submit_due_cb};
+    for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++) {
+        const enum env_status status = wal->env->ops->timer_init(wal->env, timers[i]);
+        if (status != ENV_OK) {
+            while (i-- > 0) {
+                wal->env->ops->timer_fini(wal->env, timers[i]);
+            }
+            return wal_status_of(status);
+        }
     }
-    status = wal->env->ops->timer_init(wal->env, &wal->retry_timer);
-    if (status != ENV_OK) {
-        wal->env->ops->timer_fini(wal->env, &wal->idle_timer);
-    }
-    return wal_status_of(status);
+    return WAL_OK;
 }
 
 static void wal_free(struct wal *wal)
@@ -154,7 +156,7 @@ void wal_destroy_if_done(struct wal *wal)
 /* Leave a mark behind the last record, so that the next recovery knows all of it was durable. */
 static void close_clean(struct wal *wal)
 {
-    if (wal->failed || wal->writing || wal->pending_bytes > 0) {
+    if (wal->failed || wal_is_writing(wal) || wal->pending_bytes > 0) {
         return;
     }
     if (!wal->last_is_mark && !wal_write_mark(wal, false)) {
@@ -187,6 +189,7 @@ void wal_close(struct wal *wal)
     wal->closing = true;
     wal->env->ops->timer_fini(wal->env, &wal->idle_timer);
     wal->env->ops->timer_fini(wal->env, &wal->retry_timer);
+    wal->env->ops->timer_fini(wal->env, &wal->overlap_timer);
     wal_reads_fini(wal);
     wal_destroy_if_done(wal);
 }
@@ -246,6 +249,18 @@ uint32_t wal_len_of(const struct wal *wal, uint64_t index)
     return place.len;
 }
 
+uint64_t wal_gap_before(const struct wal *wal, uint64_t index)
+{
+    struct wal_place before, place;
+    if (!holds(wal, index) || !holds(wal, index - 1)) {
+        return 0;
+    }
+    wal_index_get(&wal->index, index - 1, &before);
+    wal_index_get(&wal->index, index, &place);
+    const uint64_t end = before.offset + wal_record_size(before.len);
+    return place.generation == before.generation && place.offset > end + 2 * WAL_MARK_BYTES ? place.offset - end : 0;
+}
+
 static void check_entries(const struct wal *wal, const struct wal_entry *entries, unsigned n)
 {
     assert(entries[0].index >= wal->index.first);
@@ -296,12 +311,12 @@ void wal_flush(struct wal *wal)
         return; /* a mark alone is not written now, but with the next entries or by the idle timer */
     }
     wal->flush_seq = wal->seq;
-    wal_write_submit(wal);
+    wal_submit(wal);
 }
 
 void wal_set_awaited(struct wal *wal, bool awaited)
 {
-    const bool has_next = wal->head != NULL && wal->head->next != NULL;
+    const bool has_next = wal->tail != wal->head && wal->tail != wal->submitted;
 
     if (wal->env->ops->defer_writes != NULL) {
         wal->env->ops->defer_writes(wal->env, !awaited && !has_next);
@@ -324,7 +339,7 @@ enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term)
 
 bool wal_is_writing(const struct wal *wal)
 {
-    return wal->writing;
+    return wal->n_submitted > 0 && !wal->failed;
 }
 
 uint64_t wal_pending_bytes(const struct wal *wal)
@@ -371,5 +386,5 @@ void wal_stats(const struct wal *wal, struct wal_stats *stats)
     *stats = wal->stats;
     stats->segments = wal->n_ready;
     stats->disk_bytes = wal->disk_bytes;
-    stats->waits_us = wal->writing ? wal->env->ops->now_us(wal->env) - wal->write_start_us : 0;
+    stats->waits_us = wal_is_writing(wal) ? wal->env->ops->now_us(wal->env) - wal->head->write.started_us : 0;
 }

@@ -2,8 +2,8 @@
  * or of what entries mean. Loop thread only. Format: docs/internals/FORMATS.md, section WAL.
  *
  * Records are only ever appended. To truncate the log, a record replaces older ones: if its index is not above the last
- * one, it replaces everything from that index on. One disk write is in flight at a time. Records that are appended
- * meanwhile go into the next write (group commit). */
+ * one, it replaces everything from that index on. Records that are appended during a disk write go into the next one
+ * (group commit). On a slow disk, that one may start before the first has ended (overlap.h). */
 #ifndef LOCKSTEP_CONSENSUS_WAL_WAL_H
 #define LOCKSTEP_CONSENSUS_WAL_WAL_H
 
@@ -41,6 +41,8 @@ struct wal_config {
     /* How many old segments wal_drop_prefix may keep for reuse, besides the one that is always prepared; default 8.
      * They count in wal_room. */
     uint32_t recycle_max;
+    /* The part of wal_room that the caller keeps free. With less than twice as much room, writes are not padded. */
+    uint64_t reserve_bytes;
     /* Index and term of the newest good snapshot, 0: there is none. A log that begins behind start_index + 1 is
      * refused (WAL_CORRUPT). If the log ends before start_index, or has another term there, an installation was
      * interrupted: the log is reset to the snapshot. So after wal_open, wal_first() - 1 <= start_index <= wal_last().
@@ -81,6 +83,9 @@ uint64_t wal_term_of(const struct wal *wal, uint64_t index);
 enum wal_entry_type wal_type_of(const struct wal *wal, uint64_t index);
 /* Bytes of data of a held entry. */
 uint32_t wal_len_of(const struct wal *wal, uint64_t index);
+/* Bytes of padding and replaced records between an entry and the one before it in its segment. 0 if either is not held,
+ * or for as little as the marks of a restart. */
+uint64_t wal_gap_before(const struct wal *wal, uint64_t index);
 
 /* Append `n` entries with consecutive indexes, the first at most wal_last() + 1; existing entries from there on are
  * replaced. The data is copied before return, and written with the next wal_flush. WAL_NO_MEMORY: nothing has changed.
@@ -97,7 +102,7 @@ void wal_drop_prefix(struct wal *wal, uint64_t index);
  * crash before that, wal_open finds the old log and repeats the reset. Old segments are removed once the record is
  * durable. On an error (WAL_NO_MEMORY, WAL_IO) nothing has changed. */
 enum wal_status wal_reset(struct wal *wal, uint64_t index, uint64_t term) __attribute__((warn_unused_result));
-/* Start writing what was appended. If a write is in flight, the rest follows when that is done. */
+/* Start writing what was appended. If a write is in flight, the rest follows when that is done, or sooner. */
 void wal_flush(struct wal *wal);
 /* Does anything wait for `persisted`? If not, and no further write waits either, the end of a write does not wake the
  * loop: it is reported with the next event. Call it again at the end of each loop iteration. */
@@ -135,7 +140,9 @@ struct wal_stats {
     uint64_t last_write_us, max_write_us, ewma_write_us;
     uint64_t min_write_us; /* the shortest of late: what the disk alone takes */
     uint64_t total_write_us;
-    uint64_t waits_us; /* age of the write that is under way, 0: none is */
+    uint64_t waits_us;   /* age of the oldest write in flight, 0: there is none */
+    uint64_t overlapped; /* writes that started while another was in flight */
+    uint64_t padding_bytes;
     uint64_t segments, disk_bytes;
     uint64_t recycled, removed; /* old segments */
 };

@@ -1,16 +1,16 @@
-/* The writing half of the WAL: records are put into chunks, and chunks go to disk one at a time.
+/* The writing half of the WAL: records are put into chunks, which submit.c writes to disk.
  *
  * 1. wal_append copies records into the open chunk.
  * 2. wal_flush closes the chunk, notes in its last record which records are known to be durable, and submits it.
- * 3. Records that are appended meanwhile fill the next chunk, which is written when the first one is durable (group
- *    commit).
+ * 3. Records that are appended meanwhile fill the next chunk (group commit).
  * 4. Each completion raises durable_seq. Of the chunk's entries that are still in the log, `persisted` reports the
  * highest index.
  *
  * Blocks. The disk writes whole blocks. So if the last chunk ended within a block, the next one repeats the bytes of
  * that block first. Zeros fill its own last block. The shared block is written twice, with the same bytes
  * for its old records. So a power cut that leaves any mixture of old and new sectors leaves these records intact. For
- * that reason the bytes of a record never change after its chunk was closed.
+ * that reason the bytes of a record never change after its chunk was closed. A padded chunk ends with its block,
+ * so the next one repeats nothing, and both can be written at once.
  *
  * Failures. After a failed write the WAL accepts nothing more. If there is no memory, wal_append refuses before
  * anything has changed. If a segment can't be created, its chunks wait in memory. The caller bounds them by asking
@@ -183,7 +183,9 @@ void wal_write_close_chunk(struct wal *wal)
     }
     assert(chunk->has_record);
     wal->open = NULL;
-    wal->chain = wal_record_stamp(chunk->buf + chunk->last_record, wal->durable_seq);
+    const bool is_hasty = PLANT(PLANT_MARK_IN_FLIGHT) && wal->submitted != NULL;
+    wal->chain =
+        wal_record_stamp(chunk->buf + chunk->last_record, is_hasty ? wal->submitted->last_seq : wal->durable_seq);
     if (chunk->begins_segment) {
         wal_header_stamp(chunk->buf, wal->durable_seq);
     }
@@ -248,6 +250,36 @@ static void put_mark(struct wal *wal)
     struct wal_entry entry = {.data = &nonce, .len = sizeof nonce};
     struct wal_place place;
     put(wal, WAL_RECORD_MARK, &entry, &place);
+}
+
+/* Padding is a long mark. Its payload is random: if it were zeros, the zeros that end a later write could complete a
+ * torn padding record, and so link the writes after it to the log again. */
+void wal_write_pad(struct wal *wal)
+{
+    uint64_t payload[(ENV_BLOCK + WAL_NONCE_BYTES) / sizeof(uint64_t)];
+    const struct cursor cursor = cursor_now(wal);
+    const size_t rest = ENV_BLOCK - cursor.chunk_used % ENV_BLOCK;
+    const size_t size = rest < WAL_MARK_BYTES ? rest + ENV_BLOCK : rest;
+    const uint64_t reserve = PLANT(PLANT_PADDING_IN_RESERVE) ? 0 : 2 * wal->config.reserve_bytes;
+
+    assert(cursor.in_chunk);
+    if (rest == ENV_BLOCK || cursor_rolls(&cursor, size, WAL_MARK_BYTES) || cursor_needs_chunk(&cursor, size) ||
+        wal_room(wal) < reserve + size) {
+        return;
+    }
+    const struct wal_entry entry = {.data = payload, .len = size - WAL_RECORD_BYTES};
+    const uint64_t nonce = wal->env->ops->random(wal->env);
+    assert(entry.len <= sizeof payload);
+    for (size_t i = 0; i < entry.len / sizeof nonce; i++) {
+        payload[i] = nonce;
+    }
+    /* Padding can't say that the entries of its own write are durable, so they still need the idle mark. */
+    const bool was_mark = wal->last_is_mark;
+    struct wal_place place;
+    put(wal, WAL_RECORD_MARK, &entry, &place);
+    wal->last_is_mark = was_mark || PLANT(PLANT_PADDING_AS_MARK);
+    wal->stats.padding_bytes += size;
+    assert(wal->open->used % ENV_BLOCK == 0);
 }
 
 /* Go on in the next segment that has room for a record of `size` bytes, and for `behind` more. The steps are those of
@@ -315,6 +347,9 @@ bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term)
 void wal_write_clip(struct wal *wal, uint64_t from)
 {
     for (struct wal_chunk *chunk = wal->head; chunk != NULL; chunk = chunk->next) {
+        if (PLANT(PLANT_CLIP_OLDEST_WRITE) && chunk == wal->submitted && chunk != wal->head) {
+            continue;
+        }
         if (chunk->last_index >= from && !PLANT(PLANT_LOST_TRUNCATE)) {
             chunk->last_index = from - 1;
         }
@@ -322,105 +357,6 @@ void wal_write_clip(struct wal *wal, uint64_t from)
     if (wal->durable >= from) {
         wal->durable = from - 1;
     }
-}
-
-static uint64_t shortest(uint64_t before, uint64_t took_us)
-{
-    return before == 0 || took_us < before ? took_us : before + (took_us - before) / 256;
-}
-
-static void count_write(struct wal *wal, const struct wal_chunk *chunk)
-{
-    struct wal_stats *stats = &wal->stats;
-    const uint64_t ended_us = wal->write_req.ended_us != 0 ? wal->write_req.ended_us : wal->env->ops->now_us(wal->env);
-    const uint64_t took_us = ended_us > wal->write_start_us ? ended_us - wal->write_start_us : 0;
-    stats->writes++;
-    stats->bytes += wal->write_req.len;
-    stats->entries += chunk->n_entries;
-    stats->last_write_us = took_us;
-    stats->total_write_us += took_us;
-    wal->longest_us = took_us > wal->longest_us ? took_us : wal->longest_us;
-    if (took_us > stats->max_write_us) {
-        stats->max_write_us = took_us;
-    }
-    stats->min_write_us = shortest(stats->min_write_us, took_us);
-    stats->ewma_write_us = stats->writes == 1 ? took_us : (stats->ewma_write_us * 15 + took_us) / 16;
-}
-
-static void write_done_cb(struct env_disk_req *req, enum env_status status)
-{
-    struct wal *wal = req->data;
-    struct wal_chunk *chunk = wal->head;
-    assert(wal->writing);
-    wal->writing = false;
-    wal->in_flight--;
-    if (wal->closing) {
-        wal_destroy_if_done(wal);
-        return;
-    }
-    if (status != ENV_OK) {
-        wal_fail(wal, status);
-        return;
-    }
-    count_write(wal, chunk);
-    wal->head = chunk->next;
-    if (wal->head == NULL) {
-        wal->tail = NULL;
-    }
-    assert(chunk->last_seq > wal->durable_seq);
-    wal->durable_seq = chunk->last_seq;
-    wal->pending_bytes -= chunk->entry_bytes;
-    wal->durable_generation = chunk->generation;
-    uint64_t index = chunk->last_index;
-    wal_chunk_recycle(wal, chunk);
-
-    bool advanced = index > wal->durable;
-    if (advanced) {
-        wal->durable = index;
-    }
-    if (wal->flush_seq > wal->durable_seq) {
-        wal_write_submit(wal);
-    }
-    wal_write_arm_idle(wal);
-    wal_drop_advance(wal);
-    if (advanced) {
-        wal->config.persisted(wal->config.ctx, index, wal_index_term(&wal->index, index));
-    }
-}
-
-void wal_write_submit(struct wal *wal)
-{
-    struct wal_chunk *chunk = wal->head;
-    if (chunk == NULL || wal->writing || wal->failed || wal->closing) {
-        return;
-    }
-    struct wal_segment *segment = wal_segment_of(wal, chunk->generation);
-    if (segment->state != WAL_SEGMENT_READY) {
-        wal_segments_prepare(wal); /* its creation submits the chunk */
-        return;
-    }
-    if (chunk == wal->open) {
-        wal_write_close_chunk(wal);
-    }
-    if (chunk->generation != wal->writing_generation) {
-        wal_segments_retire(wal, wal->writing_generation, chunk->generation);
-        wal->writing_generation = chunk->generation;
-    }
-    size_t len = (chunk->used + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
-    memset(chunk->buf + chunk->used, 0, len - chunk->used);
-    wal->write_req = (struct env_disk_req){
-        .op = ENV_DISK_WRITE,
-        .file = segment->file,
-        .offset = chunk->offset,
-        .buf = chunk->buf,
-        .len = len,
-        .data = wal,
-        .cb = write_done_cb,
-    };
-    wal->writing = true;
-    wal->in_flight++;
-    wal->write_start_us = wal->env->ops->now_us(wal->env);
-    wal->env->ops->submit(wal->env, &wal->write_req);
 }
 
 /* The timer is armed once and looks at the clock when it fires: a busy log does not move it at every write. */
@@ -437,7 +373,7 @@ void wal_write_idle_cb(struct env_timer *timer)
 {
     struct wal *wal = timer->data;
     wal->idle_armed = false;
-    if (wal->failed || wal->writing) {
+    if (wal->failed || wal_is_writing(wal)) {
         return; /* the completion arms it again */
     }
     uint64_t now_us = wal->env->ops->now_us(wal->env);
@@ -451,7 +387,7 @@ void wal_write_idle_cb(struct env_timer *timer)
     }
     if (wal->last_is_mark || wal_write_mark(wal, false)) {
         wal->flush_seq = wal->seq;
-        wal_write_submit(wal);
+        wal_submit(wal);
     }
 }
 
@@ -463,7 +399,7 @@ void wal_write_fini(struct wal *wal)
         wal->head = chunk->next;
         wal_chunk_free(chunk);
     }
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < WAL_SPARE_CHUNKS; i++) {
         wal_chunk_free(wal->spare[i]);
     }
 }

@@ -10,7 +10,7 @@
 #include "consensus/replica.h"
 #include "store/levels.h"
 
-#define PROPOSALS_MAX 16u
+#define PROPOSALS_MAX 32u
 #define READS_MAX 16u
 #define TIMEOUT_MS 300u
 

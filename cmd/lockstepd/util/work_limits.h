@@ -16,7 +16,7 @@ struct work_limits {
 
 #define WORK_LIMITS_DEFAULT                                                                                            \
     {                                                                                                                  \
-        .entries_in_flight = 4, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20, .move_bytes = 64u << 10 \
+        .entries_in_flight = 8, .round_trips = 64, .victims = 1000, .forward_bytes = 1u << 20, .move_bytes = 64u << 10 \
     }
 
 /* Returns the defaults, unless a test links its own definition. */
