@@ -11,6 +11,7 @@ struct sim_disk_op {
     struct sim_disk *disk;
     struct env_disk_req *req;
     uint64_t sum; /* of a write's buffer when the request was submitted: the buffer must not change */
+    bool is_overlapped, is_held;
     struct sim_disk_op *next;
 };
 
@@ -47,6 +48,64 @@ static void op_start(struct sim_disk *disk, struct sim_disk_op *op)
     sim_world_after(disk->world, &op->task, us * disk->slow_factor);
 }
 
+/* The running request of a lane, or NULL. */
+static struct sim_disk_op *lane_first(const struct sim_file *file, unsigned lane)
+{
+    struct sim_disk_op *op = file->first;
+
+    while (op != NULL && op->req->lane != lane) {
+        op = op->next;
+    }
+    return op;
+}
+
+static bool are_parallel_writes(const struct env_disk_req *a, const struct env_disk_req *b)
+{
+    return a->op == ENV_DISK_WRITE && b->op == ENV_DISK_WRITE && a->lane != b->lane;
+}
+
+static void op_enqueue(struct sim_disk *disk, struct sim_file *file, struct sim_disk_op *op)
+{
+    const struct env_disk_req *req = op->req;
+    struct sim_disk_op **link = &file->first;
+    bool overlaps = false;
+
+    sim_disk_contract(disk, req->lane < (req->op == ENV_DISK_WRITE && file->stable == NULL ? ENV_WRITE_LANES : 1),
+                      "no such lane", file->name);
+    for (; *link != NULL; link = &(*link)->next) {
+        const struct env_disk_req *other = (*link)->req;
+
+        if (are_parallel_writes(req, other)) {
+            sim_disk_contract(disk,
+                              req->offset >= other->offset + other->len || other->offset >= req->offset + req->len,
+                              "parallel writes share a block", file->name);
+            overlaps = (*link)->is_overlapped = true;
+        }
+    }
+    *link = op;
+    disk->overlapped += overlaps;
+    if (lane_first(file, req->lane) == op) {
+        op_start(disk, op);
+    }
+}
+
+static void op_dequeue(struct sim_disk *disk, struct sim_file *file, struct sim_disk_op *op)
+{
+    struct sim_disk_op **link = &file->first;
+    bool overtakes = false;
+
+    assert(lane_first(file, op->req->lane) == op);
+    for (; *link != op; link = &(*link)->next) {
+        overtakes = overtakes || are_parallel_writes(op->req, (*link)->req);
+    }
+    *link = op->next;
+    disk->overtaking += overtakes;
+    struct sim_disk_op *next = lane_first(file, op->req->lane);
+    if (next != NULL) {
+        op_start(disk, next);
+    }
+}
+
 void sim_disk_stall(struct sim_disk *disk, const char *name)
 {
     char before[SIM_FILE_NAME_BYTES];
@@ -54,8 +113,10 @@ void sim_disk_stall(struct sim_disk *disk, const char *name)
     snprintf(before, sizeof before, "%s", disk->stalled);
     snprintf(disk->stalled, sizeof disk->stalled, "%s", name == NULL ? "" : name);
     for (struct sim_file *file = disk->files; file != NULL; file = file->next) {
-        if (strcmp(file->name, before) == 0 && file->first != NULL && file->first->task.position == 0) {
-            op_start(disk, file->first);
+        struct sim_disk_op *op = lane_first(file, 0);
+
+        if (strcmp(file->name, before) == 0 && op != NULL && op->task.position == 0) {
+            op_start(disk, op);
         }
     }
 }
@@ -65,7 +126,9 @@ unsigned sim_disk_stalled(const struct sim_disk *disk)
     unsigned n = 0;
 
     for (const struct sim_file *file = disk->files; file != NULL; file = file->next) {
-        n += file->first != NULL && hangs(disk, file->first);
+        const struct sim_disk_op *op = lane_first(file, 0);
+
+        n += op != NULL && hangs(disk, op);
     }
     return n;
 }
@@ -103,13 +166,7 @@ void sim_disk_submit(struct sim_disk *disk, struct env_disk_req *req)
         op->sum = XXH3_64bits(req->buf, req->len);
     }
     req->file->in_flight++;
-    if (req->file->file->first == NULL) {
-        req->file->file->first = req->file->file->last = op;
-        op_start(disk, op);
-    } else {
-        req->file->file->last->next = op;
-        req->file->file->last = op;
-    }
+    op_enqueue(disk, req->file->file, op);
 }
 
 static enum env_status data_execute(struct sim_disk *disk, struct sim_disk_op *op)
@@ -231,7 +288,9 @@ static void op_fire_cb(struct sim_task *task)
     struct env_disk_req *req = op->req;
     enum env_status status;
 
-    if (req->op == ENV_DISK_WORK && disk->holds_work != NULL && *disk->holds_work) {
+    op->is_held = req->op == ENV_DISK_WRITE && req->file->file->stable == NULL && disk->holds_write != NULL &&
+                  disk->holds_write(disk->holds_ctx, req);
+    if (op->is_held || (req->op == ENV_DISK_WORK && disk->holds_work != NULL && *disk->holds_work)) {
         op_start(disk, op);
         return;
     }
@@ -242,14 +301,8 @@ static void op_fire_cb(struct sim_task *task)
         struct env_file *handle = req->file;
         struct sim_file *file = handle->file;
 
-        assert(file->first == op);
         status = data_execute(disk, op);
-        file->first = op->next;
-        if (file->first == NULL) {
-            file->last = NULL;
-        } else {
-            op_start(disk, file->first);
-        }
+        op_dequeue(disk, file, op);
         handle->in_flight--;
         sim_handle_settle(disk, handle);
     }
@@ -264,6 +317,24 @@ static void op_lose(struct sim_disk *disk, struct sim_disk_op *op)
     disk->lost = op;
 }
 
+static void tear_writes(struct sim_disk *disk, struct sim_file *file)
+{
+    bool overlapped = false;
+
+    for (unsigned lane = 0; lane < ENV_WRITE_LANES; lane++) {
+        const struct sim_disk_op *op = lane_first(file, lane);
+
+        if (op == NULL || op->req->op != ENV_DISK_WRITE || op->req->offset + op->req->len > file->size) {
+            continue;
+        }
+        overlapped = overlapped || op->is_overlapped;
+        if (!op->is_held) {
+            sim_file_tear(disk, file, op->req->offset, op->req->buf, op->req->len);
+        }
+    }
+    disk->overlaps_cut += overlapped;
+}
+
 void sim_disk_crash(struct sim_disk *disk)
 {
     sim_handles_orphan(disk);
@@ -272,8 +343,8 @@ void sim_disk_crash(struct sim_disk *disk)
 
         if (file->stable != NULL) {
             sim_file_crash(disk, file); /* a running write has no effect */
-        } else if (op != NULL && op->req->op == ENV_DISK_WRITE && op->req->offset + op->req->len <= file->size) {
-            sim_file_tear(disk, file, op->req->offset, op->req->buf, op->req->len);
+        } else {
+            tear_writes(disk, file);
         }
         while (op != NULL) {
             struct sim_disk_op *next = op->next;
@@ -281,7 +352,7 @@ void sim_disk_crash(struct sim_disk *disk)
             op_lose(disk, op);
             op = next;
         }
-        file->first = file->last = NULL;
+        file->first = NULL;
     }
     while (disk->name_ops != NULL) {
         struct sim_disk_op *op = disk->name_ops;

@@ -1,12 +1,12 @@
 /* The simulated disk of one node: a directory of files in memory, which survives crashes of the node. Owns the files,
  * and the requests in flight. Knows nothing of what the bytes mean.
  *
- * Requests on one file run one after the other, those on different files in parallel. When a request completes, its
+ * Requests on one file and lane run one after the other, all others in parallel. When a request completes, its
  * effect is durable. A crash ends all requests in flight:
  *
- * - Of a write, each 512-byte sector is old or new.
+ * - Of each running write, each 512-byte sector is old or new, whatever becomes of the other writes.
  * - A create, rename or remove has happened or not. A created file may be too short.
- * - Requests that wait behind another one on the same file have no effect.
+ * - Requests that wait behind another one in their lane have no effect.
  * - Of unsynced data in a bulk file, each sector is on the disk or not.
  *
  * Faults: requests fail, space runs out, the disk is slow, bits of durable data flip. */
@@ -32,9 +32,16 @@ struct sim_disk {
                                * reach the disk */
     uint32_t read_error_ppm;
     const char *unreadable; /* requests to read this file fail; NULL: none */
+    /* A write to a file that is not a bulk file is held if this is true when it would end: it ends once this is false,
+     * and a crash keeps nothing of it. May be NULL. */
+    bool (*holds_write)(void *ctx, const struct env_disk_req *req);
+    void *holds_ctx;
     /* public, read only */
     uint64_t used_bytes;
     uint64_t writes, bytes_written, torn, errors, no_space;
+    uint64_t overlapped;   /* writes that were submitted while another one to their file was in flight */
+    uint64_t overtaking;   /* ... and ended before it */
+    uint64_t overlaps_cut; /* crashes during a write that another had overlapped */
     /* private */
     struct sim_world *world;
     struct sim_random random;

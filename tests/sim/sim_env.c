@@ -229,7 +229,7 @@ static void sim_env_submit(struct env *base, struct env_disk_req *req)
         return;
     }
     if (req->op == ENV_DISK_WRITE && req->file->file->stable == NULL) {
-        env->log_write = req;
+        env->log_writes[req->lane] = req;
     }
     /* If the node dies here, the request has reached the disk. The crash decides whether it has begun. */
     sim_disk_submit(env->disk, req);
@@ -244,23 +244,30 @@ static void sim_env_defer_writes(struct env *env, bool defer)
 bool sim_env_defers(struct sim_env *env, struct env_disk_req *req, enum env_status status)
 {
     req->ended_us = sim_env_now_us(&env->env);
-    if (req != env->log_write) {
+    if (req != env->log_writes[req->lane]) {
         return false;
     }
-    assert(env->deferred == NULL);
-    env->log_write = NULL;
-    env->deferred = env->defers && status == ENV_OK ? req : NULL;
-    return env->deferred != NULL;
+    assert(env->deferred[req->lane] == NULL);
+    env->log_writes[req->lane] = NULL;
+    env->deferred[req->lane] = env->defers && status == ENV_OK ? req : NULL;
+    return env->deferred[req->lane] != NULL;
 }
 
 void sim_env_turn(struct sim_env *env)
 {
-    struct env_disk_req *req = env->deferred;
+    for (unsigned lane = 0; lane < ENV_WRITE_LANES && !env->dead; lane++) {
+        struct env_disk_req *req = env->deferred[lane];
 
-    if (req != NULL && !env->dead) {
-        env->deferred = NULL;
-        req->cb(req, ENV_OK);
+        if (req != NULL) {
+            env->deferred[lane] = NULL;
+            req->cb(req, ENV_OK);
+        }
     }
+}
+
+static struct env_write_budget *sim_env_open_lanes(struct env *env)
+{
+    return &env_of(env)->budget;
 }
 
 static void sim_env_log(struct env *env, int level, const char *text)
@@ -299,6 +306,7 @@ static const struct env_ops sim_env_ops = {
     .free_bytes = sim_env_free_bytes,
     .submit = sim_env_submit,
     .defer_writes = sim_env_defer_writes,
+    .open_lanes = sim_env_open_lanes,
     .log = sim_env_log,
     .fail_stop = sim_env_fail_stop,
 };
@@ -319,9 +327,11 @@ void sim_env_init(struct sim_env *env, struct sim_world *world, struct sim_disk 
 void sim_env_kill(struct sim_env *env)
 {
     env->dead = true;
-    if (env->deferred != NULL) {
-        sim_disk_submit_dead(env->disk, env->deferred);
-        env->deferred = NULL;
+    for (unsigned lane = 0; lane < ENV_WRITE_LANES; lane++) {
+        if (env->deferred[lane] != NULL) {
+            sim_disk_submit_dead(env->disk, env->deferred[lane]);
+            env->deferred[lane] = NULL;
+        }
     }
 }
 

@@ -34,9 +34,10 @@ struct sim_env {
     struct sim_env_owner owner;
     uint64_t id;
     struct sim_timer *timer_list;
-    bool defers;                    /* see defer_writes */
-    struct env_disk_req *log_write; /* in flight */
-    struct env_disk_req *deferred;  /* has ended, and waits for a turn */
+    bool defers;                                      /* see defer_writes */
+    struct env_disk_req *log_writes[ENV_WRITE_LANES]; /* in flight */
+    struct env_disk_req *deferred[ENV_WRITE_LANES];   /* have ended, and wait for a turn */
+    struct env_write_budget budget;
 };
 
 void sim_env_init(struct sim_env *env, struct sim_world *world, struct sim_disk *disk, struct sim_clock *clock,
@@ -45,7 +46,7 @@ void sim_env_init(struct sim_env *env, struct sim_world *world, struct sim_disk 
 void sim_env_clock_changed(struct sim_env *env);
 /* A request has ended. True: it is a deferred write, which does not cause a turn. */
 bool sim_env_defers(struct sim_env *env, struct env_disk_req *req, enum env_status status);
-/* Something else has caused a turn: call back the deferred write, if there is one. */
+/* Something else has caused a turn: call back the deferred writes. */
 void sim_env_turn(struct sim_env *env);
 /* From now on nothing reaches disk or network. */
 void sim_env_kill(struct sim_env *env);

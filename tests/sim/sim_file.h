@@ -13,7 +13,7 @@ struct sim_file {
     uint8_t *stable; /* of a bulk file: the content as of the last sync; NULL: an ordinary file */
     uint64_t stable_size;
     unsigned handles;
-    struct sim_disk_op *first, *last; /* requests; the first one is running */
+    struct sim_disk_op *first; /* requests, oldest first; the first of each lane is running */
     struct sim_file *next;
 };
 

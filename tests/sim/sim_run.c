@@ -29,6 +29,8 @@ const char *const sim_tally_names[SIM_TALLIES] = {
     [SIM_TALLY_FLIPS] = "bits flipped on disk",
     [SIM_TALLY_ERRORS] = "disk requests failed",
     [SIM_TALLY_TORN] = "writes torn",
+    [SIM_TALLY_OVERLAPPED] = "log writes overlapped",
+    [SIM_TALLY_OVERLAPS_CUT] = "crashes during overlapping writes",
     [SIM_TALLY_FULL] = "disks made nearly full",
     [SIM_TALLY_NO_SPACE] = "requests refused by a full disk",
     [SIM_TALLY_SLOW] = "disks made slow",
@@ -70,6 +72,8 @@ static void tally(const struct sim_cluster *cluster, struct sim_run_result *resu
         result->tally[SIM_TALLY_RESUMED] += of.resumed;
         result->tally[SIM_TALLY_ERRORS] += disk->errors;
         result->tally[SIM_TALLY_TORN] += disk->torn;
+        result->tally[SIM_TALLY_OVERLAPPED] += disk->overlapped;
+        result->tally[SIM_TALLY_OVERLAPS_CUT] += disk->overlaps_cut;
         result->tally[SIM_TALLY_NO_SPACE] += disk->no_space;
     }
     const unsigned n = cluster->check.n_configurations;

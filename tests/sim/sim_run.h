@@ -16,7 +16,9 @@ enum sim_tally {
     SIM_TALLY_FLIPS,   /* bits that flipped on disk */
     SIM_TALLY_ERRORS,  /* disk requests that failed */
     SIM_TALLY_TORN,    /* writes of which only a part reached the disk */
-    SIM_TALLY_FULL,    /* disks that were nearly full */
+    SIM_TALLY_OVERLAPPED,
+    SIM_TALLY_OVERLAPS_CUT,
+    SIM_TALLY_FULL, /* disks that were nearly full */
     SIM_TALLY_NO_SPACE,
     SIM_TALLY_SLOW,     /* disks that were slow */
     SIM_TALLY_RATES,    /* changes of a clock's rate, within the bound */
