@@ -5,6 +5,7 @@
 #        ./dev releases secured [--programs DIR]
 #        ./dev releases repository [--programs DIR]
 #        ./dev releases ledger [--programs DIR]
+#        ./dev releases log [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -26,6 +27,9 @@
 #
 # ledger lets 0.4.0 and today's program take turns at a ledger's archive, through an upgrade.
 #
+# log lets 0.4.0 open logs with padded, overlapping writes of today's program, whole and torn by
+# power cuts. It needs a file system with O_DIRECT.
+#
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test
 # holds today's programs against them. Run it once for each release, and commit the folder.
@@ -34,6 +38,6 @@
 # --programs names a directory with the programs of a release, which is then not built.
 
 dev_releases() {
-    run_command build release lockstepd lockstep
+    run_command build release lockstepd lockstep lockstep_faults
     exec python3 "$ROOT/tests/releases/release.py" "$@"
 }

@@ -25,7 +25,8 @@ CODE = (*PROGRAMS, "tests/*", "jepsen/faults/*", "jepsen/CMakeLists.txt", "!*.py
 SIMULATOR = (*PROGRAMS, "!cmd/lockstep/*", "!cmd/sync/*", "tests/CMakeLists.txt", "tests/sim/*", "!*.md",
              "scripts/dev_sim.sh")
 FAULTS = (*PROGRAMS, "!cmd/sync/*", "jepsen/*", "!*.md", "!*.svg", "scripts/dev_jepsen.sh")
-UPGRADES = (*PROGRAMS, "tests/releases/*", "tests/integration/*", "scripts/dev_releases.sh")
+UPGRADES = (*PROGRAMS, "tests/releases/*", "tests/integration/*", "jepsen/faults/*", "jepsen/CMakeLists.txt",
+            "scripts/dev_releases.sh")
 SOAK = (*PROGRAMS, "tests/soak/*", "tests/integration/*", "tests/fuzz/corpus/*", "jepsen/faults/*", "jepsen/CMakeLists.txt",
         "scripts/dev_soak.sh")
 FUZZERS = (*CODE, "!tests/sim/*", "!tests/integration/*", "scripts/dev_fuzz.sh")
@@ -127,6 +128,7 @@ CHECKS = [
     release_run("secured", "secured"),
     release_run("repository", "repository"),
     release_run("ledger", "ledger"),
+    release_run("log", "log"),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),

@@ -14,6 +14,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 
 import ledger_upgrade  # noqa: E402
 import offers  # noqa: E402
+import padded_log  # noqa: E402
 import repository_upgrade  # noqa: E402
 import rolling  # noqa: E402
 import secured_upgrade  # noqa: E402
@@ -104,7 +105,7 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository", "ledger"))):
+    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository", "ledger", "log"))):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -117,6 +118,8 @@ def main():
         print(f"ok   from {recorded()[-1]}: {repository_upgrade.upgrade(programs_of(prebuilt, recorded()[-1]))}")
     elif args.action == "ledger":
         print(f"ok   from {ledger_upgrade.RELEASE}: {ledger_upgrade.upgrade(programs_of(prebuilt, ledger_upgrade.RELEASE))}")
+    elif args.action == "log":
+        print(f"ok   back to {padded_log.RELEASE}: {padded_log.downgrade(programs_of(prebuilt, padded_log.RELEASE))}")
     elif args.action == "secured":
         print(f"ok   from {WITHOUT_ADMISSION}: {secured_upgrade.upgrade(programs_of(prebuilt, WITHOUT_ADMISSION))}")
     else:
