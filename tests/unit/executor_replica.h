@@ -11,7 +11,7 @@
 #include "consensus/replica/commit_time.h"
 #include "store/levels.h"
 
-#define PROPOSALS_MAX 16u
+#define PROPOSALS_MAX 32u
 #define READS_MAX 16u
 #define TIMEOUT_MS 300u
 
