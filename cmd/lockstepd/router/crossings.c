@@ -18,6 +18,11 @@ static unsigned find(const struct crossings *c, uint32_t script)
     return i;
 }
 
+bool crossings_has(const struct crossings *c, uint32_t script)
+{
+    return find(c, script) < CROSSINGS_MAX;
+}
+
 bool crossings_expect(const struct crossings *c, uint32_t script)
 {
     const unsigned i = find(c, script);

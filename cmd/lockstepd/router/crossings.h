@@ -20,6 +20,8 @@ struct crossings {
     } rows[CROSSINGS_MAX];
 };
 
+/* True if the script has ever crossed shards. */
+bool crossings_has(const struct crossings *crossings, uint32_t script);
 /* True if the script should go to the coordinator. */
 bool crossings_expect(const struct crossings *crossings, uint32_t script);
 /* Its shard has declined it. */

@@ -282,7 +282,7 @@ static bool might_overtake(const struct routed *r)
     }
     return q->version != version_of(r) || r->input.to.group != q->last.group || !list_empty(&q->local.declined) ||
            (q->is_coordinated != is_coordinated(r) && !PLANT(PLANT_COORDINATED_OVERTAKEN)) ||
-           (r->input.to.shard != q->last.shard && (r->input.flags & ROUTER_SLOT_ORDER) == 0);
+           (r->input.to.shard != q->last.shard && ((r->input.flags & ROUTER_SLOT_ORDER) == 0 || q->may_cross));
 }
 
 /* All requests in flight to one shard take one transport. Returns an error, or NULL if it is sent or stays queued. */
@@ -337,6 +337,7 @@ static void try_to_send(struct routed *r)
         routed_finish(r, r->outcome == EXEC_SEVERAL_SLOTS ? EXEC_SEVERAL_SLOTS : EXEC_REFUSED, error);
     } else if (r->state == ROUTED_SENT && r->request != NULL) {
         q->last = r->input.to;
+        q->may_cross = r->script != 0 || (q->may_cross && q->n_sent > 1);
         q->is_coordinated = is_coordinated(r);
         q->version = version_of(r);
     }

@@ -102,6 +102,7 @@ struct router_queue {
     unsigned n_sent;         /* in flight ... */
     struct destination last; /* ... the newest of them to here ... */
     bool is_coordinated;     /* ... all or none of them for the coordinator ... */
+    bool may_cross;          /* ... perhaps with a script that has used undeclared slots before ... */
     uint64_t version;        /* ... and all by this router.version; 0 with ROUTER_HERE */
     unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;

@@ -132,7 +132,8 @@ static const char *inspect(struct routed *r, unsigned *shard)
     }
     const bool may_guess =
         error == NULL && *shard != ROUTER_SEVERAL_SHARDS && (r->input.flags & ROUTER_COORDINATED) == 0;
-    r->script = may_guess && r->queue->crossings.n_added > 0 ? hash_scripts(&in) : 0;
+    const uint32_t script = may_guess && r->queue->crossings.n_added > 0 ? hash_scripts(&in) : 0;
+    r->script = script != 0 && crossings_has(&r->queue->crossings, script) ? script : 0;
     if (r->script != 0 && crossings_expect(&r->queue->crossings, r->script) &&
         router_has_coordinator(r->queue->router, r->input.to.group)) {
         *shard = ROUTER_SEVERAL_SHARDS;

@@ -68,10 +68,15 @@ static void early_keys(struct sim_cluster *first)
 static void early_barriers(struct sim_cluster *first)
 {
     struct sharded *s = begin(first);
+    struct pipeline flush;
     char revision[24];
 
     cross_step_expect(s, SHARD_B, "SET {b}k 5", "OK");
-    (void)expect_behind(s, "FLUSHALL", CALL "INCR {b}k", "1");
+    pipeline_connect(&flush, shard_step_leader(s, SHARD_B), true);
+    pipeline_send(&flush, "FLUSHALL");
+    cross_step_await_proposal(s, SHARD_B);
+    cross_step_expect(s, SHARD_B, CALL "INCR {b}k", "1");
+    cross_step_finish(&flush, "OK");
     (void)expect_behind(s, "MSET {a}k 7 {B}k 7", CALL "INCR {B}k", "8");
 
     (void)snprintf(revision, sizeof revision, "%" PRIu64,
@@ -113,7 +118,7 @@ static void early_shared_state(struct sim_cluster *first)
     cross_step_expect(s, SHARD_B, MANY_LOCKS "0", "nil");
     expect_conflict(s, MANY_LOCKS "8000", ONE_LOCK, "1");
     (void)shard_step_ask(s, SHARD_B, "GETFILL {b}f PX 9000");
-    expect_conflict(s, "GETFILL {b}g PX 9000", CALL "DEL {b}f", "0");
+    expect_conflict(s, "GETFILL {b}g PX 9000", CALL "SET {b}f 1", "OK");
 }
 
 /* The id of a timeout has the time of the entry that logs it. */
