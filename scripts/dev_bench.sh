@@ -5,8 +5,8 @@
 # Prints throughput, CPU time, latency, memory and failover times. Takes
 # about ten minutes; --quick takes one. It needs Valkey 9.1 and Redis 8.8, and says how to get them.
 #
-# --report adds the long parts (profile, memory-limit, expiry, shards, move, merge, sync), and writes all
-# tables into docs/BENCHMARKS.md and README.md. With --parts, such as --parts main, it rewrites only those.
+# --report adds the long parts (profile, memory-limit, expiry, shards, move, merge, sync, cloud), and writes
+# all tables into docs/BENCHMARKS.md and README.md. With --parts, such as --parts main, it rewrites only those.
 # It measures the build of the packages (./dev build pgo).
 # ./dev bench --options lists all options, parts and scenarios.
 
@@ -14,7 +14,7 @@ dev_bench() {
     cd "$ROOT"
     if [ "${1:-}" = --options ]; then exec python3 tests/bench/run.py --help; fi
     run_command deps build raft bench
-    run_command build release lockstepd lockstep lockstep-sync floor
+    run_command build release lockstepd lockstep lockstep-sync floor slow_disk slow_link
     if [[ " $* " == *" --report "* && " $*" != *" --lockstepd"* && -z ${LOCKSTEPD:-} ]]; then
         run_command build --programs pgo lockstepd lockstep lockstep-sync
         export LOCKSTEPD=$BUILD/pgo/lockstepd

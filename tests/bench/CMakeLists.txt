@@ -18,6 +18,10 @@ target_link_libraries(search_bench PRIVATE lockstep_flags lockstep_store)
 
 add_executable(floor floor.c)
 target_link_libraries(floor PRIVATE lockstep_flags PkgConfig::OPENSSL)
+add_executable(slow_disk slow_disk.c)
+target_link_libraries(slow_disk PRIVATE lockstep_flags)
+add_executable(slow_link slow_link.c)
+target_link_libraries(slow_link PRIVATE lockstep_flags pthread)
 
 find_package(Python3 COMPONENTS Interpreter)
 if(Python3_FOUND)

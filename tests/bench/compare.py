@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import cloud
 import cpu_profile
 import expiry
 import loads
@@ -179,7 +180,7 @@ MAIN_PARTS = {"loads": loads.measure_loads, "sizes": loads.measure_sizes, "threa
               "tail": loads.measure_tail, "memory": measure_memory, "failover": measure_failover}
 PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_memory_limit, "expiry": measure_expiry,
                       "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
-                      "sync": sync_cost.measure}  # these take minutes
+                      "sync": sync_cost.measure, "cloud": cloud.measure}  # these take minutes
 
 
 def conditions(args: Any, part: str) -> dict[str, Any]:
@@ -197,6 +198,7 @@ def run(args: Any) -> int:
         raise RuntimeError(f"--parts takes a list of: main, {', '.join(PARTS)}")
     if not set(parts) <= {"merge", "sync"}:  # which measure only Lockstep
         args.valkey = systems.find_peer("valkey", args.valkey, required=args.report)
+    if not set(parts) <= {"merge", "sync", "cloud"}:
         args.redis = systems.find_peer("redis", args.redis, required=args.report)
     if file_system(args.dir) in ("tmpfs", "ramfs"):
         raise RuntimeError(f"{args.dir} is in memory, where syncing costs nothing: choose a --dir on a disk")

@@ -243,6 +243,21 @@ def memory_ratio(sizes: dict[str, float], peer: str) -> list[float]:
     return [sizes["lockstep"] / sizes[peer]] if sizes["lockstep"] > 0 and sizes.get(peer, 0) > 0 else []
 
 
+def cloud(data: Data) -> str:
+    valkey = name_of(data, "valkey")
+    names = {"lockstep": "Lockstep, three nodes", "valkey": f"{valkey}, one server",
+             "valkey-replicated": f"{valkey} with two replicas", "etcd": f"{name_of(data, 'etcd')}, three nodes"}
+
+    def cells(runs: Runs, system: str, field: str) -> list[str]:
+        return [figure(runs, system, field, 0.001),
+                cell(ratios(runs, "lockstep", system, field), False) if system != "lockstep" else ""]
+
+    return table(["sync", "system", "median, ms", "ratio", "p99, ms", "ratio", "syncs/s", "measured delay, ms"],
+                 [[f"{sync_ms} ms", names[system], *cells(runs, system, "p50"), *cells(runs, system, "p99"),
+                   figure(runs, system, "syncs_per_s"), figure(runs, system, "delay_us", 0.001)]
+                  for sync_ms, runs in data.get("cloud", {}).items() for system in runs])
+
+
 def memory(data: Data) -> str:
     if "memory" not in data:
         return ""
@@ -437,6 +452,7 @@ SECTIONS = (
     Section(value_sizes, ("sizes",), "Larger values, and a cache"),
     Section(profile, ("profile",), "Where the CPU time goes"),
     Section(latency, ("loads", "tail"), "Latency in ms, median / p99"),
+    Section(cloud, ("cloud",), "Writes with slow disks and links"),
     Section(memory, ("memory",), "Memory"),
     Section(memory_limit, ("memory-limit",), "A full node"),
     Section(expiry, ("expiry",), "Mass expiry"),

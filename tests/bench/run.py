@@ -116,7 +116,7 @@ def arguments():
     parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
     parser.add_argument("--parts", default="", help="comma list; of compare: "
                         "main (loads sizes threads tail memory failover) "
-                        "profile memory-limit expiry shards move merge sync (default main; with --report all); "
+                        "profile memory-limit expiry shards move merge sync cloud (default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "

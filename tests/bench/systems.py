@@ -9,8 +9,9 @@ import socket
 import subprocess
 import urllib.request
 from pathlib import Path
+from typing import Any
 
-from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
+from cluster import HOST, Client, Cluster, Node, Process, free_ports, release_ports, wait_for
 
 # name -> how its --version begins, the oldest version that a report accepts, conda-forge's package
 PEERS = {"valkey": ("Valkey", (9, 1), "valkey-server=9.1"), "redis": ("Redis", (8, 8), "redis-server=8.8")}
@@ -68,11 +69,24 @@ class Certificates:
                             "LOCKSTEP_KEY": client + ".key"}
 
 
+class Hardware:
+    """The disks and links that a system's nodes get. Here they are the machine's own; cloud.py delays them."""
+
+    def disk(self, has_dsync: bool = False) -> list[Any]:
+        """The words before a node's command line. `has_dsync`: it syncs by writing to files with O_DSYNC."""
+        return []
+
+    def link(self, port: int) -> int:
+        """The port at which other nodes reach this one."""
+        return port
+
+
 class System:
     """A system under test. `wait`: how many replicas must confirm each write with WAIT (0: the reply itself says so).
     With `certificates`, the load uses TLS, and so do Lockstep's nodes among themselves."""
 
     wait = 0
+    hardware = Hardware()
 
     def __init__(self, directory, certificates=None):
         self.certificates = certificates
@@ -119,12 +133,27 @@ class System:
                 raise AssertionError("%s ended:\n%s" % (process.argv[0], process.log_text()[-2000:]))
 
 
+class PlacedNode(Node):
+    """`peer_port` is that of its link, and it listens behind that."""
+
+    def __init__(self, node: Node, hardware: Hardware) -> None:
+        super().__init__(node.cluster, node.id, node.port, hardware.link(node.peer_port))
+        self.prefix, self.listening_port = hardware.disk(has_dsync=True), node.peer_port
+
+    def argv(self, flags: Any = ()) -> list[Any]:
+        words = super().argv(flags)
+        words[words.index("--peer-port") + 1] = self.listening_port
+        return self.prefix + words
+
+
 class Lockstep(System):
     def __init__(self, directory, binary=None, flags=(), nodes=3, certificates=None):
         super().__init__(directory, certificates)
         self.cluster = Cluster(nodes, directory=self.dir, flags=flags, binary=binary)
 
     def start(self):
+        if self.hardware is not System.hardware:
+            self.cluster.nodes = [PlacedNode(node, self.hardware) for node in self.cluster.nodes]
         if self.certificates:
             self.ports = free_ports(len(self.cluster.nodes))
             for node, port in zip(self.cluster.nodes, self.ports):
@@ -158,7 +187,7 @@ class Redis(System):
         self.plain_ports = self.ports[:1 + self.wait]
         self._start_one(self.ports[0], ["--tls-port", self.ports[-1]] + self.certificates.flags if self.certificates else [])
         for port in self.plain_ports[1:]:
-            self._start_one(port, ["--replicaof", HOST, self.ports[0]])
+            self._start_one(port, ["--replicaof", HOST, self.hardware.link(self.ports[0])])
         wait_for(lambda: all(Client(port).call("PING") for port in self.plain_ports), 20, "%s to answer" % self.binary,
                  check=self.check)
         if self.wait:
@@ -170,7 +199,7 @@ class Redis(System):
         argv = [self.binary, "--port", port, "--bind", HOST, "--dir", directory, "--save", "",
                 "--appendonly", "yes" if self.durable else "no", "--appendfsync", "always",
                 "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0"]
-        self.processes.append(Process(argv + self.flags + flags, os.path.join(directory, "log")))
+        self.processes.append(Process(self.hardware.disk() + argv + self.flags + flags, os.path.join(directory, "log")))
 
     def _replicated(self):
         for i, port in enumerate(self.plain_ports):
@@ -206,16 +235,17 @@ class Etcd(System):
     def start(self):
         self.ports = free_ports(6)
         clients, peers = self.ports[:3], self.ports[3:]
-        members = ",".join("n%d=http://%s:%d" % (i, HOST, port) for i, port in enumerate(peers))
+        linked = [self.hardware.link(port) for port in peers]
+        members = ",".join("n%d=http://%s:%d" % (i, HOST, port) for i, port in enumerate(linked))
         for i in range(3):
             argv = ["etcd", "--name", "n%d" % i, "--data-dir", os.path.join(self.dir, "n%d" % i),
                     "--listen-client-urls", "http://%s:%d" % (HOST, clients[i]),
                     "--advertise-client-urls", "http://%s:%d" % (HOST, clients[i]),
                     "--listen-peer-urls", "http://%s:%d" % (HOST, peers[i]),
-                    "--initial-advertise-peer-urls", "http://%s:%d" % (HOST, peers[i]),
+                    "--initial-advertise-peer-urls", "http://%s:%d" % (HOST, linked[i]),
                     "--initial-cluster", members, "--initial-cluster-token", "bench", "--log-level", "error",
                     "--quota-backend-bytes", str(8 << 30)]
-            self.processes.append(Process(argv, os.path.join(self.dir, "n%d.log" % i)))
+            self.processes.append(Process(self.hardware.disk() + argv, os.path.join(self.dir, "n%d.log" % i)))
         self.endpoints = ",".join("http://%s:%d" % (HOST, port) for port in clients)
         wait_for(self._healthy, 60, "etcd to be healthy", interval=0.1, check=self.check)
 

@@ -23,13 +23,16 @@ TABLES = {  # part -> the tables that show its figures
     "sizes": {"value_sizes"}, "threads": {"threads"}, "tail": {"latency"}, "memory": {"headline", "memory"},
     "failover": {"headline", "failover"}, "profile": {"profile"}, "memory-limit": {"memory_limit"}, "expiry": {"expiry"},
     "shards": {"shards", "shard_totals", "shard_capacity"}, "move": {"move"},
-    "merge": {"merge_latency", "merge_cpu", "merge_memory"}, "sync": {"sync"},
+    "merge": {"merge_latency", "merge_cpu", "merge_memory"}, "sync": {"sync"}, "cloud": {"cloud"},
 }
+RUN = {"p50": 1, "p99": 2, "syncs_per_s": 3, "delay_us": 4}
 
 
 def published(part, versions):
     """The tables by name, after all parts were measured with OLD and then one again with these versions."""
     data = json.loads(report.RESULTS.read_text(encoding="utf-8"))
+    data.setdefault("cloud", {"1": {"lockstep": [RUN], "valkey": [RUN], "etcd": [RUN]}})
+    data["conditions"].setdefault("cloud", data["conditions"]["loads"])
     for conditions in data["conditions"].values():
         conditions["versions"] = OLD
     again = {part: data[part], "conditions": {part: copy.deepcopy(data["conditions"][part]) | {"versions": versions}}}

@@ -1,5 +1,7 @@
 // etcdbench loads an etcd cluster through its own client and prints one JSON object: what `lockstep bench` is to servers
 // of the Redis protocol. Each of N clients sends one request, waits for its answer, and sends the next, for T seconds.
+// With -rate the load is an open loop. With -resp it goes to a server of the Redis protocol, so that latencies can be
+// compared under one generator.
 package main
 
 import (
@@ -23,16 +25,24 @@ type options struct {
 	connections  int
 	seconds      float64
 	warmup       float64
+	cooldown     float64
 	keys         int
 	keyBytes     int
 	valueBytes   int
 	operation    string
 	targetLeader bool
+	rate         float64
+	resp         string
+	waitAOF      bool
 }
+
+// A request returns when its reply has arrived.
+type request func(ctx context.Context, key, value string) error
 
 type percentiles struct {
 	Count int     `json:"count"`
 	Mean  float64 `json:"mean"`
+	Min   float64 `json:"min"`
 	P50   float64 `json:"p50"`
 	P90   float64 `json:"p90"`
 	P99   float64 `json:"p99"`
@@ -63,17 +73,26 @@ func parse() options {
 	flag.IntVar(&o.connections, "connections", 8, "TCP connections that the clients share (8 is about the best for 64 clients)")
 	flag.Float64Var(&o.seconds, "time", 10, "seconds to measure")
 	flag.Float64Var(&o.warmup, "warmup", 1, "seconds of load before that")
+	flag.Float64Var(&o.cooldown, "cooldown", 0, "seconds of load after that")
 	flag.IntVar(&o.keys, "keys", 1000000, "number of different keys")
 	flag.IntVar(&o.keyBytes, "key-size", 16, "bytes of a key")
 	flag.IntVar(&o.valueBytes, "size", 64, "bytes of a value")
 	flag.StringVar(&o.operation, "op", "put", "put, or get (linearizable)")
 	flag.BoolVar(&o.targetLeader, "target-leader", true, "connect to the leader only")
+	flag.Float64Var(&o.rate, "rate", 0, "requests per second in all (0: as many as the server answers)")
+	flag.StringVar(&o.resp, "resp", "", "send SET to this address instead")
+	flag.BoolVar(&o.waitAOF, "waitaof", false, "with -resp, wait until a replica has synced the write, too")
 	flag.Parse()
 	if o.clients < 1 || o.connections < 1 || o.keys < 1 || o.keyBytes < 12 || (o.operation != "put" && o.operation != "get") {
 		fmt.Fprintln(os.Stderr, "etcdbench: bad options (etcdbench -help)")
 		os.Exit(2)
 	}
 	return o
+}
+
+// stop returns when the load ends, given when the measurement does.
+func (o options) stop(end time.Time) time.Time {
+	return end.Add(time.Duration(o.cooldown * float64(time.Second)))
 }
 
 func fail(what string, err error) {
@@ -99,7 +118,7 @@ func leaderEndpoint(endpoints []string) (string, error) {
 	return "", fmt.Errorf("none of the endpoints leads")
 }
 
-func run(o options, client *clientv3.Client, seed int64, measure, end time.Time) tally {
+func run(o options, send request, next schedule, seed int64, measure, end time.Time) tally {
 	var t tally
 	random := rand.New(rand.NewSource(seed))
 	value := make([]byte, o.valueBytes)
@@ -113,18 +132,13 @@ func run(o options, client *clientv3.Client, seed int64, measure, end time.Time)
 		if len(value) > 0 {
 			value[random.Intn(len(value))] = byte('A' + random.Intn(26))
 		}
-		start := time.Now()
-		if !start.Before(end) {
+		start := next()
+		if !start.Before(o.stop(end)) {
 			return t
 		}
-		var err error
-		if o.operation == "put" {
-			_, err = client.Put(ctx, key, string(value))
-		} else {
-			_, err = client.Get(ctx, key)
-		}
+		err := send(ctx, key, string(value))
 		done := time.Now()
-		if start.Before(measure) || done.After(end) {
+		if start.Before(measure) || !start.Before(end) || (o.rate == 0 && done.After(end)) {
 			continue
 		}
 		if err != nil {
@@ -156,11 +170,29 @@ func summarize(latencies []time.Duration) percentiles {
 	for _, latency := range latencies {
 		sum += latency
 	}
-	return percentiles{n, us(sum) / float64(n), at(50), at(90), at(99), at(99.9), us(latencies[n-1])}
+	return percentiles{n, us(sum) / float64(n), at(0), at(50), at(90), at(99), at(99.9), us(latencies[n-1])}
 }
 
-func main() {
-	o := parse()
+func etcdRequest(o options, client *clientv3.Client) request {
+	return func(ctx context.Context, key, value string) (err error) {
+		if o.operation == "put" {
+			_, err = client.Put(ctx, key, value)
+		} else {
+			_, err = client.Get(ctx, key)
+		}
+		return err
+	}
+}
+
+// connect returns a request for each client. The connections last as long as the process.
+func connect(o options) []request {
+	requests := make([]request, o.clients)
+	if o.resp != "" {
+		for i := range requests {
+			requests[i] = respRequest(o)
+		}
+		return requests
+	}
 	endpoints := strings.Split(o.endpoints, ",")
 	if o.targetLeader {
 		leader, err := leaderEndpoint(endpoints)
@@ -178,18 +210,30 @@ func main() {
 		if err != nil {
 			fail("connecting", err)
 		}
-		defer client.Close()
 		clients[i] = client
 	}
+	for i := range requests {
+		requests[i] = etcdRequest(o, clients[i%len(clients)])
+	}
+	return requests
+}
+
+func main() {
+	o := parse()
+	requests := connect(o)
 	measure := time.Now().Add(time.Duration(o.warmup * float64(time.Second)))
 	end := measure.Add(time.Duration(o.seconds * float64(time.Second)))
+	next := schedule(time.Now)
+	if o.rate > 0 {
+		next = openLoop(o.rate, o.stop(end))
+	}
 	tallies := make([]tally, o.clients)
 	var group sync.WaitGroup
 	for i := range tallies {
 		group.Add(1)
 		go func(i int) {
 			defer group.Done()
-			tallies[i] = run(o, clients[i%len(clients)], int64(i)+1, measure, end)
+			tallies[i] = run(o, requests[i], next, int64(i)+1, measure, end)
 		}(i)
 	}
 	group.Wait()
