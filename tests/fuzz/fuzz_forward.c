@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/executor/remote/wire.h"
 #include "cmd/lockstepd/executor/render.h"
 #include "cmd/lockstepd/observe/meter.h"
+#include "cmd/lockstepd/observe/trace.h"
 #include "store/prefixes.h"
 #include "store/reply_record.h"
 #include "tests/unit/executor_replica.h"
@@ -22,8 +23,9 @@
 #define SESSIONS 4u
 #define REQUESTS_MAX 128u
 #define HEAD_BYTES 16u
-#define ITEM_BYTES 24u /* of a request as of a reply, before what it carries */
-#define CHANNEL 2u     /* pinned: frames are understood by other versions */
+#define ITEM_BYTES 24u   /* of a request as of a reply, before what it carries */
+#define HAS_PHASES 8192u /* a flag of replies */
+#define CHANNEL 2u       /* pinned: frames are understood by other versions */
 
 enum { TYPE_REQUEST = 1, TYPE_REPLY, TYPE_RESET, TYPE_STOP, TYPE_GO, TYPE_JUDGED, TYPE_BUSY, TYPE_NUMBERED };
 enum { TYPE_CALLS = 10, TYPE_SCRIPT, TYPE_PARKED };
@@ -38,6 +40,8 @@ static void check(int condition)
 
 struct client_request {
     struct exec_request request;
+    struct trace trace;
+    uint64_t began_ns; /* 0: its trace is done, or it has none */
     struct render render;
     struct resp_buffer out;
     unsigned session;
@@ -49,6 +53,7 @@ static struct {
     struct store *store;
     struct executor *executor;
     struct meter meter;
+    struct list lingering;
     struct exec_session sessions[SESSIONS];
     unsigned ends[SESSIONS];  /* requests of it that ended */
     unsigned begun[SESSIONS]; /* and that were submitted */
@@ -92,12 +97,20 @@ static uint64_t load64(const uint8_t *at)
     return value;
 }
 
+/* What follows the fixed part of an item. */
+static size_t rest_bytes(const uint8_t *item, unsigned type)
+{
+    const bool has_phases = type == TYPE_REPLY && (load32(item + 20) & HAS_PHASES) != 0;
+
+    return (((size_t)load32(item + 16) + 7) & ~(size_t)7) + (has_phases ? sizeof(struct trace_report) : 0);
+}
+
 static void sent_items_check(const uint8_t *at, size_t left, unsigned type, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         check(left >= ITEM_BYTES);
         const uint32_t len = load32(at + 16);
-        const size_t padded = ((size_t)len + 7) & ~(size_t)7;
+        const size_t padded = rest_bytes(at, type);
         check(left - ITEM_BYTES >= padded);
         if (type == TYPE_REQUEST) {
             check(at[21] == WIRE_RECORD);
@@ -156,6 +169,21 @@ static void end_cb(struct exec_request *request)
     check(!run.submitting && !c->ended);
     check(run.orders[c - run.requests] == run.ends[c->session]++);
     c->ended = true;
+    if (request->trace != NULL)
+        trace_end(request->trace);
+}
+
+/* Whatever a peer reports, the phases add up to the latency. */
+static void traced_cb(struct trace *trace)
+{
+    struct client_request *c = LIST_OWNER(trace, struct client_request, trace);
+    uint64_t left_ns = trace->since_ns - c->began_ns;
+    for (unsigned i = 0; i < PHASES; i++) {
+        check(trace->ns[i] <= left_ns);
+        left_ns -= trace->ns[i];
+    }
+    check(left_ns == 0);
+    c->began_ns = 0;
 }
 
 static enum executor_place find_key_cb(void *ctx, struct iovec key)
@@ -209,6 +237,11 @@ static void submit(unsigned session, uint8_t what)
         .session = session,
         .request = {.data = c, .reads_reply = (what & 0x40) != 0, .proto = 2 + (what >> 7), .ops = &ops}};
     resp_buffer_init(&c->out);
+    if ((what & 0x20) == 0) {
+        trace_start(&c->trace, &run.lingering, traced_cb);
+        c->request.trace = &c->trace;
+        c->began_ns = c->trace.since_ns;
+    }
     run.orders[run.n_requests++] = run.begun[session]++;
     run.submitting = true;
     if (i < n) {
@@ -234,7 +267,7 @@ static void numbers_mend(uint8_t *bytes, size_t size)
         return;
     for (size_t at = HEAD_BYTES; size - at >= ITEM_BYTES;) {
         const uint64_t number = load64(bytes + at) / 2 + run.first_numbers[bytes[at] % 2 == 0];
-        const size_t padded = ((size_t)load32(bytes + at + 16) + 7) & ~(size_t)7;
+        const size_t padded = rest_bytes(bytes + at, bytes[2]);
         memcpy(bytes + at, &number, sizeof number);
         at += ITEM_BYTES;
         if (padded > size - at)
@@ -382,6 +415,7 @@ static void step(struct input *in)
         break;
     case 5:
         mem_env_advance(run.mem, (uint64_t)arg * 100000);
+        traces_expire(&run.lingering);
         break;
     case 6:
         link_change(2 + (arg & 1), (arg & 2) != 0);
@@ -399,6 +433,7 @@ static void start(void)
     static const struct store_config store_config = {.hash_seed = 1};
     memset(&run, 0, sizeof run);
     memset(&fake, 0, sizeof fake);
+    list_init(&run.lingering);
     run.mem = mem_env_new(1);
     run.store = store_new(&store_config);
     check(meter_init(&run.meter, 0));
@@ -439,7 +474,7 @@ static void finish(void)
     lead(0);
     executor_free(run.executor);
     for (unsigned i = 0; i < run.n_requests; i++) {
-        check(run.requests[i].ended);
+        check(run.requests[i].ended && run.requests[i].began_ns == 0);
         resp_buffer_fini(&run.requests[i].out);
     }
     meter_fini(&run.meter);

@@ -8,6 +8,7 @@
 
 #include "cmd/lockstepd/executor/executor.h"
 #include "consensus/replica.h"
+#include "consensus/replica/write_times.h"
 #include "store/levels.h"
 
 #define PROPOSALS_MAX 16u
@@ -86,6 +87,16 @@ uint64_t replica_stored(const struct replica *replica)
 {
     (void)replica;
     return fake.received;
+}
+struct replica_write_times replica_write_times(const struct replica *replica)
+{
+    (void)replica;
+    return (struct replica_write_times){0};
+}
+uint64_t replica_committed(const struct replica *replica)
+{
+    (void)replica;
+    return fake.applied;
 }
 uint64_t replica_applied(const struct replica *replica)
 {

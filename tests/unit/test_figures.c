@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/observe/history.h"
 #include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/observe/recent.h"
 #include "store/store.h"
 #include "tests/unit/golden.h"
 #include "tests/unit/suite.h"
@@ -123,14 +124,11 @@ static unsigned serve(struct pace *pace, unsigned n, const char *key, uint64_t n
 
     for (unsigned i = 0; i < n; i++) {
         if (pace_is_due(pace)) {
-            pace_begin(pace, get, argv, 2);
+            pace_begin(pace, &(struct store_request){.command = get, .argv = argv, .argc = 2}, false, "client");
         }
-        const uint64_t since_ns = pace_take(pace);
         now_ns += ns;
-        if (since_ns != 0) {
-            pace_end(pace, since_ns, false);
-            seen++;
-        }
+        seen += pace->current != NULL;
+        pace_routed(pace);
     }
     return seen;
 }
@@ -139,6 +137,7 @@ START_TEST(few_requests_are_all_looked_at)
 {
     static struct pace pace;
 
+    pace_init(&pace);
     now_ns = 1;
     ck_assert_uint_eq(serve(&pace, 98, "a", 1000), 98);
     ck_assert_uint_eq(serve(&pace, 2, "b", 5000000), 2);
@@ -162,6 +161,7 @@ START_TEST(many_requests_cost_little)
 {
     static struct pace pace;
 
+    pace_init(&pace);
     now_ns = 1;
     pace_tick(&pace, 100 * PACE_REQUESTS);
     const unsigned seen = serve(&pace, 100 * PACE_REQUESTS, "a", 1000);
@@ -181,12 +181,15 @@ START_TEST(many_keys_of_one_command_cost_little)
     static char names[1000][8];
     static struct pace pace;
 
+    pace_init(&pace);
     argv[0] = (struct iovec){(void *)(uintptr_t) "mget", 4};
     for (unsigned i = 1; i < 1000; i++) {
         argv[i] = (struct iovec){names[i], (size_t)snprintf(names[i], sizeof names[i], "%u", i)};
     }
-    pace_begin(&pace, store_command_find("mget", 4), argv, 1000);
-    pace_begin(&pace, store_command_find("mget", 4), argv, 1000);
+    pace_begin(&pace, &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000},
+               false, NULL);
+    pace_begin(&pace, &(struct store_request){.command = store_command_find("mget", 4), .argv = argv, .argc = 1000},
+               false, NULL);
     ck_assert_uint_eq(pace.newer.n, PACE_COMMAND_KEYS);
     ck_assert_uint_eq(pace.newer.keys[PACE_COMMAND_KEYS - 1].weight, 2);
     pace_fini(&pace);
@@ -197,9 +200,67 @@ START_TEST(a_sudden_load_costs_little)
 {
     static struct pace pace;
 
+    pace_init(&pace);
     now_ns = 1;
     ck_assert_uint_le(serve(&pace, 1000000, "a", 1000), 13 * PACE_REQUESTS);
     pace_fini(&pace);
+}
+END_TEST
+
+/* Every tenth request of a busy second is slow, and blocks have ten requests. All of a calm second are slower still. */
+START_TEST(neither_patterns_nor_changes_of_load_bias_the_histogram)
+{
+    static struct pace pace;
+    const uint64_t *counts = pace.kinds[false].latency.counts;
+
+    pace_init(&pace);
+    for (unsigned second = 0; second < 300; second++) {
+        const bool is_calm = second % 3 == 0;
+        for (unsigned i = 0; i < 240; i++) {
+            serve(&pace, 1, "a", pace_bounds_ns[is_calm ? 2 : 1]);
+            serve(&pace, is_calm ? 0 : 9, "a", pace_bounds_ns[0]);
+        }
+        pace_tick(&pace, is_calm ? 240 : 2400);
+    }
+    ck_assert_double_eq_tol((double)counts[0] / (200 * 240 * 9), 1, 0.03);
+    ck_assert_double_eq_tol((double)counts[1] / (200 * 240), 1, 0.03);
+    ck_assert_double_eq_tol((double)counts[2] / (100 * 240), 1, 0.03);
+    pace_fini(&pace);
+}
+END_TEST
+
+START_TEST(the_slowest_samples_are_kept_for_a_while)
+{
+    static struct pace pace;
+
+    pace_init(&pace);
+    for (unsigned i = 0; i < 100; i++) {
+        serve(&pace, 1, "a", i * 37 % 100);
+    }
+    for (unsigned i = 1; i < PACE_MINUTES * 60; i++) {
+        pace_tick(&pace, 0);
+    }
+    ck_assert_uint_eq(pace.minutes[0].n, PACE_SLOWEST);
+    for (unsigned i = 0; i < PACE_SLOWEST; i++) {
+        ck_assert_uint_eq(pace.minutes[0].slowest[i]->ns, 99 - i);
+    }
+    pace_tick(&pace, 0);
+    ck_assert_uint_eq(pace.minutes[0].n, 0);
+    pace_fini(&pace);
+}
+END_TEST
+
+START_TEST(recent_growth_survives_a_reset_and_ends_after_a_minute)
+{
+    struct recent recent = {0};
+
+    recent_tick(&recent, 10);
+    for (unsigned i = 1; i < RECENT_S; i++) {
+        recent_tick(&recent, 3);
+    }
+    ck_assert_uint_eq(recent.growth, 13);
+    recent_tick(&recent, 3);
+    ck_assert_uint_eq(recent.growth, 3);
 }
 END_TEST
 
@@ -217,6 +278,9 @@ int main(void)
     tcase_add_test(tcase, many_requests_cost_little);
     tcase_add_test(tcase, many_keys_of_one_command_cost_little);
     tcase_add_test(tcase, a_sudden_load_costs_little);
+    tcase_add_test(tcase, neither_patterns_nor_changes_of_load_bias_the_histogram);
+    tcase_add_test(tcase, the_slowest_samples_are_kept_for_a_while);
+    tcase_add_test(tcase, recent_growth_survives_a_reset_and_ends_after_a_minute);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -361,7 +361,7 @@ void overview_tick(struct sessions *owner)
     follow_leaders(owner, now_ms);
     follow_replacement(owner);
     follow_shards(o, owner->notices);
-    crossing_tick(&owner->observer.crossing, shard_requests(owner));
+    shard_counters_tick(owner);
     follow_ledgers(owner, now_ms);
     follow_owners(owner);
     o->backup_s = is_past(o->backup_s) ? o->backup_s : 0;

@@ -1,5 +1,5 @@
 /* What this node has heard of the nodes of its shard lately: their figures, their last 15 minutes, and what has
- * happened. Each second it measures this node, and tells the others. Takes 5 KiB for each member. Loop thread only. */
+ * happened. Each second it measures this node, and tells the others. Takes 10 KiB for each member. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_OVERVIEW_H
 #define LOCKSTEP_LOCKSTEPD_CONSOLE_OVERVIEW_H
 

@@ -87,6 +87,7 @@ void executor_turn_end(struct executor *ex)
 
 void executor_flush(struct executor *ex)
 {
+    timing_turn_end(ex);
     reads_answer(ex);
     forward_turn_end(ex);
     proxies_flush(ex);
@@ -234,6 +235,7 @@ struct executor *executor_new(const struct executor_config *config)
     ex->timer = (struct env_timer){.data = ex, .cb = timer_cb};
     ex->timer_us = UINT64_MAX;
     queues_init(&ex->queues);
+    timing_init(&ex->timing);
     exec_update_reads_wait(ex);
     exec_session_init(ex, &ex->own);
     ex->own.is_internal = true;
@@ -304,6 +306,7 @@ void executor_free(struct executor *ex)
         route_settle(ex);
     }
     proxies_fini(ex);
+    timing_fini(&ex->timing);
     forward_fini(ex);
     recovery_fini(ex);
     settlement_fini(ex);

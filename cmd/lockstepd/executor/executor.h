@@ -72,6 +72,7 @@ struct executor_stats {
     /* Of the coordinator of transactions across shards: committed batches, their requests, aborted batches, and round
      * trips to participants. */
     uint64_t cross_batches, cross_requests, cross_aborts, cross_round_trips;
+    uint64_t cross_script_us; /* run time of its long scripts, during which other writes wait */
 };
 
 /* NULL: out of memory. */

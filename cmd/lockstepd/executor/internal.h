@@ -2,6 +2,7 @@
  * all concerns share. Each concern has a header and a file of its own:
  *
  *   queue        the requests of a session, and their states; `outcome` decides what follows a failure
+ *   timing       the phases of sampled requests
  *   routing/     which node and which group executes a request, and when
  *   admission/   is there memory for a write? Eviction makes room
  *   writes/      from a command to a log entry, and from a committed entry to replies; scripts
@@ -32,6 +33,7 @@
 #include "cmd/lockstepd/executor/reads/read.h"
 #include "cmd/lockstepd/executor/routing/route.h"
 #include "cmd/lockstepd/executor/routing/sharding.h"
+#include "cmd/lockstepd/executor/timing.h"
 #include "cmd/lockstepd/executor/writes/reclaim.h"
 #include "cmd/lockstepd/executor/writes/scripts.h"
 #include "cmd/lockstepd/executor/work/work.h"
@@ -84,6 +86,7 @@ struct executor {
     struct executor_stats stats;
     struct settlement settlement;
     struct reclaims reclaims;
+    struct timing timing;
     struct transactions *transactions; /* NULL until transactions_open */
 };
 

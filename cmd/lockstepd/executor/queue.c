@@ -96,6 +96,9 @@ __attribute__((always_inline)) static inline void set_state(struct exec_request 
     const bool was_away = request->state >= EXEC_WRITE;
 
     assert((transitions[request->state] & TO(state)) != 0);
+    if (__builtin_expect(request->trace != NULL, 0)) {
+        timing_set_state(request, state);
+    }
     count(request, (uint64_t)-1);
     request->state = (uint8_t)state;
     count(request, 1);
@@ -176,6 +179,7 @@ struct store_reply *queue_reply(struct exec_request *request)
 {
     const bool is_head = becomes_head(request);
 
+    trace_enter(request->trace, PHASE_EXECUTION);
     if (request->session->detached) {
         return NULL;
     }

@@ -17,6 +17,7 @@ struct exec_kept;
 struct exec_session;
 struct stop;
 struct store_tag;
+struct trace;
 
 /* Reads of a session wait while its client has more bytes of replies than this to take. The replies of writes can't
  * wait, nor can those of reads between writes that are under way: they come on top. */
@@ -145,6 +146,7 @@ struct exec_request {
     const struct exec_request_ops *ops;
     void *data;
     const struct store_tag *tag; /* of a write that came through a tunnel (remote/settlement.h); borrowed. NULL: none */
+    struct trace *trace;         /* of a sampled request (observe/trace.h); borrowed. NULL: none */
     /* The owner looks into the reply, so it is always given to the sink of `begin`. Otherwise another node that
      * executes the request renders the reply, for `raw`: that costs less. */
     bool reads_reply;
@@ -195,6 +197,7 @@ static inline void exec_request_init(struct exec_request *request, const struct 
     request->ops = ops;
     request->data = NULL;
     request->tag = NULL;
+    request->trace = NULL;
     request->proto = proto;
     request->reads_reply = request->only_here = request->is_look = request->has_waited = request->is_impatient = false;
     request->reach = EXEC_REACH_SLOT;

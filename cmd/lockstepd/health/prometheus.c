@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/health/prometheus.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -125,6 +126,57 @@ static void write_percentiles(struct resp_buffer *out, const struct sessions *ow
             buffer_printf(out, "redis_latency_percentiles_usec{cmd=\"%s\",quantile=\"%s\"} %.3f\n", entry->name,
                           quantiles[k], (double)meter_percentile_ns(row, percents[k]) / 1000);
         }
+        if (row->covered > 0) {
+            buffer_printf(out, "redis_latency_percentiles_usec_sum{cmd=\"%s\"} %.3f\n", entry->name,
+                          (double)row->ns / 1000);
+            buffer_printf(out, "redis_latency_percentiles_usec_count{cmd=\"%s\"} %" PRIu64 "\n", entry->name,
+                          row->covered);
+        }
+    }
+}
+
+static uint64_t count_of(const struct pace_histogram *histogram)
+{
+    uint64_t n = 0;
+
+    for (unsigned i = 0; i < PACE_BUCKETS; i++) {
+        n += histogram->counts[i];
+    }
+    return n;
+}
+
+/* Those of the `n` requests that the histogram lacks took no time. */
+static void write_histogram(struct resp_buffer *out, const char *name, const char *labels,
+                            const struct pace_histogram *histogram, uint64_t n)
+{
+    uint64_t below = n - count_of(histogram);
+
+    for (unsigned i = 0; i < PACE_BUCKETS - 1; i++) {
+        below += histogram->counts[i];
+        buffer_printf(out, "%s_bucket{%s,le=\"%g\"} %" PRIu64 "\n", name, labels, (double)pace_bounds_ns[i] / 1e9,
+                      below);
+    }
+    buffer_printf(out, "%s_bucket{%s,le=\"+Inf\"} %" PRIu64 "\n", name, labels, n);
+    buffer_printf(out, "%s_sum{%s} %.9f\n", name, labels, histogram->sum_ns / 1e9);
+    buffer_printf(out, "%s_count{%s} %" PRIu64 "\n", name, labels, n);
+}
+
+static void write_latencies(struct resp_buffer *out, const struct pace *pace)
+{
+    static const char latency[] = "lockstep_request_duration_seconds", phase[] = "lockstep_request_phase_seconds";
+    static const char *const kinds[] = {"kind=\"read\"", "kind=\"write\""};
+    char labels[64];
+
+    write_head(out, latency, "histogram", "Latency of the requests of this node's clients, estimated from samples.");
+    for (unsigned k = 0; k < 2; k++) {
+        write_histogram(out, latency, kinds[k], &pace->kinds[k].latency, count_of(&pace->kinds[k].latency));
+    }
+    write_head(out, phase, "histogram", "The part of that latency in each phase.");
+    for (unsigned k = 0; k < 2; k++) {
+        for (unsigned i = 0; i < PHASES; i++) {
+            (void)snprintf(labels, sizeof labels, "%s,phase=\"%s\"", kinds[k], phase_names[i]);
+            write_histogram(out, phase, labels, &pace->kinds[k].phases[i], count_of(&pace->kinds[k].latency));
+        }
     }
 }
 
@@ -191,4 +243,5 @@ void prometheus_write(struct sessions *sessions, struct resp_buffer *out)
     }
     write_percentiles(out, sessions);
     write_errors(out, sessions);
+    write_latencies(out, &sessions->observer.pace);
 }

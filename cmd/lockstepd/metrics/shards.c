@@ -91,6 +91,23 @@ struct crossing_counts shard_requests(const struct sessions *owner)
     return (struct crossing_counts){.all = stats.requests, .crossing = stats.coordinated + stats.validated};
 }
 
+void shard_counters_tick(struct sessions *owner)
+{
+    struct observer *observer = &owner->observer;
+    const struct router_stats routed = shard_routed(owner);
+    uint64_t script_us = 0;
+
+    for (unsigned i = 0; i < node_groups(owner->node); i++) {
+        struct executor_stats stats;
+        executor_stats(group_executor(node_group(owner->node, i)), &stats);
+        script_us += stats.cross_script_us;
+    }
+    crossing_tick(&observer->crossing, shard_requests(owner));
+    recent_tick(&observer->pipeline_waits, routed.pipeline_waits);
+    recent_tick(&observer->pipeline_wait_us, routed.pipeline_wait_us);
+    recent_tick(&observer->cross_script_us, script_us);
+}
+
 struct crossing_counts shard_recent_requests(const struct sessions *owner)
 {
     return crossing_recent(&owner->observer.crossing, shard_requests(owner));

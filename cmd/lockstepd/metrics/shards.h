@@ -18,6 +18,8 @@ unsigned shard_own_slots(const struct sample *s);
 unsigned shard_moving_slots(const struct sample *s);
 metric_writer shard_status_write;
 
+/* Call it every second: it advances the windows of the last minute. */
+void shard_counters_tick(struct sessions *owner);
 /* Since the node has started, and in the last minute. */
 struct crossing_counts shard_requests(const struct sessions *owner);
 struct crossing_counts shard_recent_requests(const struct sessions *owner);

@@ -37,7 +37,14 @@
     X(FIGURE_CROSSING, "crossing")             /* ... and those that crossed shards */                                 \
     X(FIGURE_LOCKED_SLOTS, "locked_slots")                                                                             \
     X(FIGURE_LOCKED_S, "locked_s")                                                                                     \
-    X(FIGURE_PROTECTION, "protection") /* bits: console/protection.h */
+    X(FIGURE_PROTECTION, "protection") /* bits: console/protection.h */                                                \
+    X(FIGURE_TIMED, "timed")           /* requests that the samples of the last second stand for ... */                \
+    X(FIGURE_QUEUE_US, "queue_us")     /* ... and the sum of their times in each phase */                              \
+    X(FIGURE_FORWARDING_US, "forwarding_us")                                                                           \
+    X(FIGURE_DISK_US, "disk_us")                                                                                       \
+    X(FIGURE_QUORUM_US, "quorum_us")                                                                                   \
+    X(FIGURE_LOCKS_US, "locks_us")                                                                                     \
+    X(FIGURE_EXECUTION_US, "execution_us")
 
 enum figure {
 #define FIGURE(constant, name) constant,

@@ -14,7 +14,14 @@
     X(FIGURE_READ_US, LAST)                                                                                            \
     X(FIGURE_WRITE_US, LAST)                                                                                           \
     X(FIGURE_MEMORY, LAST)                                                                                             \
-    X(FIGURE_AGE_MS, LAST)
+    X(FIGURE_AGE_MS, LAST)                                                                                             \
+    X(FIGURE_TIMED, SUM)                                                                                               \
+    X(FIGURE_QUEUE_US, SUM)                                                                                            \
+    X(FIGURE_FORWARDING_US, SUM)                                                                                       \
+    X(FIGURE_DISK_US, SUM)                                                                                             \
+    X(FIGURE_QUORUM_US, SUM)                                                                                           \
+    X(FIGURE_LOCKS_US, SUM)                                                                                            \
+    X(FIGURE_EXECUTION_US, SUM)
 #define HISTORY_FIGURE(figure, how) +1
 #define HISTORY_FIGURES_N (0 HISTORY_FIGURES(HISTORY_FIGURE))
 

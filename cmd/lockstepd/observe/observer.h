@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/observe/latency.h"
 #include "cmd/lockstepd/observe/meter.h"
 #include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/observe/recent.h"
 #include "cmd/lockstepd/observe/slowlog.h"
 
 struct observer {
@@ -17,6 +18,8 @@ struct observer {
     struct pace pace;
     struct crossing_window crossing;
     struct crossing_lock locks[CROSSING_GROUPS_MAX];
+    struct recent pipeline_waits, pipeline_wait_us; /* of struct router_stats */
+    struct recent cross_script_us;                  /* of struct executor_stats */
 };
 
 #endif

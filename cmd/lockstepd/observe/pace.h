@@ -1,6 +1,9 @@
-/* How long clients of this node wait, from the moment when a request has been read to its reply, and which keys they
- * use most. Looks at a few hundred requests per second, so it costs the others nothing but a counter. Loop thread only.
- */
+/* Samples the requests of this node's clients: how long they wait from the moment when a request has been read to its
+ * reply, in which phases (trace.h), and which keys they use most. Loop thread only.
+ *
+ * Requests are cut into blocks of equal length, and one of each block is drawn at random, before its latency is known.
+ * It counts for its whole block. So the statistics are unbiased, also if the load changes or repeats a pattern, and
+ * the other requests cost only a counter. The generator has a fixed seed, which keeps simulations deterministic. */
 #ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_PACE_H
 #define LOCKSTEP_LOCKSTEPD_OBSERVE_PACE_H
 
@@ -10,29 +13,81 @@
 
 #include "cmd/lockstepd/observe/hotkeys.h"
 #include "cmd/lockstepd/observe/meter.h"
+#include "cmd/lockstepd/observe/trace.h"
 
-#define PACE_REQUESTS 256u    /* are looked at per second, if the load is steady */
-#define PACE_PERIOD_S 10u     /* of the times */
+#define PACE_REQUESTS 256u    /* are sampled per second at most, if the load is steady */
+#define PACE_PERIOD_S 10u     /* of the percentiles */
 #define PACE_KEYS_S 60u       /* of the keys */
 #define PACE_COMMAND_KEYS 16u /* of one command are counted: the loop must not wait for thousands */
+#define PACE_SLOWEST 16u      /* samples are kept of each minute ... */
+#define PACE_MINUTES 15u      /* ... for so long */
+#define PACE_KEY_BYTES 128u
+#define PACE_BUCKETS 17u
 
-/* All zero: nothing was seen. */
+struct store_request;
+
+struct pace_sample {
+    struct trace trace; /* first. Its `since_ns` is when the request has ended */
+    struct pace *pace;
+    uint64_t ns;
+    uint32_t weight; /* the requests that it stands for */
+    bool is_write, has_key;
+    const char *command; /* static */
+    size_t key_len;      /* of the first key; `key` may have only its beginning */
+    char key[PACE_KEY_BYTES];
+    char client[64];
+};
+
+/* The inclusive upper bounds. The last one is UINT64_MAX. */
+extern const uint64_t pace_bounds_ns[PACE_BUCKETS];
+
+struct pace_histogram {
+    uint64_t counts[PACE_BUCKETS]; /* not cumulative */
+    double sum_ns;
+};
+
+/* Of reads, or of writes, since the start. A phase counts only the requests that have spent time in it. */
+struct pace_kind {
+    struct pace_histogram latency, phases[PHASES];
+};
+
+/* Sums over the requests that have ended in one second. */
+struct pace_second {
+    uint64_t requests, ns[PHASES];
+};
+
+struct pace_minute {
+    struct pace_sample *slowest[PACE_SLOWEST]; /* the slowest first */
+    unsigned n;
+};
+
 struct pace {
+    /* public */
+    struct trace *current; /* of the request that is being routed; NULL: it has none */
+    struct list lingering; /* for trace_start */
     /* public, read only */
     uint64_t read_us, write_us; /* in the last period, 99 % of the requests took less; 0: there were none */
     struct hotkeys keys;        /* of the last minute, the heaviest first; the weight is a number of requests */
+    struct pace_kind kinds[2];  /* by `is_write` */
+    struct pace_second last_second;
+    struct pace_minute minutes[PACE_MINUTES]; /* a ring */
+    uint32_t block;                           /* one of so many requests is sampled */
     /* private */
-    uint32_t interval, left; /* so many requests are not looked at between two that are */
-    uint32_t seen;           /* looked at in this second */
-    uint64_t since_ns;       /* the request that is being routed began then; 0: it is not looked at */
-    uint64_t seconds;
+    uint32_t left, rest; /* requests before the next sample, and after it in its block */
+    uint32_t seen;       /* sampled in this second */
+    unsigned minute;     /* in `minutes` */
+    uint64_t random, seconds;
+    struct pace_sample *spare;
+    struct pace_second this_second;
     struct meter_row reads, writes; /* of the period that has begun */
     struct hotkeys newer;           /* the same of the keys */
 };
 
+void pace_init(struct pace *pace);
+/* All traces have ended. */
 void pace_fini(struct pace *pace);
 
-/* Shall the next request be looked at? Then call pace_begin. */
+/* Is the next request sampled? Then call pace_begin. */
 static inline bool pace_is_due(struct pace *pace)
 {
     if (pace->left > 0) {
@@ -41,16 +96,24 @@ static inline bool pace_is_due(struct pace *pace)
     }
     return true;
 }
-void pace_begin(struct pace *pace, const struct store_command *command, const struct iovec *argv, unsigned argc);
-/* When the request that is being routed began; 0: it is not looked at. The caller keeps the number until pace_end. */
-static inline uint64_t pace_take(struct pace *pace)
+/* Sets `current`, if that is free and there is memory. `client` is an address. NULL: the client is another node's,
+ * which samples its latency, so only the keys count here. */
+void pace_begin(struct pace *pace, const struct store_request *request, bool is_write, const char *client);
+/* Gives `current`, for trace_end. */
+static inline struct trace *pace_take(struct pace *pace)
 {
-    const uint64_t since_ns = pace->since_ns;
+    struct trace *trace = pace->current;
 
-    pace->since_ns = 0;
-    return since_ns;
+    pace->current = NULL;
+    return trace;
 }
-void pace_end(struct pace *pace, uint64_t since_ns, bool is_write);
+/* The request has been routed. Unless somebody has taken its trace, it has its reply. */
+static inline void pace_routed(struct pace *pace)
+{
+    if (pace->current != NULL) {
+        trace_end_at_once(pace_take(pace));
+    }
+}
 
 /* A second has passed, with so many requests. */
 void pace_tick(struct pace *pace, uint64_t requests);

@@ -95,6 +95,8 @@ struct upstream {
     struct store_tag tag; /* of the last write */
     uint8_t protocol;
     struct resp_bounds legacy;
+    struct list traces;           /* that await FORWARD_PHASES */
+    uint64_t n_timed;             /* requests that were sent with FORWARD_TIMED */
     uint64_t received, silent_ms; /* tunnel.received at the last tick, and for how long a reply has been awaited */
     bool tracks;                  /* the client relies on its invalidations */
     bool reports;                 /* FORWARD_REPORTS */
@@ -129,6 +131,12 @@ static inline bool router_is_self(const struct router *router, struct shard_peer
 static inline bool lane_is_empty(const struct router_lane *lane)
 {
     return list_empty(&lane->sent) && list_empty(&lane->declined);
+}
+
+/* NULL: it is not sampled. */
+static inline struct trace *routed_trace(const struct routed *r)
+{
+    return r->request != NULL ? r->request->trace : NULL;
 }
 
 /* NULL: the queue is empty. */

@@ -167,6 +167,7 @@ static const char *submit(struct routed *r, struct exec_session *exec, const str
     r->local.reads_reply = r->request->reads_reply;
     r->local.reach = reach_of(r);
     r->local.is_look = r->request->is_look;
+    r->local.trace = r->request->trace;
     r->local.has_waited = r->request->has_waited;
     r->local.is_impatient = r->request->is_impatient || (r->input.head.options & FORWARD_IMPATIENT) != 0;
     exec->declines_later = (r->input.flags & ROUTER_HERE) == 0;

@@ -63,6 +63,9 @@ static void end_cb(struct exec_request *request)
                        exec_may_change(request->command) ? ERROR_UNKNOWN : ERROR_NO_MEMORY);
         reply = arg_of(lost);
     }
+    if (request->trace != NULL) {
+        trace_end(request->trace);
+    }
     list_remove(&sub->link);
     if (sub->operation != NULL) {
         sub->operation->n_pending--;
@@ -86,6 +89,7 @@ bool router_operation_add(struct router_operation *operation, const struct route
     }
     exec_request_init(&sub->request, &ops, input->head.proto);
     sub->request.is_look = !is_counted || q->ops->describe == NULL;
+    sub->request.trace = traces_share(&operation->traces);
     sub->operation = operation;
     list_push(&operation->subrequests, &sub->link);
     operation->n_pending++;
@@ -101,6 +105,14 @@ void router_operation_begin(struct router_operation *operation, struct router_qu
     operation->queue = queue;
     operation->n_pending = 0;
     list_init(&operation->subrequests);
+    list_init(&operation->traces);
+}
+
+void router_operation_trace(struct router_operation *operation, struct trace *trace)
+{
+    if (trace != NULL) {
+        trace_await(trace, &operation->traces, 0);
+    }
 }
 
 static struct exec_session *local_cb(struct router_queue *q, struct group *group)
@@ -156,6 +168,9 @@ void router_operation_end(struct router_operation *operation)
     struct router_queue *q = operation->queue;
 
     operation->queue = NULL;
+    if (q != NULL) {
+        traces_abandon(&operation->traces);
+    }
     while (q != NULL && !list_empty(&operation->subrequests)) {
         LIST_OWNER(operation->subrequests.next, struct subrequest, link)->operation = NULL;
         list_remove(operation->subrequests.next);

@@ -24,6 +24,7 @@ struct router_operation {
     /* private */
     struct router_queue *queue; /* NULL: it is not running */
     struct list subrequests;
+    struct list traces; /* of router_operation_trace */
 };
 
 void router_operation_begin(struct router_operation *operation, struct router_queue *queue);
@@ -32,6 +33,9 @@ bool router_operation_detach(struct router_operation *operation, struct router *
 /* `is_counted`: in INFO commandstats, if it is executed for a client at this node. The reply never comes inside this
  * call. False: the round is full, memory is exhausted or the node stops, and there will be none. */
 bool router_operation_add(struct router_operation *operation, const struct router_input *input, bool is_counted);
+/* The operation serves a request with this trace, or with NULL. The trace gets the phases of the next subrequest, and
+ * the rest of the operation counts as forwarding. */
+void router_operation_trace(struct router_operation *operation, struct trace *trace);
 /* `take` is not called any more. Pending subrequests may still be executed. Does nothing if it is not running. */
 void router_operation_end(struct router_operation *operation);
 

@@ -57,6 +57,7 @@ void routed_set_state(struct routed *r, enum routed_state state)
         r->outcome = EXEC_UNDECIDED;
     } else if (state == ROUTED_DONE) {
         q->reply_bytes += r->reply.len;
+        trace_enter(routed_trace(r), PHASE_QUEUE);
     } else {
         resp_buffer_fini(&r->reply); /* with which it was declined */
         r->error = NULL;
@@ -92,6 +93,7 @@ void routed_retry(struct routed *r, const char *error)
     const bool was_held =
         r->state != ROUTED_QUEUED && now_ms - r->at_ms > ROUTER_TIMEOUT_MS_MIN / 2 && r->request != NULL;
 
+    trace_enter(routed_trace(r), PHASE_FORWARDING);
     if (r->refused_ms == 0 || was_held) { /* it was blocked, or has waited for a move */
         r->refused_ms = now_ms;
     }
@@ -270,6 +272,11 @@ static uint64_t version_of(const struct routed *r)
     return (r->input.flags & ROUTER_HERE) != 0 ? 0 : r->queue->router->version;
 }
 
+static bool changes_shard(const struct routed *r)
+{
+    return r->input.to.shard != r->queue->last.shard && (r->input.flags & ROUTER_SLOT_ORDER) == 0;
+}
+
 static bool might_overtake(const struct routed *r)
 {
     const struct router_queue *q = r->queue;
@@ -278,8 +285,27 @@ static bool might_overtake(const struct routed *r)
         return false;
     }
     return q->version != version_of(r) || r->input.to.group != q->last.group || !list_empty(&q->local.declined) ||
-           (q->is_coordinated != is_coordinated(r) && !PLANT(PLANT_COORDINATED_OVERTAKEN)) ||
-           (r->input.to.shard != q->last.shard && (r->input.flags & ROUTER_SLOT_ORDER) == 0);
+           (q->is_coordinated != is_coordinated(r) && !PLANT(PLANT_COORDINATED_OVERTAKEN)) || changes_shard(r);
+}
+
+/* Only waits count that another pipeline order would spare. */
+static void begin_order_wait(const struct routed *r)
+{
+    struct router_queue *q = r->queue;
+
+    if (q->change_us == 0 && changes_shard(r) && q->version == version_of(r) && r->input.to.group == q->last.group &&
+        !q->is_coordinated && !is_coordinated(r)) {
+        q->change_us = router_now_us(q->router);
+    }
+}
+
+static void end_order_wait(struct router_queue *q)
+{
+    if (q->change_us != 0) {
+        q->router->stats.pipeline_waits++;
+        q->router->stats.pipeline_wait_us += router_now_us(q->router) - q->change_us;
+        q->change_us = 0;
+    }
 }
 
 /* All requests in flight to one shard take one transport. Returns an error, or NULL if it is sent or stays queued. */
@@ -321,8 +347,10 @@ static void try_to_send(struct routed *r)
     const char *error = resolve(r);
 
     if (error == NULL && might_overtake(r)) {
+        begin_order_wait(r);
         return;
     }
+    end_order_wait(q);
     if (error == NULL && (r->input.flags & ROUTER_HERE) != 0) {
         error = local_send(r); /* the executor judges by the same prefixes, so it needs no backoff */
     } else if (error == NULL && r->at_ms > router_now_ms(q->router)) {

@@ -104,6 +104,7 @@ struct router_queue {
     struct destination last; /* ... the newest of them to here ... */
     bool is_coordinated;     /* ... all or none of them for the coordinator ... */
     uint64_t version;        /* ... and all by this router.version; 0 with ROUTER_HERE */
+    uint64_t change_us;      /* since when the next request waits at a change of shard; 0: it does not */
     unsigned n_abandoned;    /* tunnels that were given up as stalled since the last reply */
     size_t reply_bytes;
     uint64_t poll_ms; /* between two checks whether the client has taken its replies; 0: no tunnel is stalled */

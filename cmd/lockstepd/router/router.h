@@ -35,6 +35,8 @@ struct router_stats {
     uint64_t coordinated; /* of these, executed by the coordinator */
     uint64_t validated;   /* ... or answered by a validated read */
     uint64_t conflicts;   /* validated reads that have failed */
+    /* Waits at a change of shard, which ROUTER_SLOT_ORDER would have spared. */
+    uint64_t pipeline_waits, pipeline_wait_us;
 };
 
 /* The node's shards stop and free it. All queues are closed before it is freed. NULL: out of memory. */

@@ -73,6 +73,10 @@ static bool take_message(struct upstream *u, const struct forward_reply *message
         q->ops->invalidate(q, message->resp);
     } else if (message->kind == FORWARD_BLOCKED && q->ops->blocked != NULL) {
         q->ops->blocked(q);
+    } else if (message->kind == FORWARD_PHASES) {
+        struct forward_phases phases;
+        memcpy(&phases, message->resp.iov_base, sizeof phases);
+        traces_take_report(&u->traces, phases.number, &phases.report);
     }
     return message->kind >= FORWARD_INVALIDATION || (!list_empty(&u->lane.sent) && take_reply(u, message));
 }
@@ -103,6 +107,7 @@ static bool take_input(struct upstream *u)
 static void upstream_free(struct upstream *u)
 {
     assert(lane_is_empty(&u->lane));
+    traces_abandon(&u->traces);
     list_remove(&u->link);
     free(u);
 }
@@ -233,6 +238,10 @@ const char *upstream_send(struct upstream *u, struct routed *r)
     r->offset = u->tunnel->sent + tunnel_unsent(u->tunnel);
     routed_set_state(r, ROUTED_SENT);
     u->group = r->input.to.group;
+    if (routed_trace(r) != NULL) {
+        r->input.head.options |= u->protocol != 0 ? FORWARD_TIMED : 0;
+        trace_await(routed_trace(r), &u->traces, ++u->n_timed);
+    }
     send_head(u, r->input.head);
     resp_buffer_append(&u->tunnel->out, r->body, r->input.head.len);
     if ((r->input.flags & ROUTER_BLOCKS) != 0 && u->queue->input_ended) {
@@ -322,6 +331,7 @@ struct upstream *upstream_open(struct router_queue *q, struct group *group, stru
     u->reports = u->protocol != 0 && q->ops->describe != NULL && !router_is_self(router, peer);
     list_init(&u->lane.sent);
     list_init(&u->lane.declined);
+    list_init(&u->traces);
     list_push(&q->upstreams, &u->link);
     send_open(u, is_first);
     return u;

@@ -4,6 +4,7 @@
 #define LOCKSTEP_LOCKSTEPD_ROUTER_WIRE_H
 
 #include "cmd/lockstepd/executor/outcome.h"
+#include "cmd/lockstepd/observe/trace.h"
 #include "net/resp.h"
 #include "store/stamps.h"
 
@@ -35,9 +36,10 @@ enum forward_flags {
 
 /* Of a request in protocol 1. */
 enum forward_options {
-    FORWARD_WANTS = 3u,         /* these bits are enum wire_wants */
-    FORWARD_REPORTS = 1u << 2,  /* the client's node counts the calls and the tracked keys */
-    FORWARD_IMPATIENT = 1u << 3 /* a record: exec_request.is_impatient */
+    FORWARD_WANTS = 3u,          /* these bits are enum wire_wants */
+    FORWARD_REPORTS = 1u << 2,   /* the client's node counts the calls and the tracked keys */
+    FORWARD_IMPATIENT = 1u << 3, /* a record: exec_request.is_impatient */
+    FORWARD_TIMED = 1u << 4      /* it is sampled, and asks for FORWARD_PHASES. Lockstep 0.4.0 ignores that */
 };
 
 /* The body follows. Each word in it has its length before it, in 4 bytes. */
@@ -78,7 +80,13 @@ enum forward_reply_kind {
     FORWARD_DECLINED,     /* a reply, too. The request was not executed, and the tunnel is about to close */
     FORWARD_INVALIDATION, /* an array of keys, or null, as RESP3 */
     FORWARD_CALL,         /* a report of executor/remote/calls.h. Only with FORWARD_REPORTS */
-    FORWARD_BLOCKED       /* the oldest request has found nothing, and waits. Its one byte means nothing */
+    FORWARD_BLOCKED,      /* the oldest request has found nothing, and waits. Its one byte means nothing */
+    FORWARD_PHASES        /* a struct forward_phases, before or after the reply */
+};
+
+struct forward_phases {
+    uint64_t number; /* of the request among those of its tunnel with FORWARD_TIMED, from 1 on */
+    struct trace_report report;
 };
 
 struct forward_reply {

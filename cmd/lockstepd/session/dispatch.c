@@ -17,6 +17,7 @@
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/groups/reload.h"
 #include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/sample.h"
 #include "cmd/lockstepd/session/search/search.h"
 #include "cmd/lockstepd/session/sent_scripts.h"
 #include "cmd/lockstepd/session/session.h"
@@ -63,13 +64,9 @@ static void submit(struct session *s, const struct store_command *command, const
     struct pace *pace = &s->owner->observer.pace;
 
     command = store_command_as_read(command, argv, argc);
-    if (pace_is_due(pace)) {
-        pace_begin(pace, command, argv, argc);
-    }
+    session_sample(s, command, argv, argc);
     if (read_at_once(s, command, argv, argc)) {
-        if (pace->since_ns != 0) {
-            pace_end(pace, pace_take(pace), false);
-        }
+        pace_routed(pace);
         return;
     }
     struct exec_request *request = replies_expect(s, NULL);
@@ -95,8 +92,8 @@ static bool forward(struct session *s, const struct client_request *r, bool need
     struct pace *pace = &s->owner->observer.pace;
 
     router_stats(s->owner->forwarding->router)->requests++;
-    if (pace_is_due(pace) && is_simple) {
-        pace_begin(pace, command, r->argv, r->argc);
+    if (!needs_session) {
+        session_sample(s, command, r->argv, r->argc);
     }
     const bool adapted = is_simple && parts_adapt_read_mode(s, command, r->argv, r->argc);
     const bool is_read =
@@ -107,9 +104,7 @@ static bool forward(struct session *s, const struct client_request *r, bool need
     if (adapted) {
         parts_update(s);
     }
-    if (pace->since_ns != 0) {
-        pace_end(pace, pace_take(pace), false);
-    }
+    pace_routed(pace);
     return !is_read;
 }
 
@@ -299,7 +294,9 @@ static bool execute(struct session *s, const struct client_request *r, struct re
     if (entry->run != NULL && !is_plain(entry, r->argv, r->argc)) {
         run_here(s, entry, r->argv, r->argc, out);
     } else if (gather_spans_groups(s, entry->row)) {
+        session_sample(s, entry->row, r->argv, r->argc);
         gather_start(s, r, out);
+        pace_routed(&s->owner->observer.pace);
     } else if (!redirect_refuses(s, entry->row, r->argv, r->argc, out) && !spend_takes(s, r)) {
         const bool adapted = parts_adapt_read_mode(s, entry->row, r->argv, r->argc);
         submit(s, entry->row, r->argv, r->argc);

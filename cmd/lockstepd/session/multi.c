@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/session/sample.h"
 #include "cmd/lockstepd/util/array.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
@@ -560,6 +561,9 @@ static bool submit(struct session *s, const struct store_queued *conditions, boo
     }
     all.n_commands += list_stored(m, stored + all.n_commands);
     all.watches = watch_keys(s, &all.n_watches);
+    if (pace_is_due(&s->owner->observer.pace)) {
+        session_sample_now(s, &all);
+    }
     const bool is_taken = submit_record(s, &all, reader, counts);
     if (!is_taken) {
         free(counts);

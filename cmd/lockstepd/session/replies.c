@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/executor/is_write.h"
 #include "cmd/lockstepd/session/audit.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/session.h"
@@ -18,7 +17,6 @@ struct pending {
     struct session *session;
     struct resp_buffer after; /* replies of the node itself that came after this request */
     replies_reader *reader;
-    uint64_t since_ns;    /* for pace_end; 0: nobody looks at this request */
     uint32_t logins;      /* of the session when it sent the request */
     bool owns_data;       /* request.data */
     bool mute;            /* CLIENT REPLY OFF or SKIP */
@@ -204,8 +202,8 @@ static void end_cb(struct exec_request *request)
     struct replies *r = &s->replies;
 
     assert(r->n_pending > 0);
-    if (p->since_ns != 0) {
-        pace_end(&s->owner->observer.pace, p->since_ns, exec_is_write(request->command));
+    if (request->trace != NULL) {
+        trace_end(request->trace);
     }
     if (request->clears != 0) {
         audit_script(s, request->clears, p->logins == s->logins);
@@ -254,10 +252,10 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
 {
     static const struct exec_request_ops ops = {begin_cb, raw_cb, pause_cb, go_on_cb, end_cb, NULL};
     struct replies *r = &s->replies;
-    const uint64_t since_ns = pace_take(&s->owner->observer.pace);
     struct pending *p = !s->slow || submit_reserve(s) ? spares_get(&s->owner->spare, sizeof *p) : NULL;
 
     if (p == NULL) {
+        pace_routed(&s->owner->observer.pace);
         return NULL;
     }
     exec_request_init(&p->request, &ops, s->proto);
@@ -267,7 +265,7 @@ struct exec_request *replies_expect(struct session *s, replies_reader *reader)
     p->session = s;
     p->owns_data = false;
     p->reader = reader;
-    p->since_ns = since_ns;
+    p->request.trace = pace_take(&s->owner->observer.pace);
     p->logins = s->logins;
     p->mute = s->reply_mode != SESSION_REPLY_ON;
     if (s->remote != NULL && remote_tag(s->remote)->tunnel != 0) {

@@ -204,6 +204,7 @@ struct sessions *sessions_new(const struct sessions_hooks *hooks)
     list_init(&owner->all);
     list_init(&owner->monitors);
     list_init(&owner->congested);
+    pace_init(&owner->observer.pace);
     owner->commands = command_table_new(hooks->commands);
     owner->blocks = blocks_new(owner);
     owner->fillers = fillers_new(owner);

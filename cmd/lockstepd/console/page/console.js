@@ -104,11 +104,14 @@ function axis_top(value) {
   return [2, 4, 6, 8, 10].map(step => step * unit).find(top => top >= value);
 }
 
+const time_tick = us => us >= 1e6 ? `${us / 1e6} s` : `${us / 1000} ms`;
+const time_axis = data => axis("times", [`−${data.minutes} min`, `−${data.minutes * 2 / 3}`, `−${data.minutes / 3}`, "now"]);
+
 function chart(series, label, kind, form) {
   const known = series.filter(value => value !== null), middle = [...known].sort((a, b) => a - b)[known.length >> 1] ?? 0;
   const peak = Math.max(0, ...known) || (form === micros ? 2000 : 0);
   const top = axis_top(Math.min(peak, middle * 5 || Infinity)); // one peak must not flatten the rest
-  const tick = value => form !== micros ? short(value).replace(".0", "") : value >= 1e6 ? `${value / 1e6} s` : `${value / 1000} ms`;
+  const tick = value => form !== micros ? short(value).replace(".0", "") : time_tick(value);
   let line = "", area = "", from = null;
   const close = i => { if (from !== null) area += `L${i} 30L${from} 30Z`; from = null; };
   series.forEach((value, i) => {
@@ -130,7 +133,7 @@ function chart(series, label, kind, form) {
       kind === "errors" && !Math.max(0, ...known) ? null : [el("path", { class: "area", d: area }), el("path", { class: "line", d: line })],
       [...new Set(marks)].map(at => el("line", { class: "event", x1: at, x2: at, y1: 0, y2: 30 })),
       moment !== null && el("line", { class: "then", x1: moment, x2: moment, y1: 0, y2: 30 }) || null),
-    axis("times", [`−${data.minutes} min`, `−${data.minutes * 2 / 3}`, `−${data.minutes / 3}`, "now"]));
+    time_axis(data));
 }
 const axis = (kind, ticks) => el("div", { class: `axis ${kind}`, "aria-hidden": "true" }, ticks.map(text => el("span", null, text)));
 
@@ -153,6 +156,33 @@ function place(name, nodes) {
       "Commands that were refused or not answered in time: -CLUSTERDOWN, -TRYAGAIN, -UNKNOWN, -OOM, -NOSPACE"),
     curve("Reads p99", slowest(nodes, "read_us"), now("read_us", most), micros, "", "99 of 100 reads took less, at the slowest node"),
     curve("Writes p99", slowest(nodes, "write_us"), now("write_us", most), micros, "", "99 of 100 writes took less, at the slowest node"));
+}
+
+/* From the bottom of the stack to its top. */
+const PHASES = { queue: "Waiting for earlier requests", forwarding: "On the way to the leader or to another shard, and back",
+  disk: "The leader writes its log", quorum: "Waiting for other replicas, or for an election",
+  locks: "Waiting for a transaction across shards, or for a move of keys", execution: "The command or script runs" };
+
+/* One stacked bar for each point. The legend is of the chosen point, or else of the newest one with requests. */
+function phases(data) {
+  const names = Object.keys(PHASES), timed = merged(data.nodes, "timed", add), last = data.points - 1;
+  const means = names.map(name => merged(data.nodes, `${name}_us`, add).map((us, i) => timed[i] ? us / timed[i] : 0));
+  const below = (phase, i) => means.slice(0, phase).reduce((sum, series) => sum + series[i], 0);
+  const totals = timed.map((_, i) => below(names.length, i)), top = axis_top(Math.max(...totals) || 2000);
+  const y = us => (30 - 30 * us / top).toFixed(2), at = state.moment ?? timed.findLastIndex(Boolean);
+  const bars = phase => means[phase].map((us, i) => !us ? ""
+    : `M${Math.max(0, i - 0.45)} ${y(below(phase, i))}H${Math.min(last, i + 0.45)}V${y(below(phase + 1, i))}H${Math.max(0, i - 0.45)}Z`).join("");
+  const time = us => us > 0 && us < 10 ? `${us.toFixed(1)} µs` : micros(us).join(" ");
+  return section("Latency by phase", "mean of all requests; lockstep trace shows the slowest", el("div", { class: "sheet phases" },
+    el("div", { class: "chart" }, axis("values", [time_tick(top), time_tick(top / 2), "0"]),
+      el("svg", { viewBox: `0 0 ${last} 30`, preserveAspectRatio: "none", role: "img",
+        "aria-label": `Mean latency by phase, last ${data.minutes} minutes: ${timed.some(Boolean) ? `up to ${time(Math.max(...totals))}` : "no data"}` },
+        el("path", { class: "grid", d: `M0 0H${last}M0 15H${last}` }),
+        names.map((name, phase) => el("path", { class: `phase ${name}`, d: bars(phase) })),
+        state.moment === null ? null : el("line", { class: "then", x1: at, x2: at, y1: 0, y2: 30 })),
+      time_axis(data)),
+    el("ul", null, names.map((name, phase) => el("li", { title: PHASES[name] },
+      el("i", { class: `phase ${name}` }), name, el("b", null, time(means[phase][at])))).reverse())));
 }
 
 /* --- The answer --- */
@@ -391,7 +421,7 @@ function traffic(data) {
 function view(data) {
   const regions = data.groups.some(group => group.name);
   return [top(data), el("main", null,
-    answer(data), data.nodes.length ? traffic(data) : null,
+    answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
     section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
     data.merge ? merging(data.merge) : null,

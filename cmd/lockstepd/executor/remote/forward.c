@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/executor/remote/forward.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/remote/level1.h"
@@ -114,6 +115,10 @@ static void append(struct executor *ex, const struct exec_request *request)
                                 .bytes = request->record->bytes,
                                 .len = request->record->len};
 
+    if (request->trace != NULL && replica_feature_level(ex->replica) >= WIRE_TIMED_LEVEL) {
+        wire.is_timed = true;
+        trace_await(request->trace, &ex->timing.forwarded, request->number);
+    }
     if (f->route.node_session == 0 && replica_feature_level(ex->replica) < LEVEL1_RECORDS_FROM) {
         level1_request_append(&f->frame, &wire, request->record, request->command == NULL);
     } else {
@@ -229,6 +234,11 @@ static bool receive_reply(struct executor *ex, uint64_t from, const struct wire_
 
     if (later != NULL) {
         exec_prefetch_request(later);
+    }
+    if (reply->phases != NULL) {
+        struct trace_report phases;
+        memcpy(&phases, reply->phases, sizeof phases);
+        traces_take_report(&ex->timing.forwarded, reply->number, &phases);
     }
     if (request == NULL) {
         return true; /* its outcome is known already, or it was given up */

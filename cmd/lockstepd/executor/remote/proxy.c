@@ -248,7 +248,7 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
 
 /* The reply has been given: complete its item in the frame. If memory was exhausted, the frame is dropped as a whole,
  * and the other node is told. */
-static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request *q)
+static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request *q, const struct trace_report *phases)
 {
     struct resp_buffer *frame = frame_of(p);
     const bool was_cut = p->apart.full || (p->is_apart && p->record.failed);
@@ -266,7 +266,8 @@ static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request
                                             .outcome = outcome_of(ex, q),
                                             .has_written = q->request.written != 0,
                                             .clears = q->request.clears,
-                                            .recorded = q->request.reads_reply});
+                                            .recorded = q->request.reads_reply,
+                                            .phases = phases});
     }
     if (q->request.reads_reply) {
         reply_record_fini(&p->record);
@@ -289,10 +290,17 @@ static void end_cb(struct exec_request *request)
 {
     struct proxy *p = (struct proxy *)request->session;
     struct executor *ex = p->session.executor;
+    const bool is_timed = request->trace != NULL;
+    struct trace_report phases;
 
+    if (is_timed) {
+        trace_end(request->trace);
+        phases = trace_report_of(request->trace);
+        free(request->trace);
+    }
     p->is_outdated = p->is_outdated || request->outcome == EXEC_OTHER_PREFIXES;
     if (p->item != SIZE_MAX) {
-        reply_end(ex, p, (struct proxy_request *)request);
+        reply_end(ex, p, (struct proxy_request *)request, is_timed ? &phases : NULL);
     }
     spares_put(&ex->proxies.spare_requests, request);
     free_if_idle(p);
@@ -429,6 +437,10 @@ static void execute(struct executor *ex, const struct arrival *frame, const stru
     q->request.reads_reply = wire->recorded;
     q->request.reach = (uint8_t)wire->reach;
     q->request.is_impatient = wire->is_impatient;
+    q->request.trace = wire->is_timed ? malloc(sizeof(struct trace)) : NULL;
+    if (q->request.trace != NULL) {
+        trace_start(q->request.trace, NULL, NULL);
+    }
     q->route = *frame->route;
     q->has_agreed = false;
     q->came_us = frame->now_us;

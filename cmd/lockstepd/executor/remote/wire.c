@@ -5,18 +5,21 @@
 #include <string.h>
 
 #include "cmd/lockstepd/executor/executor.h"
+#include "cmd/lockstepd/observe/trace.h"
 #include "store/reply_record.h"
 #include "store/stamps.h"
 
 #define VERSION 1u
 #define REACH_SHIFT 4u  /* in the byte of the protocol */
 #define IMPATIENT 0x80u /* the same */
+#define TIMED 0x08u     /* the same */
 /* Flags of a request. */
 #define RECORDED_WANTED 1u
 #define USER_MARK_SHIFT 1u /* the other bits */
 /* Flags of a reply. */
 #define RECORDED 2u
 #define HAS_WRITTEN 8u
+#define HAS_PHASES 8192u /* they follow the item */
 #define CLEARS_SHIFT 4u
 #define CLEARS_MASK 0x47u /* the bits of enum exec_clears */
 
@@ -122,7 +125,7 @@ void wire_request_append(struct resp_buffer *items, const struct wire_request *r
         .session = request->session,
         .len = front_len + request->len,
         .proto = (uint8_t)((unsigned)request->proto | (unsigned)request->reach << REACH_SHIFT |
-                           (request->is_impatient ? IMPATIENT : 0)),
+                           (request->is_impatient ? IMPATIENT : 0) | (request->is_timed ? TIMED : 0)),
         .form = (uint8_t)(has_tag    ? WIRE_TAGGED_RECORD
                           : has_user ? WIRE_USER_RECORD
                                      : request->form),
@@ -164,16 +167,19 @@ void wire_reply_clear(struct resp_buffer *items, size_t item)
 
 void wire_reply_end(struct resp_buffer *items, size_t at, const struct wire_reply *reply)
 {
-    const struct reply_item item = {.number = reply->number,
-                                    .revision = reply->revision,
-                                    .len = (uint32_t)wire_reply_len(items, at),
-                                    .flags = flag_of(reply->outcome) | (reply->recorded ? RECORDED : 0) |
-                                             (reply->has_written ? HAS_WRITTEN : 0) |
-                                             (uint32_t)reply->clears << CLEARS_SHIFT};
+    const struct reply_item item = {
+        .number = reply->number,
+        .revision = reply->revision,
+        .len = (uint32_t)wire_reply_len(items, at),
+        .flags = flag_of(reply->outcome) | (reply->recorded ? RECORDED : 0) | (reply->has_written ? HAS_WRITTEN : 0) |
+                 (reply->phases != NULL ? HAS_PHASES : 0) | (uint32_t)reply->clears << CLEARS_SHIFT};
     static const char zeros[8];
 
     memcpy(items->data + at, &item, sizeof item);
     resp_buffer_append(items, zeros, padded(item.len) - item.len);
+    if (reply->phases != NULL) {
+        resp_buffer_append(items, reply->phases, sizeof(struct trace_report));
+    }
 }
 
 void wire_call_append(struct resp_buffer *items, const struct wire_call *call, const struct iovec *argv, unsigned argc)
@@ -297,8 +303,8 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
     const bool has_tag = item.form == WIRE_TAGGED_RECORD, has_user = item.form == WIRE_USER_RECORD || has_tag;
     const uint32_t front_len = front_bytes(has_user, has_tag);
     const unsigned reach = (item.proto & ~IMPATIENT) >> REACH_SHIFT;
-    const bool is_impatient = (item.proto & IMPATIENT) != 0;
-    item.proto &= (1u << REACH_SHIFT) - 1;
+    const bool is_impatient = (item.proto & IMPATIENT) != 0, is_timed = (item.proto & TIMED) != 0;
+    item.proto &= TIMED - 1;
     if ((item.proto != 2 && item.proto != 3) || reach > EXEC_REACH_CLUSTER ||
         (reader->route.node_session != 0 && item.number == UINT64_MAX) || item.form > WIRE_TAGGED_RECORD ||
         item.len < front_len || (has_tag && reader->route.node_session == 0)) {
@@ -316,6 +322,7 @@ bool wire_next_request(struct wire_reader *reader, struct wire_request *request)
                                      .proto = item.proto,
                                      .reach = (enum exec_reach)reach,
                                      .is_impatient = is_impatient,
+                                     .is_timed = is_timed,
                                      .recorded = (item.flags & RECORDED_WANTED) != 0,
                                      .form = has_user ? WIRE_RECORD : (enum wire_form)item.form,
                                      .user = {user, (uint16_t)(item.flags >> USER_MARK_SHIFT), user != 0},
@@ -341,6 +348,15 @@ bool wire_next_reply(struct wire_reader *reader, struct wire_reply *reply)
                                  .recorded = (item.flags & RECORDED) != 0,
                                  .bytes = bytes,
                                  .len = item.len};
+    if ((item.flags & HAS_PHASES) != 0) {
+        if (reader->left < sizeof(struct trace_report)) {
+            reader->malformed = true;
+            return false;
+        }
+        reply->phases = reader->at;
+        reader->at += sizeof(struct trace_report);
+        reader->left -= sizeof(struct trace_report);
+    }
     reader->malformed = reply->recorded && !reply_check(bytes, item.len);
     return !reader->malformed;
 }

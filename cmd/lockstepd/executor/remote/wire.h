@@ -16,6 +16,9 @@
 /* A larger reply does not fit into a frame. */
 #define WIRE_REPLY_BYTES_MAX (72u * 1024 * 1024)
 
+/* From this feature level on, all nodes know wire_request.is_timed. */
+#define WIRE_TIMED_LEVEL 10u
+
 enum wire_type {
     WIRE_REQUEST = 1, /* commands for the leader of the term in the head */
     WIRE_REPLY,
@@ -61,6 +64,7 @@ struct wire_request {
     bool recorded;         /* ... unless it is to be sent as recorded (store/reply_record.h) */
     enum exec_reach reach; /* above EXEC_REACH_SLOT since feature level 9 */
     bool is_impatient;     /* since feature level 9 */
+    bool is_timed;         /* the reply is to have `phases` */
     enum wire_form form;   /* at most WIRE_RECORD: the others are that with ... */
     struct exec_user user; /* ... a user ... */
     const void *tag;       /* ... or the bytes of a struct store_tag; NULL: none */
@@ -78,6 +82,7 @@ struct wire_reply {
     bool recorded;    /* `bytes` are a whole recorded reply, not RESP */
     const uint8_t *bytes;
     uint32_t len;
+    const void *phases; /* the bytes of a struct trace_report; NULL: none */
 };
 
 struct wire_call {

@@ -248,7 +248,9 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         request = batch_next_write(s->batch, request);
         begin_request(ex, request, &reader.request);
         store_trial_reach(s->engine, reach_of(ex, request, coordinates));
+        trace_enter(request->trace, PHASE_EXECUTION);
         const enum store_trial_result result = run_metered(ex, &reader.request, scripts_left, effects);
+        trace_enter(request->trace, ex->timing.unproposed_phase);
         if (result == STORE_TRIAL_FAILED) {
             scripts_fail(ex, store_trial_failure(s->engine));
         }

@@ -203,6 +203,7 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
         batch->proposed = true;
         ex->writes.user_changes += batch->changes_users;
         admission_proposed(ex, batch);
+        timing_proposed(ex, batch);
         gather_proposed(&ex->writes.gather, batch->clients, exec_now_us(ex));
         note_proposed(&ex->stats, batch->count);
         return true;

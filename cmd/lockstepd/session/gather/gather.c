@@ -31,6 +31,7 @@ struct owned {
 struct gather {
     struct wait wait; /* first */
     struct router_operation operation;
+    struct trace *trace; /* gets the phases of the first shard of each round. NULL: it is not sampled */
     const struct store_command *command;
     const struct reducer *reducer;
     bool asks_first; /* a flush: ask all destinations whether they would refuse it, before any is emptied */
@@ -334,6 +335,9 @@ static bool ask(struct gather *g, unsigned shard, enum stage stage)
     input.head.read_mode = EXEC_LINEARIZABLE;
     input.head.flags |= FORWARD_MODE_CHOSEN;
     g->is_counted = g->is_counted || (is_counted && !g->reduction.spans_shards);
+    if (is_clients && g->trace != NULL && !g->trace->awaits_report) {
+        router_operation_trace(&g->operation, g->trace);
+    }
     return router_operation_add(&g->operation, &input, is_counted);
 }
 
@@ -415,6 +419,9 @@ static void release_cb(struct wait *wait)
     struct gather *g = (struct gather *)wait;
 
     router_operation_end(&g->operation);
+    if (g->trace != NULL) {
+        trace_end(g->trace);
+    }
     resp_buffer_fini(&g->reduction.bytes);
     resp_buffer_fini(&g->reduction.excuse);
     resp_buffer_fini(&g->error);
@@ -451,6 +458,7 @@ void gather_start(struct session *s, const struct client_request *r, struct resp
     }
     g->command = r->entry->row;
     g->reducer = reducer;
+    g->trace = pace_take(&s->owner->observer.pace);
     g->reduction.spans_shards = r->is_forwarded;
     count_groups(g, s->owner->node);
     g->operation.take = take_cb;

@@ -401,10 +401,10 @@ const char *conversion_start(struct conversion *c, const struct conversion_reque
 bool conversion_take_outcome(struct conversion *c, const struct conversion_request *request,
                              char text[STORE_CONVERSION_ERROR_MAX])
 {
-    static const char *const verbs[PHASES] = {[PHASE_CHECK] = "checked",
-                                              [PHASE_CLEAR] = "of an earlier attempt dropped",
-                                              [PHASE_COPY] = "copied",
-                                              [PHASE_DROP] = "dropped from their old group"};
+    static const char *const verbs[CONVERSION_PHASES] = {[PHASE_CHECK] = "checked",
+                                                         [PHASE_CLEAR] = "of an earlier attempt dropped",
+                                                         [PHASE_COPY] = "copied",
+                                                         [PHASE_DROP] = "dropped from their old group"};
 
     if (!is_order(&c->order, request)) {
         (void)snprintf(text, STORE_CONVERSION_ERROR_MAX, STORE_CONVERSION_BUSY);

@@ -592,7 +592,7 @@ static bool copy_word(struct iovec word, char *text, size_t size)
 static bool read_call(const struct iovec *argv, unsigned argc, struct conversion_job *job, uint64_t *phase)
 {
     if (argc != 7 || !arg_digits(argv[6], &job->frozen_ms) || !arg_digits(argv[1], &job->attempt) ||
-        !arg_digits(argv[2], phase) || *phase == PHASE_IDLE || *phase >= PHASES || argv[3].iov_len == 0 ||
+        !arg_digits(argv[2], phase) || *phase == PHASE_IDLE || *phase >= CONVERSION_PHASES || argv[3].iov_len == 0 ||
         argv[3].iov_len > sizeof job->prefix) {
         return false;
     }

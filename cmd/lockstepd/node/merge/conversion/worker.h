@@ -32,7 +32,7 @@ enum conversion_phase {
     PHASE_DROP,    /* the giver drops its keys */
     PHASE_UNMARK,  /* all markers but the coordinator's are removed */
     PHASE_RELEASE, /* (*) that one, too */
-    PHASES
+    CONVERSION_PHASES
 };
 
 enum worker_fact {

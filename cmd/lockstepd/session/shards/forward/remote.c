@@ -19,6 +19,7 @@
 #include "cmd/lockstepd/session/messages/tracking_options.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/session/shards/forward/reports.h"
 #include "cmd/lockstepd/session/waiting/shards/stand_in.h"
 #include "consensus/plant.h"
 
@@ -41,6 +42,7 @@ struct remote {
     bool is_declining;         /* it has declined the last request */
     struct resp_buffer own;    /* remote_place */
     struct resp_buffer held;   /* legacy_reply_write */
+    struct phase_reports phases;
 };
 
 static bool is_ending(const struct remote *r)
@@ -152,11 +154,21 @@ void remote_invalidate(struct remote *r, struct iovec keys)
     send_in_order(r, FORWARD_INVALIDATION, keys);
 }
 
-void remote_report(struct remote *r, struct iovec report)
+static void send_report(struct remote *r, enum forward_reply_kind kind, struct iovec report)
 {
     if (tunnel_unsent(r->tunnel) + report.iov_len <= r->all->sessions->config->client_output_bytes / REPORTS_PART) {
-        send_reply(r, (struct forward_reply){FORWARD_CALL, EXEC_UNDECIDED, report});
+        send_reply(r, (struct forward_reply){kind, EXEC_UNDECIDED, report});
     }
+}
+
+void remote_report(struct remote *r, struct iovec report)
+{
+    send_report(r, FORWARD_CALL, report);
+}
+
+static void send_phases_cb(struct phase_reports *reports, struct forward_phases phases)
+{
+    send_report(LIST_OWNER(reports, struct remote, phases), FORWARD_PHASES, (struct iovec){&phases, sizeof phases});
 }
 
 void remote_blocked(struct remote *r)
@@ -468,7 +480,12 @@ static void take_message(struct remote *r, const struct forward_head *head, stru
             wait_input_ended(r->session->wait);
         }
     } else {
+        struct pace *pace = &r->all->sessions->observer.pace;
+        if (r->protocol != 0 && (head->options & FORWARD_TIMED) != 0) {
+            phase_reports_begin(&r->phases, pace);
+        }
         serve(r, head, body, words);
+        pace_routed(pace);
         flush_if_idle(r);
     }
     if (words != few) {
@@ -508,6 +525,7 @@ static void remote_free(struct remote *r)
 {
     struct session *s = r->session;
 
+    phase_reports_fini(&r->phases);
     if (s != NULL) {
         struct conn *conn = s->conn;
         stand_in_free(r->stand_in);
@@ -601,6 +619,7 @@ bool remotes_accept(void *ctx, struct tunnel *tunnel)
     }
     *r = (struct remote){.all = all, .tunnel = tunnel, .carrier.wake = wake_cb};
     list_init(&r->link);
+    phase_reports_init(&r->phases, send_phases_cb);
     tunnel->ops = &ops;
     tunnel->owner = r;
     all->n++;

@@ -137,6 +137,15 @@ static struct run find_run(const struct staging *st,
     return run;
 }
 
+static void trace_run(struct staging *st)
+{
+    const struct staged *at = staged_after(&st->requests);
+
+    for (unsigned i = 0; i < st->n_running; i++, at = staged_after(&at->link)) {
+        router_operation_trace(&st->operation, at->request->trace);
+    }
+}
+
 /* Starts a run, or passes at least one request on. False: out of memory. */
 static bool advance(struct staging *st)
 {
@@ -148,6 +157,7 @@ static bool advance(struct staging *st)
     }
     st->n_running = run.n_requests;
     router_operation_begin(&st->operation, &st->session->routing->queue);
+    trace_run(st);
     (batch.writes ? batched_start : validated_start)(st);
     return true;
 }

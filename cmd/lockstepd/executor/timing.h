@@ -1,0 +1,38 @@
+/* Inside the executor: decides in which phase a sampled request is (observe/trace.h). Mostly its state says so. A write
+ * at the leader keeps one state through several phases:
+ *
+ *   queue --proposed--> disk --stored here--> quorum --committed--> queue --its record--> execution
+ *     +-- execution, while its script runs
+ *     +-- locks, while a trial across shards is open
+ *
+ * Replication runs beside the leader's own write, so `quorum` is only the time by which it takes longer. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_TIMING_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_TIMING_H
+
+#include "cmd/lockstepd/executor/queue.h"
+#include "cmd/lockstepd/observe/trace.h"
+
+struct exec_batch;
+
+struct timing {
+    /* Lists of traces. */
+    struct list unproposed;
+    struct list unstored, uncommitted; /* by the index of their entry */
+    struct list forwarded;             /* by the number of their request */
+    enum phase unproposed_phase;
+    uint64_t write_ns;  /* when the log write began that was last seen in flight */
+    uint64_t script_us; /* executor_stats.cross_script_us counts up to this instant */
+};
+
+void timing_init(struct timing *timing);
+void timing_fini(struct timing *timing);
+
+/* A request with a trace is about to enter this state. */
+void timing_set_state(const struct exec_request *request, enum exec_state state);
+void timing_proposed(struct executor *ex, const struct exec_batch *batch);
+/* The entries up to this one wait for nothing but to be applied. */
+void timing_committed(struct executor *ex, uint64_t index);
+/* In each loop iteration, after the replica has started its writes. */
+void timing_turn_end(struct executor *ex);
+
+#endif

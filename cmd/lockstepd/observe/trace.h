@@ -1,0 +1,79 @@
+/* The stopwatch of one sampled request. The request is always in exactly one phase, so the phases add up to its
+ * latency. Knows nothing of who samples (pace.h), nor of what the states of a request mean. Loop thread only.
+ *
+ * While another node has the request, its phase is PHASE_FORWARDING. That node runs a trace of its own and *reports*
+ * its phases, which then replace as much of the forwarding time. Only durations travel, so clocks need not agree.
+ *
+ * A follower may find a reply in its own log before the leader's report arrives. So a trace that has ended *lingers*
+ * until its report comes, for at most two calls of traces_expire. */
+#ifndef LOCKSTEP_LOCKSTEPD_OBSERVE_TRACE_H
+#define LOCKSTEP_LOCKSTEPD_OBSERVE_TRACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "net/list.h"
+
+/* The order is that in reports. */
+enum phase { PHASE_QUEUE, PHASE_FORWARDING, PHASE_DISK, PHASE_QUORUM, PHASE_LOCKS, PHASE_EXECUTION, PHASES };
+extern const char *const phase_names[PHASES];
+
+/* As it is sent between nodes. */
+struct trace_report {
+    uint32_t us[PHASES];
+};
+
+/* Embedded by its owner, who keeps it until `done` is called. */
+struct trace {
+    /* public, read only */
+    uint64_t ns[PHASES]; /* complete in `done` */
+    enum phase phase;
+    uint64_t since_ns; /* when that phase began, by uv_hrtime */
+    bool awaits_report;
+    struct list link; /* in the list of trace_enlist or trace_await ... */
+    uint64_t number;  /* ... under this number */
+    struct list *lingering;
+    /* private */
+    void (*done)(struct trace *trace);
+    uint64_t reported_ns[PHASES];
+    struct list lingering_link;
+    bool is_overdue;
+};
+
+/* Starts in PHASE_QUEUE. `lingering` is the list for traces_expire; NULL if the trace will await no report. `done` may
+ * be NULL then, too. */
+void trace_start(struct trace *trace, struct list *lingering, void (*done)(struct trace *trace));
+/* The request has its reply. Calls `done`, now or later. */
+void trace_end(struct trace *trace);
+/* The same for a request that has waited for nothing. */
+void trace_end_at_once(struct trace *trace);
+
+void trace_switch(struct trace *trace, enum phase phase);
+/* The phase has changed at an instant in the past. One before `since_ns` counts as that. */
+void trace_switch_at(struct trace *trace, enum phase phase, uint64_t at_ns);
+/* As trace_switch. `trace` NULL: the request is not sampled. */
+static inline void trace_enter(struct trace *trace, enum phase phase)
+{
+    if (__builtin_expect(trace != NULL, 0)) {
+        trace_switch(trace, phase);
+    }
+}
+
+/* Move the trace to a list of whoever has the request, or with NULL out of it. It then awaits no report. */
+void trace_enlist(struct trace *trace, struct list *list, uint64_t number);
+/* The request was forwarded, and a report with this number is expected. */
+void trace_await(struct trace *trace, struct list *awaiting, uint64_t number);
+
+/* Of a trace that is done. */
+struct trace_report trace_report_of(const struct trace *trace);
+/* Give a report to the first trace that awaits this number, if there is one. Any durations are safe. */
+void traces_take_report(struct list *awaiting, uint64_t number, const struct trace_report *report);
+/* No reports will come any more. Empties the list. */
+void traces_abandon(struct list *awaiting);
+/* Several requests are executed as one. Empties the list, and gives a trace that
+ * reports to all of them and frees itself after trace_end. NULL: the list is empty, or out of memory. */
+struct trace *traces_share(struct list *awaiting);
+/* Call it every second. */
+void traces_expire(struct list *lingering);
+
+#endif

@@ -1,0 +1,24 @@
+/* Times the requests of a remote session that the client's node has sampled, and reports their phases
+ * (observe/trace.h). Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_REPORTS_H
+#define LOCKSTEP_LOCKSTEPD_SESSION_SHARDS_FORWARD_REPORTS_H
+
+#include "cmd/lockstepd/observe/pace.h"
+#include "cmd/lockstepd/router/wire.h"
+
+/* Embedded by its owner. */
+struct phase_reports {
+    /* private */
+    void (*send)(struct phase_reports *reports, struct forward_phases phases);
+    struct list open;
+    uint64_t n_requests;
+};
+
+void phase_reports_init(struct phase_reports *reports,
+                        void (*send)(struct phase_reports *reports, struct forward_phases phases));
+/* Requests that have not ended will report nothing. */
+void phase_reports_fini(struct phase_reports *reports);
+/* A request with FORWARD_TIMED is about to be routed. Sets `pace->current`, if there is memory. */
+void phase_reports_begin(struct phase_reports *reports, struct pace *pace);
+
+#endif
