@@ -29,6 +29,7 @@ int command_dev(int argc, char **argv);
 int command_init(int argc, char **argv);
 int command_status(int argc, char **argv);
 int command_top(int argc, char **argv);
+int command_trace(int argc, char **argv);
 int command_support(int argc, char **argv);
 int command_transfer(int argc, char **argv);
 int command_cli(int argc, char **argv);

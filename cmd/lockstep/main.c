@@ -10,6 +10,7 @@ static const struct subcommand subcommands[] = {
     {"init", command_init, "found a new cluster"},
     {"status", command_status, "show all nodes of a cluster"},
     {"top", command_top, "show the load of all nodes"},
+    {"trace", command_trace, "show the slowest recent requests, by phase"},
     {"cli", command_cli, "send commands to a node"},
     {"member", command_member, "add and remove nodes"},
     {"shard", command_shard, "add and remove shards, and move keys between them"},

@@ -222,6 +222,7 @@ def metrics(port):
     status, text = page(port, "/metrics")
     expect_equal(status, 200, "the status of /metrics")
     values, described = {}, set()
+    compound = re.findall(r"^# TYPE (\w+) (?:summary|histogram)$", text, re.M)
     for line in text.splitlines():
         comment = re.fullmatch(r"# (HELP|TYPE) (\w+) .+", line)
         sample = re.fullmatch(r'(\w+)(\{\w+="[^"\\\\]*"(?:,\w+="[^"\\\\]*")*\})? (-?[0-9.]+)', line)
@@ -229,7 +230,9 @@ def metrics(port):
         if comment:
             described.add((comment[1], comment[2]))
             continue
-        expect({("HELP", sample[1]), ("TYPE", sample[1])} <= described, "%s is not described", sample[1])
+        family = re.sub(r"_(bucket|sum|count)$", "", sample[1])
+        family = family if family in compound else sample[1]
+        expect({("HELP", family), ("TYPE", family)} <= described, "%s is not described", sample[1])
         expect(sample[1] + (sample[2] or "") not in values, "twice: %s", line)
         values[sample[1] + (sample[2] or "")] = float(sample[3])
     return values

@@ -197,6 +197,10 @@ static int await_shard(struct shard_asker *asker, const char *name)
     }
     await_count(asker, until_ms);
     printf("Shard %s is part of the cluster. To give it slots: lockstep shard rebalance\n", name);
+    text_print(
+        "note: by default a pipeline waits at each change of shard. If your clients need their commands in order "
+        "only for each key or hash tag, this is much faster:");
+    puts("    CONFIG SET pipeline-order slot");
     return EXIT_OK;
 }
 

@@ -87,7 +87,9 @@ void executor_turn_end(struct executor *ex)
 
 void executor_flush(struct executor *ex)
 {
-    timing_turn_end(ex);
+    if (timing_is_busy(&ex->timing) || ex->scripts.batch != NULL) {
+        timing_turn_end(ex);
+    }
     reads_answer(ex);
     forward_turn_end(ex);
     proxies_flush(ex);

@@ -27,6 +27,13 @@ struct timing {
 void timing_init(struct timing *timing);
 void timing_fini(struct timing *timing);
 
+/* False: timing_committed has nothing to do, nor has timing_turn_end unless a trial is open. Saves their calls. */
+static inline bool timing_is_busy(const struct timing *timing)
+{
+    return !list_empty(&timing->unstored) || !list_empty(&timing->uncommitted) ||
+           timing->unproposed_phase != PHASE_QUEUE;
+}
+
 /* A request with a trace is about to enter this state. */
 void timing_set_state(const struct exec_request *request, enum exec_state state);
 void timing_proposed(struct executor *ex, const struct exec_batch *batch);

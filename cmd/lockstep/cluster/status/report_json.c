@@ -1,5 +1,6 @@
 #include "cmd/lockstep/cluster/status/report.h"
 
+#include "cmd/lockstep/cluster/status/advice.h"
 #include "cmd/lockstep/cluster/status/crossing.h"
 #include "cmd/lockstep/cluster/status/health.h"
 #include "cmd/lockstep/format.h"
@@ -96,5 +97,6 @@ json_t *status_report_json(const struct status_report *report)
                                                  number_or_null(levels.used), "feature_level_max",
                                                  number_or_null(levels.known_by_all), "sharding", sharding));
     (void)json_object_set_new(root, "restore_point", restore_point_json(health_restore_point(census)));
+    (void)json_object_set_new(root, "advice", advice_find(census));
     return root;
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "cmd/lockstep/cluster/status/advice.h"
 #include "cmd/lockstep/cluster/status/crossing.h"
 #include "cmd/files/point.h"
 #include "cmd/lockstep/clock.h"
@@ -199,4 +200,7 @@ void status_report_print(const struct status_report *report)
     restore_point_print(health_restore_point(census));
     founding_advice_print(census);
     warnings_print(report->warnings);
+    json_t *advice = advice_find(census);
+    warnings_print(advice);
+    json_decref(advice);
 }

@@ -103,6 +103,10 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(cross, "crossing", &status->crossing);
     (void)get_u64(cross, "locked_slots", &status->locked_slots);
     (void)get_u64(cross, "locked_s", &status->locked_s);
+    const json_t *stalls = json_object_get(root, "stalls");
+    (void)get_u64(stalls, "pipeline_waits", &status->stalls.pipeline_waits);
+    (void)get_u64(stalls, "pipeline_us", &status->stalls.pipeline_us);
+    (void)get_u64(stalls, "script_us", &status->stalls.script_us);
     node_merge_read(json_object_get(root, "merge"), &status->merge);
     node_spares_read(root, &status->spares);
     status->history = node_history_read(root);

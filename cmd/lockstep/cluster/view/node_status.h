@@ -68,7 +68,11 @@ struct node_status {
     struct node_handover handover;                          /* the last one */
     char shard[NODE_SHARD_BYTES]; /* "": the cluster has only one, or this one is not admitted */
     bool is_unconfirmed;          /* its shard waits for another one to confirm it */
-    uint64_t routed, crossing;    /* requests of plain clients in the last minute, and those that crossed shards */
+    struct node_stalls {
+        uint64_t pipeline_waits, pipeline_us; /* at changes of shard */
+        uint64_t script_us;                   /* of long scripts across shards */
+    } stalls;                                 /* in the last minute */
+    uint64_t routed, crossing; /* requests of plain clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
     char version[32];

@@ -120,7 +120,9 @@ bool executor_apply(struct executor *ex, uint64_t index, const void *data, size_
     struct work *w = &ex->work;
 
     assert(w->kind != WORK_ENTRY);
-    timing_committed(ex, index);
+    if (timing_is_busy(&ex->timing)) {
+        timing_committed(ex, index);
+    }
     scripts_give_up(ex); /* if they run, another node leads now */
     w->entry = (struct work_entry){index, data, len, proposal};
     w->entry_waits = w->kind == WORK_READ;
