@@ -5,7 +5,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/reads/indexes.h"
 #include "consensus/plant.h"
-#include "consensus/replica/commit_time.h"
+#include "consensus/replica/write_times.h"
 #include "store/slots.h"
 
 /* A follower asks no more often for entries that clients wait for. */

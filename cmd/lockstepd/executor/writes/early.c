@@ -3,7 +3,7 @@
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/writes/batch.h"
 #include "consensus/plant.h"
-#include "consensus/replica/commit_time.h"
+#include "consensus/replica/write_times.h"
 
 /* After a conflict, all trials wait for the log for so many commits. Scripts on one key then share a batch. */
 #define DRAIN_COMMITS 10u
