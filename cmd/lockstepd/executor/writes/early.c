@@ -5,8 +5,10 @@
 #include "consensus/plant.h"
 #include "consensus/replica/write_times.h"
 
-/* After a conflict, all trials wait for the log for so many commits. Scripts on one key then share a batch. */
+/* After a conflict, all trials wait for the log for so many commits. Scripts on one key then share a batch. A conflict
+ * right after that doubles the backoff. */
 #define DRAIN_COMMITS 10u
+#define DOUBLINGS_MAX 4u
 #define READ_BYTES_MAX ((size_t)1024 * 1024)   /* of one entry */
 #define FREE_BYTES_MIN ((uint64_t)1024 * 1024) /* below the memory limit */
 
@@ -87,6 +89,14 @@ bool early_may_try(const struct exec_batch *batch)
     return !is_in_flight(ex, e->barrier);
 }
 
+static void back_off(struct early *e, uint64_t now_us, uint64_t commit_us)
+{
+    const bool recurs = now_us < e->drains_until_us + DRAIN_COMMITS / 2 * commit_us;
+
+    e->doublings = recurs ? e->doublings + (e->doublings < DOUBLINGS_MAX) : 0;
+    e->drains_until_us = now_us + (DRAIN_COMMITS * commit_us << e->doublings);
+}
+
 void early_conflicted(struct exec_batch *batch)
 {
     struct executor *ex = batch->executor;
@@ -94,6 +104,6 @@ void early_conflicted(struct exec_batch *batch)
     ex->stats.early_conflicts++;
     batch->drains = true;
     if (!batch->is_shared) {
-        ex->early.drains_until_us = exec_now_us(ex) + DRAIN_COMMITS * replica_commit_us_min(ex->replica);
+        back_off(&ex->early, exec_now_us(ex), replica_commit_us_min(ex->replica));
     }
 }

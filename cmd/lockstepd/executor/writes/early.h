@@ -23,6 +23,7 @@ struct early {
     uint64_t proposed;
     uint64_t barrier; /* the newest entry that allows no early trial */
     uint64_t drains_until_us;
+    unsigned doublings;            /* of that backoff */
     uint64_t written[EARLY_SLOTS]; /* a Bloom filter with two slots per key: the newest entry that writes such a key */
 };
 

@@ -1,5 +1,5 @@
 /* What the leader of a shard reports to the balancer: totals, its move, and the bytes and load of each slot that it
- * owns. Also the load that a node reports to its leader. Formats: docs/internals/FORMATS.md, section Shard reports.
+ * owns. Also the load that a node reports to the voters. Formats: docs/internals/FORMATS.md, section Shard reports.
  * Pure. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_BALANCER_REPORT_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_BALANCER_REPORT_H

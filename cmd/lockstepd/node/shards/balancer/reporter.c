@@ -69,6 +69,20 @@ static void sample(struct samples *samples, const uint32_t *counts, struct repor
     }
 }
 
+/* Any voter may lead when the balancer asks. */
+static void send_load(const struct reporter *r, struct iovec frame)
+{
+    struct replica_info info;
+
+    replica_info(group_replica(shards_group(r->shards)), &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        const struct shard_peer peer = {shards_own(r->shards), info.servers[i].id};
+        if (info.servers[i].voter && shards_link_bytes(r->shards, peer) < (1u << 20)) {
+            (void)shards_send(r->shards, peer, &frame, 1);
+        }
+    }
+}
+
 static void tick_cb(void *ctx)
 {
     struct reporter *r = ctx;
@@ -86,9 +100,8 @@ static void tick_cb(void *ctx)
     resp_buffer_init(&frame);
     resp_buffer_append(&frame, &channel, 1);
     sample(r->samples, counts, &(struct report_writer){.out = &frame});
-    const struct shard_peer leader = {shards_own(r->shards), replica_leader(group_replica(shards_group(r->shards)))};
-    if (!frame.failed && frame.len > 1 && leader.id != 0 && shards_link_bytes(r->shards, leader) < (1u << 20)) {
-        (void)shards_send(r->shards, leader, &(struct iovec){frame.data, frame.len}, 1);
+    if (!frame.failed && frame.len > 1) {
+        send_load(r, (struct iovec){frame.data, frame.len});
     }
     resp_buffer_fini(&frame);
 }

@@ -1,4 +1,4 @@
-/* Every node's part in balancing. It sends the load of its slots to its leader each second. While it leads, it offers
+/* Every node's part in balancing. It sends the load of its slots to the voters each second. While it leads, it offers
  * the service `shard.report`, whose reply is one bulk string (report.h). Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_BALANCER_REPORTER_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_BALANCER_REPORTER_H
