@@ -174,6 +174,8 @@ def a_slot_that_is_hot_at_a_follower_is_isolated(cluster):
             return rows(cluster)["first"]["load"] > 500
 
         wait_for(is_hot, what="the load of a follower to be reported")
+    cluster.first.leader().call("LOCKSTEP", "TRANSFER", follower.id)
+    wait_for(lambda: cluster.first.leader() is follower, what="the follower to lead")
     shard(follower, 0, "rebalance", "--by", "load")
     expect_equal(cluster.slots_of(cluster.first), {key_slot(key)}, "the slots of the first shard")
 
