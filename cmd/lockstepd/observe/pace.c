@@ -28,12 +28,13 @@ static void histogram_add(struct pace_histogram *histogram, uint64_t ns, uint32_
 /* Takes the sample. Gives the one that there is no room for, or NULL. */
 static struct pace_sample *keep_if_slow(struct pace_minute *minute, struct pace_sample *sample)
 {
-    struct pace_sample *fastest = minute->n == PACE_SLOWEST ? minute->slowest[PACE_SLOWEST - 1] : NULL;
+    const bool is_full = minute->n == PACE_SLOWEST;
+    struct pace_sample *fastest = is_full ? minute->slowest[PACE_SLOWEST - 1] : NULL;
 
-    if (fastest != NULL && fastest->ns >= sample->ns) {
+    if (is_full && fastest->ns >= sample->ns) {
         return sample;
     }
-    unsigned i = fastest != NULL ? PACE_SLOWEST - 1 : minute->n++;
+    unsigned i = is_full ? PACE_SLOWEST - 1 : minute->n++;
     for (; i > 0 && minute->slowest[i - 1]->ns < sample->ns; i--) {
         minute->slowest[i] = minute->slowest[i - 1];
     }
