@@ -238,6 +238,10 @@ bool gate_admit(struct gate *gate, struct call *call, const struct gate_request 
         call_error(call, ERROR_CHANGE_LATER, why);
         return false;
     }
+    if (c.refusal[0] != '\0' && protection_is_unpublished(gate->sessions)) {
+        call_error(call, ERROR_CHANGE_LATER, "the cluster has not logged its password yet");
+        return false;
+    }
     gate_report(gate, call->session, &c);
     gate_notify(gate, &c);
     if (c.refusal[0] != '\0') {

@@ -7,6 +7,7 @@
 
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstepd/node/certificates.h"
+#include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/arg.h"
@@ -134,6 +135,19 @@ void protection_find(const struct sessions *owner, struct entry_terms *terms, ch
     terms->safeguards = bits & ~NEEDS_CREDENTIAL;
     terms->password = stores_default_user(owner) ? NULL : password;
     terms->passes_password = records_read(owner->first_group, RECORD_PASSWORD, passed);
+}
+
+bool protection_is_unpublished(const struct sessions *owner)
+{
+    struct protection all[REPLICA_SERVERS_MAX + 1];
+    char password[RECORD_BYTES];
+
+    if (owner->rights->uses_file || !is_in_first_shard(owner) || !cluster_options_are_shared(owner->first_group) ||
+        records_read(owner->first_group, RECORD_PASSWORD, password)) {
+        return false;
+    }
+    find_password(owner, all, find_all(owner, all), password);
+    return password[0] != '\0';
 }
 
 static void drop_former_members(struct group *first)
