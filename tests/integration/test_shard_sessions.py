@@ -32,7 +32,7 @@ def check_ways(cluster, node, client):
                               (("MGET", c, a, "none", b, c2), ([b"1", b"3", None, b"4", b"2"], 0, 1)),
                               (("WATCH", a, b, c), ("OK", 0, 0)), (("UNWATCH",), ("OK", 0, 0)),
                               (("EVAL", TO_BOTH, 1, c, c2), (3, 0, 0)), (("EVAL", TO_BOTH, 1, c, b), (5, 1, 0)),
-                              (("EVAL", TO_BOTH, 1, c, c2), (4, 1, 0)),
+                              (("EVAL", TO_BOTH, 1, c, c2), (4, 0, 0)),
                               (("EVAL", "return #redis.call('KEYS', '*')", 0), (4, 1, 0))):
         expect_equal(ways(node, lambda command=command: client.once(*command)), expected, repr(command))
     expect_equal(ways(node, lambda: transaction(client, ("GET", b), ("MGET", a, c))), ([b"5", [b"3", b"4"]], 0, 1),

@@ -257,4 +257,15 @@ static unsigned cluster_try(const struct text_request *requests, unsigned n)
     return commits ? done : 0;
 }
 
+/* The same, but as the executor does, it runs the batch again, or a shorter one, if the failure asks for that. */
+static inline unsigned cluster_run_some(const struct text_request *requests, unsigned n)
+{
+    unsigned done = cluster_try(requests, n);
+    while (cluster.failure.kind == STORE_FAILURE_AGAIN || cluster.failure.kind == STORE_FAILURE_LATER) {
+        n = cluster.failure.kind == STORE_FAILURE_LATER ? cluster.failure.request : n;
+        done = cluster_try(requests, n);
+    }
+    return done;
+}
+
 #endif

@@ -107,7 +107,7 @@ END_TEST
 START_TEST(a_frozen_slot_fails_the_request_that_needs_it)
 {
     freeze_a();
-    RUN("mset b 1 d 1", locking[_i].request, "mset b 2 c 2");
+    RUN("mget b d", locking[_i].request, "mset b 2 c 2");
     expect_failure(STORE_FAILURE_BUSY, 1);
     ck_assert_uint_eq(cluster.failure.slot, locking[_i].slots == KEY_SLOTS ? STORE_NO_SLOT : SLOT_A);
 }

@@ -122,16 +122,17 @@ static void run_batch(unsigned n)
         requests[i].request.n_watches = may_watch && r->command == NULL && texts[i][0] != 'i' && draw(2) == 0;
         may_watch = may_watch && strstr(texts[i], "flush") == NULL;
     }
-    unsigned done = cluster_try(requests, n);
-    done = cluster.failure.kind == STORE_FAILURE_AGAIN ? cluster_try(requests, n) : done;
-    ck_assert_msg(done == n, "failure %d of %.600s", cluster.failure.kind, texts[cluster.failure.request]);
-    reply_reader_init(&reader, cluster.replies.data, cluster.replies.len);
-    for (unsigned i = 0; i < n; i++) {
-        requests[i].request.watches = &watch_of_whole;
-        run_on_whole(&requests[i].request);
-        compare_reply(&reader, texts[i]);
+    for (unsigned i = 0; i < n;) {
+        const unsigned end = i + cluster_run_some(requests + i, n - i);
+        ck_assert_msg(end > i, "failure %d of %.600s", cluster.failure.kind, texts[i + cluster.failure.request]);
+        reply_reader_init(&reader, cluster.replies.data, cluster.replies.len);
+        for (; i < end; i++) {
+            requests[i].request.watches = &watch_of_whole;
+            run_on_whole(&requests[i].request);
+            compare_reply(&reader, texts[i]);
+        }
+        ck_assert_uint_eq(reader.left, 0);
     }
-    ck_assert_uint_eq(reader.left, 0);
     cluster.time_ms += draw(10);
     shard_apply(&whole, NULL, NULL);
     for (unsigned i = 0; i < SHARDS; i++) {

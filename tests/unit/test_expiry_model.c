@@ -211,7 +211,7 @@ static unsigned single_try(const struct text_request *requests, unsigned n)
 static unsigned run_on_subject(const struct text_request *requests, unsigned n)
 {
     for (unsigned tries = 0; tries < 10000; tries++) {
-        const unsigned done = way == ACROSS ? cluster_try(requests, n) : single_try(requests, n);
+        const unsigned done = way == ACROSS ? cluster_run_some(requests, n) : single_try(requests, n);
         if (done > 0) {
             return done;
         }
