@@ -62,6 +62,8 @@ const struct store_failure *store_trial_failure(const struct store_scripts *scri
 struct lifespan store_trial_lifespan(const struct store_scripts *scripts);
 /* From STORE_LEVEL_RELEASE on: true if the trial has changed no key so far, nor sent another shard a write. */
 bool store_trial_only_reads(const struct store_scripts *scripts);
+/* False if a function has run that has variables outside its body: a second run would change them again. */
+bool store_trial_is_repeatable(const struct store_scripts *scripts);
 /* True if the trial may have found something expired that a read of the store would still find. */
 bool store_trial_anticipates(const struct store_scripts *scripts);
 /* Gives a trial that has used no key yet a later store_trial.time_ms, and another store_trial.origin_ms. */

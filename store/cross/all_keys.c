@@ -47,7 +47,8 @@ bool cross_takes_request(const struct store_scripts *s, const struct store_reque
 /* The writes of other requests would make a read of all keys lock all slots. */
 static void leave_mixed_batch(struct store_scripts *s)
 {
-    if (!s->writes || s->request == 0 || s->has_written || s->trial.level < STORE_LEVEL_RELEASE) {
+    if (!s->writes || s->request == 0 || s->has_written || s->has_used_variables ||
+        s->trial.level < STORE_LEVEL_RELEASE) {
         return;
     }
     if (s->cross.exchange.is_spread) {

@@ -46,6 +46,7 @@ struct store_scripts {
     struct store_trial trial;
     struct ahead ahead;         /* if the trial has `data` */
     bool spoiled;               /* the overlay may differ from what the log will make: no script looks at it */
+    bool has_used_variables;    /* a function with upvalues was called, whose changes nothing can undo */
     bool runs_plain;            /* the request that runs is logged as it is */
     bool texts_flushed;         /* the scripts of the store are gone */
     bool libraries_copied;      /* those of the overlay count, not those of the store */

@@ -29,7 +29,11 @@ static int fcall_main(lua_State *lua)
     struct iovec name;
     name.iov_base = (void *)(uintptr_t)lua_tolstring(lua, -1, &name.iov_len);
     lua_getfield(lua, 2, "callback");
-    if (s->trial.is_early && lua_getupvalue(lua, -1, 1) != NULL) { /* changes of its variables could not be undone */
+    if (lua_getupvalue(lua, -1, 1) != NULL) {
+        lua_pop(lua, 1);
+        s->has_used_variables = true;
+    }
+    if (s->trial.is_early && s->has_used_variables) {
         trial_postpone(s);
         return 0;
     }

@@ -29,6 +29,8 @@
 /* Strings of this length are copied page by page. */
 #define PAGED_BYTES ((size_t)32 * 1024)
 #define PAGE_BYTES ((size_t)4096)
+/* A command that visits all of a larger value may take milliseconds. */
+#define QUICK_VALUE_BYTES ((uint64_t)256 * 1024)
 
 struct overlay_pages {
     struct iovec source; /* the value beneath */
@@ -331,10 +333,24 @@ static bool shows_layout(const struct touching *t)
     return (t->command->flags & COMMAND_INSPECTS) != 0 && !arg_is(t->words->argv[1], "revision");
 }
 
+/* A write can't be given up half-way, and the missing entries can't be applied before it has ended. */
+static bool may_write_long(const struct touching *t, struct iovec name)
+{
+    const struct overlay *o = t->overlay;
+    const bool is_quick = o->reads || ((t->command->flags & COMMAND_FAST) != 0 &&
+                                       (t->command->reply_size != REPLY_SIZE_TAKEN || t->words->argc == 2));
+    const struct key *key = is_quick ? NULL : keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
+    return key != NULL && key_value_bytes(key) > QUICK_VALUE_BYTES;
+}
+
 static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
 {
     const struct touching *t = ctx;
     struct overlay *o = t->overlay;
+    if (o->is_pending != NULL && may_write_long(t, name)) {
+        need_all_entries(o);
+        return;
+    }
     touch(t, name);
     settle(o, name, o->reads && !shows_layout(t));
     if ((use & KEY_ACCESS) != 0 && o->beneath->recency.kind != RECENCY_NONE) { /* reads are not in the log */
@@ -475,6 +491,9 @@ static void touch_all(struct overlay *o, const struct store_command *command, co
 {
     struct touching touching = {o, command, words};
     const bool named = store_command_keys(command, words->argv, words->argc, touch_key_cb, &touching);
+    if (o->conflicts) {
+        return;
+    }
     if (command->reaches != NULL) {
         (void)command->reaches(o->store, words->argv, words->argc, touch_reached_cb, o);
         return;

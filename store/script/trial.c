@@ -22,6 +22,8 @@
 
 /* Commands that are allowed when memory is full, such as EXPIRE, may pass store_trial.memory_max by so much. */
 #define MEMORY_SLACK ((uint64_t)1024 * 1024)
+/* What an early trial may add. More could take long, and hold up the entries in flight. */
+#define EARLY_GROWTH_MAX ((uint64_t)4 * 1024 * 1024)
 /* The reply of one request; and of a whole trial, which ends when it has more. */
 #define REPLY_BYTES_MAX SCRIPT_MEMORY_MAX
 #define REPLIES_BYTES_MAX ((size_t)16 * 1024 * 1024)
@@ -50,11 +52,17 @@ bool store_request_has_script(const struct store_request *request)
 
 const char trial_reads_too_much[] = "ERR the script reads too much data: not executed";
 
+static void check_early(struct store_scripts *s)
+{
+    if (s->trial.is_early && (s->overlay.conflicts || s->ended == s->trial.no_memory)) {
+        trial_postpone(s);
+    }
+}
+
 static void check_overlay(struct store_scripts *s)
 {
-    if (s->overlay.conflicts) {
-        trial_postpone(s);
-    } else if (s->ended == NULL && overlay_bytes(&s->overlay) > OVERLAY_BYTES_MAX) {
+    check_early(s);
+    if (s->ended == NULL && overlay_bytes(&s->overlay) > OVERLAY_BYTES_MAX) {
         s->ended = trial_reads_too_much;
     }
 }
@@ -120,6 +128,7 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
     const struct store_command *row = sub != NULL ? sub : command;
     if (pads_too_much(s, &request)) {
         s->ended = s->trial.no_memory;
+        check_early(s);
         if (reply != NULL) {
             reply->ops->error(reply, s->ended, strlen(s->ended));
         }
@@ -536,9 +545,7 @@ static enum store_trial_result run_next(struct store_scripts *s, const struct st
     if (s->failure.kind != STORE_FAILURE_NONE) {
         return STORE_TRIAL_FAILED;
     }
-    if (s->overlay.conflicts || (s->trial.is_early && s->ended == s->trial.no_memory)) {
-        trial_postpone(s);
-    }
+    check_early(s);
     if (s->cross.exchange.host.exchange != NULL && !s->writes) {
         s->writes = !is_without_effect(s);
     }
@@ -589,11 +596,14 @@ static void begin_overlay(struct store_scripts *s)
 void store_trial_begin(struct store_scripts *s, const struct store_trial *trial)
 {
     s->trial = *trial;
+    if (trial->is_early && trial->memory_max > EARLY_GROWTH_MAX) {
+        s->trial.memory_max = EARLY_GROWTH_MAX;
+    }
     trial_resume(s);
     s->reach = STORE_REACH_SLOT;
     s->request = s->n_requests = 0;
     s->failure.kind = STORE_FAILURE_NONE;
-    s->serves = s->writes = false;
+    s->serves = s->writes = s->has_used_variables = false;
     s->cross.all_shards = 0;
     s->spoiled = false;
     s->texts_flushed = false;
@@ -649,6 +659,11 @@ struct lifespan store_trial_lifespan(const struct store_scripts *s)
 bool store_trial_only_reads(const struct store_scripts *s)
 {
     return !s->writes && s->trial.level >= STORE_LEVEL_RELEASE;
+}
+
+bool store_trial_is_repeatable(const struct store_scripts *s)
+{
+    return !s->has_used_variables;
 }
 
 bool store_trial_anticipates(const struct store_scripts *s)

@@ -79,6 +79,17 @@ static void cross_reader_deposed(struct sim_cluster *first)
     cross_step_finish(&p, "0 0");
 }
 
+/* Returns while the write is in flight, and after more time than the shards' clocks have drifted apart. */
+static void start_slow_write(struct sharded *s, struct pipeline *p, unsigned shard, const char *line)
+{
+    struct sim_disk *disk = &shard_step_leader(s, shard)->groups[0].node->disk;
+
+    disk->latency_us = 1000 * SECOND;
+    disk->latency_max_us = 80 * MS;
+    start_at(s, p, shard, line);
+    shard_step_run(s, 60 * MS);
+}
+
 /* The key's deadline passes while its write is in flight, so no tick comes before the trial. The batch has missed the
  * write at SHARD_C, so whoever reads after that write must find the key expired, too. */
 static void expire_before_read(struct sharded *s, unsigned shard, const char *const lines[3])
@@ -86,9 +97,7 @@ static void expire_before_read(struct sharded *s, unsigned shard, const char *co
     struct trap release = {.participant = SHARD_B, .kind = TXN_RELEASE};
     struct pipeline write, read;
 
-    cross_step_slow_down(s, shard);
-    start_at(s, &write, shard, lines[0]);
-    shard_step_run(s, 20 * MS);
+    start_slow_write(s, &write, shard, lines[0]);
     trap_set(s, &release);
     start_at(s, &read, SHARD_A, lines[1]);
     trap_await(s, &release);
@@ -109,6 +118,22 @@ static void cross_reader_expiry(struct sim_cluster *first)
     expire_before_read(s, SHARD_A,
                        (const char *[]){"SET {a}k 1 PX 5", "MULTI ; EVAL_RO return`0 0 ; EXISTS {a}k {b}k {c}k ; EXEC",
                                         "EXISTS {a}k"});
+}
+
+static void cross_reader_variables(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+    struct pipeline write;
+
+    cross_step_expect(
+        s, SHARD_A,
+        "FUNCTION LOAD "
+        "#!lua`name=l\nlocal`n=0`redis.register_function('f',function(_,a)n=n+1`redis.call(unpack(a))return`n`end)",
+        "l");
+    cross_step_expect(s, SHARD_A, "MSET {a}0 1 {b}0 1 ; MSET {a}1 1 {b}1 1 ; FCALL f 2 {a} {b} DBSIZE", "1");
+    start_slow_write(s, &write, SHARD_B, "SET {b}k 1 PX 5");
+    cross_step_expect(s, SHARD_A, "FCALL f 2 {a} {b} GET {b}k", "2");
+    cross_step_finish(&write, "OK");
 }
 
 /* --- Long scripts ------------------------------------------------------------------------------------------------- */
@@ -143,6 +168,35 @@ static void cross_rest(struct sim_cluster *first)
     shard_step_expect(s, SHARD_A, "CONFIG SET cross-shard-script-timeout-ms 100", "OK");
     cross_step_expect(s, SHARD_A, LONG_SCRIPT "0", "ERR");
     cross_step_expect(s, SHARD_B, "GET {b}k", "720");
+    s->network.delay_us = 150;
+}
+
+/* True if a second script has to rest after the first, beside which another client sends `lines`. */
+static bool rests(struct sharded *s, const char *lines, const char *reply)
+{
+    struct pipeline script, other;
+
+    shard_step_run(s, 2 * SECOND);
+    start_at(s, &script, SHARD_A, LONG_SCRIPT "0");
+    shard_step_run(s, 700 * MS);
+    start_at(s, &other, SHARD_A, lines);
+    cross_step_finish(&script, reply);
+    pipeline_finish(&other);
+    const uint64_t began_us = s->world.now_us;
+    cross_step_expect(s, SHARD_A, READ_TWO "{b}none {c}none", "0 0");
+    return s->world.now_us - began_us > 500 * MS;
+}
+
+static void cross_rest_reasons(struct sim_cluster *first)
+{
+    struct sharded *s = cross_step_begin(first);
+
+    s->network.delay_us = 10 * MS;
+    shard_step_require(s, !rests(s, "PING", "1"), "no rest if nothing has waited");
+    shard_step_require(s, rests(s, "SET {B}x 1", "1"), "a rest for a write at a participant");
+    shard_step_require(s, rests(s, "EVAL return`1 1 {a}x", "1"), "a rest for a script of the first shard");
+    shard_step_require(s, rests(s, "MSET {a}x 1 {c}x 1", "1"), "a rest for a write across shards");
+    shard_step_require(s, rests(s, "SCRIPT KILL", "ERR"), "a rest after a script without votes");
     s->network.delay_us = 150;
 }
 
@@ -186,6 +240,9 @@ const struct sim_scenario sim_scenarios_cross_bystanders[] = {
     {"cross-reader-deposed", "a participant that only reads loses its leadership", 3, 6, cross_reader_deposed},
     {"cross-reader-expiry", "a read-only batch finds a key expired at a time that is not logged", 1, 2,
      cross_reader_expiry},
+    {"cross-reader-variables", "a function with a variable runs once, also where that takes locks", 1, 2,
+     cross_reader_variables},
+    {"cross-rest-reasons", "which waiting work makes long scripts rest", 1, 2, cross_rest_reasons},
     {"cross-rest", "a slot moves while one client sends long scripts", 1, 2, cross_rest},
     {"cross-script-returns", "a script that has crossed shards stays in its own again", 1, 2, cross_script_returns},
     {0},

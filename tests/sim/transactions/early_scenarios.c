@@ -65,6 +65,15 @@ static void early_keys(struct sim_cluster *first)
     cross_step_expect(s, SHARD_B, "MGET {b}n {b}k", "1 9");
 }
 
+static void early_long_writes(struct sim_cluster *first)
+{
+    struct sharded *s = begin(first);
+
+    expect_conflict(s, "INCR {b}k", CALL "SETRANGE {b}long 4999999 x", "5000000");
+    shard_step_require(s, expect_behind(s, "INCR {b}k", CALL "STRLEN {b}long", "5000000") == 0, "a read stays early");
+    expect_conflict(s, "INCR {b}k", CALL "DEL {b}long", "1");
+}
+
 static void early_barriers(struct sim_cluster *first)
 {
     struct sharded *s = begin(first);
@@ -171,6 +180,7 @@ static void early_read(struct sim_cluster *first)
 
 const struct sim_scenario sim_scenarios_early[] = {
     {"early-keys", "scripts follow writes in flight, of other keys and of their own", 1, 2, early_keys},
+    {"early-long-writes", "writes that can't be given up quickly don't begin early", 1, 2, early_long_writes},
     {"early-barriers", "a script follows a flush, a prepare and an eviction in flight", 1, 2, early_barriers},
     {"early-move", "scripts follow the steps of a move in flight", 1, 2, early_move},
     {"early-shared-state", "a script follows the same IDMP id, a lock and a fill in flight", 1, 2, early_shared_state},

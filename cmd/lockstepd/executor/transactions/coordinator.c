@@ -128,7 +128,9 @@ static bool may_send(struct executor *ex, const struct store_frame *frames, unsi
 /* After store_trial_flush: the batch needs no locks. */
 static bool releases(const struct executor *ex)
 {
-    return store_trial_only_reads(ex->scripts.engine) && ex->transactions->coordinator.writers == 0;
+    const struct coordinator *c = &ex->transactions->coordinator;
+
+    return store_trial_only_reads(ex->scripts.engine) && c->writers == 0 && !one_time_is_unlogged(ex, &c->time);
 }
 
 static void send_frame(struct executor *ex, const struct store_frame *frame, bool is_last)
@@ -287,7 +289,9 @@ void coordinator_finish(struct executor *ex, struct store_batch *effects)
     if (ex->scripts.failure.kind == STORE_FAILURE_NONE) {
         collect_votes(ex, effects);
     }
-    if (open_us > txn_timeout_us(ex) / 2 && c->failed == 0 && (c->holding_up != 0 || txn_holds_up_work(ex))) {
+    /* Without its vote, it is unknown what has waited at a participant. */
+    if (open_us > txn_timeout_us(ex) / 2 && c->failed == 0 &&
+        (c->holding_up != 0 || c->voted != c->participants || txn_holds_up_work(ex))) {
         obstacles_rest(ex, open_us);
     }
 }

@@ -60,12 +60,18 @@ void one_time_begin(struct executor *ex, struct one_time *state)
     }
 }
 
+bool one_time_is_unlogged(const struct executor *ex, const struct one_time *state)
+{
+    return (state->anticipates || store_trial_anticipates(ex->scripts.engine)) && !PLANT(PLANT_RELEASE_UNLOGGED_TIME);
+}
+
 bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants)
 {
     const struct lifespan span = lifespan_overlap(state->answered, store_trial_lifespan(ex->scripts.engine));
-    const bool only_reads = store_trial_only_reads(ex->scripts.engine) && !PLANT(PLANT_RELEASE_UNLOGGED_TIME);
-    const bool is_unlogged = only_reads && (state->anticipates || store_trial_anticipates(ex->scripts.engine));
-    const bool accepts = (!lifespan_is_empty(span) && !is_unlogged) || PLANT(PLANT_LIFESPANS_IGNORED);
+    const bool only_reads = store_trial_only_reads(ex->scripts.engine);
+    const bool avoids_locks =
+        only_reads && one_time_is_unlogged(ex, state) && store_trial_is_repeatable(ex->scripts.engine);
+    const bool accepts = (!lifespan_is_empty(span) && !avoids_locks) || PLANT(PLANT_LIFESPANS_IGNORED);
 
     state->to_invite = accepts ? 0 : participants;
     state->logs_time = !accepts && only_reads;

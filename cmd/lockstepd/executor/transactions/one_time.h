@@ -26,6 +26,8 @@ struct one_time {
 
 /* Before the first request. Afterwards the trial may have failed (scripts_fail). */
 void one_time_begin(struct executor *ex, struct one_time *state);
+/* True if a trial has found something expired at a time that its shard has not logged. */
+bool one_time_is_unlogged(const struct executor *ex, const struct one_time *state);
 /* After all answers. False: the batch has seen no single instant, and must run again. */
 bool one_time_accepts(struct executor *ex, struct one_time *state, uint64_t participants);
 

@@ -49,7 +49,7 @@ static inline uint64_t txn_timeout_us(const struct executor *ex)
 uint64_t txn_deadline_us(const struct executor *ex, size_t bytes);
 /* True once for each of TXN_REPEATS; `*next_us` 0 makes it true at once. Lets the loop turn for the next time. */
 bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us);
-/* True if plain writes or a move wait for this shard's open trial. */
+/* True if other clients' writes or a move wait for this shard's open trial. */
 bool txn_holds_up_work(const struct executor *ex);
 /* As in struct transaction_links. Sending to node 0 fails. */
 uint64_t txn_leader(const struct executor *ex, unsigned shard);

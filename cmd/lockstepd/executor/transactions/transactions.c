@@ -22,12 +22,30 @@ bool txn_repeat_is_due(struct executor *ex, uint64_t *next_us)
     return is_due;
 }
 
+/* Scripts across shards don't count, since they would rest, too. */
+static bool has_bystander(const struct exec_batch *batch, const struct exec_session *served)
+{
+    for (const struct exec_request *write = NULL; batch != NULL && (write = batch_next_write(batch, write)) != NULL;) {
+        const bool would_rest = write->reach == EXEC_REACH_CLUSTER && write->command != NULL &&
+                                (write->command->flags & COMMAND_SCRIPT) != 0;
+        if (!would_rest && write->session != served) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool txn_holds_up_work(const struct executor *ex)
 {
     const struct store *store = ex->config.store;
+    const struct writes *w = &ex->writes;
+    bool holds_up = store_move(store)->stage != STORE_MOVE_NONE || has_bystander(w->open, ex->scripts.session) ||
+                    (store_shard(store) != 0 && !list_empty(&ex->queues.waiting));
 
-    return store_move(store)->stage != STORE_MOVE_NONE || writes_have_plain_one(ex) ||
-           (store_shard(store) != 0 && !list_empty(&ex->queues.waiting));
+    for (struct list *l = w->queue.next; l != &w->queue && !holds_up; l = l->next) {
+        holds_up = has_bystander(LIST_OWNER(l, struct exec_batch, link), ex->scripts.session);
+    }
+    return holds_up;
 }
 
 uint64_t txn_leader(const struct executor *ex, unsigned shard)

@@ -258,6 +258,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     s->has_script = store_request_has_script(in);
     s->loads = is_load(in);
     s->request = request;
+    s->session = request->session;
     s->round_trips = ex->stats.cross_round_trips;
     s->n_calls = 0;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
@@ -484,6 +485,7 @@ static bool begin(struct executor *ex, struct exec_batch *batch)
     s->batch = batch;
     s->term = replica_term(ex->replica);
     s->n_run = 0;
+    s->session = NULL;
     run(ex, true);
     return true;
 }

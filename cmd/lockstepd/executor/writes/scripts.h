@@ -35,11 +35,12 @@ struct scripts {
     uint64_t request_us; /* when the request that runs began */
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
-    uint64_t round_trips;        /* executor_stats.cross_round_trips before that request */
-    unsigned n_calls, n_counted; /* of its scripts; the first n_counted were counted before it was postponed */
-    unsigned n_run;              /* requests that have run */
-    uint64_t growth;             /* what they add to the data */
-    uint64_t time_ms;            /* of the entry */
+    const struct exec_session *session; /* of the last request that has begun in this trial; NULL: none has */
+    uint64_t round_trips;               /* executor_stats.cross_round_trips before that request */
+    unsigned n_calls, n_counted;        /* of its scripts; the first n_counted were counted before it was postponed */
+    unsigned n_run;                     /* requests that have run */
+    uint64_t growth;                    /* what they add to the data */
+    uint64_t time_ms;                   /* of the entry */
     unsigned level;
     struct proposal part; /* of all parts but last ones: nobody waits for them */
 };

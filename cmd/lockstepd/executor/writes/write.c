@@ -428,22 +428,6 @@ void writes_split(struct executor *ex, struct exec_batch *batch, unsigned n)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
-static bool has_plain_write(const struct exec_batch *batch)
-{
-    return (batch->data != NULL ? batch->count : batch->commands.count) > batch->scripts;
-}
-
-bool writes_have_plain_one(const struct executor *ex)
-{
-    const struct writes *w = &ex->writes;
-    bool has = w->open != NULL && has_plain_write(w->open);
-
-    for (struct list *l = w->queue.next; l != &w->queue && !has; l = l->next) {
-        has = has_plain_write(LIST_OWNER(l, struct exec_batch, link));
-    }
-    return has;
-}
-
 bool writes_are_idle(const struct executor *ex)
 {
     const struct writes *w = &ex->writes;
