@@ -49,7 +49,7 @@ def until_conflict(node, run):
 def expect_runs(node, n):
     expect_equal(node.call("HGET", "h", "n"), b"%d" % n, "the runs with effects")
     stats = node.info("commandstats")
-    expect_equal([stats["cmdstat_" + name].split(",")[0] for name in ("eval", "hincrby")], ["calls=%d" % n] * 2, "the counts")
+    expect_equal([stats["cmdstat_" + name].split(",")[0] for name in ("eval", "hincrby")], ["calls=%d" % n] * 2, "counts")
 
 
 @cluster_test(1, flags=STEADY)

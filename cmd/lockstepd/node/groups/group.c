@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "cmd/lockstepd/node/address.h"
+#include "cmd/lockstepd/node/groups/cpu_clock.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
-#include "cmd/lockstepd/node/loop_watch.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/node/groups/share.h"
 #include "consensus/env/uv.h"
@@ -95,23 +95,6 @@ static bool is_limited(const struct group *group)
     return group->config.share != NULL && group->replica != NULL && !replica_is_voter(group->replica);
 }
 
-/* The CPU time of the loop's thread, which never goes back. Each group asks several times in each iteration, and the
- * kernel's answer takes a system call. So for a short time after one, the thread counts as running. */
-static uint64_t cpu_us(void)
-{
-    enum { RUNNING_US = SHARE_US_MIN / 10 };
-    static uint64_t asked_us, answer_us, last_us;
-    const uint64_t at_us = uv_hrtime() / 1000;
-
-    if (at_us - asked_us > RUNNING_US) {
-        asked_us = at_us;
-        answer_us = loop_watch_cpu_us();
-    }
-    const uint64_t estimate_us = answer_us + (at_us - asked_us);
-    last_us = estimate_us > last_us ? estimate_us : last_us;
-    return last_us;
-}
-
 /* What a group does between begin_work() and end_work(), if it has to leave time for others. */
 struct work_piece {
     struct share *share; /* NULL: it does not have to. Its role may change meanwhile */
@@ -123,7 +106,7 @@ static struct work_piece begin_work(const struct group *group)
     struct work_piece piece = {.share = is_limited(group) ? group->config.share : NULL};
 
     if (piece.share != NULL) {
-        piece.began_us = cpu_us();
+        piece.began_us = cpu_clock_us();
         piece.applied_us = piece.share->taken_us[SHARE_APPLYING];
     }
     return piece;
@@ -134,7 +117,7 @@ static void end_work(const struct work_piece *piece)
 {
     if (piece->share != NULL) {
         const uint64_t applied_us = piece->share->taken_us[SHARE_APPLYING] - piece->applied_us;
-        share_take(piece->share, SHARE_OTHER, cpu_us() - piece->began_us - applied_us);
+        share_take(piece->share, SHARE_OTHER, cpu_clock_us() - piece->began_us - applied_us);
     }
 }
 
@@ -157,11 +140,11 @@ static bool fsm_apply(void *ctx, uint64_t index, uint64_t term, const void *data
 
     (void)term;
     failures_blame(&group->failures);
-    const uint64_t began_us = is_limited(group) ? cpu_us() : 0;
+    const uint64_t began_us = is_limited(group) ? cpu_clock_us() : 0;
     feed_follow(group->feed);
     const bool done = executor_apply(group->executor, index, data, len, proposal);
     if (began_us != 0) {
-        share_take(group->config.share, SHARE_APPLYING, cpu_us() - began_us);
+        share_take(group->config.share, SHARE_APPLYING, cpu_clock_us() - began_us);
     }
     failures_blame(NULL);
     return done;
