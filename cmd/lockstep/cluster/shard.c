@@ -361,18 +361,14 @@ static int run_stop(struct shard_options *o)
 
 static int run_confirm(struct shard_options *o)
 {
-    static const char *const words[] = {"LOCKSTEP", "SHARD", "CONFIRM"};
-    char reply[LEADER_REPLY_MAX];
+    json_t *reply = shard_ask(&o->asker, (const char *[]){"CONFIRM"}, 1);
 
-    for (unsigned i = 0; i < o->asker.seeds.n; i++) {
-        if (leader_ask(&o->asker.seeds.at[i], STATUS_TIMEOUT_MS, 3, words, reply)) {
-            puts("The shard is confirmed, until all its nodes have stopped again.");
-            return EXIT_OK;
-        }
-        fprintf(stderr, "lockstep shard: %s:%u: %s\n", o->asker.seeds.at[i].host, o->asker.seeds.at[i].port,
-                leader_reason(reply));
+    if (reply == NULL) {
+        return shard_fail(&o->asker);
     }
-    return EXIT_FAILED;
+    json_decref(reply);
+    puts("The shard is confirmed, until all its nodes have stopped again.");
+    return EXIT_OK;
 }
 
 static int run_recover(struct shard_options *o)

@@ -364,6 +364,11 @@ static void confirm_shard(struct call *call)
 {
     struct sessions *owner = call->session->owner;
 
+    if (!confirmation_is_awaited(owner->shards) && shards_is_outside(owner->shards)) {
+        call_error(call, ERROR_CHANGE_LATER,
+                   "this node has not found its shard in the list of shards yet: see `lockstep status`");
+        return;
+    }
     if (!confirmation_is_awaited(owner->shards)) {
         call_error(call, "ERR this node does not wait for a confirmation of its shard: see `lockstep status`");
         return;
