@@ -96,10 +96,11 @@ def expired_keys_make_room_for_a_merge():
         for node in cluster.nodes:
             for key in keys:
                 node.call("SET", key, node.region + VALUE)
-        eu.call("PEXPIRE", "m:extended", 1)
         us.call("EXPIRE", "m:extended", 3600)
         cluster.heal()
         wait_for(lambda: missing_bytes(eu) > 0 and missing_bytes(us) > 0, what="both merges to wait")
+        expect_equal(eu.call("TTL", "m:extended"), -1, "the TTL before the extension is merged")
+        eu.call("PEXPIRE", "m:extended", 1)  # during a long cut, a full node would evict it
         for node in cluster.nodes:
             for key in keys:
                 node.call("PEXPIRE", key, 1)
