@@ -223,7 +223,8 @@ def a_node_that_was_away_accepts_the_certificate_of_a_former_spare():
                    "--addr", "%s:%d" % (HOST, leader.port)]
         with spare:
             run("member", "replace", old.id, address, *options)
-            run("transfer", 4, *options)
+            if wait_for(lambda: leader.status()["leader"], what="a leader") != 4:  # a replaced leader hands over
+                run("transfer", 4, *options)
             wait_replaced(away.start(), old.id, 4)
 
 
