@@ -11,8 +11,7 @@ KEYS = 1500000
 PAIRS = 50000  # of one MSET
 MIB = 1 << 20
 TRIES = 5
-# CPU time that a node may take without looking at its connections. AddressSanitizer triples all work.
-BUSY_US_MAX = 300000 if sanitizer() == "asan" else 100000
+BUSY_US_MAX = 100000  # processor time that a node may take without looking at its connections
 
 
 def fill(node):
