@@ -31,7 +31,7 @@ IMPURE = {"time", "sys/time", "sys/random", "sys/socket", "sys/epoll", "sys/time
 
 # directory -> (our directories, libraries, libc headers that are refused)
 LAYERS = {
-    "store": ({"store"}, {"xxhash", "xxh_x86dispatch", "lz4frame", "immintrin", "yyjson", "utf8proc", "libstemmer", "cbor"},
+    "store": ({"store"}, {"xxhash", "xxh_x86dispatch", "lz4", "immintrin", "yyjson", "utf8proc", "libstemmer", "cbor"},
               IMPURE),
     "consensus": ({"consensus"}, {"xxhash", "xxh_x86dispatch", "lz4frame"}, IMPURE),
     "net/tls": ({"net/tls"}, {"openssl/*"}, set()),

@@ -50,8 +50,9 @@ enum command_flags {
     COMMAND_LOGGED = 1u << 22,       /* goes through the log, although it changes nothing: PUBLISH */
     COMMAND_LEDGER = 1u << 23,       /* writes to ledgers that hold money; all others are refused there */
     COMMAND_GUARD = 1u << 24,        /* stands before another command: IDMP and CHECK (store/guards/guard.h) */
-    COMMAND_LENDS = 1u << 25,        /* a string in its reply is the whole reply, and lives as long as the value */
-    COMMAND_INSPECTS = 1u << 26      /* a read that shows a revision or layout, so overdue fields must be ended first */
+    COMMAND_LENDS = 1u << 25,        /* a `bulk` in its reply is the whole reply, and lives as long as the value */
+    COMMAND_INSPECTS = 1u << 26,     /* a read that shows a revision or layout, so overdue fields must be ended first */
+    COMMAND_SETS_STRINGS = 1u << 27  /* arguments become whole strings, so they may be compressed */
 };
 
 /* Categories of access control, in Redis's order. A row names those that its flags don't imply. */

@@ -34,5 +34,7 @@
 #define STORE_LEVEL_RETENTION 9u
 /* The level that brought JSON documents, Bloom filters and indexes. */
 #define STORE_LEVEL_DOCUMENTS 9u
+/* The level that brought compressed strings (store/value/compressed.h). */
+#define STORE_LEVEL_COMPRESSION 10u
 
 #endif

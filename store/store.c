@@ -279,6 +279,8 @@ uint64_t store_prefixes_digest(const struct store *store)
 void store_stats(const struct store *store, struct store_stats *stats)
 {
     *stats = store->stats;
+    stats->compressed_keys = store->compressed.n_keys;
+    stats->saved_bytes = store->compressed.saved_bytes;
     for (unsigned i = 0; i < store->n_databases; i++) {
         stats->scripts = store->scripts.n - store->scripts.n_libraries - store->scripts.n_indexes;
         stats->libraries = store->scripts.n_libraries;

@@ -160,6 +160,9 @@ size_t store_batch_bytes(const struct store_batch *batch);
  * empties the batch. A batch without commands gives a tick: an entry that only moves time. */
 enum store_status store_batch_seal(struct store_batch *batch, uint64_t time_ms, unsigned level, void **data,
                                    size_t *len) __attribute__((warn_unused_result));
+/* Compress the strings that a sealed entry stores, before it gets its stamps; `*data` may be replaced. Readers and
+ * commands see no difference. Does nothing a second time, below the feature level of compression, or without memory. */
+void store_entry_compress(void **data, size_t *len);
 /* Replace the cluster time of a sealed entry. */
 void store_entry_set_time(void *data, uint64_t time_ms);
 
@@ -177,6 +180,8 @@ struct store_entry_reader {
     /* private */
     const uint8_t *next;
     unsigned left;
+    bool is_compressed;
+    struct expansion *expansion;
     struct store_request_reader record;
 };
 void store_entry_reader_init(struct store_entry_reader *reader, const void *data, size_t len);
@@ -466,6 +471,7 @@ struct store_stats {
     uint64_t hits, misses, expired, evicted; /* of this process; not part of the content */
     uint64_t mismatches;                     /* the same: effects that replied otherwise than in their trial */
     uint64_t table_bytes, entry_bytes;       /* real memory of the table and of the entries */
+    uint64_t compressed_keys, saved_bytes;   /* compressed strings, and by how much they have shrunk */
     unsigned scripts, libraries;             /* whose texts are part of the content (store/script.h) */
 };
 void store_stats(const struct store *store, struct store_stats *stats);

@@ -132,6 +132,7 @@ CHECKS = [
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),
+    Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
 
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build

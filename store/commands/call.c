@@ -48,7 +48,7 @@ void reply_integer(struct store_call *call, int64_t value)
 }
 
 /* Copying many bytes takes a while: see keyspace_goes_on. */
-__attribute__((noinline)) static void reply_long_bulk(struct store_call *call, struct iovec bytes)
+__attribute__((noinline)) void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes)
 {
     struct store_reply *reply = call->reply;
     reply->ops->bulk_begin(reply, bytes.iov_len);
@@ -77,7 +77,7 @@ void reply_bulk(struct store_call *call, struct iovec bytes)
         return;
     }
     if (bytes.iov_len > BULK_PIECE_BYTES) {
-        reply_long_bulk(call, bytes);
+        reply_bulk_in_pieces(call, bytes);
     } else {
         call->reply->ops->bulk(call->reply, bytes.iov_base, bytes.iov_len);
     }

@@ -27,7 +27,8 @@ void reply_error(struct store_call *call, const char *format, ...) __attribute__
 void reply_integer(struct store_call *call, int64_t value);
 void reply_boolean(struct store_call *call, bool value); /* in RESP2 an integer */
 void reply_bulk(struct store_call *call, struct iovec bytes);
-void reply_text(struct store_call *call, const char *text); /* a bulk string */
+void reply_bulk_in_pieces(struct store_call *call, struct iovec bytes); /* only if somebody listens */
+void reply_text(struct store_call *call, const char *text);             /* a bulk string */
 void reply_null(struct store_call *call);
 void reply_null_array(struct store_call *call);
 void reply_array(struct store_call *call, size_t n);

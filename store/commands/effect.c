@@ -10,6 +10,7 @@
 #include "store/commands/call.h"
 #include "store/commands/popped.h"
 #include "store/commands/streams/add.h"
+#include "store/keyspace/plain.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
 #include "store/rdb/save.h"
@@ -446,10 +447,12 @@ void store_effect_of(const struct store_change *change, size_t value_bytes_max, 
         return;
     }
     if (key_type(change->key) == KEYSPACE_STRING) {
-        effect->value = key_value(change->key);
-        effect->kind = STORE_EFFECT_VALUE;
-        const size_t len = effect->value.iov_len;
+        const size_t len = key_value_bytes(change->key);
         if (len <= value_bytes_max && (len <= PART_BYTES_MIN || !changes_part(change))) {
+            const struct plain plain = plain_open(change->store, change->key);
+            effect->kind = STORE_EFFECT_VALUE;
+            effect->value = plain.bytes;
+            effect->payload = plain.copy;
             return;
         }
     }

@@ -14,8 +14,10 @@
 #include "store/commands/number.h"
 #include "store/commands/strings/bits.h"
 #include "store/guards/receipt.h"
+#include "store/keyspace/key.h"
 #include "store/keyspace/keyspace.h"
 #include "store/merge/hooks.h"
+#include "store/value/compressed.h"
 #include "store/value/stream/stream_group.h"
 #include "store/value/stream/stream_producer.h"
 #include "store/rdb.h"
@@ -113,10 +115,11 @@ static struct size size_in(const struct store_growth *g, unsigned database, stru
     }
     const struct key *key = keyspace_find_in(g->store, database, name);
     const uint64_t bytes = key != NULL ? keyspace_value_bytes(g->store, key) : 0;
+    const uint64_t stored = key != NULL && key_is_compressed(key) ? key_value(key).iov_len : bytes;
     const uint64_t forgotten = forgotten_at(g, value);
     const uint64_t changed = larger(forgotten, STORE_GROWTH_PLAIN_BYTES);
     const bool has_scores = key != NULL && key_type(key) == KEYSPACE_ZSET;
-    return (struct size){.counted = forgotten > 0 ? 0 : bytes,
+    return (struct size){.counted = forgotten > 0 ? 0 : stored,
                          .most = larger(bytes, changed),
                          .scored = larger(has_scores ? bytes : SCORED_TIMES * bytes, SCORED_TIMES * changed)};
 }
@@ -274,24 +277,38 @@ void growth_note_keep(struct store_growth *g, struct iovec name, struct growth_n
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
+/* An edit expands a compressed string. Returns what that may add, and counts it in `size`. */
+static uint64_t expand(struct store_growth *g, struct size *size)
+{
+    if (!keyspace_has_compressed(g->store)) {
+        return 0;
+    }
+    const uint64_t most = size->most < COMPRESSED_PLAIN_MAX ? size->most : COMPRESSED_PLAIN_MAX;
+    const uint64_t more = most > size->counted ? most - size->counted : 0;
+    size->counted += more;
+    g->relying = g->entry; /* an earlier SET counts with its plain size, and may take less */
+    return more;
+}
+
 uint64_t growth_append(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
-    const uint64_t more = argv[2].iov_len;
-    const struct size size = size_of(g, argv[1]);
+    struct size size = size_of(g, argv[1]);
+    const uint64_t more = argv[2].iov_len, expanded = expand(g, &size);
     (void)argc;
     note_change(g, g->database, argv[1], size, without_scores(size.counted + more, size.most + more));
-    return KEYSPACE_KEY_BYTES + argv[1].iov_len + more;
+    return KEYSPACE_KEY_BYTES + argv[1].iov_len + expanded + more;
 }
 
 /* The string `name` will be at least `end` bytes long. */
 static uint64_t grow_to(struct store_growth *g, struct iovec name, uint64_t end)
 {
-    const struct size size = size_of(g, name);
+    struct size size = size_of(g, name);
+    const uint64_t expanded = expand(g, &size);
     note_change(g, g->database, name, size, without_scores(larger(size.counted, end), end));
     if (size.counted > 0) {
         g->relying = g->entry;
     }
-    return KEYSPACE_KEY_BYTES + name.iov_len + (end > size.counted ? end - size.counted : 0);
+    return KEYSPACE_KEY_BYTES + name.iov_len + expanded + (end > size.counted ? end - size.counted : 0);
 }
 
 uint64_t growth_setrange(struct store_growth *g, const struct iovec *argv, unsigned argc)

@@ -4,6 +4,7 @@
 #include "store/entry/format.h"
 #include "store/keyspace/digest/pieces.h"
 #include "store/keyspace/key.h"
+#include "store/keyspace/plain.h"
 #include "store/keyspace/put.h"
 #include "store/value/delta.h"
 #include "store/value/value.h"
@@ -39,12 +40,14 @@ void cross_value_write(struct store *store, const struct key *key, struct store_
         return;
     }
     const bool is_string = key_type(key) == KEYSPACE_STRING;
-    uint8_t head[HEAD_BYTES] = {(uint8_t)key_type_exact(key)};
+    uint8_t head[HEAD_BYTES] = {(uint8_t)(key_is_compressed(key) ? KEYSPACE_STRING : key_type_exact(key))};
     entry_store64(head + 1, key_deadline_ms(key));
-    to->ops->bulk_begin(to, sizeof head + (is_string ? key_value(key).iov_len : write_elements(store, key, NULL)));
+    to->ops->bulk_begin(to, sizeof head + (is_string ? key_value_bytes(key) : write_elements(store, key, NULL)));
     to->ops->bulk_piece(to, head, sizeof head);
     if (is_string) {
-        to->ops->bulk_piece(to, key_value(key).iov_base, key_value(key).iov_len);
+        const struct plain plain = plain_open(store, key);
+        to->ops->bulk_piece(to, plain.bytes.iov_base, plain.bytes.iov_len);
+        plain_close(&plain);
     } else {
         (void)write_elements(store, key, to);
     }

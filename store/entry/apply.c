@@ -7,6 +7,7 @@
 #include "store/commands/table.h"
 #include "store/entry/ahead.h"
 #include "store/entry/checksum.h"
+#include "store/entry/expansion.h"
 #include "store/entry/format.h"
 #include "store/guards/guarded.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -97,17 +98,10 @@ static void request_end(struct store *store)
 }
 
 /* Does the transaction begin with IDMP, CHECK or the conditions of EXEC? */
-static bool is_guarded(const uint8_t *at, uint32_t n_watches)
+static bool is_guarded(const uint8_t *at)
 {
-    struct iovec key;
-    if (record_header_load(at).n == 0) {
-        return false;
-    }
-    at += TRANSACTION_HEADER_BYTES;
-    for (uint32_t i = 0; i < n_watches; i++) {
-        at = entry_take_argument(at + sizeof(uint64_t), &key);
-    }
-    return (command_by_number(record_header_load(at).number)->flags & COMMAND_GUARD) != 0;
+    return record_header_load(at).n > 0 &&
+           (command_by_number(record_header_load(record_commands(at)).number)->flags & COMMAND_GUARD) != 0;
 }
 
 /* A transaction behind IDMP, CHECK or the conditions of EXEC. */
@@ -137,7 +131,7 @@ static void apply_transaction(struct store *store, const uint8_t *at, unsigned l
     if (store->merge != NULL && is_refused(store, at, reply)) {
         return;
     }
-    if (is_guarded(at, n_watches)) {
+    if (is_guarded(at)) {
         apply_guarded(store, at, level, reply, hooks);
         return;
     }
@@ -228,6 +222,27 @@ __attribute__((always_inline)) static inline void apply_record(struct store *sto
     }
 }
 
+/* The record with plain arguments, until the next call or end_expansion. */
+static inline const uint8_t *expanded(struct store *store, const struct entry_header *entry, const uint8_t *at)
+{
+    if ((entry->flags & ENTRY_IS_COMPRESSED) == 0) {
+        return at;
+    }
+    free(store->expansion);
+    if (!expansion_new(at, &store->expansion)) {
+        memory_exhausted(record_header_load(at).bytes);
+    }
+    at = store->expansion != NULL ? expansion_record(store->expansion) : at;
+    store_add_work(store, record_header_load(at).bytes);
+    return at;
+}
+
+static void end_expansion(struct store *store, struct expansion *outer)
+{
+    free(store->expansion);
+    store->expansion = outer;
+}
+
 void entry_apply_records(struct store *store, const uint8_t *entry)
 {
     const struct entry_header header = entry_header_load(entry);
@@ -236,12 +251,14 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     struct iovec *argv = store->argv;
     const unsigned argv_capacity = store->argv_capacity;
     const struct store_request_reader requests = store->requests;
+    struct expansion *expansion = store->expansion;
 
+    store->expansion = NULL;
     store->argv = NULL;
     store->argv_capacity = 0;
     store->requests = (struct store_request_reader){0};
     for (uint32_t i = 0; i < header.count; i++) {
-        apply_record(store, at, header.level, NULL, NULL);
+        apply_record(store, expanded(store, &header, at), header.level, NULL, NULL);
         mutation_settled(store);
         database_select(store, 0);
         at += record_header_load(at).bytes;
@@ -252,6 +269,7 @@ void entry_apply_records(struct store *store, const uint8_t *entry)
     store->argv = argv;
     store->argv_capacity = argv_capacity;
     store->requests = requests;
+    end_expansion(store, expansion);
 }
 
 /* Are all keys of the record in this group? Only asked in a group with prefixes. */
@@ -356,13 +374,14 @@ static void apply_whole(struct store *store, const void *data, size_t len, const
     struct ahead ahead;
     ahead_begin(&ahead, at, entry_records_end(data, len) - ENTRY_HEADER_BYTES);
     for (uint32_t i = 0; i < entry.count; i++) {
-        if (ahead_is_due(&ahead) && entry.count > 1) {
+        if (ahead_is_due(&ahead) && entry.count > 1 && (entry.flags & ENTRY_IS_COMPRESSED) == 0) {
             ahead_fetch(&ahead, store, store->changes_large);
             store->changes_large = false;
         }
-        apply_with_hooks(store, at, entry.level, i, hooks);
+        apply_with_hooks(store, expanded(store, &entry, at), entry.level, i, hooks);
         at += record_header_load(at).bytes;
     }
+    end_expansion(store, NULL);
     if (store->merge != NULL) {
         merge_entry_end(store);
     }
@@ -386,9 +405,10 @@ static bool apply_whole_until(struct store *store, const void *data, uint64_t re
     advance(store, &entry, revision);
     for (uint32_t i = 0; i < entry.count && store->revision < revision; i++) {
         *before = store->revision;
-        apply_with_hooks(store, at, entry.level, i, NULL);
+        apply_with_hooks(store, expanded(store, &entry, at), entry.level, i, NULL);
         at += record_header_load(at).bytes;
     }
+    end_expansion(store, NULL);
     const bool is_below = store->revision <= revision;
     if (store->merge != NULL) { /* cells are nothing without the vector, whatever revision that takes */
         merge_entry_end(store);

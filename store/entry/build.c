@@ -77,15 +77,6 @@ static uint8_t *put_header(uint8_t *at, const struct record_header *header)
     return entry_store32(end, header->n);
 }
 
-static uint8_t *put_bytes(uint8_t *at, struct iovec bytes)
-{
-    at = entry_store32(at, (uint32_t)bytes.iov_len);
-    if (bytes.iov_len > 0) {
-        memcpy(at, bytes.iov_base, bytes.iov_len);
-    }
-    return at + bytes.iov_len;
-}
-
 static const struct store_command *find(const struct iovec *argv, unsigned argc)
 {
     return argc > 0 ? store_command_find(argv[0].iov_base, argv[0].iov_len) : NULL;
@@ -115,7 +106,7 @@ static inline uint8_t *put_command(uint8_t *at, const struct store_command *comm
                                                           .number = command->number,
                                                           .n = queued.argc - 1});
     for (unsigned i = 1; i < queued.argc; i++) {
-        end = put_bytes(end, queued.argv[i]);
+        end = entry_put_argument(end, queued.argv[i]);
     }
     entry_store32(at, (uint32_t)(end - at));
     return end;
@@ -155,7 +146,7 @@ __attribute__((noinline)) static void put_transaction(uint8_t *at, const struct 
     for (unsigned i = 0; i < request->n_watches; i++) {
         at = entry_store64(at, request->watches[i].revision | (uint64_t)request->watches[i].database
                                                                   << WATCH_DATABASE_SHIFT);
-        at = put_bytes(at, request->watches[i].key);
+        at = entry_put_argument(at, request->watches[i].key);
     }
     for (unsigned i = 0; i < request->n_commands; i++) {
         const struct store_queued *queued = &request->commands[i];
@@ -307,6 +298,20 @@ struct store_record *store_record_new(const struct store_request *request)
         store_request_write(record->bytes, request, bytes);
     }
     return record;
+}
+
+uint8_t *record_rewrite(uint8_t *to, const uint8_t *record,
+                        uint8_t *(*put)(void *ctx, uint8_t *to, const uint8_t *command), void *ctx)
+{
+    const uint8_t *command = record_commands(record);
+    uint8_t *end = mempcpy(to, record, (size_t)(command - record));
+    for (; command < record + entry_load32(record); command += entry_load32(command)) {
+        uint8_t *begin = end;
+        end = put(ctx, mempcpy(begin, command, RECORD_HEADER_BYTES), command);
+        entry_store32(begin, (uint32_t)(end - begin));
+    }
+    entry_store32(to, (uint32_t)(end - to));
+    return end;
 }
 
 void store_entry_set_time(void *data, uint64_t time_ms)

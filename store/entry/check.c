@@ -3,10 +3,17 @@
 #include "store/entry/format.h"
 #include "store/entry/parts.h"
 #include "store/levels.h"
+#include "store/value/compressed.h"
 
 struct reader {
     const uint8_t *at;
     size_t left;
+};
+
+/* What the entry allows its records. */
+struct rules {
+    unsigned level;
+    size_t compressible; /* plain bytes of further compressed arguments */
 };
 
 static bool skip(struct reader *reader, size_t bytes)
@@ -25,7 +32,24 @@ static bool skip_bytes(struct reader *reader)
         return false;
     }
     uint32_t len = entry_load32(reader->at);
-    return len <= STORE_VALUE_BYTES_MAX && skip(reader, ARGUMENT_HEADER_BYTES) && skip(reader, len);
+    return len <= STORE_VALUE_BYTES_MAX && skip(reader, ARGUMENT_HEADER_BYTES + len);
+}
+
+/* The size of the compressed argument that comes next, with its header. SIZE_MAX: it is not valid. */
+__attribute__((noinline, cold)) static size_t check_compressed(struct reader reader, struct rules *rules)
+{
+    const uint32_t word = reader.left >= ARGUMENT_HEADER_BYTES ? entry_load32(reader.at) : 0;
+    if ((word & ARGUMENT_IS_COMPRESSED) == 0) {
+        return SIZE_MAX;
+    }
+    const struct iovec bytes = {(uint8_t *)(uintptr_t)reader.at + ARGUMENT_HEADER_BYTES,
+                                word & ~ARGUMENT_IS_COMPRESSED};
+    if (bytes.iov_len > reader.left - ARGUMENT_HEADER_BYTES || !compressed_is_valid(bytes) ||
+        compressed_plain_len(bytes) > rules->compressible) {
+        return SIZE_MAX;
+    }
+    rules->compressible -= compressed_plain_len(bytes);
+    return ARGUMENT_HEADER_BYTES + bytes.iov_len;
 }
 
 /* Takes one record's header off; `body` gets the rest of the record. */
@@ -43,8 +67,10 @@ static bool take_record(struct reader *reader, struct record_header *header, str
     return true;
 }
 
-static inline enum store_status check_command(const struct record_header *header, struct reader body, unsigned level)
+static inline enum store_status check_command(const struct record_header *header, struct reader body,
+                                              struct rules *rules)
 {
+    const unsigned level = rules->level;
     const struct store_command *command = command_by_number(header->number);
     if (command == NULL || header->database >= STORE_DATABASES) {
         return STORE_VERSION; /* a newer version's */
@@ -54,7 +80,7 @@ static inline enum store_status check_command(const struct record_header *header
         return STORE_MALFORMED;
     }
     for (uint32_t i = 0; i < header->n; i++) {
-        if (!skip_bytes(&body)) {
+        if (!skip_bytes(&body) && !skip(&body, check_compressed(body, rules))) {
             return STORE_MALFORMED;
         }
     }
@@ -62,8 +88,9 @@ static inline enum store_status check_command(const struct record_header *header
 }
 
 __attribute__((noinline)) static enum store_status check_transaction(const struct record_header *header,
-                                                                     struct reader body, unsigned level)
+                                                                     struct reader body, struct rules *rules)
 {
+    const unsigned level = rules->level;
     if ((header->number != 0 && level < STORE_LEVEL_CHECKSUMS) || body.left < 4) {
         return STORE_MALFORMED;
     }
@@ -86,7 +113,7 @@ __attribute__((noinline)) static enum store_status check_transaction(const struc
         if (!take_record(&body, &inner, &inner_body) || inner.kind != RECORD_COMMAND) {
             return STORE_MALFORMED;
         }
-        enum store_status status = check_command(&inner, inner_body, level);
+        enum store_status status = check_command(&inner, inner_body, rules);
         if (status != STORE_OK) {
             return status;
         }
@@ -94,7 +121,7 @@ __attribute__((noinline)) static enum store_status check_transaction(const struc
     return ok && body.left == 0 ? STORE_OK : STORE_MALFORMED;
 }
 
-static inline enum store_status check_record(struct reader *reader, unsigned level)
+static inline enum store_status check_record(struct reader *reader, struct rules *rules)
 {
     struct record_header header;
     struct reader body;
@@ -103,9 +130,9 @@ static inline enum store_status check_record(struct reader *reader, unsigned lev
     }
     switch (header.kind) {
     case RECORD_COMMAND:
-        return check_command(&header, body, level);
+        return check_command(&header, body, rules);
     case RECORD_TRANSACTION:
-        return check_transaction(&header, body, level);
+        return check_transaction(&header, body, rules);
     default:
         return STORE_VERSION;
     }
@@ -114,7 +141,7 @@ static inline enum store_status check_record(struct reader *reader, unsigned lev
 enum store_status store_record_check(const void *bytes, size_t len)
 {
     struct reader reader = {.at = bytes, .left = len};
-    enum store_status status = check_record(&reader, STORE_LEVEL_MAX);
+    enum store_status status = check_record(&reader, &(struct rules){.level = STORE_LEVEL_MAX});
     return status == STORE_OK && reader.left > 0 ? STORE_MALFORMED : status;
 }
 
@@ -132,7 +159,8 @@ enum store_status store_entry_check(const void *data, size_t len)
     }
     struct entry_header entry = entry_header_load(bytes);
     const bool is_part = (entry.flags & ENTRY_IS_PART) != 0;
-    const unsigned known = ENTRY_HAS_STAMPS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : 0u);
+    const unsigned of_whole = entry.level >= STORE_LEVEL_COMPRESSION ? ENTRY_IS_COMPRESSED : 0u;
+    const unsigned known = ENTRY_HAS_STAMPS | (is_part ? ENTRY_IS_PART | ENTRY_IS_LAST_PART : of_whole);
     if ((entry.flags & ~known) != 0 || entry.level > STORE_LEVEL_MAX) {
         return STORE_VERSION;
     }
@@ -143,8 +171,9 @@ enum store_status store_entry_check(const void *data, size_t len)
         return part_is_valid(bytes, len) ? STORE_OK : STORE_MALFORMED;
     }
     struct reader reader = {.at = bytes + ENTRY_HEADER_BYTES, .left = len - ENTRY_HEADER_BYTES};
+    struct rules rules = {entry.level, (entry.flags & ENTRY_IS_COMPRESSED) != 0 ? ENTRY_COMPRESSIBLE_BYTES : 0};
     for (uint32_t i = 0; i < entry.count; i++) {
-        enum store_status status = check_record(&reader, entry.level);
+        enum store_status status = check_record(&reader, &rules);
         if (status != STORE_OK) {
             return status;
         }

@@ -16,6 +16,10 @@
 /* In the flags: it is a part of a larger entry (store/parts.h); it is the last one, too. */
 #define ENTRY_IS_PART 2u
 #define ENTRY_IS_LAST_PART 4u
+/* In the flags: arguments of commands may be compressed. Read such records through expansion.h. */
+#define ENTRY_IS_COMPRESSED 8u
+/* Their plain bytes together, at most: compressing has no pauses. */
+#define ENTRY_COMPRESSIBLE_BYTES ((size_t)8 * 1024 * 1024)
 
 #define RECORD_HEADER_BYTES 12u
 #define TRANSACTION_HEADER_BYTES 16u
@@ -23,6 +27,8 @@
 /* A revision has 48 bits. The 16 above it are the database of the watched key. */
 #define WATCH_DATABASE_SHIFT 48u
 #define ARGUMENT_HEADER_BYTES 4u
+/* In the length of an argument: its bytes are those of store/value/compressed.h. */
+#define ARGUMENT_IS_COMPRESSED 0x80000000u
 
 /* As Redis's limit on the elements of one request. */
 #define ENTRY_ARGUMENTS_MAX (1024u * 1024)
@@ -103,6 +109,33 @@ static inline const uint8_t *entry_take_argument(const uint8_t *at, struct iovec
     argument->iov_base = (uint8_t *)(uintptr_t)at + ARGUMENT_HEADER_BYTES;
     return at + ARGUMENT_HEADER_BYTES + argument->iov_len;
 }
+
+static inline uint8_t *entry_put_argument(uint8_t *at, struct iovec bytes)
+{
+    at = entry_store32(at, (uint32_t)bytes.iov_len);
+    if (bytes.iov_len > 0) {
+        memcpy(at, bytes.iov_base, bytes.iov_len);
+    }
+    return at + bytes.iov_len;
+}
+
+/* The records of a transaction's commands, which reach to its end. Of a command, its own record. */
+static inline const uint8_t *record_commands(const uint8_t *record)
+{
+    if (record[4] != RECORD_TRANSACTION) {
+        return record;
+    }
+    const uint8_t *at = record + TRANSACTION_HEADER_BYTES;
+    struct iovec key;
+    for (uint32_t n = entry_load32(record + RECORD_HEADER_BYTES); n > 0; n--) {
+        at = entry_take_argument(at + sizeof(uint64_t), &key);
+    }
+    return at;
+}
+
+/* Copies a record with other arguments: `put` writes those of one command. Both return the end of their bytes. */
+uint8_t *record_rewrite(uint8_t *to, const uint8_t *record,
+                        uint8_t *(*put)(void *ctx, uint8_t *to, const uint8_t *command), void *ctx);
 
 static inline struct entry_header entry_header_load(const uint8_t *from)
 {

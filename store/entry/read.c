@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "store/commands/table.h"
+#include "store/entry/expansion.h"
 #include "store/entry/format.h"
 
 static bool read_request(struct store_request_reader *r, const void *record, struct store_request *request);
@@ -11,12 +12,26 @@ void store_entry_reader_init(struct store_entry_reader *reader, const void *data
 {
     assert(len >= ENTRY_HEADER_BYTES);
     *reader = (struct store_entry_reader){.next = (const uint8_t *)data + ENTRY_HEADER_BYTES,
-                                          .left = entry_header_load(data).count};
+                                          .left = entry_header_load(data).count,
+                                          .is_compressed = (entry_header_load(data).flags & ENTRY_IS_COMPRESSED) != 0};
 }
 
 void store_entry_reader_fini(struct store_entry_reader *reader)
 {
     store_request_reader_fini(&reader->record);
+    free(reader->expansion);
+    reader->expansion = NULL;
+}
+
+__attribute__((noinline)) static bool expand(struct store_entry_reader *reader)
+{
+    free(reader->expansion);
+    const bool has_memory = expansion_new(reader->bytes, &reader->expansion);
+    if (reader->expansion != NULL) {
+        reader->bytes = expansion_record(reader->expansion);
+        reader->len = record_header_load(reader->bytes).bytes;
+    }
+    return has_memory;
 }
 
 bool store_entry_next(struct store_entry_reader *reader)
@@ -26,8 +41,9 @@ bool store_entry_next(struct store_entry_reader *reader)
     }
     reader->bytes = reader->next;
     reader->len = record_header_load(reader->next).bytes;
-    reader->no_memory = !read_request(&reader->record, reader->bytes, &reader->request);
     reader->next += reader->len;
+    reader->no_memory =
+        (reader->is_compressed && !expand(reader)) || !read_request(&reader->record, reader->bytes, &reader->request);
     reader->left--;
     return !reader->no_memory;
 }
@@ -35,13 +51,8 @@ bool store_entry_next(struct store_entry_reader *reader)
 bool store_entry_next_command(struct store_entry_reader *reader)
 {
     while (reader->left > 0 && record_header_load(reader->next).kind == RECORD_TRANSACTION) {
-        const uint32_t n_watches = entry_load32(reader->next + RECORD_HEADER_BYTES);
-        struct iovec key;
         reader->left = reader->left - 1 + record_header_load(reader->next).n; /* its commands are records, too */
-        reader->next += TRANSACTION_HEADER_BYTES;
-        for (uint32_t i = 0; i < n_watches; i++) {
-            reader->next = entry_take_argument(reader->next + sizeof(uint64_t), &key);
-        }
+        reader->next = record_commands(reader->next);
     }
     return store_entry_next(reader);
 }

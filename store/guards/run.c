@@ -5,6 +5,7 @@
 
 #include "store/commands/call.h"
 #include "store/guards/guarded.h"
+#include "store/keyspace/plain.h"
 #include "store/merge.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/pause.h"
@@ -55,11 +56,13 @@ static int shown(struct iovec text)
 static void reply_fenced(const struct guard_condition *c, const struct key *key, bool in_transaction,
                          struct store_reply *reply)
 {
-    const struct iovec holder = key != NULL ? key_value(key) : (struct iovec){.iov_base = "nobody", .iov_len = 6};
+    const struct plain plain = plain_open(NULL, key);
+    const struct iovec holder = key != NULL ? plain.bytes : (struct iovec){.iov_base = "nobody", .iov_len = 6};
     char text[512];
     (void)snprintf(text, sizeof text, "%sFENCED %.*s is held by %.*s, not by %.*s; nothing was executed",
                    in_transaction ? EXEC_ABORTED : "", shown(c->key), (const char *)c->key.iov_base, shown(holder),
                    (const char *)holder.iov_base, shown(c->wanted), (const char *)c->wanted.iov_base);
+    plain_close(&plain);
     reply_error_text(reply, text);
 }
 
@@ -85,7 +88,7 @@ static bool holds(const struct guard_condition *c, const struct key *key)
         if (STORE_PLANT(STORE_PLANT_FENCE_OF_ANYBODY) && c->kind == GUARD_FENCE) {
             return key != NULL;
         }
-        return (key != NULL && arg_equal(key_value(key), c->wanted)) == (c->kind != GUARD_IFNE);
+        return (key != NULL && plain_equals(key, c->wanted)) == (c->kind != GUARD_IFNE);
     }
 }
 

@@ -20,6 +20,7 @@ static void content_give_up(struct store *store)
     store->discards++;
     store->n_collections = 0;
     store->n_in_pieces = 0;
+    store->compressed = (struct compressed_sums){0};
     store->n_protected = 0;
     memset(store->protected, 0, sizeof store->protected);
     if (store->migration != NULL) {

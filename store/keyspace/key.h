@@ -22,7 +22,7 @@
 #define KEY_REVISION_MAX ((UINT64_C(1) << 48) - 1)
 #define KEY_DEADLINE_BYTES 12u
 
-enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7 };
+enum { KEY_ESCAPE = KEYSPACE_LEDGER, KEY_LOCK = 7, KEY_COMPRESSED = 64 };
 enum { KEY_TYPE_MASK = 7, KEY_HAS_DEADLINE = 8, KEY_LONG_NAME = 16, KEY_VALUE_WIDTH_SHIFT = 5, KEY_LARGE = 128 };
 enum { KEY_SUBTYPE_AT = 4, KEY_LONG_NAME_BYTES = 5 };
 enum { KEY_IN_PIECES = KEY_LARGE };
@@ -80,11 +80,22 @@ static inline void key_view(const struct key *key, struct key_view *view)
     view->bytes = (size_t)(view->value - (uint8_t *)key) + view->value_len;
 }
 
-/* With the difference between locks and other strings. */
+/* Tells locks and compressed strings from other strings. */
 static inline unsigned key_type_exact(const struct key *key)
 {
     const unsigned type = key->info & KEY_TYPE_MASK;
     return type == KEY_ESCAPE && (key->info & KEY_LONG_NAME) ? type + key->rest[KEY_SUBTYPE_AT] : type;
+}
+
+/* The value of such a string has the bytes of store/value/compressed.h. Read it through plain.h. */
+static inline bool key_is_compressed(const struct key *key)
+{
+    return (key->info & KEY_LONG_NAME) && key->rest[KEY_SUBTYPE_AT] == KEY_COMPRESSED - KEY_ESCAPE;
+}
+
+static inline bool key_type_is_string(unsigned exact)
+{
+    return exact == KEYSPACE_STRING || exact == KEY_LOCK || exact == KEY_COMPRESSED;
 }
 
 /* Here and below, `type` is an enum keyspace_type, with KEY_LARGE if the value is a pointer, or KEY_IN_PIECES. */

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "store/entry/expansion.h"
 #include "store/keyspace/edit.h"
 #include "store/keyspace/keys.h"
 #include "store/keyspace/ledger_marks.h"
@@ -13,6 +14,7 @@
 #include "store/keyspace/put.h"
 #include "store/keyspace/state.h"
 #include "store/slots/table.h"
+#include "store/value/compressed.h"
 #include "store/value/value.h"
 
 void keyspace_init(struct store *store, const struct store_config *config)
@@ -39,7 +41,7 @@ void keyspace_fini(struct store *store)
 enum keyspace_type key_type(const struct key *key)
 {
     const unsigned type = key_type_exact(key);
-    return type == KEY_LOCK ? KEYSPACE_STRING : (enum keyspace_type)type;
+    return key_type_is_string(type) ? KEYSPACE_STRING : (enum keyspace_type)type;
 }
 
 bool keyspace_is_tried(const struct store *store, const struct key *key)
@@ -64,6 +66,9 @@ struct iovec key_value(const struct key *key)
 uint64_t key_value_bytes(const struct key *key)
 {
     const struct large *large = key_large(key);
+    if (key_is_compressed(key)) {
+        return compressed_plain_len(key_value(key));
+    }
     return large != NULL ? large->tree.bytes + 1 : key_value(key).iov_len;
 }
 
@@ -108,6 +113,11 @@ const struct key *keyspace_find_in(const struct store *store, unsigned database,
 bool keyspace_is_whole(const struct store *store)
 {
     return store->prefixes.n == 0 && store->slots == NULL && !store->is_part;
+}
+
+bool keyspace_has_compressed(const struct store *store)
+{
+    return store->compressed.n_keys > 0;
 }
 
 unsigned keyspace_selected(const struct store *store)
@@ -257,6 +267,20 @@ static bool block_fits(const struct store *store, const struct key *key, unsigne
             memory_usable(header + view.name_len + value_len) == memory_usable(view.bytes));
 }
 
+static struct key *block_replace(struct store *store, struct key *key, struct key *moved)
+{
+    key_revision_set(moved, key_revision_get(key));
+    if (key_has_deadline(moved) && key_has_deadline(key)) {
+        /* The caller may pause before the mutation ends: until then the queue must not point to the old block. */
+        key_deadline_set(moved, key_deadline_get(key));
+        key_place_set(moved, key_place_get(key));
+        deadlines_moved(&store->deadlines, moved);
+    }
+    table_replace(&store->table, keyspace_hash(store, key_name(key)), key, moved);
+    keyspace_release(store, key);
+    return moved;
+}
+
 /* Make room for a value of `value_len`, and a deadline or not, in the key's block or in another one that takes its
  * place in the table. The first `keep` bytes of the value stay. The old block is released: mutation_begin was before
  * this. */
@@ -270,16 +294,15 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
     }
     struct key *moved = block_new(store, type, name, value_len, has_deadline);
     block_share(store, moved, key, keep);
-    key_revision_set(moved, key_revision_get(key));
-    if (has_deadline && key_has_deadline(key)) {
-        /* The caller may pause before the mutation ends: until then the queue must not point to the old block. */
-        key_deadline_set(moved, key_deadline_get(key));
-        key_place_set(moved, key_place_get(key));
-        deadlines_moved(&store->deadlines, moved);
-    }
-    table_replace(&store->table, keyspace_hash(store, name), key, moved);
-    keyspace_release(store, key);
-    return moved;
+    return block_replace(store, key, moved);
+}
+
+/* The same for a compressed string, which becomes the beginning of a plain one. */
+static struct key *block_expand(struct store *store, struct key *key, size_t value_len)
+{
+    struct key *moved = block_new(store, KEYSPACE_STRING, key_name(key), value_len, key_has_deadline(key));
+    compressed_expand(key_value(moved).iov_base, key_value(key));
+    return block_replace(store, key, moved);
 }
 
 /* --- Mutations ---------------------------------------------------------------------------------------------------- */
@@ -374,7 +397,7 @@ __attribute__((always_inline)) static inline bool overwrite(struct store *store,
 {
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
     struct mutation m;
-    if (old == NULL || key_large(old) != NULL ||
+    if (old == NULL || key_large(old) != NULL || key_is_compressed(old) ||
         !block_fits(store, old, KEYSPACE_STRING, value.iov_len, has_deadline)) {
         return false;
     }
@@ -391,9 +414,26 @@ bool put_in_place(struct store *store, struct key *key, struct iovec value, uint
     return key != NULL && !keyspace_is_dead(store, key) && overwrite(store, key, value, deadline_ms, event);
 }
 
+/* False: the value stays plain. In a store that merges, cells refer to the plain bytes. */
+__attribute__((noinline)) static bool set_compressed(struct store *store, struct iovec name, struct iovec value,
+                                                     uint64_t deadline_ms, enum store_event event)
+{
+    const struct iovec bytes = expansion_source(store->expansion, value);
+    if (bytes.iov_len == 0 || store->merge != NULL || database_is_internal(store->selected)) {
+        return false;
+    }
+    const struct put_value put = {
+        .type = (enum keyspace_type)KEY_COMPRESSED, .deadline_ms = deadline_ms, .pieces = &bytes, .n = 1};
+    put_new(store, name, &put, event);
+    return true;
+}
+
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event)
 {
+    if (store->expansion != NULL && set_compressed(store, name, value, deadline_ms, event)) {
+        return;
+    }
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
     uint64_t hash = keyspace_hash(store, name);
     struct key *old = find_to_write(store, hash, name);
@@ -417,9 +457,11 @@ void edit_begin(struct edit *edit, struct store *store, struct iovec name, struc
         mutation_begin(&edit->mutation, store, NULL);
         return;
     }
-    edit->end = key_value(key).iov_len;
+    edit->end = key_value_bytes(key);
+    len = len > edit->end ? len : edit->end;
     begin_part(&edit->mutation, store, key);
-    edit->key = block_resize(store, key, len > edit->end ? len : edit->end, key_has_deadline(key), edit->end);
+    edit->key = key_is_compressed(key) ? block_expand(store, key, len)
+                                       : block_resize(store, key, len, key_has_deadline(key), edit->end);
     if (key_type_exact(edit->key) == KEY_LOCK) {
         edit->key->info &= (uint8_t)~KEY_TYPE_MASK; /* a value that somebody has written is no token */
     }

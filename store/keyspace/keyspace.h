@@ -17,7 +17,8 @@
 /* At most for an element of a collection, beside its bytes. */
 #define KEYSPACE_ELEMENT_BYTES_MAX 5u
 
-/* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, and 7 is KEY_LOCK. */
+/* The numbers are in snapshots and digests. Snapshots use the bits 8 and 16 for flags, 7 is KEY_LOCK, and 64
+ * KEY_COMPRESSED. */
 enum keyspace_type {
     KEYSPACE_STRING = 0,
     KEYSPACE_LIST,
@@ -50,6 +51,8 @@ bool keyspace_frequency(const struct store *store, const struct key *key, unsign
 
 /* False: other groups have keys of their own (store/prefixes.h, store/slots.h). */
 bool keyspace_is_whole(const struct store *store);
+/* True if any string is compressed. */
+bool keyspace_has_compressed(const struct store *store);
 /* The number of the selected database. */
 unsigned keyspace_selected(const struct store *store);
 /* How many databases clients can use: the setting `databases`, from 1 to STORE_DATABASES. */
@@ -66,8 +69,8 @@ bool keyspace_is_protected(struct store *store, unsigned database);
 enum keyspace_type key_type(const struct key *key);
 const char *keyspace_type_name(enum keyspace_type type); /* as clients know it: "string" */
 struct iovec key_name(const struct key *key);
-struct iovec key_value(const struct key *key);   /* strings: borrowed until the next mutating call */
-uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it */
+struct iovec key_value(const struct key *key);   /* as stored (see plain.h); borrowed until the next mutation */
+uint64_t key_value_bytes(const struct key *key); /* of any type, as store_memory counts it uncompressed */
 /* The same for whoever looks at a store that pauses in the middle of an entry. Its keys may be changing: then at least
  * as much as before the change. */
 uint64_t keyspace_value_bytes(const struct store *store, const struct key *key);
@@ -81,7 +84,7 @@ bool keyspace_is_tried(const struct store *store, const struct key *key);
  * exhausted: a replica that skips an operation has diverged. */
 
 /* Create or replace with a string; deadline KEYSPACE_NO_DEADLINE: none. `value` may be a piece of the key's own old
- * value. */
+ * value. If it is an argument that the running entry holds compressed, the key gets that form. */
 void keyspace_set_string(struct store *store, struct iovec name, struct iovec value, uint64_t deadline_ms,
                          enum store_event event);
 /* Create a string of `offset` zeros and `piece`; the key must not exist. */

@@ -30,8 +30,14 @@ uint64_t mutation_due_ms(const struct key *key)
 void mutation_count(struct store *store, const struct key *key, uint64_t by)
 {
     const unsigned type = key_type_exact(key);
-    store->n_collections += type != KEYSPACE_STRING && type != KEY_LOCK ? by : 0;
-    store->n_in_pieces += key_in_pieces(key) ? by : 0;
+    if (type == KEYSPACE_STRING) {
+        store->n_in_pieces += key_in_pieces(key) ? by : 0;
+    } else if (type == KEY_COMPRESSED) {
+        store->compressed.n_keys += by;
+        store->compressed.saved_bytes += by * (key_value_bytes(key) - key_value(key).iov_len);
+    } else if (type != KEY_LOCK) {
+        store->n_collections += by;
+    }
     if (type == KEYSPACE_LEDGER && value_is_protected(key)) {
         store->n_protected += by;
         store->protected[store->selected] += by;

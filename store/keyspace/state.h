@@ -34,6 +34,10 @@ struct figures {
     struct database_sums others; /* databases; the figures of keys above are of database 0 */
 };
 
+struct compressed_sums {
+    uint64_t n_keys, saved_bytes;
+};
+
 struct merge;
 struct merge_sink;
 struct search_catalog;
@@ -81,6 +85,7 @@ struct store {
     uint64_t revision;
     uint64_t n_collections;                           /* keys that are no strings, in all databases */
     uint64_t n_in_pieces;                             /* strings with KEY_IN_PIECES, in all databases */
+    struct compressed_sums compressed;                /* in all databases */
     unsigned level;                                   /* feature level of the running entry; 0: there was none */
     uint64_t n_protected, protected[STORE_DATABASES]; /* ledgers that hold money: in all databases, and in each */
     uint64_t protected_beneath[STORE_DATABASES];      /* in a trial: those of the store beneath that were not copied */
@@ -103,6 +108,7 @@ struct store {
     struct iovec *argv; /* reused by apply */
     unsigned argv_capacity;
     struct store_request_reader requests; /* reused by apply, in a group with prefixes or slots */
+    struct expansion *expansion;          /* of the running record (store/entry/expansion.h); NULL: it is plain */
     /* Long work: see pause.h */
     struct store_pause pause;
     uint64_t work;         /* since the owner was last asked */

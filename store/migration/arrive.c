@@ -16,6 +16,7 @@
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 #include "store/snapshot/collection.h"
+#include "store/value/compressed.h"
 #include "store/value/delta.h"
 #include "store/value/types.h"
 #include "store/value/value.h"
@@ -55,6 +56,10 @@ static const char *put_whole(struct store *store, const struct batch_record *r, 
 
     if (r->type == KEYSPACE_STRING) {
         value.large = pieces_type(store, r->body.iov_len) != KEYSPACE_STRING; /* one bit, for both */
+    } else if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION) {
+        if (store->merge != NULL || !compressed_is_valid(r->body)) {
+            return "a compressed string is not valid";
+        }
     } else if (r->type == KEY_LOCK) {
         if (r->body.iov_len > PIECES_ABOVE) {
             return "a lock is too long";
@@ -121,6 +126,12 @@ static const char *put_deadline(struct store *store, const struct batch_record *
 {
     if (key == NULL) {
         return "a deadline is of no key";
+    }
+    if (r->type == KEY_COMPRESSED && store->level >= STORE_LEVEL_COMPRESSION &&
+        key_type_exact(key) == KEYSPACE_STRING && !key_has_deadline(key)) {
+        struct batch_record whole = *r;
+        whole.body = key_value(key);
+        return put_whole(store, &whole, key);
     }
     if (key_deadline_ms(key) != r->deadline_ms) {
         keyspace_set_deadline(store, key, r->deadline_ms);

@@ -13,6 +13,7 @@ struct tracked {
     /* public */
     struct delta_sender *delta; /* of a large collection, or NULL; freed with this */
     struct pages pages;         /* of a long string; the same */
+    bool is_compressed;         /* the pages are of a compressed string, so an edit changes all of them */
     uint64_t pass_bytes;        /* of a large value that the walk has met: what it sends in this pass, ... */
     uint64_t unwalked_bytes;    /* ... and what is left of that. 0: the walk is done with it */
     /* public, read only */

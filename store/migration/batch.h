@@ -23,7 +23,7 @@ enum batch_kind {
     BATCH_ZEROS,    /* the key becomes a string of zeros. The body is their number, in 8 bytes */
     BATCH_RANGE,    /* an offset of 8 bytes, and what the string has there. It may grow by that */
     BATCH_DELTA,    /* a piece of a large collection (store/value/delta.h) */
-    BATCH_DEADLINE, /* the key's own deadline; no body */
+    BATCH_DEADLINE, /* the key's own deadline; no body. Type KEY_COMPRESSED: its ranges were of that form */
     BATCH_SCRIPT,   /* no name. The body is a text of SCRIPT LOAD */
     BATCH_RESERVE,  /* no name. The body is the number of keys that the database is about to get, in 8 bytes */
     BATCH_INDEX     /* the name is the versions of all indexes, 8 bytes each. The body is one's definition, if any */

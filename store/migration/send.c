@@ -136,8 +136,8 @@ static bool goes_on(const struct store_migration *m)
 
 static bool is_long_string(const struct store_migration *m, unsigned database, const struct key *key)
 {
-    return key != NULL && key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len > m->piece_bytes &&
-           database != DATABASE_RECEIPTS;
+    return key != NULL && (key_type_exact(key) == KEYSPACE_STRING || key_is_compressed(key)) &&
+           key_value(key).iov_len > m->piece_bytes && database != DATABASE_RECEIPTS;
 }
 
 static struct tracked *track(struct store_migration *m, unsigned database, struct iovec name, uint64_t hash)
@@ -198,6 +198,7 @@ static bool add_of_string(struct store_migration *m, struct tracked *tracked, co
     struct page_range range;
 
     if (pages->len == 0) {
+        tracked->is_compressed = key_is_compressed(key);
         add_number(m, record_of(BATCH_ZEROS, tracked->database, tracked->name), value.iov_len);
         m->is_broken = m->is_broken || !pages_init(pages, value.iov_len);
     }
@@ -225,6 +226,7 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
         is_equal = add_of_collection(m, tracked, key);
     } else if (tracked->pages.len > 0 || is_long_string(m, tracked->database, key)) {
         is_equal = add_of_string(m, tracked, key);
+        record.type = key_type_exact(key);
     } else if (key != NULL) {
         add_whole(m, tracked->database, key);
         return true;
@@ -301,7 +303,7 @@ void migration_changed(struct store_migration *m, const struct key *key, enum st
     if (tracked == NULL || (m->is_sealed && !backlog_has(tracked))) {
         return;
     }
-    if (!is_removed && store->written_len > 0) {
+    if (!is_removed && store->written_len > 0 && !tracked->is_compressed) {
         pages_mark(&tracked->pages, store->written_at, store->written_len);
     } else if (is_removed || (event != STORE_EVENT_EXPIRE && event != STORE_EVENT_PERSIST)) {
         pages_fini(&tracked->pages);

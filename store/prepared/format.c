@@ -92,7 +92,7 @@ static bool batch_is_valid(const struct store_prepared *batch)
 
     return batch->growth <= GROWTH_MAX && effects.iov_len <= STORE_PREPARED_BYTES_MAX &&
            store_entry_check(effects.iov_base, effects.iov_len) == STORE_OK &&
-           entry_header_load(effects.iov_base).flags == 0;
+           (entry_header_load(effects.iov_base).flags & ~ENTRY_IS_COMPRESSED) == 0;
 }
 
 bool prepared_read(struct store_prepared *batch, const struct iovec *argv, unsigned argc)

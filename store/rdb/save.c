@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/keyspace/plain.h"
 #include "store/rdb/codec.h"
 #include "store/rdb/stream.h"
 #include "store/value/hash.h"
@@ -160,7 +161,10 @@ static bool save(struct store *store, const struct key *key, bool named, struct 
     struct rdb_saving saving = {.store = store, .writer = w, .name = named ? &name : NULL};
     if (key_type(key) == KEYSPACE_STRING) {
         rdb_save_begin(&saving, TYPE_STRING, RDB_VERSION);
-        return rdb_save_text(&saving, key_value(key));
+        const struct plain plain = plain_open(store, key);
+        const bool goes_on = rdb_save_text(&saving, plain.bytes);
+        plain_close(&plain);
+        return goes_on;
     }
     value_open(&saving.value, key, key_type(key));
     return rdb_codec_of(key_type(key))->save(&saving);

@@ -252,7 +252,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
         note_deadlines(o, key);
     }
     if (key != NULL && is_alive(o, key)) {
-        if (key_type(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
+        if (key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
         }

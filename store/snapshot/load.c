@@ -25,6 +25,7 @@
 #include "store/snapshot/tokens.h"
 #include "store/keyspace/state.h"
 #include "store/search/hooks.h"
+#include "store/value/compressed.h"
 
 /* Keys between being read and being linked. */
 #define AHEAD 16u
@@ -249,9 +250,9 @@ static bool record_check(struct store_loader *loader, const struct snapshot_reco
 {
     const bool in_pieces = record->kind == SNAPSHOT_LARGE && record->type == SNAPSHOT_IN_PIECES;
     const bool has_tree = record->kind == SNAPSHOT_LARGE && (record->type & SNAPSHOT_COLLECTION) != 0 && !in_pieces;
-    const unsigned type = has_tree                                ? record->type - SNAPSHOT_COLLECTION
-                          : record->type == KEY_LOCK || in_pieces ? (unsigned)KEYSPACE_STRING
-                                                                  : record->type;
+    const unsigned type = has_tree                                        ? record->type - SNAPSHOT_COLLECTION
+                          : key_type_is_string(record->type) || in_pieces ? (unsigned)KEYSPACE_STRING
+                                                                          : record->type;
     if (!value_type_known(type) && (type != KEYSPACE_STRING || has_tree)) {
         return refuse_newer(loader, "a key of type %u in database %u", record->type, record->database);
     }
@@ -382,6 +383,9 @@ static bool ahead_drain(struct store_loader *loader)
 
 static bool small_check(struct store_loader *loader, const struct key *key)
 {
+    if (key_is_compressed(key)) {
+        return compressed_is_valid(key_value(key)) || refuse(loader, "a compressed string is not valid");
+    }
     return key_type(key) == KEYSPACE_STRING || collection_small_ok(key_value(key), key_type(key)) ||
            refuse(loader, "a small %s is not valid", keyspace_type_name(key_type(key)));
 }
@@ -874,6 +878,7 @@ void store_replace(struct store *store, struct store *loaded)
     store->time_ms = loaded->time_ms;
     store->n_collections = loaded->n_collections;
     store->n_in_pieces = loaded->n_in_pieces;
+    store->compressed = loaded->compressed;
     store->n_protected = loaded->n_protected;
     memcpy(store->protected, loaded->protected, sizeof store->protected);
     mutation_replaced(store);

@@ -149,7 +149,7 @@ static uint32_t version_of(const struct store *store)
         return 4;
     }
     const bool has_newer = store->prefixes.n > 0 || store->scripts.n > 0 || store->tokens.last > 0;
-    if (has_newer || store->others.n_keys > 0 || store->n_collections > 0) {
+    if (has_newer || store->others.n_keys > 0 || store->n_collections > 0 || store->compressed.n_keys > 0) {
         return 3;
     }
     return store->settings.bytes > 0 || store->removals.buckets != NULL ? 2 : 1;

@@ -16,6 +16,7 @@ sys.path.insert(0, HERE)
 
 import clients  # noqa: E402
 import compare  # noqa: E402
+import compressed  # noqa: E402
 import cost  # noqa: E402
 import documents  # noqa: E402
 import encryption  # noqa: E402
@@ -46,7 +47,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    documents, encryption, repository_requests)}
+    documents, compressed, encryption, repository_requests)}
 
 
 def arguments():
@@ -60,6 +61,7 @@ def arguments():
                         "regions: three regions with delayed links, kills and moves; "
                         "values: CPU time of all types, and eviction; "
                         "documents: CPU time and memory of JSON beside strings; "
+                        "compressed: memory and CPU time with compress-strings, for --corpus; "
                         "encryption: CPU time of backups with and without a key file; "
                         "repository-requests: those of autobackup to object storage, as its repository grows; "
                         "expiry: 10 million keys expire together, then a restart; "
@@ -103,6 +105,7 @@ def arguments():
     parser.add_argument("--lockstep", default=os.path.join(ROOT, "build", "lockstep"), help="the load generator")
     parser.add_argument("--lockstepd", help="the server (default build/lockstepd; with --report build/pgo/lockstepd)")
     parser.add_argument("--json", metavar="FILE", help="keep all figures")
+    parser.add_argument("--corpus", metavar="DIR", action="append", help="JSON or HTML files for compressed; may be repeated")
     parser.add_argument("--stall-time", type=float, default=60.0, help="seconds the follower is stopped (default 60)")
     parser.add_argument("--gigabyte-keys", type=int, default=10000000, help="keys of that scenario (default 10000000)")
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")

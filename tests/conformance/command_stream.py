@@ -136,8 +136,10 @@ class Stream:
             return self.real()
         if r < 0.55:
             return self.pick(ENCODINGS)
-        if r < 0.97:
+        if r < 0.87:
             return self.random.randbytes(self.random.randint(0, 60))
+        if r < 0.97:  # compressible
+            return self.random.randbytes(self.random.randint(10, 30)) * self.random.randint(20, 40)
         return self.random.randbytes(self.random.randint(1000, 20000))
 
     def offset(self):

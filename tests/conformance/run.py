@@ -2,7 +2,7 @@
 """Conformance of a real cluster: random commands to redis-server and to a follower of three nodes, equal replies.
 
 usage: run.py [--commands N] [--decisions N] [--seed S] [--node leader|follower] [--clients]
-              [--redis-server PATH] [--resp3] [--family NAME ...] [--shards-only]
+              [--redis-server PATH] [--resp3] [--family NAME ...] [--shards-only] [--compress]
 
 A quarter as many commands go to a cluster of three shards, without hash tags. --shards-only sends all of them there.
 --family sends only the commands of these modules of families/: with a newer Redis or Valkey as --redis-server, also those
@@ -49,7 +49,7 @@ def comparisons(args, address, count):
 
 
 def on_one_shard(args):
-    with Cluster(3, flags=FLAGS) as cluster:
+    with Cluster(3, flags=FLAGS + args.compress) as cluster:
         node = cluster.leader() if args.node == "leader" else cluster.followers()[0]
         address = "%s:%d" % (HOST, node.port)
         commands = comparisons(args, address, args.commands)
@@ -66,7 +66,7 @@ def on_one_shard(args):
 
 def on_three_shards(args):
     """The seed chooses the shard that the clients connect to."""
-    with ShardedCluster([1, 1, 1], flags=FLAGS) as cluster:
+    with ShardedCluster([1, 1, 1], flags=FLAGS + args.compress) as cluster:
         address = "%s:%d" % (HOST, cluster.shards[args.seed % 3].leader().port)
         count = args.commands if args.shards_only else args.commands // 4
         return run_all(args, [command + ["--sharded"] for command in comparisons(args, address, count)])
@@ -83,6 +83,7 @@ def main():
     parser.add_argument("--resp3", action="store_true")
     parser.add_argument("--family", metavar="NAME", nargs="+")
     parser.add_argument("--shards-only", action="store_true")
+    parser.add_argument("--compress", action="store_const", const=["--compress-strings", "yes"], default=[])
     args = parser.parse_args()
     passed = ([] if args.shards_only else on_one_shard(args)) + on_three_shards(args)
     print("%d passed, %d failed" % (passed.count(True), passed.count(False)))

@@ -14,6 +14,7 @@ struct sim_knobs {
     struct work_limits server;
     unsigned batch_bytes; /* of a log entry; 0: as sim_settings.c draws it */
     unsigned level;       /* the nodes' highest feature level; 0: likewise */
+    bool compresses;      /* compress-strings */
     /* private */
     uint64_t raised_after; /* the index of sim_knobs_raise_ticks */
     unsigned raised_tick_keys;

@@ -23,6 +23,7 @@ struct probe {
     struct store *store;
     uint64_t time_ms; /* of the entries to come ... */
     unsigned level;   /* ... and their feature level */
+    bool compresses;
     unsigned database;
     char *text; /* of the latest reply: "+OK" "-ERR ..." ":1" "$bytes" "_" "*_" "*2 $a $b" */
     size_t len, capacity;
@@ -211,6 +212,9 @@ static void probe_seal(struct probe *probe, struct store_batch *batch, void *ctx
     void *data;
     size_t len;
     ck_assert_int_eq(store_batch_seal(batch, probe->time_ms, probe->level, &data, &len), STORE_OK);
+    if (probe->compresses) {
+        store_entry_compress(&data, &len);
+    }
     ck_assert_int_eq(store_entry_check(data, len), STORE_OK);
     const struct store_apply_hooks hooks = {
         .ctx = ctx, .begin = probe_begin, .end = probe_end, .not_here = probe_not_here};

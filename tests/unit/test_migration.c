@@ -346,6 +346,34 @@ START_TEST(a_long_string_may_be_flushed_and_come_back_short)
 }
 END_TEST
 
+/* Whole or in pieces, and changed after the first step or the last. The target checks the slot's checksum. */
+START_TEST(a_compressed_string_moves_as_it_is)
+{
+    static const char *const changes[] = {"get a", "expire a 100", "setrange a 5 x", "append a x", "set a 1"};
+    static char value[900000];
+    const size_t len = _i % 3 == 0 ? 1000 : sizeof value;
+    uint64_t random = 1;
+    struct store_stats stats;
+
+    for (size_t i = 0; i < len; i++) {
+        value[i] = (char)(i % 64 < 32 ? 'a' + below(&random, 26) : '.');
+    }
+    source.compresses = true;
+    expect_reply(execute(&source, (struct iovec[]){{"setex", 5}, {"a", 1}, {"50", 2}, {value, len}}, 4), "+OK");
+    moving_begin(&m, SLOT_A);
+    while (moving_step(&m) && (_i % 3 != 1 || m.bytes < 1000)) {
+    }
+    say(&source, "%s", changes[_i / 3]);
+    char *digest = strdup(say(&source, "digest a"));
+    moving_complete(&m);
+    expect_reply(say(&target, "digest a"), digest);
+    store_stats(target.store, &stats);
+    ck_assert_uint_eq(stats.compressed_keys, _i / 3 < 2);
+    ck_assert_uint_lt(m.longest, sizeof value / 4);
+    free(digest);
+}
+END_TEST
+
 #define BATCHES_MAX 32u
 static struct bytes batches[BATCHES_MAX];
 static unsigned n_batches;
@@ -529,6 +557,7 @@ int main(void)
     tcase_add_loop_test(tests, a_lost_change_is_noticed, 0, 6);
     tcase_add_loop_test(tests, a_flush_or_a_snapshot_breaks_the_migration, 0, 3);
     tcase_add_test(tests, a_long_string_may_be_flushed_and_come_back_short);
+    tcase_add_loop_test(tests, a_compressed_string_moves_as_it_is, 0, 15);
     tcase_add_loop_test(tests, a_damaged_batch_leaves_replicas_equal, 0, 3);
     tcase_add_test(tests, a_batch_is_applied_once_and_within_its_bound);
     tcase_add_test(tests, the_bytes_of_a_batch_and_of_the_table_are_pinned);

@@ -116,6 +116,7 @@ struct config {
     uint64_t snapshot_log_bytes, snapshot_rate, snapshot_transfer_rate, log_keep_bytes; /* rates: bytes per second */
     bool feed;          /* note changes for XREAD of __feed__ */
     bool repeat_writes; /* requests wait longer for a leader */
+    bool compress_strings;
     uint32_t cross_script_ms_max;
     uint64_t feed_bytes; /* of the files on this node; 0: none */
     uint32_t snapshot_age_s;

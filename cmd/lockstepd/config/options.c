@@ -195,6 +195,10 @@ static const struct config_option options[] = {
     {"feed-size", CONFIG_SIZE64, FIELD(feed_bytes), 0, 16 * GIB, "256mb", CONFIG_NODE,
      "Disk space for the change feed, for each group. It limits how far a consumer can lag. 0: this node keeps "
      "none, whatever feed says."},
+    {"compress-strings", CONFIG_BOOL, FIELD(compress_strings), 0, 0, "no", CONFIG_CLUSTER,
+     "yes: the leader compresses the values of SET and its relatives with LZ4, if they have 256 bytes to 1 MiB. They "
+     "take less memory, disk and network, and each read expands them. Existing keys stay as they are. Takes effect "
+     "from feature level 10."},
     {"repeat-writes", CONFIG_BOOL, FIELD(repeat_writes), 0, 0, "no", CONFIG_CLUSTER,
      "yes: requests wait for a leader for 30 election timeouts instead of 10, for programs that can't handle errors. "
      "With either value, a node retries the writes that were lost with a leader, and each is executed exactly once."},

@@ -339,6 +339,11 @@ void executor_set_waits_long(struct executor *ex, bool waits_long)
     ex->config.waits_long = waits_long;
 }
 
+void executor_set_compresses(struct executor *ex, bool compresses)
+{
+    ex->config.compresses = compresses;
+}
+
 void executor_set_cross_script_limit(struct executor *ex, uint32_t ms)
 {
     ex->config.cross_script_ms_max = ms;

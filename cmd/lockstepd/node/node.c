@@ -324,6 +324,7 @@ static struct group_settings settings_of(const struct config *c)
         .rebuild = c->rebuild,
         .hand_over_when_slow = c->hand_over_when_slow,
         .waits_long = c->repeat_writes,
+        .compresses = c->compress_strings,
         .cross_script_ms_max = c->cross_script_ms_max,
         .memory_bytes = c->memory_bytes,
         .batch_bytes_max = c->batch_bytes_max,

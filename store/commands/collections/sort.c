@@ -17,13 +17,17 @@
 #define WEIGHT_BYTES_MAX ((uint64_t)1024 * 1024 * 1024) /* that BY finds, and ALPHA compares */
 #define NAME_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)   /* of elements in the names of keys that GET looks for */
 
+/* Such a weight is expanded for each comparison: all of them together might not fit into memory. */
+#define WEIGHT_COMPRESSED UINT32_MAX
+
 /* Element and weight are borrowed from the content. There may be millions of items, so their lengths, which are below
  * 512 MiB, take 4 bytes. */
 struct sort_item {
     const char *element;
     union {
         double score;
-        const char *weight; /* ALPHA; NULL: there is none */
+        const char *weight;           /* ALPHA; NULL: there is none */
+        const struct key *compressed; /* ALPHA, if `weight_len` is WEIGHT_COMPRESSED */
     };
     uint32_t element_len, weight_len;
 };
@@ -52,9 +56,11 @@ static void *take_memory(const struct sort *sort, size_t bytes)
     return memory;
 }
 
-static struct iovec item_weight(const struct sort_item *item)
+static struct plain item_weight(const struct sort *sort, const struct sort_item *item)
 {
-    return (struct iovec){.iov_base = (char *)(uintptr_t)item->weight, .iov_len = item->weight_len};
+    return item->weight_len == WEIGHT_COMPRESSED
+               ? plain_open(sort->call->store, item->compressed)
+               : (struct plain){.bytes = {(char *)(uintptr_t)item->weight, item->weight_len}};
 }
 
 static struct iovec item_element(const struct sort_item *item)
@@ -151,7 +157,10 @@ static bool load_weights(struct sort *sort)
         struct iovec value = item_element(item);
         const bool found = !by || sort_finder_value(&sort->finder, sort->options.by, value, &value);
         bytes += found ? value.iov_len : 0;
-        if (sort->options.alpha) {
+        if (sort->options.alpha && sort->finder.expanded != NULL) {
+            item->compressed = sort->finder.expanded;
+            item->weight_len = WEIGHT_COMPRESSED;
+        } else if (sort->options.alpha) {
             item->weight = found ? value.iov_base : NULL;
             item->weight_len = found ? (uint32_t)value.iov_len : 0;
         } else if (!found) {
@@ -172,6 +181,18 @@ static bool load_weights(struct sort *sort)
     return true;
 }
 
+static int compare_weights(const struct sort *sort, const struct sort_item *left, const struct sort_item *right)
+{
+    const struct plain a = item_weight(sort, left), b = item_weight(sort, right);
+    const int order = zset_compare_names(a.bytes, b.bytes);
+    if (a.copy != NULL || b.copy != NULL) {
+        plain_close(&a);
+        plain_close(&b);
+        (void)keyspace_goes_on(sort->call->store, 0);
+    }
+    return order;
+}
+
 static int compare_items(void *ctx, const void *a, const void *b)
 {
     const struct sort *sort = ctx;
@@ -181,8 +202,7 @@ static int compare_items(void *ctx, const void *a, const void *b)
         order = (left->score > right->score) - (left->score < right->score);
     } else if (sort->options.by.iov_base != NULL) {
         const bool has_left = left->weight != NULL, has_right = right->weight != NULL;
-        order =
-            has_left && has_right ? zset_compare_names(item_weight(left), item_weight(right)) : has_left - has_right;
+        order = has_left && has_right ? compare_weights(sort, left, right) : has_left - has_right;
     }
     if (order == 0) {
         order = zset_compare_names(item_element(left), item_element(right));

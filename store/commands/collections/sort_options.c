@@ -138,6 +138,7 @@ void sort_finder_init(struct sort_finder *finder, struct store *store)
 void sort_finder_fini(struct sort_finder *finder)
 {
     free(finder->name);
+    plain_close(&finder->plain);
 }
 
 /* Behind the star "->" may lead to a field of a hash: cuts it off. */
@@ -196,6 +197,7 @@ static bool field_value(struct store *store, const struct key *key, struct iovec
 
 bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct iovec element, struct iovec *value)
 {
+    finder->expanded = NULL;
     if (pattern.iov_len == 1 && *(const char *)pattern.iov_base == '#') {
         *value = element;
         return true;
@@ -212,6 +214,9 @@ bool sort_finder_value(struct sort_finder *finder, struct iovec pattern, struct 
     if (field.iov_len > 0) {
         return field_value(finder->store, key, field, value);
     }
-    *value = key_value(key);
+    plain_close(&finder->plain);
+    finder->plain = plain_open(finder->store, key);
+    finder->expanded = finder->plain.copy != NULL ? key : NULL;
+    *value = finder->plain.bytes;
     return true;
 }

@@ -3,6 +3,7 @@
 #define LOCKSTEP_STORE_COMMANDS_COLLECTIONS_SORT_OPTIONS_H
 
 #include "store/commands/call.h"
+#include "store/keyspace/plain.h"
 
 /* Bounds, so that a small command can't keep a node busy for long. */
 #define SORT_PATTERN_BYTES_MAX 1024u
@@ -35,7 +36,10 @@ bool sort_reaches(struct store *store, const struct iovec *argv, unsigned argc,
 
 /* Finds values for elements. */
 struct sort_finder {
+    /* public */
+    const struct key *expanded; /* not NULL: the last value is from this compressed string, and lasts until the next */
     /* private */
+    struct plain plain;
     struct store *store;
     char *name; /* room for the names of keys */
     size_t capacity;

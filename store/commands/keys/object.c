@@ -40,7 +40,7 @@ void object_encoding(struct store_call *call)
     if (value_integer(key, &value)) {
         reply_text(call, "int");
     } else {
-        reply_text(call, key_value(key).iov_len <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
+        reply_text(call, key_value_bytes(key) <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
     }
 }
 

@@ -175,15 +175,14 @@ static bool field_fit(const struct field *field, wide *value)
 struct target {
     struct store_call *call;
     struct key *key; /* NULL: there was none */
+    struct plain before;
     struct edit edit;
     bool changes; /* the edit has begun */
 };
 
 static struct iovec target_value(const struct target *target)
 {
-    return target->changes       ? edit_value(&target->edit)
-           : target->key != NULL ? key_value(target->key)
-                                 : (struct iovec){0};
+    return target->changes ? edit_value(&target->edit) : target->before.bytes;
 }
 
 /* Each change takes a revision, as it did when it was a mutation of its own: so old and new nodes agree. */
@@ -266,8 +265,10 @@ void cmd_bitfield(struct store_call *call)
     }
     struct target target = {.call = call, .key = string_find(call, call->argv[1], &found_other)};
     if (!found_other) {
+        target.before = plain_open(call->store, target.key);
         make_room(&target, end);
         fields_execute(&target, fields, n);
+        plain_close(&target.before);
     }
     free(fields);
 }

@@ -51,7 +51,9 @@ void cmd_getbit(struct store_call *call)
     }
     const struct key *key = string_find_read(call, call->argv[1], &found_other);
     if (!found_other) {
-        reply_integer(call, key != NULL && bit_at(key_value(key), offset));
+        const struct plain plain = plain_open(call->store, key);
+        reply_integer(call, bit_at(plain.bytes, offset));
+        plain_close(&plain);
     }
 }
 
@@ -72,9 +74,11 @@ void cmd_setbit(struct store_call *call)
         return;
     }
     const size_t at = (size_t)(offset / 8);
-    const struct iovec value = key != NULL ? key_value(key) : (struct iovec){0};
+    const struct plain plain = plain_open(call->store, key);
+    const struct iovec value = plain.bytes;
     const bool old = bit_at(value, offset);
     uint8_t byte = at < value.iov_len ? ((const uint8_t *)value.iov_base)[at] : 0;
+    plain_close(&plain);
     byte = (uint8_t)((byte & ~(1u << (7 - offset % 8))) | (unsigned)bit << (7 - offset % 8));
     const struct iovec piece = {.iov_base = &byte, .iov_len = 1};
     if (key == NULL) {
@@ -175,8 +179,10 @@ void cmd_bitcount(struct store_call *call)
     if (start < 0 && end < 0 && start > end) {
         reply_integer(call, 0);
     } else if (parse_unit(call, 4, &bits)) {
-        const struct iovec value = key_value(key);
+        const struct plain plain = plain_open(call->store, key);
+        const struct iovec value = plain.bytes;
         reply_integer(call, (int64_t)count_bits(call, value.iov_base, range_of(start, end, bits, value.iov_len)));
+        plain_close(&plain);
     }
 }
 
@@ -236,9 +242,11 @@ void cmd_bitpos(struct store_call *call)
         reply_not_integer(call);
         return;
     }
-    const struct iovec value = key_value(key);
+    const struct plain plain = plain_open(call->store, key);
+    const struct iovec value = plain.bytes;
     const struct bit_range range = range_of(start, end, bits, value.iov_len);
     const uint64_t at = range.end > 0 ? find_bit(call, value.iov_base, range, bit == 1) : 0;
+    plain_close(&plain);
     /* Without an end, the string goes on with zeros. */
     const bool found = range.end > 0 && (at < range.end || (bit == 0 && call->argc < 5));
     reply_integer(call, found ? (int64_t)at : -1);
@@ -336,7 +344,7 @@ static bool find_longest(struct store_call *call, size_t *longest)
         if (found_other) {
             return false;
         }
-        const size_t len = key != NULL ? key_value(key).iov_len : 0;
+        const size_t len = key != NULL ? key_value_bytes(key) : 0;
         *longest = len > *longest ? len : *longest;
         (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
@@ -356,13 +364,15 @@ static void store_combined(struct store_call *call, enum bit_operation operation
     /* The first string comes last, when the union of the others is known. */
     for (unsigned i = call->argc - 1; i >= 3; i--) {
         const struct key *key = keyspace_find(call->store, call->argv[i]);
-        struct iovec value = key != NULL ? key_value(key) : (struct iovec){0};
+        const struct plain plain = plain_open(call->store, key);
+        struct iovec value = plain.bytes;
         const bool unites = operation >= BIT_DIFF ? i > 3 : operation == BIT_AND && i == call->argc - 1;
         if (operation == BIT_AND || (i == 3 && (operation == BIT_DIFF || operation == BIT_ANDOR))) {
             kept = value.iov_len < kept ? value.iov_len : kept;
             value.iov_len = kept;
         }
         combine(call, result, value, unites ? BIT_OR : operation);
+        plain_close(&plain);
         (void)keyspace_goes_on(call->store, KEYSPACE_WORK_KEY);
     }
     memset(result.bytes + kept, 0, len - kept);

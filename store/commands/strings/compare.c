@@ -13,7 +13,8 @@
 /* Of a string, with pauses. `text` gets the digits without an end. */
 static void digest_of(struct store *store, const struct key *key, char text[STRING_DIGEST_BYTES + 1])
 {
-    const struct iovec value = key_value(key);
+    const struct plain plain = plain_open(store, key);
+    const struct iovec value = plain.bytes;
     XXH3_state_t state;
     (void)XXH3_64bits_reset(&state);
     for (size_t at = 0; at < value.iov_len;) {
@@ -24,6 +25,7 @@ static void digest_of(struct store *store, const struct key *key, char text[STRI
             break;
         }
     }
+    plain_close(&plain);
     (void)snprintf(text, STRING_DIGEST_BYTES + 1, "%016" PRIx64, (uint64_t)XXH3_64bits_digest(&state));
 }
 
@@ -45,7 +47,7 @@ bool comparison_holds(struct store_call *call, const struct comparison *comparis
         return true;
     }
     if (!comparison->digest) {
-        *holds = arg_equal(key_value(key), comparison->with) != comparison->not_equal;
+        *holds = plain_equals(key, comparison->with) != comparison->not_equal;
         return true;
     }
     char digest[STRING_DIGEST_BYTES + 1];

@@ -80,8 +80,7 @@ void cmd_incrbyfloat(struct store_call *call)
         return;
     }
     long double value = 0, by = 0;
-    if ((key != NULL && !number_parse_real(key_value(key), call->level, &value)) ||
-        !number_parse_real(call->argv[2], call->level, &by)) {
+    if ((key != NULL && !string_parse_real(call, key, &value)) || !number_parse_real(call->argv[2], call->level, &by)) {
         reply_error(call, "ERR value is not a valid float");
         return;
     }

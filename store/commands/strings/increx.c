@@ -207,7 +207,7 @@ static void reply_number(struct store_call *call, long double value)
 static void increment_real(struct store_call *call, const struct increx *options, struct key *key)
 {
     long double old = 0, applied = options->number;
-    if (key != NULL && !number_parse_real(key_value(key), call->level, &old)) {
+    if (key != NULL && !string_parse_real(call, key, &old)) {
         reply_error(call, "ERR value is not a valid float");
         return;
     }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "store/commands/strings/string.h"
+#include "store/keyspace/plain.h"
 
 /* Bounds of memory and time. Redis takes 4 bytes for each pair of places, and refuses to take more than a string may
  * have. Here the rows together have a bound, too, which only concerns strings above 8 MB (docs/COMPATIBILITY.md). */
@@ -184,15 +185,10 @@ static bool parse_options(struct store_call *call, struct lcs_options *options)
     return true;
 }
 
-/* The value of a key that is missing is empty. */
-static bool read_string(struct store_call *call, struct iovec name, struct iovec *value)
+static bool find_string(struct store_call *call, struct iovec name, const struct key **key)
 {
-    const struct key *key = keyspace_find_read(call->store, name);
-    if (key != NULL && key_type(key) != KEYSPACE_STRING) {
-        return false;
-    }
-    *value = key != NULL ? key_value(key) : (struct iovec){.iov_base = "", .iov_len = 0};
-    return true;
+    *key = keyspace_find_read(call->store, name);
+    return *key == NULL || key_type(*key) == KEYSPACE_STRING;
 }
 
 static void compare(struct lcs *lcs)
@@ -219,19 +215,22 @@ static void compare(struct lcs *lcs)
 void cmd_lcs(struct store_call *call)
 {
     struct lcs lcs = {.call = call};
-    struct iovec a, b;
-    if (!read_string(call, call->argv[1], &a) || !read_string(call, call->argv[2], &b)) {
+    const struct key *keys[2];
+    if (!find_string(call, call->argv[1], &keys[0]) || !find_string(call, call->argv[2], &keys[1])) {
         reply_error(call, "ERR The specified keys must contain string values");
         return;
     }
     if (!parse_options(call, &lcs.options) || call->reply == NULL) {
         return;
     }
-    lcs.swapped = a.iov_len < b.iov_len;
-    const struct iovec longer = lcs.swapped ? b : a, shorter = lcs.swapped ? a : b;
+    const struct plain a = plain_open(call->store, keys[0]), b = plain_open(call->store, keys[1]);
+    lcs.swapped = a.bytes.iov_len < b.bytes.iov_len;
+    const struct iovec longer = lcs.swapped ? b.bytes : a.bytes, shorter = lcs.swapped ? a.bytes : b.bytes;
     lcs.row_text = longer.iov_base;
     lcs.rows = longer.iov_len;
     lcs.column_text = shorter.iov_base;
     lcs.columns = shorter.iov_len;
     compare(&lcs);
+    plain_close(&a);
+    plain_close(&b);
 }

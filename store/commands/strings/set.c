@@ -295,7 +295,7 @@ void cmd_delifeq(struct store_call *call)
     if (found_other) {
         return;
     }
-    const bool equal = key != NULL && arg_equal(key_value(key), call->argv[2]);
+    const bool equal = key != NULL && plain_equals(key, call->argv[2]);
     if (equal) {
         keyspace_delete(call->store, key, STORE_EVENT_DEL);
     }

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "store/commands/number.h"
+#include "store/keyspace/key.h"
+
 static struct key *check_type(struct store_call *call, struct key *key, bool *found_other)
 {
     *found_other = key != NULL && key_type(key) != KEYSPACE_STRING;
@@ -24,13 +27,31 @@ struct key *string_find_read(struct store_call *call, struct iovec name, bool *f
     return check_type(call, keyspace_find_read(call->store, name), found_other);
 }
 
+/* In pieces, since nobody may borrow the bytes (COMMAND_LENDS). */
+__attribute__((noinline)) static void reply_expanded(struct store_call *call, const struct key *key)
+{
+    const struct plain plain = plain_open(call->store, key);
+    reply_bulk_in_pieces(call, plain.bytes);
+    plain_close(&plain);
+}
+
 void string_reply(struct store_call *call, const struct key *key)
 {
-    if (key != NULL) {
-        reply_bulk(call, key_value(key));
-    } else {
+    if (key == NULL) {
         reply_null(call);
+    } else if (!key_is_compressed(key)) {
+        reply_bulk(call, key_value(key));
+    } else if (call->reply != NULL) {
+        reply_expanded(call, key);
     }
+}
+
+bool string_parse_real(struct store_call *call, const struct key *key, long double *value)
+{
+    const struct plain plain = plain_open(call->store, key);
+    const bool is_number = number_parse_real(plain.bytes, call->level, value);
+    plain_close(&plain);
+    return is_number;
 }
 
 bool string_length_ok(struct store_call *call, uint64_t len, uint64_t more)
@@ -57,7 +78,7 @@ void cmd_strlen(struct store_call *call)
     bool found_other;
     const struct key *key = string_find_read(call, call->argv[1], &found_other);
     if (!found_other) {
-        reply_integer(call, key != NULL ? (int64_t)key_value(key).iov_len : 0);
+        reply_integer(call, key != NULL ? (int64_t)key_value_bytes(key) : 0);
     }
 }
 
@@ -119,7 +140,7 @@ void cmd_append(struct store_call *call)
     if (found_other) {
         return;
     }
-    size_t len = key != NULL ? key_value(key).iov_len : 0;
+    size_t len = key != NULL ? key_value_bytes(key) : 0;
     if (!string_length_ok(call, len, more.iov_len)) {
         return;
     }
@@ -148,7 +169,7 @@ void cmd_setrange(struct store_call *call)
     if (found_other) {
         return;
     }
-    size_t len = key != NULL ? key_value(key).iov_len : 0;
+    size_t len = key != NULL ? key_value_bytes(key) : 0;
     if (piece.iov_len == 0) {
         reply_integer(call, (int64_t)len);
         return;
@@ -177,8 +198,7 @@ void cmd_getrange(struct store_call *call)
     if (found_other) {
         return;
     }
-    struct iovec value = key != NULL ? key_value(key) : (struct iovec){0};
-    int64_t len = (int64_t)value.iov_len;
+    int64_t len = key != NULL ? (int64_t)key_value_bytes(key) : 0;
     /* Decided before the clamping below, which could make an empty range one byte long. */
     bool empty = len == 0 || (start < 0 && end < 0 && start > end);
     if (start < 0) {
@@ -193,6 +213,8 @@ void cmd_getrange(struct store_call *call)
     if (empty || start > end) {
         reply_text(call, "");
     } else {
-        reply_bulk(call, (struct iovec){(char *)value.iov_base + start, (size_t)(end - start + 1)});
+        const struct plain plain = plain_open(call->store, key);
+        reply_bulk(call, (struct iovec){(char *)plain.bytes.iov_base + start, (size_t)(end - start + 1)});
+        plain_close(&plain);
     }
 }

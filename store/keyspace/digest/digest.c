@@ -83,7 +83,7 @@ uint64_t digest_key_changing(struct store *store, const struct key *key)
         return digest_key_summed(key, pieces_sum_changing(store, view.value, view.value_len, 0, view.value_len));
     }
     store->work += KEYSPACE_WORK_KEY + bytes;
-    if (key_type_exact(key) != KEYSPACE_STRING && key_type_exact(key) != KEY_LOCK) {
+    if (!key_type_is_string(key_type_exact(key))) {
         return digest_key(key); /* costs little, however large the value is */
     }
     if (store->work >= PAUSE_EVERY) {

@@ -6,6 +6,7 @@
 
 #include "store/arg.h"
 #include "store/command.h"
+#include "store/keyspace/plain.h"
 #include "store/keyspace/state.h"
 #include "store/merge/merged.h"
 #include "store/prefixes.h"
@@ -170,8 +171,10 @@ void staged_write_key(struct buffer *out, unsigned database, const struct key *k
     }
     if (is_string) {
         begin(&command, is_bounded ? "incrby" : "set", database, key_name(key));
-        add(&command, key_value(key));
+        const struct plain plain = plain_open(NULL, key);
+        add(&command, plain.bytes);
         staged_write(out, &command);
+        plain_close(&plain);
     } else {
         value_open(&value, key, key_type(key));
         for (uint64_t rank = 0; rank < value.count;) {

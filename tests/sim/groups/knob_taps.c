@@ -7,6 +7,7 @@
 #include "consensus/replica/internal.h"
 #include "tests/sim/groups/envs.h"
 #include "tests/sim/groups/system.h"
+#include "tests/sim/sim_knobs.h"
 
 #define TAP(type, name, ...)                                                                                           \
     type real_##name(__VA_ARGS__) __asm__("__real_" #name);                                                            \
@@ -26,6 +27,7 @@ TAP(void, merging_set_memory, struct merging *merging, const struct merge_memory
 static struct group_settings with_knobs(const struct sim_node *node, struct group_settings settings)
 {
     settings.batch_bytes_max = node->config.batch_bytes;
+    settings.compresses = settings.compresses || sim_knobs.compresses;
     settings.snapshots = node->config.replica.snapshots;
     return settings;
 }

@@ -103,6 +103,9 @@ static bool add_prepare(struct executor *ex, struct store_batch *effects, struct
         STORE_OK) {
         return false;
     }
+    if (ex->config.compresses) {
+        store_entry_compress(&prepared.effects.iov_base, &prepared.effects.iov_len);
+    }
     store_step_prepare(&step, &prepared);
     const bool is_added = store_batch_add_request(entry, &step.request) == STORE_OK;
     free(prepared.effects.iov_base);

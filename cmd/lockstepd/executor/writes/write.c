@@ -185,7 +185,11 @@ static bool propose_one(struct executor *ex, struct exec_batch *batch)
         return true;
     }
     void **data = batch->effects != NULL ? &batch->effects : &batch->data;
-    const size_t records = batch->effects != NULL ? batch->effects_len : batch->len;
+    size_t *data_len = batch->effects != NULL ? &batch->effects_len : &batch->len;
+    if (ex->config.compresses && batch->effects_sent == 0) {
+        store_entry_compress(data, data_len);
+    }
+    const size_t records = *data_len;
     const size_t len = batch->effects_sent == 0 ? stamp_batch(batch, data, records) : records;
     if (len == 0) {
         batch_fail(batch, ERROR_NO_MEMORY);

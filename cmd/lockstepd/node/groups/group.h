@@ -29,6 +29,7 @@ struct group_settings {
     bool rebuild;     /* a quarantined replica rebuilds its content automatically */
     bool hand_over_when_slow;
     bool waits_long; /* executor_config.waits_long */
+    bool compresses;
     uint32_t cross_script_ms_max;
     uint64_t memory_bytes; /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;

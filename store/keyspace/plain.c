@@ -1,0 +1,36 @@
+#include "store/keyspace/plain.h"
+
+#include "store/arg.h"
+#include "store/keyspace/key.h"
+#include "store/keyspace/shortage/exhausted.h"
+#include "store/value/compressed.h"
+
+struct plain plain_open(struct store *store, const struct key *key)
+{
+    if (key == NULL || !key_is_compressed(key)) {
+        return (struct plain){.bytes = key != NULL ? key_value(key) : (struct iovec){0}};
+    }
+    const size_t len = compressed_plain_len(key_value(key));
+    void *copy = malloc(len);
+
+    if (copy == NULL) {
+        memory_exhausted(len);
+    }
+    compressed_expand(copy, key_value(key));
+    if (store != NULL) {
+        store_add_work(store, len);
+    }
+    return (struct plain){.bytes = {copy, len}, .copy = copy};
+}
+
+bool plain_equals(const struct key *key, struct iovec bytes)
+{
+    if (key_value_bytes(key) != bytes.iov_len) {
+        return false;
+    }
+    const struct plain plain = plain_open(NULL, key);
+    const bool is_equal = arg_equal(plain.bytes, bytes);
+
+    plain_close(&plain);
+    return is_equal;
+}

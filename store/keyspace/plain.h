@@ -1,0 +1,25 @@
+/* Inside store/: a string as clients see it, whether or not its key holds it compressed (store/value/compressed.h).
+ * key_value_bytes gives its length without expanding it. */
+#ifndef LOCKSTEP_STORE_KEYSPACE_PLAIN_H
+#define LOCKSTEP_STORE_KEYSPACE_PLAIN_H
+
+#include <stdlib.h>
+
+#include "store/keyspace/keyspace.h"
+
+struct plain {
+    struct iovec bytes; /* until plain_close or the next mutation */
+    void *copy;         /* NULL: the bytes are borrowed from the key */
+};
+
+/* `key` NULL gives no bytes. The work counts towards the next pause of `store`, which may be NULL. */
+struct plain plain_open(struct store *store, const struct key *key);
+
+static inline void plain_close(const struct plain *plain)
+{
+    free(plain->copy);
+}
+
+bool plain_equals(const struct key *key, struct iovec bytes);
+
+#endif
