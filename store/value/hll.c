@@ -271,6 +271,22 @@ bool hll_covers(struct iovec string, struct iovec element)
            (hll_is_dense(string) ? dense_read(string.iov_base, at) : sparse_find(string.iov_base, at).run.value);
 }
 
+bool hll_patch(struct iovec string, struct iovec element, struct hll_patch *patch)
+{
+    const uint8_t *bytes = string.iov_base;
+    if (!hll_is_dense(string) || (bytes[HLL_HEAD_BYTES - 1] & COUNT_STALE) == 0) {
+        return false;
+    }
+    const uint64_t h = hash(element);
+    const unsigned bit = h % HLL_REGISTERS * REGISTER_BITS, shift = bit % 8;
+    patch->at = HLL_HEAD_BYTES + bit / 8;
+    patch->len = shift + REGISTER_BITS > 8 ? 2 : 1;
+    const uint64_t both = (load(bytes + patch->at, patch->len) & ~(REGISTER_MAX << shift)) | value_of(h) << shift;
+    patch->bytes[0] = (uint8_t)both;
+    patch->bytes[1] = (uint8_t)(both >> 8);
+    return true;
+}
+
 void hll_add(struct hll *hll, struct iovec element)
 {
     const uint64_t h = hash(element);

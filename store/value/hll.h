@@ -26,6 +26,13 @@ enum hll_status hll_check(struct iovec string);
 bool hll_is_dense(struct iovec string);
 /* True if adding the element would change nothing. */
 bool hll_covers(struct iovec string, struct iovec element);
+/* The bytes by which a string changes. */
+struct hll_patch {
+    size_t at, len;
+    uint8_t bytes[2];
+};
+/* For adding an element that is not covered. False: more must change, since the string is sparse or has a count. */
+bool hll_patch(struct iovec string, struct iovec element, struct hll_patch *patch);
 /* Raises `registers` to those of the string. */
 void hll_unite(struct iovec string, uint8_t registers[HLL_REGISTERS]);
 /* How many different elements there were, from the head if the count is there. */

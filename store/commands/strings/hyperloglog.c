@@ -73,6 +73,13 @@ void cmd_pfadd(struct store_call *call)
         reply_integer(call, 0);
         return;
     }
+    struct hll_patch patch;
+    if (string.iov_len > 0 && i + 1 == call->argc && hll_patch(string, call->argv[i], &patch)) {
+        keyspace_set_range(call->store, keyspace_find(call->store, call->argv[1]), patch.at,
+                           (struct iovec){patch.bytes, patch.len}, STORE_EVENT_PFADD);
+        reply_integer(call, 1);
+        return;
+    }
     struct hll *hll = hll_new(string);
     for (; i < call->argc; i++) {
         hll_add(hll, call->argv[i]);
