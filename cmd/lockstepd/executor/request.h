@@ -181,14 +181,15 @@ struct exec_request {
     /* What names the request where it is: its number in a node session or in frames; the round or the index that a
      * read waits for; its record in an entry of another leader. */
     uint64_t number;
-    uint64_t deadline_us;  /* of a local read, or a remote request */
-    uint64_t patience_us;  /* until when it may be parked for prefixes or users; 0: it never was */
-    uint64_t expires_us;   /* with IDMP: later it is not executed, since an earlier try may be forgotten. 0: none */
-    uint64_t overdue_ms;   /* a read waits for the holds that are due by this cluster time; 0: it has met none */
-    uint32_t checksum;     /* with is_answered, at the leader: store_trial_checksum */
-    bool has_met_backlog;  /* in its last trial (writes/reclaim.h) */
-    uint64_t stale_max_us; /* as `mode` */
-    struct exec_user user; /* as `mode` */
+    uint64_t deadline_us;   /* of a local read, or a remote request */
+    uint64_t patience_us;   /* until when it may be parked for prefixes or users; 0: it never was */
+    uint64_t expires_us;    /* with IDMP: later it is not executed, since an earlier try may be forgotten. 0: none */
+    uint64_t overdue_ms;    /* a read waits for the holds that are due by this cluster time; 0: it has met none */
+    uint32_t checksum;      /* with is_answered, at the leader: store_trial_checksum */
+    uint32_t calls_counted; /* of its scripts: a trial that runs again does not count these again */
+    bool has_met_backlog;   /* in its last trial (writes/reclaim.h) */
+    uint64_t stale_max_us;  /* as `mode` */
+    struct exec_user user;  /* as `mode` */
 };
 
 /* `ops` is borrowed. The private part is set when the request is submitted. */

@@ -161,12 +161,18 @@ static void move_beside(struct sharded *s, const char *script, unsigned target)
 static void cross_rest(struct sim_cluster *first)
 {
     struct sharded *s = cross_step_begin(first);
+    struct pipeline p;
 
     s->network.delay_us = 10 * MS;
     move_beside(s, LONG_SCRIPT "2 {a}k {b}k", SHARD_C);
     move_beside(s, LONG_SCRIPT "1 {a}k", SHARD_B);
     shard_step_expect(s, SHARD_A, "CONFIG SET cross-shard-script-timeout-ms 100", "OK");
     cross_step_expect(s, SHARD_A, LONG_SCRIPT "0", "ERR");
+    shard_step_run(s, 2 * SECOND);
+    start_at(s, &p, SHARD_A, LONG_SCRIPT "0");
+    shard_step_run(s, 50 * MS);
+    shard_step_expect(s, SHARD_A, "CONFIG RESETSTAT", "OK");
+    cross_step_finish(&p, "ERR");
     cross_step_expect(s, SHARD_B, "GET {b}k", "720");
     s->network.delay_us = 150;
 }

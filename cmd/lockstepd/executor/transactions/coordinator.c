@@ -186,6 +186,7 @@ static bool exchange_cb(void *ctx, struct store_frame *frames, unsigned n, bool 
         return false;
     }
     c->round_trips++;
+    ex->scripts.has_crossed = true;
     ex->stats.cross_round_trips++;
     for (unsigned i = 0; i < n; i++) {
         send_frame(ex, &frames[i], is_last);

@@ -35,7 +35,7 @@ static const char *check_time(const struct executor *ex, uint64_t ran_ms)
     if (ran_ms >= SCRIPT_TIME_MAX_MS) {
         return ERROR_SCRIPT_TIME;
     }
-    const bool crosses = s->has_script && ex->stats.cross_round_trips > s->round_trips;
+    const bool crosses = s->has_script && s->has_crossed;
     return crosses && cross_ms_max != 0 && ran_ms >= cross_ms_max ? ERROR_CROSS_SCRIPT_TIME : NULL;
 }
 
@@ -87,10 +87,10 @@ static void called_cb(void *ctx, const struct store_script_call *call, bool fail
     const struct store_script_node *node = ex->config.script_node;
     const bool reports = ex->scripts.request->session->reports;
 
-    if (++ex->scripts.n_calls <= ex->scripts.n_counted) {
+    if (++ex->scripts.n_calls <= ex->scripts.request->calls_counted) {
         return;
     }
-    ex->scripts.n_counted++;
+    ex->scripts.request->calls_counted++;
     node->observe(node->ctx, call,
                   SCRIPT_CALL_SHOWS | (reports ? 0u : SCRIPT_CALL_COUNTS) | (failed ? SCRIPT_CALL_FAILED : 0u));
     if (reports) {
@@ -259,7 +259,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
     s->loads = is_load(in);
     s->request = request;
     s->session = request->session;
-    s->round_trips = ex->stats.cross_round_trips;
+    s->has_crossed = false;
     s->n_calls = 0;
     if (in->command != NULL && (in->command->flags & COMMAND_SCRIPT) != 0) {
         request->clears |= EXEC_NO_READS;
@@ -296,7 +296,6 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         if (result == STORE_TRIAL_FAILED) {
             scripts_fail(ex, store_trial_failure(s->engine));
         }
-        s->n_counted = result == STORE_TRIAL_LATER ? s->n_counted : 0;
         if (result == STORE_TRIAL_LATER || result == STORE_TRIAL_FAILED) {
             request->clears = 0;
             break;
@@ -305,7 +304,7 @@ static bool run_requests(struct executor *ex, struct store_batch *effects)
         request->checksum = store_trial_checksum(s->engine);
         scripts_left -= s->has_script || request->is_measured || request->reach == EXEC_REACH_CLUSTER ? 1 : 0;
         s->n_run++;
-        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || ex->stats.cross_round_trips != s->round_trips)) {
+        if (coordinates && (request->reach == EXEC_REACH_CLUSTER || s->has_crossed)) {
             ex->transactions->coordinator.requests++;
         }
     }
@@ -426,7 +425,6 @@ bool executor_may_apply(const struct executor *ex)
 void scripts_make_way(struct executor *ex, bool is_own)
 {
     if (!is_own || (scripts_are_running(ex) && !ex->scripts.logs_time)) {
-        ex->scripts.n_counted = 0;
         scripts_give_up(ex);
     }
 }

@@ -36,8 +36,8 @@ struct scripts {
     bool loads;          /* that request is a FUNCTION LOAD */
     struct exec_request *request;
     const struct exec_session *session; /* of the last request that has begun in this trial; NULL: none has */
-    uint64_t round_trips;               /* executor_stats.cross_round_trips before that request */
-    unsigned n_calls, n_counted;        /* of its scripts; the first n_counted were counted before it was postponed */
+    bool has_crossed;                   /* that request has needed an answer of another shard */
+    unsigned n_calls;                   /* of its scripts */
     unsigned n_run;                     /* requests that have run */
     uint64_t growth;                    /* what they add to the data */
     uint64_t time_ms;                   /* of the entry */
