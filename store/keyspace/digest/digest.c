@@ -89,7 +89,8 @@ uint64_t digest_key_changing(struct store *store, const struct key *key)
     if (store->work >= PAUSE_EVERY) {
         return digest_with_pauses(store, key);
     }
-    return digest_parts(key, &view, XXH3_64bits(view.name, bytes));
+    return digest_parts(key, &view,
+                        bytes > XXH3_MIDSIZE_MAX ? pieces_hash(view.name, bytes) : XXH3_64bits(view.name, bytes));
 }
 
 uint64_t digest_key_hashed(const struct key *key, uint64_t payload_hash)

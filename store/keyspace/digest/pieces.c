@@ -16,6 +16,11 @@ unsigned pieces_type(const struct store *store, size_t value_len)
     return KEYSPACE_STRING | (store->level >= STORE_LEVEL_PIECES && value_len > PIECES_ABOVE ? KEY_IN_PIECES : 0u);
 }
 
+uint64_t pieces_hash(const void *bytes, size_t len)
+{
+    return XXH3_64bits(bytes, len);
+}
+
 uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to)
 {
     uint64_t sum = 0;
