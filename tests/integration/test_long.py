@@ -11,7 +11,9 @@ KEYS = 1500000
 PAIRS = 50000  # of one MSET
 MIB = 1 << 20
 TRIES = 5
-BUSY_US_MAX = 100000  # processor time that a node may take without looking at its connections
+# CPU time that a node may take without looking at its connections. The longest steps are single passes over a million
+# arguments, which take three to four times as long with AddressSanitizer.
+BUSY_US_MAX = 400000 if sanitizer() == "asan" else 100000
 
 
 def fill(node):

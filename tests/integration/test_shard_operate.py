@@ -53,7 +53,7 @@ def wait_state(cluster, state):
     return wait_for(lambda: (status := cluster.status())["state"] == state and status, what="the balancer to be " + state)
 
 
-@sharded_test([2])
+@sharded_test([2], flags=CALM)  # a new leader would plan again
 def shards_are_added_balanced_and_removed_from_the_command_line(cluster):
     node, second, third = cluster.first.followers()[0], cluster.new_shard("b"), cluster.new_shard("c")
     new = address(second.nodes[0])
