@@ -5,7 +5,7 @@ import resource
 import stat
 
 from cleanup import cleaned_up
-from cluster import Client, Cluster, RespError, lockstepd_path, wait_for
+from cluster import CALM, SLOWDOWN, Client, Cluster, RespError, lockstepd_path, wait_for
 from harness import expect, expect_equal, settled, test
 from test_memory import start_small
 
@@ -60,11 +60,11 @@ def a_whole_pipeline_before_the_first_reply():
         "40 GETSETs of 1 MB": [("GETSET", "k", b"%02d" % i + b"v" * mib) for i in range(40)],
         "100,000 GETs of long names": [("SET", "n" * 300, b"v" * 300)] + [("GET", "n" * 300)] * 100000,
     }
-    with Cluster(3) as cluster:
+    with Cluster(3, flags=CALM) as cluster:
         for node in cluster.nodes:
             for what, commands in pipelines.items():
                 def send_all(unused, node=node, commands=commands):
-                    with node.client(timeout=20) as client:
+                    with node.client(timeout=20 * SLOWDOWN) as client:
                         return client.pipeline(commands)
                 replies = settled(send_all)
                 expect_equal(len(replies), len(commands), "replies to %s at %r" % (what, node))
