@@ -16,7 +16,7 @@
 enum store_policy {
     STORE_NOEVICTION,
     STORE_VOLATILE_LRU, /* the key that was not used for longest */
-    STORE_VOLATILE_LFU, /* the key that is used least often */
+    STORE_VOLATILE_LFU, /* the same, but keys that were used often stay longer */
     STORE_VOLATILE_RANDOM,
     STORE_VOLATILE_TTL, /* the key that expires first */
     STORE_ALLKEYS_LRU,
@@ -27,12 +27,19 @@ enum store_policy {
 #define STORE_POLICY_WORDS                                                                                             \
     "noeviction, volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random"
 
+static inline bool store_policy_is_volatile(enum store_policy policy)
+{
+    return policy >= STORE_VOLATILE_LRU && policy <= STORE_VOLATILE_TTL;
+}
+
 /* LRU and LFU need 8 to 16 bytes of memory for each key from then on. Without them the policy is as if random. */
 void store_set_policy(struct store *store, enum store_policy policy);
 
-/* Replicas tell the one that evicts which keys they have read. A *use* is a word of 64 bits that any store of the
+/* Replicas report to each other which keys they have read. A *use* is a word of 64 bits that any store of the
  * cluster understands. Gives a sample of at most 4096 uses since the last call, borrowed until the next read. */
 struct iovec store_take_uses(struct store *store);
+/* True if so many keys were evicted since then that the next report should not wait. */
+bool store_uses_are_urgent(const struct store *store);
 /* Allowed at any time. Any bytes will do; a rest of less than a word is ignored. */
 void store_add_uses(struct store *store, struct iovec uses);
 

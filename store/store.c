@@ -38,7 +38,7 @@ void store_free(struct store *store)
     prefixes_fini(&store->prefixes);
     script_texts_fini(&store->scripts);
     store_request_reader_fini(&store->requests);
-    recency_fini(&store->recency);
+    uses_free(store->uses);
     tokens_fini(&store->tokens);
     parts_fini(&store->parts);
     free(store->argv);
@@ -299,6 +299,9 @@ uint64_t store_mismatches(const struct store *store)
 void store_stats_reset(struct store *store)
 {
     store->stats = (struct store_stats){0};
+    if (store->uses != NULL) {
+        uses_note_stats_reset(store);
+    }
 }
 
 bool store_has_library(const struct store *store, struct iovec text)

@@ -18,6 +18,9 @@ static void content_give_up(struct store *store)
     databases_fini(store, !taken);
     store->nodes.dead = NULL; /* goes with the memory */
     store->discards++;
+    if (store->uses != NULL) {
+        uses_note_flush(store);
+    }
     store->n_collections = 0;
     store->n_in_pieces = 0;
     store->compressed = (struct compressed_sums){0};
@@ -101,8 +104,12 @@ static void remove_one_by_one(struct store *store, struct mutation *m)
         const uint64_t next = table_scan(&store->table, cursor, doom, &doomed);
         for (uint64_t i = 0; i < doomed.n && i < DOOMED_MAX; i++) {
             struct key *key = doomed.keys[i];
+            const uint64_t hash = keyspace_hash(store, key_name(key));
+            if (store->uses != NULL) {
+                uses_note_deletion(store, hash);
+            }
             mutation_join(m, key);
-            table_remove(&store->table, keyspace_hash(store, key_name(key)), key);
+            table_remove(&store->table, hash, key);
             mutation_leave(m);
             keyspace_release(store, key);
             (void)pause_after(store, KEYSPACE_WORK_KEY);

@@ -146,29 +146,9 @@ uint64_t keyspace_protected(const struct store *store, unsigned database)
     return n;
 }
 
-__attribute__((noinline)) static void note_use(struct store *store, const struct key *key)
+static inline struct key *peek(const struct store *store, uint64_t hash, struct iovec name)
 {
-    if (store->selected == DATABASE_CELLS) {
-        return;
-    }
-    const uint64_t hash = keyspace_hash(store, key_name(key)), minute = store->time_ms / 60000;
-
-    /* Every replica sees the uses in entries. */
-    if (recency_note(&store->recency, hash, store_keys(store), minute) && !store->applying) {
-        recency_offer(&store->recency, hash, minute);
-    }
-}
-
-void keyspace_note_use(struct store *store, const struct key *key)
-{
-    if (store->recency.kind != RECENCY_NONE) {
-        note_use(store, key);
-    }
-}
-
-static inline struct key *peek(const struct store *store, struct iovec name)
-{
-    struct key *found = keyspace_find_any(store, name);
+    struct key *found = table_find(&store->table, hash, name.iov_base, name.iov_len);
     if (found == NULL || !key_has_deadline(found)) {
         return found;
     }
@@ -179,14 +159,17 @@ static inline struct key *peek(const struct store *store, struct iovec name)
 
 struct key *keyspace_peek(const struct store *store, struct iovec name)
 {
-    return peek(store, name);
+    return peek(store, keyspace_hash(store, name), name);
 }
 
 struct key *keyspace_find_read(struct store *store, struct iovec name)
 {
-    struct key *found = peek(store, name);
+    const uint64_t hash = keyspace_hash(store, name);
+    struct key *found = peek(store, hash, name);
+    if (store->uses != NULL) {
+        uses_note_read(store, hash, found);
+    }
     if (found != NULL) {
-        keyspace_note_use(store, found);
         store->stats.hits++;
     } else {
         store->stats.misses++;
@@ -319,7 +302,11 @@ static void begin_part(struct mutation *m, struct store *store, const struct key
 
 static void remove_key(struct mutation *m, struct store *store, struct key *key, enum store_event event)
 {
-    table_remove(&store->table, keyspace_hash(store, key_name(key)), key);
+    const uint64_t hash = keyspace_hash(store, key_name(key));
+    if (store->uses != NULL) {
+        (event == STORE_EVENT_EVICTED ? uses_note_eviction : uses_note_deletion)(store, hash);
+    }
+    table_remove(&store->table, hash, key);
     mutation_end_removed(m, event);
     keyspace_release(store, key);
 }

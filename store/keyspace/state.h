@@ -11,7 +11,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/memory.h"
 #include "store/keyspace/shortage/compaction.h"
-#include "store/keyspace/shortage/recency.h"
+#include "store/keyspace/shortage/uses.h"
 #include "store/keyspace/watch/removals.h"
 #include "store/keyspace/settings.h"
 #include "store/keyspace/databases/table.h"
@@ -95,7 +95,8 @@ struct store {
     uint64_t *ledger_marks;                           /* see ledger_marks.h; may be NULL; not content */
     /* Eviction; not content */
     enum store_policy policy;
-    struct recency recency;
+    struct uses *uses;     /* NULL: the policy is neither LRU nor LFU */
+    uint32_t victim_bar;   /* see shortage/eviction.c */
     uint64_t *chosen;      /* marks of victims (shortage/eviction.c); NULL: there was none */
     uint16_t chosen_round; /* marks of other rounds don't count */
     struct store_observer *observers;

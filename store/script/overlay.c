@@ -353,7 +353,7 @@ static void touch_key_cb(void *ctx, struct iovec name, unsigned use)
     }
     touch(t, name);
     settle(o, name, o->reads && !shows_layout(t));
-    if ((use & KEY_ACCESS) != 0 && o->beneath->recency.kind != RECENCY_NONE) { /* reads are not in the log */
+    if ((use & KEY_ACCESS) != 0 && o->beneath->uses != NULL) { /* reads are not in the log */
         const struct key *key = keyspace_find_in(o->beneath, o->origins[o->store->selected], name);
         if (key != NULL) {
             keyspace_note_use(o->beneath, key);

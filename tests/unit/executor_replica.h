@@ -140,6 +140,7 @@ void replica_info(struct replica *replica, struct replica_info *info)
     *info = (struct replica_info){.id = 1, .n_servers = fake.n_servers};
     for (unsigned i = 0; i < fake.n_servers; i++) {
         info->servers[i].id = i + 1;
+        info->servers[i].voter = i < 3;
     }
 }
 bool replica_is_loading(const struct replica *replica)

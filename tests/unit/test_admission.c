@@ -499,8 +499,9 @@ START_TEST(writes_that_outrun_eviction_wait)
 }
 END_TEST
 
-START_TEST(followers_report_their_reads)
+START_TEST(reads_are_reported_to_all_voters)
 {
+    fake.n_servers = 4; /* the last is a learner */
     executor_set_maxmemory(ex, MIB, MIB / 4, STORE_ALLKEYS_LFU);
     apply("SET a 1");
     apply("SET b 1");
@@ -516,8 +517,9 @@ START_TEST(followers_report_their_reads)
     ck_assert_uint_eq(n_frames, 0);
     mem_env_advance(mem, 100000);
     turn();
-    ck_assert_uint_eq(n_frames, 1);
+    ck_assert_uint_eq(n_frames, 2);
     ck_assert_uint_eq(frames[0].peer, 2);
+    ck_assert_uint_eq(frames[1].peer, 3);
     ck_assert_uint_eq(frames[0].bytes[2], WIRE_USES);
     ck_assert_uint_eq(frames[0].len, 24);
     frames[0].bytes[16] = 77; /* the counter */
@@ -833,7 +835,7 @@ int main(void)
     tcase_add_test(tc, clients_are_paused_while_eviction_lags);
     tcase_add_test(tc, a_pipeline_may_be_larger_than_the_cache);
     tcase_add_test(tc, writes_that_outrun_eviction_wait);
-    tcase_add_test(tc, followers_report_their_reads);
+    tcase_add_test(tc, reads_are_reported_to_all_voters);
     tcase_add_test(tc, without_keys_that_may_go_memory_is_full);
     tcase_add_test(tc, nothing_is_evicted_in_vain);
     tcase_add_test(tc, a_new_leader_with_too_much_data_takes_deletes);

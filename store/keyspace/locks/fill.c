@@ -54,6 +54,9 @@ void keyspace_remove(struct store *store, struct iovec name, struct key *key)
         keyspace_delete(store, key, STORE_EVENT_DEL);
     } else {
         end_fill(store, name);
+        if (store->uses != NULL) {
+            uses_note_deletion(store, table_hash(&store->table, name.iov_base, name.iov_len));
+        }
     }
 }
 

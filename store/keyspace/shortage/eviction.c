@@ -2,84 +2,44 @@
 #include "store/eviction.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-#include "store/keyspace/keyspace.h"
+#include "store/keyspace/keys.h"
 #include "store/keyspace/mutation.h"
-#include "store/keyspace/state.h"
+#include "store/keyspace/shortage/score.h"
 #include "store/merge/hooks.h"
 #include "store/merge_eviction.h"
 #include "store/prefixes/conversion/marker.h"
 #include "store/search/hooks.h"
 #include "store/slots/table.h"
 
-/* Keys that are compared; and the most places that are looked at to find so many. */
+/* Keys that volatile-ttl compares; and the most places that any policy looks at to find keys. */
 #define SAMPLES 16u
 #define TRIES 256u
+/* LRU and LFU sample batches of keys until a score reaches store->victim_bar. The bar falls by 1/BAR_PART with each
+ * batch and rises with each victim, so it settles where a victim takes BATCHES_MEAN batches. Unlike the best of a fixed
+ * number, this rarely takes a valuable key because a sample was unlucky. */
+#define BATCH 4u
+#define BATCHES_MEAN 3u
+#define BATCHES_MAX 16u
+#define BAR_PART 64u
 /* Keys that are looked at one after the other if none of those may go. */
 #define SCANNED 4096u
 /* Places for marks of victims: more than the evictions that wait in a full queue. One whose mark is overwritten may be
  * chosen again, in vain. */
 #define CHOSEN ((size_t)256 * 1024)
 
-static enum recency_kind kind_of(enum store_policy policy)
-{
-    switch (policy) {
-    case STORE_VOLATILE_LRU:
-    case STORE_ALLKEYS_LRU:
-        return RECENCY_LAST;
-    case STORE_VOLATILE_LFU:
-    case STORE_ALLKEYS_LFU:
-        return RECENCY_OFTEN;
-    default:
-        return RECENCY_NONE;
-    }
-}
-
 void store_set_policy(struct store *store, enum store_policy policy)
 {
+    const bool is_lru = policy == STORE_VOLATILE_LRU || policy == STORE_ALLKEYS_LRU;
+    const bool is_lfu = policy == STORE_VOLATILE_LFU || policy == STORE_ALLKEYS_LFU;
+
     store->policy = policy;
-    if (store->recency.kind != kind_of(policy)) {
-        recency_fini(&store->recency);
-        recency_init(&store->recency, kind_of(policy));
+    if (store->uses == NULL || !(uses_counts_reuses(store->uses) ? is_lfu : is_lru)) {
+        uses_free(store->uses);
+        store->uses = is_lru || is_lfu ? uses_new(store, is_lfu) : NULL;
+        store->victim_bar = SCORE_MAX;
     }
 }
-
-struct iovec store_take_uses(struct store *store)
-{
-    struct recency *r = &store->recency;
-    const size_t n = r->n_offered < RECENCY_SAMPLE_MAX ? (size_t)r->n_offered : RECENCY_SAMPLE_MAX;
-
-    r->n_offered = 0;
-    return (struct iovec){.iov_base = r->sample, .iov_len = n * sizeof *r->sample};
-}
-
-void store_add_uses(struct store *store, struct iovec uses)
-{
-    const uint64_t n_keys = store_keys(store);
-    uint64_t use;
-
-    for (size_t at = 0; uses.iov_len - at >= sizeof use && store->recency.kind != RECENCY_NONE; at += sizeof use) {
-        memcpy(&use, (const uint8_t *)uses.iov_base + at, sizeof use);
-        recency_merge(&store->recency, use, n_keys, store->time_ms / 60000);
-    }
-}
-
-static bool is_volatile(enum store_policy policy)
-{
-    return policy >= STORE_VOLATILE_LRU && policy <= STORE_VOLATILE_TTL;
-}
-
-bool keyspace_frequency(const struct store *store, const struct key *key, unsigned *frequency)
-{
-    const struct iovec name = key_name(key);
-    const uint64_t hash = table_hash(&store->table, name.iov_base, name.iov_len);
-    *frequency =
-        store->recency.places > 0 ? RECENCY_COUNT_MAX - recency_idle(&store->recency, hash, store->time_ms / 60000) : 0;
-    return store->recency.kind == RECENCY_OFTEN;
-}
-
-/* --- Victims ------------------------------------------------------------------------------------------------------ */
 
 /* Revisions are unique, so they tell which keys were chosen lately. */
 static uint64_t mark_of(const struct store *store, uint64_t revision)
@@ -119,28 +79,32 @@ static const struct key *pick(struct store *store, unsigned database)
 {
     const struct deadlines *deadlines = database_deadlines(store, database);
     const uint64_t random = keyspace_victim_random(store);
-    if (!is_volatile(store->policy)) {
+    if (!store_policy_is_volatile(store->policy)) {
         const struct table *table = database_table(store, database);
         return table->n_keys > 0 ? table_pick(table, random) : NULL;
     }
     return deadlines->n > 0 ? if_volatile(deadlines_at(deadlines, (uint32_t)(random % deadlines->n))) : NULL;
 }
 
-/* How good a victim the key is: greater is better. */
-static uint64_t merit_of(const struct store *store, const struct key *key)
+/* The hash that merit_of needs. */
+static uint64_t hash_of(const struct store *store, const struct key *key)
 {
-    const struct iovec name = key_name(key);
-    if (store->policy == STORE_VOLATILE_TTL) {
-        return UINT64_MAX - key_deadline_get(key);
+    return key != NULL && store->uses != NULL ? keyspace_hash(store, key_name(key)) : 0;
+}
+
+/* How good a victim the key is: greater is better. */
+static uint64_t merit_of(const struct store *store, const struct key *key, uint64_t hash)
+{
+    if (store->uses != NULL) {
+        return uses_score(store->uses, hash);
     }
-    return recency_idle(&store->recency, table_hash(&store->table, name.iov_base, name.iov_len),
-                        store->time_ms / 60000);
+    return store->policy == STORE_VOLATILE_TTL ? UINT64_MAX - key_deadline_get(key) : 0;
 }
 
 /* Databases take part by the number of their keys, so that all keys are equally likely. */
 static unsigned choose_database(struct store *store)
 {
-    const bool some = is_volatile(store->policy);
+    const bool some = store_policy_is_volatile(store->policy);
     uint64_t all = some ? store_keys_with_deadline(store) : store_keys(store);
     for (unsigned i = 0; store->hidden_keys > 0 && i < STORE_DATABASES; i++) {
         all += some ? slots_hidden(store, i).with_deadline : slots_hidden(store, i).keys;
@@ -174,16 +138,16 @@ struct choice {
     unsigned wanted; /* keys to be found */
 };
 
-static void consider(struct choice *choice, const struct key *key)
+static inline void consider_hashed(struct choice *choice, const struct key *key, uint64_t hash)
 {
     struct store *store = choice->store;
     choice->looked_at++;
-    if (key == NULL || stays(store, key)) {
+    if (key == NULL) {
         return;
     }
-    const uint64_t merit = merit_of(store, key);
+    const uint64_t merit = merit_of(store, key, hash);
     const bool is_better = choice->best == NULL || merit > choice->merit;
-    if (is_better && is_chosen(store, key)) {
+    if (is_better && (stays(store, key) || is_chosen(store, key))) {
         return;
     }
     choice->found++;
@@ -192,6 +156,11 @@ static void consider(struct choice *choice, const struct key *key)
         choice->merit = merit;
         choice->victim->database = choice->database;
     }
+}
+
+static void consider(struct choice *choice, const struct key *key)
+{
+    consider_hashed(choice, key, hash_of(choice->store, key));
 }
 
 static void consider_cb(void *ctx, struct key *key)
@@ -218,33 +187,42 @@ static bool suits_cb(void *ctx, const struct key *key)
 static void search(struct choice *choice)
 {
     struct store *store = choice->store;
-    choice->wanted = 1;
     for (choice->database = 0; choice->database < n_databases(store); choice->database++) {
         deadlines_search(database_deadlines(store, choice->database), keyspace_victim_random(store), suits_cb, choice);
     }
 }
 
-/* Consider `n` keys at random. In three passes, so that their cache misses overlap. */
-static void sample(struct choice *choice, unsigned n)
+/* Consider a batch of keys at random. In three passes, so that their cache misses overlap. */
+static void sample(struct choice *choice)
 {
     struct store *store = choice->store;
-    const struct key *keys[SAMPLES];
-    unsigned databases[SAMPLES];
-    for (unsigned i = 0; i < n; i++) {
+    const struct key *keys[BATCH];
+    unsigned databases[BATCH];
+    uint64_t hashes[BATCH] = {0};
+    for (unsigned i = 0; i < BATCH; i++) {
         databases[i] = store->others.n_keys > 0 ? choose_database(store) : 0;
         keys[i] = pick(store, databases[i]);
         __builtin_prefetch(keys[i]);
     }
-    for (unsigned i = 0; i < n && store->recency.places > 0; i++) {
-        if (keys[i] != NULL) {
-            const struct iovec name = key_name(keys[i]);
-            recency_prefetch(&store->recency, table_hash(&store->table, name.iov_base, name.iov_len));
-        }
+    for (unsigned i = 0; i < BATCH && store->uses != NULL; i++) {
+        hashes[i] = hash_of(store, keys[i]);
+        uses_prefetch(store->uses, hashes[i]);
     }
-    for (unsigned i = 0; i < n; i++) {
+    for (unsigned i = 0; i < BATCH; i++) {
         choice->database = databases[i];
-        consider(choice, keys[i]);
+        consider_hashed(choice, keys[i], hashes[i]);
     }
+}
+
+static void sample_to_bar(struct choice *choice)
+{
+    uint32_t bar = choice->store->victim_bar;
+    for (unsigned i = 0; i < BATCHES_MAX && choice->merit < bar; i++) {
+        sample(choice);
+        bar -= choice->best != NULL ? bar / BAR_PART : 0;
+    }
+    bar += bar / BAR_PART * BATCHES_MEAN + 1;
+    choice->store->victim_bar = bar < SCORE_MAX ? bar : SCORE_MAX;
 }
 
 /* Most keys are ledgers or locks: look at many side by side, from a random place on. */
@@ -256,7 +234,7 @@ static void scan(struct choice *choice)
     choice->database = store->others.n_keys > 0 ? choose_database(store) : 0;
     const struct deadlines *deadlines = database_deadlines(store, choice->database);
     const struct table *table = database_table(store, choice->database);
-    if (is_volatile(store->policy)) {
+    if (store_policy_is_volatile(store->policy)) {
         for (uint32_t i = 0; i < deadlines->n && choice->found == 0 && choice->looked_at < last; i++) {
             consider(choice, if_volatile(deadlines_at(deadlines, (uint32_t)((random + i) % deadlines->n))));
         }
@@ -275,7 +253,7 @@ static void consider_hidden(struct choice *choice)
         const struct key *key = merge_pick_hidden(choice->store, choice->victim);
         if (key != NULL && !is_chosen(choice->store, key)) {
             choice->best = key;
-            choice->found = SAMPLES;
+            choice->found = 1;
             choice->looked_at = i + 1;
         }
     }
@@ -283,7 +261,7 @@ static void consider_hidden(struct choice *choice)
 
 bool store_choose_victim(struct store *store, bool again, struct store_victim *victim)
 {
-    struct choice choice = {.store = store, .victim = victim, .wanted = SAMPLES};
+    struct choice choice = {.store = store, .victim = victim, .wanted = 1};
     if (!again) {
         store->chosen_round++;
     }
@@ -293,9 +271,11 @@ bool store_choose_victim(struct store *store, bool again, struct store_victim *v
     const bool is_hidden = choice.best != NULL;
     if (store->policy == STORE_VOLATILE_TTL && !is_hidden) {
         search(&choice);
+    } else if (store->uses != NULL && !is_hidden) {
+        sample_to_bar(&choice);
     }
     while (choice.looked_at < TRIES && choice.found < choice.wanted && store->policy != STORE_NOEVICTION) {
-        sample(&choice, SAMPLES - choice.found);
+        sample(&choice);
     }
     if (choice.found == 0 && store->policy != STORE_NOEVICTION) {
         scan(&choice);

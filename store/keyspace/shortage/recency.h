@@ -1,43 +1,69 @@
-/* Inside store/: how recently or how often keys were used, about. It is no part of the content. Each process knows its
- * own uses, and those that others have reported.
+/* Inside store/: a lossy table of how recently and how often keys were used, by their hash.
  *
- * A key has no room of its own for this: its hash chooses one place in each of two rows. Keys that share a place can
- * only make each other look more recent, so the place that says less is right, or nearly so. */
+ * It is set-associative, with two to four records of 4 bytes per key. Records outlive their keys, so a key that returns
+ * after its eviction has its history, as with the ghost queue of S3-FIFO (Yang et al., SOSP 2023). Up to one new key in
+ * 128 shares the record of another. The lowest byte of a hash is ignored, since reports of uses have no room for it. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_SHORTAGE_RECENCY_H
 #define LOCKSTEP_STORE_KEYSPACE_SHORTAGE_RECENCY_H
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
-#define RECENCY_COUNT_MAX 255u /* of RECENCY_OFTEN */
-#define RECENCY_SAMPLE_MAX 4096u
+#include "store/keyspace/shortage/score.h"
 
-enum recency_kind { RECENCY_NONE, RECENCY_LAST, RECENCY_OFTEN };
+#define RECENCY_WAYS 8u
 
-struct recency {
-    enum recency_kind kind;
-    uint16_t *rows[2]; /* NULL: nothing is known */
-    size_t places;     /* of a row: a power of two, at least two for each key */
-    uint64_t uses;     /* so far */
-    uint64_t next;     /* when so many uses have been, the clock of RECENCY_LAST goes on */
-    uint16_t clock;
-    /* Uses to be reported: the hash, with the count of RECENCY_OFTEN as its lowest byte. NULL: there was none. */
-    uint64_t *sample;
-    uint64_t n_offered; /* to the sample, since it was last taken */
+struct recency_record {
+    unsigned tag : 10;  /* from the hash; 0: the record is free */
+    unsigned tick : 14; /* of the last use */
+    unsigned reuses : 8;
 };
 
-void recency_init(struct recency *recency, enum recency_kind kind);
+struct recency {
+    struct recency_record *records;
+    size_t n_buckets; /* a power of two */
+    uint32_t tick;
+    struct score_weights weights; /* a full bucket drops the record with the highest score by these */
+};
+
+/* False: there is no memory. */
+bool recency_init(struct recency *recency);
 void recency_fini(struct recency *recency);
-/* A key was used. `n_keys`: in the store. `minute`: any clock. True: that has changed what is known of it. */
-bool recency_note(struct recency *recency, uint64_t hash, uint64_t n_keys, uint64_t minute);
-/* Offer the use that was just noted to the sample. If there are more than it holds, all have the same chance. */
-void recency_offer(struct recency *recency, uint64_t hash, uint64_t minute);
-/* Note a use from the sample of another process. */
-void recency_merge(struct recency *recency, uint64_t use, uint64_t n_keys, uint64_t minute);
-/* How good a victim the key is: greater is better. With RECENCY_OFTEN, RECENCY_COUNT_MAX without the count. */
-unsigned recency_idle(const struct recency *recency, uint64_t hash, uint64_t minute);
-/* Fetch into the cache what recency_idle will read. */
-void recency_prefetch(const struct recency *recency, uint64_t hash);
+/* Advance the clock, and grow the table for `n_keys` if there is memory. Pointers to records end here. */
+void recency_tick(struct recency *recency, uint64_t n_keys);
+/* A record of age 0, for a hash that has none. */
+struct recency_record *recency_add(struct recency *recency, uint64_t hash);
+
+static inline struct recency_record *recency_bucket(const struct recency *recency, uint64_t hash)
+{
+    return recency->records + (hash >> 8 & (recency->n_buckets - 1)) * RECENCY_WAYS;
+}
+
+static inline unsigned recency_tag(uint64_t hash)
+{
+    const unsigned tag = hash >> 40 & 0x3ffu;
+    return tag != 0 ? tag : 1;
+}
+
+/* NULL: nothing is known of the key. */
+static inline struct recency_record *recency_find(const struct recency *recency, uint64_t hash)
+{
+    struct recency_record *bucket = recency_bucket(recency, hash);
+    const unsigned tag = recency_tag(hash);
+#pragma GCC unroll 8
+    for (unsigned i = 0; i < RECENCY_WAYS; i++) {
+        if (bucket[i].tag == tag) {
+            return &bucket[i];
+        }
+    }
+    return NULL;
+}
+
+static inline struct score_input recency_read(const struct recency *recency, const struct recency_record *record)
+{
+    const unsigned reuses = record->reuses;
+    return (struct score_input){.age = (recency->tick - record->tick) & SCORE_AGE_MAX,
+                                .reuses = reuses < SCORE_REUSES_MAX ? reuses : SCORE_REUSES_MAX};
+}
 
 #endif

@@ -19,13 +19,8 @@ void store_merge_share_uses(struct store *store, struct iovec uses)
 /* As if the keys had been read there. All merge groups have one hash seed. */
 static void offer_uses(struct store *copy, struct iovec uses)
 {
-    const uint64_t n_keys = store_keys(copy), minute = copy->time_ms / 60000;
-    for (struct reader r = reader_of(uses); copy->recency.kind != RECENCY_NONE && reader_has_more(&r);) {
-        const uint64_t use = take_fixed(&r, sizeof use);
-        recency_merge(&copy->recency, use, n_keys, minute);
-        if (copy->recency.places > 0) {
-            recency_offer(&copy->recency, use, minute);
-        }
+    for (struct reader r = reader_of(uses); copy->uses != NULL && reader_has_more(&r);) {
+        uses_relay(copy, take_fixed(&r, sizeof(uint64_t)));
     }
 }
 

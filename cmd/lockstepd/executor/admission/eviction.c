@@ -108,19 +108,30 @@ void eviction_look_ahead(struct executor *ex)
     }
 }
 
+static void send_uses(struct executor *ex, struct iovec uses)
+{
+    const struct resp_buffer items = {.data = uses.iov_base, .len = uses.iov_len};
+    struct replica_info info;
+
+    replica_info(ex->replica, &info);
+    for (unsigned i = 0; i < info.n_servers; i++) {
+        if (info.servers[i].voter && info.servers[i].id != ex->config.id) {
+            (void)wire_send(ex->config.env, info.servers[i].id, WIRE_USES, 0, 0, &items);
+        }
+    }
+}
+
 void eviction_report_uses(struct executor *ex)
 {
-    if (ex->eviction.policy == STORE_NOEVICTION || exec_now_us(ex) < ex->eviction.report_us) {
+    if (ex->eviction.policy == STORE_NOEVICTION ||
+        (exec_now_us(ex) < ex->eviction.report_us && !store_uses_are_urgent(ex->config.store))) {
         return;
     }
     const struct iovec uses = store_take_uses(ex->config.store);
-    const uint64_t leader = route_leader(ex);
 
     store_merge_share_uses(ex->config.store, uses);
     ex->eviction.report_us = exec_now_us(ex) + REPORT_INTERVAL_US;
-    if (uses.iov_len > 0 && leader != 0 && leader != ex->config.id &&
-        replica_feature_level(ex->replica) >= REPORT_LEVEL) {
-        const struct resp_buffer items = {.data = uses.iov_base, .len = uses.iov_len};
-        (void)wire_send(ex->config.env, leader, WIRE_USES, 0, 0, &items);
+    if (uses.iov_len > 0 && replica_feature_level(ex->replica) >= REPORT_LEVEL) {
+        send_uses(ex, uses);
     }
 }

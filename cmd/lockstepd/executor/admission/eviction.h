@@ -34,8 +34,8 @@ enum eviction_result eviction_make_room(struct executor *ex, uint64_t bytes);
 /* Call it before the leader proposes: keeps a little room, so that few writes have to wait for a choice, and scripts
  * find some. */
 void eviction_look_ahead(struct executor *ex);
-/* Send the report that is due: a follower reports a sample of the keys that its clients read, since the leader chooses
- * what is evicted. A report that is lost does no harm. */
+/* Send the report that is due: a sample of the keys that this node's clients have read. It goes to all voters, since
+ * any of them may be the next leader. A report that is lost does no harm. */
 void eviction_report_uses(struct executor *ex);
 
 #endif
