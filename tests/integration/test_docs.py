@@ -398,6 +398,12 @@ def guide_tune():
 
 
 @test
+def guide_cache():
+    """Run a cache."""
+    return run_guide("cache")
+
+
+@test
 def guide_secure():
     """Secure: a fourth machine can't reach the nodes' port."""
     return run_guide("secure", count=4)

@@ -349,6 +349,23 @@ static void follow_protection(struct overview *o, uint64_t now_ms)
     }
 }
 
+static struct store_forecast sum_peer_forecasts(const struct overview *o, uint64_t own_id, uint64_t now_ms)
+{
+    _Static_assert(FIGURE_HITS_25 + STORE_FORECAST_SIZES - 1 == FIGURE_HITS_400, "one figure for each size");
+    struct store_forecast sum = {0};
+
+    for (const struct overview_node *node = o->nodes; node < o->nodes + REPLICA_SERVERS_MAX; node++) {
+        const bool is_fresh = node->id != 0 && node->heard_ms != 0 && now_ms - node->heard_ms < OVERVIEW_FRESH_MS;
+        if (is_fresh && node->id != own_id && node->figures[FIGURE_READS] != FIGURE_UNKNOWN) {
+            sum.reads += node->figures[FIGURE_READS];
+            for (unsigned size = 0; size < STORE_FORECAST_SIZES; size++) {
+                sum.hits[size] += node->figures[FIGURE_HITS_25 + size];
+            }
+        }
+    }
+    return sum;
+}
+
 void overview_tick(struct sessions *owner)
 {
     struct overview *o = owner->overview;
@@ -371,6 +388,7 @@ void overview_tick(struct sessions *owner)
         take(o, self, figures, now_ms);
     }
     follow_protection(o, now_ms);
+    owner->observer.peer_forecast = sum_peer_forecasts(o, owner->config->id, now_ms);
     figures_encode(figures, frame);
     node_tell(owner->node, frame, sizeof frame);
     if (++o->seconds % HISTORY_POINT_S == 0) {

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 #include "cmd/lockstepd/util/uuid.h"
+#include "store/forecast.h"
 
 struct sessions;
 
@@ -18,6 +19,7 @@ struct group_sample {
     struct replica_loading_info loading;
     struct executor_stats executor;
     struct store_stats store;
+    struct store_forecast forecast;
     uint64_t logical; /* bytes, as maxmemory counts them */
     struct ledgers_report ledgers;
 };

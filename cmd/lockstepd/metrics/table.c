@@ -63,6 +63,17 @@ static uint64_t fold(const struct group_sample *g, unsigned n, const uint64_t *m
 #define SUM(member) fold(g, n, &g->member, true)
 #define LARGEST(member) fold(g, n, &g->member, false)
 
+/* Of the whole shard. One node's share may mislead: the leader executes the reads that are pipelined after a write. */
+static double hit_percent(const struct sample *s, unsigned size)
+{
+    const struct store_forecast *peers = &s->owner->observer.peer_forecast;
+    const struct group_sample *g = s->groups;
+    const unsigned n = s->n_groups;
+    const uint64_t reads = SUM(forecast.reads) + peers->reads, hits = SUM(forecast.hits[size]) + peers->hits[size];
+
+    return reads > 0 ? 100 * ratio(hits, reads) : -1;
+}
+
 /* Of the group that is full first. -1: none will be. */
 static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
 {

@@ -44,7 +44,17 @@
     X(FIGURE_DISK_US, "disk_us")                                                                                       \
     X(FIGURE_QUORUM_US, "quorum_us")                                                                                   \
     X(FIGURE_LOCKS_US, "locks_us")                                                                                     \
-    X(FIGURE_EXECUTION_US, "execution_us")
+    X(FIGURE_EXECUTION_US, "execution_us")                                                                             \
+    X(FIGURE_READS, "reads")     /* recent ones (store/forecast.h) ... */                                              \
+    X(FIGURE_HITS_25, "hits_25") /* ... and their hits with so many percent of maxmemory */                            \
+    X(FIGURE_HITS_35, "hits_35")                                                                                       \
+    X(FIGURE_HITS_50, "hits_50")                                                                                       \
+    X(FIGURE_HITS_71, "hits_71")                                                                                       \
+    X(FIGURE_HITS_100, "hits_100")                                                                                     \
+    X(FIGURE_HITS_141, "hits_141")                                                                                     \
+    X(FIGURE_HITS_200, "hits_200")                                                                                     \
+    X(FIGURE_HITS_283, "hits_283")                                                                                     \
+    X(FIGURE_HITS_400, "hits_400")
 
 enum figure {
 #define FIGURE(constant, name) constant,

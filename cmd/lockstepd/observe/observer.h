@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/observe/pace.h"
 #include "cmd/lockstepd/observe/recent.h"
 #include "cmd/lockstepd/observe/slowlog.h"
+#include "store/forecast.h"
 
 struct observer {
     struct meter meter;
@@ -20,6 +21,7 @@ struct observer {
     struct crossing_lock locks[CROSSING_GROUPS_MAX];
     struct recent pipeline_waits, pipeline_wait_us; /* of struct router_stats */
     struct recent cross_script_us;                  /* of struct executor_stats */
+    struct store_forecast peer_forecast;            /* the sum of what the other nodes of the shard have reported */
 };
 
 #endif

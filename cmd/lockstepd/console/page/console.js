@@ -185,6 +185,28 @@ function phases(data) {
       el("i", { class: `phase ${name}` }), name, el("b", null, time(means[phase][at])))).reverse())));
 }
 
+/* Percentages of maxmemory, evenly spaced on a logarithmic axis. Every second one has a label. */
+const SIZES = [25, 35, 50, 71, 100, 141, 200, 283, 400], SIZE_NAMES = ["¼ ×", "½ ×", "now", "2 ×", "4 ×"];
+
+function sizing(data) {
+  const sum = name => data.nodes.map(node => node.now?.[name] ?? 0).reduce(add, 0), last = SIZES.length - 1;
+  if (!sum("reads")) return null;
+  const ratios = SIZES.map(size => sum(`hits_${size}`) / sum("reads")), percent = i => `${(100 * ratios[2 * i]).toFixed(1)} %`;
+  const limits = [...new Set(data.groups.filter(group => !group.copy).map(group => group.memory_max))];
+  const labels = SIZE_NAMES.map((name, i) => limits.length === 1 ? bytes(limits[0] * SIZES[2 * i] / 100) : name);
+  const line = ratios.map((ratio, i) => `${i ? "L" : "M"}${i} ${(30 - 30 * ratio).toFixed(2)}`).join("");
+  return section("Hit ratio by maxmemory", "expected for the recent reads of all nodes", el("div", { class: "sheet sizing" },
+    el("div", { class: "chart" }, axis("values", ["100 %", "50 %", "0"]),
+      el("svg", { viewBox: `0 0 ${last} 30`, preserveAspectRatio: "none", role: "img",
+        "aria-label": `Expected hit ratio: ${percent(1)} with half the memory, ${percent(2)} now, ${percent(3)} with twice the memory` },
+        el("path", { class: "grid", d: `M0 0H${last}M0 15H${last}` }),
+        el("path", { class: "area", d: `${line}V30H0Z` }), el("path", { class: "line", d: line }),
+        el("line", { class: "event", x1: last / 2, x2: last / 2, y1: 0, y2: 30 })),
+      axis("times", labels)),
+    el("ul", null, SIZE_NAMES.map((name, i) => el("li", null, labels[i],
+      labels[i] === name ? null : el("small", { class: "faint" }, name), el("b", null, percent(i)))).reverse())));
+}
+
 /* --- The answer --- */
 
 const SIGNS = {
@@ -424,7 +446,7 @@ function view(data) {
     answer(data), data.nodes.length ? traffic(data) : null, data.nodes.length ? phases(data) : null,
     data.sharding ? shards(data) : null,
     section("Nodes", "", nodes(data)), section(regions ? "Groups of keys" : "Data", "", groups(data)),
-    data.merge ? merging(data.merge) : null,
+    sizing(data), data.merge ? merging(data.merge) : null,
     el("div", { class: "halves" },
       el("div", null, section("Events", "", events(data)), data.slow && section("Slow commands", `on node ${data.name}`, slow(data))),
       el("div", null, section("Backups", "", backups(data)), data.hot && section("Hot keys", `on node ${data.name}, last minute`, hot(data)))))];
@@ -518,7 +540,7 @@ page.addEventListener("input", event => {
   if (id) draw();
 });
 function point(event) {
-  const chart = event.target.closest?.(".chart svg"), box = chart?.getBoundingClientRect();
+  const chart = event.target.closest?.(":not(.sizing) > .chart svg"), box = chart?.getBoundingClientRect();
   if (event.target.id === "moment") return;
   const moment = chart ? Math.max(0, Math.min(state.data.points - 1, Math.round((event.clientX - box.left) / box.width * (state.data.points - 1)))) : null;
   if (moment !== state.moment && state.data) {
