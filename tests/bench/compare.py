@@ -22,6 +22,7 @@ import expiry
 import loads
 import memory_limit
 import merge_cost
+import misses
 import move
 import report
 import scaling
@@ -180,7 +181,7 @@ MAIN_PARTS = {"loads": loads.measure_loads, "sizes": loads.measure_sizes, "threa
               "tail": loads.measure_tail, "memory": measure_memory, "failover": measure_failover}
 PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_memory_limit, "expiry": measure_expiry,
                       "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
-                      "sync": sync_cost.measure, "cloud": cloud.measure}  # these take minutes
+                      "sync": sync_cost.measure, "cloud": cloud.measure, "misses": misses.measure}  # these take minutes
 
 
 def conditions(args: Any, part: str) -> dict[str, Any]:
@@ -194,11 +195,13 @@ def conditions(args: Any, part: str) -> dict[str, Any]:
 def run(args: Any) -> int:
     named = args.parts.split(",") if args.parts else PARTS if args.report else MAIN_PARTS
     parts = [part for name in named for part in (MAIN_PARTS if name == "main" else [name])]
+    if args.report and not args.parts and not args.trace:
+        parts.remove("misses")  # keeps the published results of the public traces
     if not set(parts) <= set(PARTS):
         raise RuntimeError(f"--parts takes a list of: main, {', '.join(PARTS)}")
     if not set(parts) <= {"merge", "sync"}:  # which measure only Lockstep
         args.valkey = systems.find_peer("valkey", args.valkey, required=args.report)
-    if not set(parts) <= {"merge", "sync", "cloud"}:
+    if not set(parts) <= {"merge", "sync", "cloud", "misses"}:
         args.redis = systems.find_peer("redis", args.redis, required=args.report)
     if file_system(args.dir) in ("tmpfs", "ramfs"):
         raise RuntimeError(f"{args.dir} is in memory, where syncing costs nothing: choose a --dir on a disk")

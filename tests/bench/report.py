@@ -118,7 +118,8 @@ def shard_runs(data: Data) -> list[tuple[str, str, Runs]]:
 
 
 def busy_warning(data: Data) -> str:
-    busy = max(machine["busy"] for machine in of_parts(data, "machine"))
+    """Misses are counted, not timed."""
+    busy = max((each["machine"]["busy"] for part, each in data["conditions"].items() if part != "misses"), default=0)
     warning = f"\n**Other programs used {busy * 100:.0f} % of the CPUs, so these figures are unreliable.**\n"
     return warning if busy > BUSY_MAX else ""
 
@@ -145,7 +146,8 @@ def conditions(data: Data) -> str:
 
     parts = list(data["conditions"])
     with_rounds = [part for part in parts if part in (*LOAD_PARTS, "shards")]
-    sync_us = median(each["sync_us"] for each in of_parts(data, "machine"))
+    timed = only(data, tuple(part for part in parts if part != "misses" or len(parts) == 1))
+    sync_us = median(each["sync_us"] for each in of_parts(timed, "machine"))
     all_runs = [runs for part in LOAD_PARTS for runs in data.get(part, {}).values()]
     all_runs += [runs for *_, runs in shard_runs(data)]
     repeated = sum(run["attempts"] - 1 for runs in all_runs for each in runs.values() for run in each)
@@ -265,6 +267,28 @@ def memory(data: Data) -> str:
     return table([f"{elements:,} elements in", *beside_peers(data), "bytes per element"],
                  [[title, *(cell(memory_ratio(sizes, peer), False) for peer in PEERS), number(sizes["lockstep"])]
                   for title, sizes in data["memory"].items()])
+
+
+def misses(data: Data) -> str:
+    valkey = name_of(data, "valkey")
+    columns = {"lockstep-lfu": "Lockstep, LFU", "valkey-lfu": f"{valkey}, LFU",
+               "valkey-lru": f"{valkey}, LRU", "s3-fifo": "S3-FIFO", "lru": "exact LRU"}
+    return table(["trace", "keys that fit", *columns.values(), "LFU ÷ S3-FIFO", "LFU ÷ Valkey's better"],
+                 [[trace, f"{run['keys']:,}", *(f"{run[name]:.1f}" if name in run else "" for name in columns),
+                   *(cell([ratio] if ratio else [], False) for ratio in miss_ratios(run))]
+                  for trace, run in data.get("misses", {}).items()])
+
+
+def miss_ratios(run: dict[str, float]) -> list[float]:
+    """Of LFU to S3-FIFO, and to Valkey's better policy; 0 if there is nothing to divide by."""
+    others = (run["s3-fifo"], min(run.get("valkey-lfu", 0), run.get("valkey-lru", 0)))
+    return [run["lockstep-lfu"] / other if other else 0 for other in others]
+
+
+def expected_misses(data: Data) -> str:
+    return table(["trace", "half the memory, expected", "measured", "twice the memory, expected", "measured"],
+                 [[trace, *(f"{run[name]:.1f}" for name in ("half-expected", "half", "double-expected", "double"))]
+                  for trace, run in data.get("misses", {}).items()])
 
 
 def memory_limit(data: Data) -> str:
@@ -454,6 +478,8 @@ SECTIONS = (
     Section(latency, ("loads", "tail"), "Latency in ms, median / p99"),
     Section(cloud, ("cloud",), "Writes with slow disks and links"),
     Section(memory, ("memory",), "Memory"),
+    Section(misses, ("misses",), "Misses in percent"),
+    Section(expected_misses, ("misses",), "Misses in percent with another maxmemory"),
     Section(memory_limit, ("memory-limit",), "A full node"),
     Section(expiry, ("expiry",), "Mass expiry"),
     Section(failover, ("failover",), "Failover"),
@@ -508,12 +534,20 @@ def plots(data: Data) -> dict[str, str]:
                                    ("Lockstep needs less", "Lockstep needs more"), series, of_loads("cpu"))}
 
 
+def misses_plot(data: Data) -> str:
+    return plot.ratios("Misses of allkeys-lfu, relative to other policies with as many keys",
+                       ("Lockstep misses less", "Lockstep misses more"),
+                       ["÷ S3-FIFO", f"÷ the better policy of {name_of(data, 'valkey')}"],
+                       {trace: miss_ratios(run) for trace, run in data["misses"].items() if all(miss_ratios(run))})
+
+
 def files(data: Data) -> dict[Path, str]:
     """What the pages and plots must hold."""
     made = {section.make.__name__: labelled(section, data) for section in SECTIONS} | {"conditions": conditions(data)}
     pages = {ROOT / page: PART.sub(lambda match: match[1] + made[match[2]] + match[3],
                                    (ROOT / page).read_text(encoding="utf-8")) for page in PAGES}
-    return pages | {RESULTS.parent / name: svg for name, svg in plots(only(data, ("loads",))).items()}
+    svgs = plots(only(data, ("loads",))) | {"misses.svg": misses_plot(only(data, ("misses",)))}
+    return pages | {RESULTS.parent / name: svg for name, svg in svgs.items()}
 
 
 def save(data: Data, path: str | Path) -> None:

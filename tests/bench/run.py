@@ -59,7 +59,7 @@ def arguments():
                         "stall: a follower is stopped under load; gigabyte: snapshots, "
                         "a join, restarts and replacement of all nodes with 10 million keys; "
                         "regions: three regions with delayed links, kills and moves; "
-                        "values: CPU time of all types, and eviction; "
+                        "values: CPU time of all types; "
                         "documents: CPU time and memory of JSON beside strings; "
                         "compressed: memory and CPU time with compress-strings, for --corpus; "
                         "encryption: CPU time of backups with and without a key file; "
@@ -114,14 +114,16 @@ def arguments():
     parser.add_argument("--expiry-parts", default="", help="its --parts where it is a part of compare (default all)")
     parser.add_argument("--expiry-systems", default="", help="its --systems there, of: lockstep valkey redis (default all)")
     parser.add_argument("--memory-mb", type=int, default=2048, help="the node's limit in memory-limit (default 2048)")
+    parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
     parser.add_argument("--move-mb", type=int, help="data in the part move, which needs 7 times as much memory "
                         "(default 2000)")
-    parser.add_argument("--cgroup", metavar="DIR", help="there, a cgroup with that limit for the node (default: ulimit -d)")
+    parser.add_argument("--trace", action="append", default=[], metavar="FILE:KEY_BYTES",
+                        help="for the part misses: a file of keys of equal length, plain or .xz; repeatable")
     parser.add_argument("--parts", default="", help="comma list; of compare: "
                         "main (loads sizes threads tail memory failover) "
-                        "profile memory-limit expiry shards move merge sync cloud (default main; with --report all); "
+                        "profile memory-limit expiry shards move merge sync cloud misses (default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
-                        "latency survives loaded kills moves killed-moves; of values: speed ranges eviction "
+                        "latency survives loaded kills moves killed-moves; of values: speed ranges "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "
                         "of expiry: ttl instant shuffled; of resharding: libraries bullmq; "
                         "of merge-apps: express django flask-limiter; of merge-outage: one-shard two-shards; "

@@ -1,13 +1,10 @@
-"""Scenario "values": CPU time of all types of values, and eviction, beside Valkey (or redis-server) without an
+"""Scenario "values": CPU time of all types of values, beside Valkey (or redis-server) without an
 append-only file. Processor time is that of the leader alone, divided by the commands: it says more than throughput on a
 machine that the load and three nodes share.
 
 Valkey is the binary that --valkey names, or else `valkey-server` or `redis-server` of the path. It runs with jemalloc."""
 
-import bisect
-import itertools
 import os
-import random
 import shutil
 import statistics
 import subprocess
@@ -277,67 +274,14 @@ def compare_scripts(args, path, say):
             "" if waits[-1] <= 0.01 else ": MISSED", turn_ms))
 
 
-# --- Eviction ---------------------------------------------------------------------------------------------------------
-
-
-def zipf(n, count, seed):
-    """Numbers below n: the i-th most frequent one comes 1/i times as often as the first. Their order is random, so that
-    neighbours are not alike."""
-    rng = random.Random(seed)
-    sums = list(itertools.accumulate(1 / i for i in range(1, n + 1)))
-    names = list(range(n))
-    rng.shuffle(names)
-    return [names[bisect.bisect_left(sums, rng.random() * sums[-1])] for _ in range(count)]
-
-
-def hit_rate(ports, keys):
-    """A cache: what a read does not find is written. Reads go to all ports in turn, writes to the first. The first half
-    only fills the cache. Gives the share of hits, and the most bytes that the data took."""
-    clients = [Client(port, timeout=60) for port in ports]
-    hits = most = 0
-    for at in range(0, len(keys), BATCH):
-        batch = keys[at:at + BATCH]
-        names = ["key:%09d" % key for key in batch]
-        values = clients[at // BATCH % len(clients)].pipeline([("GET", name) for name in names])
-        missed = [name for name, value in zip(names, values) if value is None]
-        clients[0].pipeline([("SET", name, "v" * 200) for name in missed])
-        hits += len(batch) - len(missed) if at >= len(keys) // 2 else 0
-        if at % (100 * BATCH) == 0:
-            info = clients[0].call("INFO", "memory").decode()
-            fields = dict(line.split(":", 1) for line in info.split("\r\n") if ":" in line)
-            most = max(most, int(fields.get("mem_logical", fields["used_memory"])))
-    for client in clients:
-        client.close()
-    return hits / (len(keys) - len(keys) // 2), most
-
-
-def compare_eviction(args, path, say):
-    """Twice as much as fits, by Zipf's law."""
-    limit = 48 << 20
-    keys = zipf(2 * limit // 250, 2 * args.commands, 1)
-    for policy in ("allkeys-lru", "allkeys-lfu"):
-        with Own(os.path.join(args.dir, "values"), 3) as own:
-            own.cluster.nodes[0].call("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
-            others = [node.port for node in own.cluster.nodes if node.port != own.port]
-            mine, most = hit_rate([own.port, others[0]], keys)
-        with Peer(path, os.path.join(args.dir, "peer")) as peer:
-            with Client(peer.port) as client:
-                client.call("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
-            other, _ = hit_rate([peer.port], keys)
-        say("%-28s %8.1f%% %8.1f%% hits%s; at most %.3f of maxmemory" % (
-            policy, 100 * mine, 100 * other, "" if mine >= other - 0.02 else ": MISSED", most / limit))
-
-
 def run(args, say):
     path = find_peer(args)
-    parts = args.parts.split(",") if args.parts else ["speed", "ranges", "eviction", "growth", "scripts"]
+    parts = args.parts.split(",") if args.parts else ["speed", "ranges", "growth", "scripts"]
     say("%-28s %9s %9s" % ("%d elements" % args.elements, "Lockstep", os.path.basename(path)[:9]))
     if "speed" in parts:
         compare_speed(args, path, say)
     if "ranges" in parts:
         compare_ranges(args, path, say)
-    if "eviction" in parts:
-        compare_eviction(args, path, say)
     if "growth" in parts:
         compare_growth(args, path, say)
     if "scripts" in parts:
