@@ -113,3 +113,12 @@ def a_request_with_too_many_arguments_is_answered():
         reply = client.read()
         expect(isinstance(reply, RespError) and "invalid multibulk length" in str(reply), "answered with %r", reply)
         expect_equal(client.reader.read(), b"", "bytes after the error")
+
+
+@test
+def a_long_echo_is_whole_and_leaves_the_store_alone() -> None:
+    """Copying it takes longer than a loop iteration may."""
+    text = b"e" * (60 << 20)
+    with Cluster(1) as cluster, cluster.nodes[0].client() as client:
+        for command in ("ECHO", "PING"):
+            expect(client.pipeline([(command, text), ("SET", "k", "v")]) == [text, "OK"], "wrong replies after %s", command)

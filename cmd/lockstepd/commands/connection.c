@@ -16,6 +16,10 @@ void run_without_data(struct call *call)
 {
     struct store *store = group_store(call->session->owner->first_group);
     struct render render;
+    if (call->argc == 2) { /* the store would pause in a long string, which only the executor can handle */
+        resp_write_bulk(call->out, call->argv[1].iov_base, call->argv[1].iov_len);
+        return;
+    }
     render_init(&render, call->out, call->proto);
     store_read(store, call->command->row, call->argv, call->argc, &render.reply);
 }
