@@ -12,6 +12,7 @@
 #include "store/keyspace/pause.h"
 #include "store/keyspace/digest/pieces.h"
 #include "store/keyspace/put.h"
+#include "store/keyspace/relocate.h"
 #include "store/keyspace/state.h"
 #include "store/slots/table.h"
 #include "store/value/compressed.h"
@@ -276,7 +277,11 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
         return key;
     }
     struct key *moved = block_new(store, type, name, value_len, has_deadline);
-    block_share(store, moved, key, keep);
+    if (keep >= RELOCATE_BYTES_MIN && !block_is_kept(store, key)) {
+        relocate(store, key_value(moved).iov_base, key_value(key).iov_base, keep);
+    } else {
+        block_share(store, moved, key, keep);
+    }
     return block_replace(store, key, moved);
 }
 
