@@ -75,6 +75,7 @@ static struct conn *conn_new(struct server *server, struct server_port *port)
     list_init(&conn->ready);
     list_init(&conn->dirty);
     list_init(&conn->greeting);
+    list_init(&conn->intake);
     list_push(&server->conns, &conn->all);
     server->handles++;
     server->stats.current++;
@@ -140,6 +141,7 @@ void conn_close(struct conn *conn, const char *why)
     list_remove(&conn->ready);
     list_remove(&conn->dirty);
     conn_greeting_end(conn);
+    conn_intake_leave(conn);
     conn_output_uncount(conn);
     conn_count(conn);
     uv_idle_init(conn->server->config.loop, &conn->farewell);

@@ -15,6 +15,8 @@
 #define SERVER_SPARE_OUTPUTS 128u
 /* output_bytes_max is never above this. */
 #define CONN_WRITE_BYTES_MAX (1024u * 1024 * 1024)
+/* A connection buffers so much input without asking for memory (conn_intake.c). */
+#define CONN_LARGE_BYTES ((size_t)256 * 1024)
 
 struct server_port {
     struct listener listener; /* first */
@@ -35,9 +37,11 @@ struct server {
     struct list conns;
     struct list ready; /* connections with requests for the next turn */
     struct list lingering;
+    struct list intake;   /* connections with large input, the oldest first ... */
+    uint64_t promised;    /* ... and the bytes that were granted to them and have not arrived */
     struct list greeting; /* connections in the TLS handshake */
     unsigned n_greeting;
-    uv_timer_t sweep;  /* of the connections that linger or greet, and of late reports */
+    uv_timer_t sweep;  /* of the connections that linger, greet or have large input, and of late reports */
     struct list dirty; /* connections with output to write at the end of this turn */
     struct resp_buffer spare[SERVER_SPARE_OUTPUTS];
     unsigned n_spare;
@@ -82,10 +86,12 @@ struct conn {
     const char *why;
     size_t counted; /* in server.stats.memory, where shared bytes count once for all */
     uint64_t id, created_ms;
-    uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent something meanwhile */
+    uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent then, or in the intake */
     uint64_t turn;                /* in this turn of the loop the connection may still ... */
     uint32_t turn_requests;       /* ... give so many requests */
-    struct list all, greeting;
+    bool waits_memory;            /* for a grant */
+    size_t granted;               /* bytes of input that it may buffer */
+    struct list all, greeting, intake;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;
         uv_pipe_t pipe;
@@ -115,6 +121,16 @@ void conn_process(struct conn *conn);
 void conn_read_on(struct conn *conn);
 /* The client has taken output: go on with its requests if that was why they waited. */
 void conn_unblock(struct conn *conn);
+/* Have conn_process called in the next turn. */
+void conn_make_ready(struct conn *conn);
+
+/* --- Large input (conn_intake.c) -------------------------------------------------------------------------------- */
+
+/* The connection has buffered CONN_LARGE_BYTES or more. False: it must not be read until it is made ready. */
+bool conn_intake_allows(struct conn *conn);
+void conn_intake_leave(struct conn *conn);
+/* Pass memory that has become free on to connections that wait. */
+void conn_intake_advance(struct server *server);
 
 /* --- Replies (conn_output.c) and memory (conn_memory.c) --------------------------------------------------------- */
 

@@ -48,11 +48,13 @@ void conn_read_on(struct conn *conn)
         return;
     if (conn->state == CONN_OPEN && (read_ahead_full(conn) || !list_empty(&conn->ready)))
         return;
+    if (conn->state == CONN_OPEN && resp_reader_buffered(conn->reader) >= CONN_LARGE_BYTES && !conn_intake_allows(conn))
+        return;
     transport_give_credit(&conn->transport, conn->credit_owed);
     conn->credit_owed = 0;
 }
 
-static void ready_add(struct conn *conn)
+void conn_make_ready(struct conn *conn)
 {
     if (conn->state != CONN_OPEN || !list_empty(&conn->ready))
         return;
@@ -185,14 +187,14 @@ void conn_process(struct conn *conn)
     }
     if (!drained && !conn->waits_output && !conn->waits_session &&
         (resp_reader_buffered(conn->reader) > 0 || conn->eof))
-        ready_add(conn);
+        conn_make_ready(conn);
     conn_read_on(conn);
 }
 
 void conn_unblock(struct conn *conn)
 {
     if (conn->state == CONN_OPEN && conn->waits_output)
-        ready_add(conn);
+        conn_make_ready(conn);
 }
 
 void conn_set_strict(struct conn *conn, bool strict)
@@ -208,7 +210,7 @@ void conn_resume(struct conn *conn)
     if (!conn->waits_session)
         return;
     conn->waits_session = false;
-    ready_add(conn);
+    conn_make_ready(conn);
 }
 
 /* --- Reports of the transport ------------------------------------------------------------------------------------- */

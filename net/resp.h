@@ -26,6 +26,8 @@ void resp_buffer_append_number(struct resp_buffer *buffer, uint64_t number);
 void resp_buffer_move_back(struct resp_buffer *b, size_t from, size_t to);
 #define RESP_HEAD_MAX 32u
 void resp_buffer_clear(struct resp_buffer *b); /* frees the memory only if it is large */
+/* Keep the first `len` bytes, and free the memory behind them. */
+void resp_buffer_cut(struct resp_buffer *b, size_t len);
 char *resp_buffer_grow(struct resp_buffer *b, size_t len);
 /* Where to write `len` more bytes; the caller then adds them to b->len. NULL: out of memory, and the buffer has failed.
  */
@@ -92,6 +94,8 @@ bool resp_reader_met_tls(const struct resp_reader *reader);
 /* Bytes that were read and belong to no request yet; memory in use. */
 size_t resp_reader_buffered(const struct resp_reader *reader);
 size_t resp_reader_memory(const struct resp_reader *reader);
+/* How many bytes of a large argument have not arrived; 0: none is arriving. */
+size_t resp_reader_missing(const struct resp_reader *reader);
 
 /* --- Writer: replies into a buffer. `proto` is 2 or 3. ---------------------------------------------------------- */
 

@@ -7,6 +7,8 @@
 /* What a cleared buffer keeps. */
 #define KEEP_BYTES_MAX (16u * 1024)
 #define FIRST_BYTES 512u
+/* A larger buffer grows by an eighth: its capacity counts against limits of memory. */
+#define DOUBLED_BYTES_MAX (16u * 1024 * 1024)
 
 void resp_buffer_init(struct resp_buffer *b)
 {
@@ -35,7 +37,7 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
     }
     size_t capacity = b->capacity < FIRST_BYTES ? FIRST_BYTES : b->capacity;
     while (capacity < b->len + len)
-        capacity *= 2;
+        capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
     char *data = realloc(b->data, capacity);
     if (data == NULL) {
         b->failed = true;
@@ -83,6 +85,17 @@ void resp_buffer_clear(struct resp_buffer *b)
     b->max = 0;
     b->failed = false;
     b->full = false;
+}
+
+void resp_buffer_cut(struct resp_buffer *b, size_t len)
+{
+    assert(len <= b->len);
+    char *data = realloc(b->data, len + FIRST_BYTES);
+    b->len = len;
+    if (data != NULL) {
+        b->data = data;
+        b->capacity = len + FIRST_BYTES;
+    }
 }
 
 void resp_buffer_append_number(struct resp_buffer *buffer, uint64_t number)

@@ -681,3 +681,8 @@ size_t resp_reader_memory(const struct resp_reader *r)
         bytes += r->argv_capacity * sizeof(*r->argv);
     return bytes;
 }
+
+size_t resp_reader_missing(const struct resp_reader *r)
+{
+    return bulk_missing(r);
+}

@@ -49,6 +49,8 @@ static bool server_flush(struct turn *turn)
         conn_flush(conn);
         conn_count(conn);
     }
+    if (!list_empty(&server->intake))
+        conn_intake_advance(server);
     if (server->config.flushed != NULL)
         server->config.flushed(server->config.flushed_ctx);
     return !list_empty(&server->ready) || !list_empty(&server->dirty);
@@ -83,6 +85,7 @@ struct server *server_new(const struct server_config *config)
     list_init(&server->dirty);
     list_init(&server->lingering);
     list_init(&server->greeting);
+    list_init(&server->intake);
     uv_timer_init(config->loop, &server->sweep);
     server->sweep.data = server;
     uv_unref((uv_handle_t *)&server->sweep);

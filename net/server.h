@@ -67,6 +67,8 @@ struct server_config {
     void (*crowded)(void *ctx);
     /* Optional. Output was given to sockets, so conn_backlog may have fallen. Gets `flushed_ctx`. */
     void (*flushed)(void *flushed_ctx);
+    /* Optional. May large requests take `bytes` more? If not, they are read one at a time. Gets `flushed_ctx`. */
+    bool (*reserve)(void *flushed_ctx, uint64_t bytes);
     void *flushed_ctx;
     /* Optional. No descriptor or no memory is left for a new connection, and none is accepted for a second. */
     void (*paused)(void *ctx, const char *why);
@@ -98,6 +100,7 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx);
 struct server_stats {
     uint64_t accepted, rejected, current, requests, bytes_in, bytes_out, output_limit_closed, protocol_errors;
     uint64_t memory;                          /* of all connections, in bytes */
+    uint64_t waiting;                         /* connections that are not read for lack of memory */
     uint64_t threaded_reads, threaded_writes; /* that I/O threads have made */
     uint64_t threads_active;                  /* to which connections are being given */
 };

@@ -167,7 +167,7 @@ static void crowded_cb(void *ctx)
 START_TEST(the_owner_hears_when_all_connections_take_too_much)
 {
     struct server_stats stats;
-    f.config.memory_bytes_max = 40u * 1024 * 1024;
+    f.config.memory_bytes_max = 30u * 1024 * 1024;
     f.config.crowded = crowded_cb;
     start();
     owner.big_bytes = 12u * 1024 * 1024;
