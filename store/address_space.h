@@ -1,4 +1,4 @@
-/* What a store takes of `ulimit -v` and `ulimit -d`, which also count memory that is not resident. */
+/* Memory that a store still maps without using it. `ulimit -v` and `ulimit -d` count it even if it is not resident. */
 #ifndef LOCKSTEP_STORE_ADDRESS_SPACE_H
 #define LOCKSTEP_STORE_ADDRESS_SPACE_H
 
@@ -8,5 +8,8 @@ struct store;
 
 /* Bytes of holes that are still mapped, beyond store_footprint's `bytes`. Allowed at any time. */
 uint64_t store_mapped_holes(const struct store *store);
+/* Gives some memory of deleted values back to the system. Unlike store_tidy it moves nothing, so it is allowed in the
+ * pauses of reads and trials. Not while a write is executed. */
+void store_give_back(struct store *store);
 
 #endif

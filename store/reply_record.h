@@ -29,6 +29,8 @@ void reply_record_init(struct reply_record *record);
 void reply_record_fini(struct reply_record *record);
 /* Forget the reply, and record another one. Keeps a moderate amount of memory. */
 void reply_record_clear(struct reply_record *record);
+/* NULL: the sink is of another kind. */
+struct reply_record *reply_record_of(struct store_reply *sink);
 
 /* Records the reply of a command of the store on its way to another sink. */
 struct reply_tee {

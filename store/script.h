@@ -54,6 +54,8 @@ struct store_script_host {
      * that don't change the store. NULL: go on. Otherwise the script ends, and leaves nothing behind: the text is its
      * error reply. */
     const char *(*ask)(void *ctx);
+    /* The trial needs so many bytes more at once. Returns as `ask`, and does not switch stacks. Optional. */
+    const char *(*reserve)(void *ctx, size_t bytes);
     const struct store_script_node *node; /* borrowed; optional */
     /* May the client who has sent the script call this command? NULL, or the text of the error. Optional. */
     const char *(*check_user)(void *ctx, const struct iovec *argv, unsigned argc);

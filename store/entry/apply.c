@@ -18,6 +18,7 @@
 #include "store/overdue/settle.h"
 #include "store/parts.h"
 #include "store/prefixes.h"
+#include "store/reply_discard.h"
 #include "store/slots/table.h"
 
 /* Argument vectors above this are not kept between entries. */
@@ -41,7 +42,8 @@ static void argv_reserve(struct store *store, unsigned n)
 }
 
 /* Execute a command, and tell the hooks. */
-static void execute(struct store_call *call, const struct store_apply_hooks *hooks)
+__attribute__((always_inline)) static inline void execute(struct store_call *call,
+                                                          const struct store_apply_hooks *hooks)
 {
     if (hooks == NULL || hooks->executes == NULL) {
         call_execute(call);
@@ -54,6 +56,21 @@ static void execute(struct store_call *call, const struct store_apply_hooks *hoo
     hooks->executes(hooks->ctx, is_guard ? store_command_measured(command, argv, argc) : command);
     call_execute(call);
     hooks->executed(hooks->ctx, command, argv, argc);
+}
+
+/* The owner may abandon the reply meanwhile (store/reply_discard.h). */
+__attribute__((noinline)) static void execute_read(struct store_call *call, const struct store_apply_hooks *hooks)
+{
+    struct store *store = call->store;
+    if (call->reply->ops == &reply_discard_ops) {
+        return;
+    }
+    store->read_sink = call->reply;
+    execute(call, hooks);
+    store->read_sink = NULL;
+    if (store->given_up) {
+        store_read_given_up(store);
+    }
 }
 
 static void apply_command(struct store *store, const uint8_t *at, unsigned level, struct store_reply *reply,
@@ -77,7 +94,11 @@ static void apply_command(struct store *store, const uint8_t *at, unsigned level
     struct store_call call = {
         .store = store, .command = command, .argv = argv, .argc = argc, .level = level, .reply = reply};
     database_select(store, header.database);
-    execute(&call, hooks);
+    if ((command->flags & COMMAND_READ) != 0) {
+        execute_read(&call, hooks);
+    } else {
+        execute(&call, hooks);
+    }
 }
 
 /* The record as a request, until the next call. */

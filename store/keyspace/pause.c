@@ -1,5 +1,8 @@
 #include "store/keyspace/pause.h"
 
+#include "store/address_space.h"
+#include "store/reply_discard.h"
+
 /* So much is done between two looks at the work. */
 #define PIECE ((size_t)256 * 1024)
 /* Several times what ordinary writes cause: their cost shows in the size of the log already. */
@@ -44,7 +47,12 @@ static bool ask_in_entry(struct store *store)
     show(store, &store->before);
     const bool goes_on = store->pause.ask(store->pause.ctx);
     show(store, &now);
-    return goes_on;
+    return goes_on && (store->read_sink == NULL || store->read_sink->ops != &reply_discard_ops);
+}
+
+bool store_is_reading(const struct store *store)
+{
+    return store->read_sink != NULL;
 }
 
 bool pause_ask(struct store *store)
@@ -98,6 +106,11 @@ void pause_clear(struct store *store, void *to, size_t len)
         at += piece;
         (void)pause_after(store, piece);
     }
+}
+
+void store_give_back(struct store *store)
+{
+    (void)memory_step(store->memory, 2 * PAUSE_EVERY);
 }
 
 void pause_give_back(struct store *store, size_t bytes)

@@ -123,6 +123,7 @@ struct store {
     bool changes_large; /* lately: see store/entry/ahead.h; not content */
     bool given_up;      /* the read that is being executed */
     const bool *enough; /* becomes true when the read is to be given up, in the middle of an entry; NULL: never */
+    const struct store_reply *read_sink; /* of the read that an entry executes; NULL: it executes none */
     struct stamp_table stamps;
     struct parts parts;
     /* Indexes (store/search/catalog.h); not content */

@@ -54,6 +54,7 @@ struct store_scripts {
     unsigned n_incidental;      /* among them: steps, the origin, and see overlay.has_only_demanded */
     uint32_t checksum;          /* of their replies */
     bool effects_lost;          /* they are too many */
+    uint64_t overlay_reserved;  /* overlay_bytes when the host was last asked for memory */
     struct store_script_caller caller;
     unsigned slot;                       /* store_request_slot of the request that runs, in a sharded store */
     bool has_written;                    /* the request that runs has executed a write command */

@@ -49,6 +49,15 @@ void interpreter_enter(struct store_scripts *s, lua_State *lua)
 #define WORK_BLOCK 100u
 #define WORK_PER_ASK ((size_t)512 * 1024)
 
+/* NULL, or the error that ends the script. */
+static const char *reserve(const struct store_scripts *s, size_t bytes)
+{
+    if (s->lua_bytes + bytes > SCRIPT_MEMORY_MAX) {
+        return memory_error;
+    }
+    return bytes >= SCRIPT_RESERVE_BYTES_MIN && s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
+}
+
 static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
 {
     struct store_scripts *s = ctx;
@@ -62,8 +71,9 @@ static void *allocate(void *ctx, void *block, size_t old_bytes, size_t bytes)
         free(block);
         return NULL;
     }
-    if (bytes > old_bytes && s->lua_bytes + (bytes - old_bytes) > SCRIPT_MEMORY_MAX) {
-        end_script(s, memory_error);
+    const char *refusal = bytes > old_bytes ? reserve(s, bytes - old_bytes) : NULL;
+    if (refusal != NULL) {
+        end_script(s, refusal);
         return NULL;
     }
     void *made = realloc(block, bytes);

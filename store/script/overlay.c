@@ -148,12 +148,19 @@ struct paging {
     struct overlay *overlay;
     struct overlay_pages *pages;
     uint8_t *value;
+    bool may_refuse; /* the command has not begun */
 };
 
 static void copy_pages_cb(void *ctx, uint64_t first, uint64_t last)
 {
     const struct paging *p = ctx;
     const struct iovec source = p->pages->source;
+    const uint64_t end = last < source.iov_len ? last : source.iov_len;
+    if (p->may_refuse && end >= first + SCRIPT_RESERVE_BYTES_MIN &&
+        !p->overlay->reserve(p->overlay->view.trial, end - first)) {
+        p->overlay->is_refused = true;
+        return;
+    }
     for (size_t page = first / PAGE_BYTES; page <= last / PAGE_BYTES && page * PAGE_BYTES < source.iov_len; page++) {
         const size_t at = page * PAGE_BYTES, len = source.iov_len - at < PAGE_BYTES ? source.iov_len - at : PAGE_BYTES;
         const uint8_t bit = (uint8_t)(1u << page % 8);
@@ -179,12 +186,16 @@ static void copy_pages(const struct touching *t, struct overlay_name *touched, s
 {
     const struct key *key = keyspace_find(t->overlay->store, name);
     if (key != NULL) {
-        struct paging paging = {t->overlay, touched->pages, key_value(key).iov_base};
+        struct paging paging = {t->overlay, touched->pages, key_value(key).iov_base,
+                                t->command != NULL && t->overlay->reserve != NULL};
         const struct ranges ranges = {.len = key_value(key).iov_len, .each = copy_pages_cb, .ctx = &paging};
         if (t->command != NULL && ranges_of_command(&ranges, t->command, t->words->argv, t->words->argc)) {
             return;
         }
         copy_pages_cb(&paging, 0, ranges.len - 1);
+        if (paging.may_refuse && t->overlay->is_refused) {
+            return;
+        }
     }
     free(touched->pages);
     touched->pages = NULL;
@@ -567,6 +578,7 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
                               .reply = reply};
     unsigned databases[COMMAND_DATABASES];
     struct store_queued behind = *words;
+    o->is_refused = false;
     if ((command->flags & COMMAND_GUARD) != 0) {
         command = touch_guards(o, command, &behind);
     }
@@ -584,7 +596,10 @@ void overlay_run(struct overlay *o, const struct store_command *command, const s
     }
     database_select(o->store, words->database);
     touch_all(o, command, &behind);
-    if (o->conflicts) {
+    if (o->conflicts || o->is_refused) {
+        if (o->store->given_up) {
+            store_read_given_up(o->store);
+        }
         database_select(o->store, 0);
         return;
     }

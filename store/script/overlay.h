@@ -15,6 +15,9 @@
 #include "store/lifespan.h"
 #include "store/store.h"
 
+/* Smaller steps of growth need no store_script_host.reserve. */
+#define SCRIPT_RESERVE_BYTES_MIN ((size_t)1024 * 1024)
+
 struct overlay_pages;
 
 /* A name that was touched. Whether the key exists, and its value, are in the overlay's own store. */
@@ -46,6 +49,9 @@ struct overlay {
      * until the first overlay_step. NULL, as after overlay_begin: keys are used as they are. */
     void (*settle)(void *ctx, const struct key *key, struct iovec name);
     void *settle_ctx;
+    /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
+    bool (*reserve)(void *trial, uint64_t bytes);
+    bool is_refused; /* by `reserve`, so the last overlay_run has not executed its command */
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;

@@ -27,8 +27,6 @@
 /* The reply of one request; and of a whole trial, which ends when it has more. */
 #define REPLY_BYTES_MAX SCRIPT_MEMORY_MAX
 #define REPLIES_BYTES_MAX ((size_t)16 * 1024 * 1024)
-/* Keys that the commands of a trial may copy from the store (overlay_bytes). */
-#define OVERLAY_BYTES_MAX ((uint64_t)1024 * 1024 * 1024)
 
 bool store_request_has_script(const struct store_request *request)
 {
@@ -59,12 +57,25 @@ static void check_early(struct store_scripts *s)
     }
 }
 
+/* False: the host has no memory, and the request ends. */
+static bool reserve_cb(void *ctx, uint64_t bytes)
+{
+    struct store_scripts *s = ctx;
+    const char *error = s->host.reserve != NULL ? s->host.reserve(s->host.ctx, bytes) : NULL;
+    if (error != NULL && s->ended == NULL && !s->runs_plain) {
+        s->ended = s->serves ? trial_reads_too_much : error;
+    }
+    return error == NULL;
+}
+
 static void check_overlay(struct store_scripts *s)
 {
     check_early(s);
-    if (s->ended == NULL && overlay_bytes(&s->overlay) > OVERLAY_BYTES_MAX) {
-        s->ended = trial_reads_too_much;
+    if (s->ended != NULL || overlay_bytes(&s->overlay) < s->overlay_reserved + SCRIPT_RESERVE_BYTES_MIN) {
+        return;
     }
+    s->overlay_reserved = overlay_bytes(&s->overlay);
+    (void)reserve_cb(s, SCRIPT_RESERVE_BYTES_MIN);
 }
 
 static void check_growth(struct store_scripts *s, const struct store_command *command, uint64_t before)
@@ -92,17 +103,23 @@ static uint64_t growth_in(const struct store *store, const struct store_request 
     return bytes;
 }
 
+/* The highest offset that the request writes in a string, if it may pad the string up to there. Else 0. */
+static uint64_t padded_end(const struct store_request *request)
+{
+    const struct store_command *command = request->command;
+    uint64_t end = 0;
+    if (command->growth == growth_setrange || command->growth == growth_setbit || command->growth == growth_bitfield) {
+        (void)ranges_of_command(&(struct ranges){STORE_VALUE_BYTES_MAX, note_end_cb, &end}, command, request->argv,
+                                request->argc);
+    }
+    return end;
+}
+
 /* A few bytes at a high offset make a huge string. check_growth would notice that only after its allocation. */
 static bool pads_too_much(const struct store_scripts *s, const struct store_request *request)
 {
-    const struct store_command *command = request->command;
-    if (command->growth != growth_setrange && command->growth != growth_setbit && command->growth != growth_bitfield) {
-        return false;
-    }
     const uint64_t room = s->trial.memory_max > MEMORY_SLACK ? s->trial.memory_max : MEMORY_SLACK;
-    uint64_t end = 0;
-    (void)ranges_of_command(&(struct ranges){STORE_VALUE_BYTES_MAX, note_end_cb, &end}, command, request->argv,
-                            request->argc);
+    const uint64_t end = padded_end(request);
     return end > room && growth_in(s->store, request) > room && growth_in(s->overlay.store, request) > room;
 }
 
@@ -135,11 +152,15 @@ void trial_command(struct store_scripts *s, const struct store_command *command,
         return;
     }
     s->overlay.view.admits = admits_cb;
-    s->overlay.view.trial = s;
+    s->overlay.reserve = reserve_cb;
     struct reply_hash hash;
     reply_hash_init(&hash, reply);
     overlay_run(&s->overlay, command, words, s->trial.level, (row->flags & COMMAND_READ) != 0 ? reply : &hash.reply);
     s->overlay.view.admits = NULL;
+    s->overlay.reserve = NULL;
+    if (s->overlay.is_refused && reply != NULL) {
+        reply->ops->error(reply, s->ended, strlen(s->ended));
+    }
     if (s->overlay.changes != changes) {
         effects_log(s, &request, hash.value);
         if (store_has_indexes(s->store) && store_trial_growth(s) > growth) {
@@ -375,12 +396,27 @@ static bool has_only_pending_key(const struct store_scripts *s, const struct sto
            command->keys[1].use == 0 && s->host.is_pending(s->host.ctx, store_key_hash(s->store, request->argv[1]));
 }
 
+/* False: the host has no memory to run the command on the overlay. */
+static bool try_plain(struct store_scripts *s, const struct store_request *request)
+{
+    const struct store_queued words = {.argv = request->argv, .argc = request->argc, .database = request->database};
+    const uint64_t end = padded_end(request);
+    s->runs_plain = true;
+    const bool fits = end < SCRIPT_RESERVE_BYTES_MIN || reserve_cb(s, end);
+    if (fits) {
+        s->overlay.reserve = reserve_cb;
+        overlay_run(&s->overlay, request->command, &words, s->trial.level, NULL);
+        s->overlay.reserve = NULL;
+    }
+    s->runs_plain = false;
+    return fits && !s->overlay.is_refused;
+}
+
 /* Commands of nodes, such as evictions and changes of settings, don't run on the overlay. Later scripts run when those
  * are applied. */
 static enum store_trial_result run_plain(struct store_scripts *s, const struct store_request *request,
                                          struct store_batch *to)
 {
-    const struct store_queued words = {.argv = request->argv, .argc = request->argc, .database = request->database};
     if (store_batch_add_request(to, request) != STORE_OK) {
         return STORE_TRIAL_LATER;
     }
@@ -389,12 +425,10 @@ static enum store_trial_result run_plain(struct store_scripts *s, const struct s
         return STORE_TRIAL_LOGGED; /* no script will look at its result */
     }
     if ((request->command->flags & COMMAND_INTERNAL) == 0 && is_here(s, request)) {
-        s->runs_plain = true;
-        overlay_run(&s->overlay, request->command, &words, s->trial.level, NULL);
-        s->runs_plain = false;
+        const bool has_run = try_plain(s, request);
         /* Expiry may release the last hold of a ledger for which the overlay has refused a flush. */
         s->spoiled =
-            s->spoiled || s->overlay.ahead ||
+            s->spoiled || !has_run || s->overlay.ahead ||
             ((request->command->flags & COMMAND_ALL_KEYS) != 0 && keyspace_protected(s->store, STORE_DATABASES) > 0);
     } else {
         s->spoiled = request->command->keys[0].use != 0 ||
@@ -586,6 +620,8 @@ enum store_trial_result store_trial_measure(struct store_scripts *s, const struc
 static void begin_overlay(struct store_scripts *s)
 {
     overlay_begin(&s->overlay, s->trial.time_ms, s->trial.level);
+    s->overlay.view.trial = s;
+    s->overlay_reserved = 0;
     s->overlay.settle = effects_settle_cb;
     s->overlay.settle_ctx = s;
     s->overlay.is_pending = s->trial.is_early ? s->host.is_pending : NULL;
@@ -673,6 +709,7 @@ bool store_trial_anticipates(const struct store_scripts *s)
 
 void store_trial_end(struct store_scripts *s)
 {
+    reply_record_clear(&s->reply);
     effects_clear(s);
     overlay_end(&s->overlay);
     if (s->cross.exchange.host.exchange != NULL) {

@@ -187,6 +187,11 @@ static const struct store_reply_ops record_ops = {
     .forms = record_forms,
 };
 
+struct reply_record *reply_record_of(struct store_reply *sink)
+{
+    return sink->ops == &record_ops ? record_of(sink) : NULL;
+}
+
 void reply_record_init(struct reply_record *record)
 {
     *record = (struct reply_record){.reply.ops = &record_ops};

@@ -160,6 +160,10 @@ START_TEST(data_gets_70_percent_and_everything_fits)
     ck_assert_uint_eq(memory_budget_grace(400, 1600), 100);
     ck_assert_uint_eq(memory_budget_grace(1600, 1600), 100);
     ck_assert_uint_eq(memory_budget_grace(2000, 1600), 500); /* the operator knows better */
+    const struct memory_budget small = {.bytes = 1024 * MIB, .entry_bytes = 16 * MIB};
+    ck_assert_uint_eq(memory_budget_account(&small, 700 * MIB, 50 * MIB), 896 * MIB);
+    ck_assert_uint_eq(memory_budget_account(&small, 700 * MIB, 150 * MIB), 914 * MIB);
+    ck_assert_uint_eq(memory_budget_account(&small, 900 * MIB, 150 * MIB), 960 * MIB);
     for (uint64_t bytes = 512 * MIB; bytes < 1000000 * MIB; bytes += bytes / 3) {
         const uint64_t data = memory_budget_data(BUDGET(bytes));
         const uint64_t held = data + data / 14 + memory_budget_grace(data, data);

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/executor/reads/read_mode.h"
 #include "consensus/replica.h"
 
+struct account;
 struct audit_file;
 struct log;
 struct certificates;
@@ -153,6 +154,7 @@ struct config {
     struct log *log;                   /* borrowed, set by main; NULL: standard error */
     struct audit_file *audit;          /* the same; NULL: there is no audit log */
     struct certificates *certificates; /* the same; NULL: this node has none */
+    struct account *account;           /* borrowed, set by node_start; NULL before */
     char *file;                        /* that was read, as an absolute path; NULL: none */
     char *more_errors;                 /* a line for each error after the first; NULL: none */
     bool unshared[CONFIG_OPTIONS_MAX]; /* by place in the table: CONFIG SET has changed this option of the whole cluster

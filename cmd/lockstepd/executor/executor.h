@@ -24,9 +24,12 @@ enum executor_rules {
     EXECUTOR_RULES_UNSURE /* they may be older */
 };
 
+struct account;
+
 struct executor_config {
     struct env *env;
     struct store *store;
+    struct account *account;  /* borrowed; NULL: memory is never short */
     uint64_t id;              /* of this node */
     uint32_t batch_bytes_max; /* a log entry takes no further command above this size */
     uint32_t entry_bytes_max; /* the largest log entry: a single big command */
@@ -39,8 +42,8 @@ struct executor_config {
     /* For so long requests wait for a leader, and forwarded ones for their replies. */
     uint32_t forward_timeout_ms;
     uint32_t election_timeout_ms;
-    /* Replies that wait for the link to one other node; a single frame always may. Above it replies are lost, and that
-     * node is told so. 0: 256 MiB. */
+    /* Replies that wait for the link to one other node; a single frame always may. Above it, or if the account refuses
+     * them, replies are lost, and that node is told so. 0: only the account limits them. */
     uint64_t replies_bytes_max;
     /* Bytes sent to a node that the network has not taken yet. NULL: always none. */
     uint64_t (*link_bytes)(void *ctx, uint64_t peer);
@@ -77,6 +80,8 @@ struct executor_stats {
      * trips to participants. */
     uint64_t cross_batches, cross_requests, cross_aborts, cross_round_trips;
     uint64_t cross_script_us; /* run time of its long scripts, during which other writes wait */
+    uint64_t request_bytes;   /* now: of requests that wait for the log, are parked, or were forwarded */
+    uint64_t reply_bytes;     /* now: of replies that are queued or kept for other nodes */
 };
 
 /* NULL: out of memory. */

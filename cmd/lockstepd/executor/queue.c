@@ -10,9 +10,6 @@
 #include "store/once.h"
 #include "store/reply_record.h"
 
-/* Replies that wait for earlier requests of one session. Further ones are lost. */
-#define KEPT_BYTES_MAX ((size_t)128 * 1024 * 1024)
-
 /* A write is given up when so many leaders have lost it: it may be what makes them fail. */
 #define LOSSES_MAX 5u
 
@@ -147,25 +144,24 @@ static inline void drop_kept(struct exec_request *request)
     }
 }
 
-/* The error that takes the place of a reply which could not be kept. */
-static const char *reply_lost(const struct exec_request *request)
+const char *queue_reply_lost(const struct exec_request *request)
 {
     return exec_may_change(request->command) ? ERROR_UNKNOWN : ERROR_NO_MEMORY;
 }
 
 struct store_reply *queue_keep_reply(struct exec_request *request)
 {
-    const size_t used = request->session->kept_bytes;
+    const struct exec_session *s = request->session;
 
     assert(request->kept == NULL);
-    request->kept = used < KEPT_BYTES_MAX ? calloc(1, sizeof *request->kept) : NULL;
+    request->kept =
+        account_reserve(s->executor->config.account, s->kept_bytes, 0) ? calloc(1, sizeof *request->kept) : NULL;
     if (request->kept == NULL) {
-        request->error = reply_lost(request);
+        request->error = queue_reply_lost(request);
         return NULL;
     }
     reply_record_init(&request->kept->record);
     resp_buffer_init(&request->kept->rendered);
-    request->kept->record.max = KEPT_BYTES_MAX - used;
     return &request->kept->record.reply;
 }
 
@@ -312,7 +308,7 @@ static inline void set_done(struct exec_request *request, enum exec_outcome outc
 
     if (kept != NULL && (kept->record.failed || kept->rendered.failed)) {
         drop_kept(request);
-        request->error = reply_lost(request);
+        request->error = queue_reply_lost(request);
     } else if (kept != NULL) {
         request->session->kept_bytes += kept_bytes(kept);
     }

@@ -78,6 +78,8 @@ extern const char exec_ok[], exec_watch_failed[];
 struct store_reply *queue_reply(struct exec_request *request);
 /* The same without calling any owner: the reply is kept in the request. */
 struct store_reply *queue_keep_reply(struct exec_request *request);
+/* The error that takes the place of a reply for which there is no memory. */
+const char *queue_reply_lost(const struct exec_request *request);
 /* The same for a reply that another node has rendered. */
 void queue_reply_rendered(struct exec_request *request, const void *bytes, size_t len);
 /* The reply has been given; `outcome` is EXEC_EXECUTED, or EXEC_REFUSED by another node. Ends what can end, after which

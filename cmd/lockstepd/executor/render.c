@@ -154,6 +154,19 @@ void render_move(struct render *render, struct resp_buffer *out, size_t begin)
     render->out = out;
 }
 
+size_t render_written(const struct render *render)
+{
+    return render->out->failed ? 0 : render->moved + render->out->len - render->begin;
+}
+
+void render_take_back(struct render *render)
+{
+    if (!render->out->failed) {
+        resp_buffer_cut(render->out, render->begin - render->moved);
+    }
+    render->n_open = 0;
+}
+
 /* --- Reading ------------------------------------------------------------------------------------------------------ */
 
 struct unread {

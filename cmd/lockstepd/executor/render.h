@@ -17,6 +17,7 @@ struct render {
     /* private */
     unsigned n_open;
     size_t open[STORE_OPEN_MAX]; /* where the elements of open aggregates begin in `out` */
+    size_t begin;                /* of the reply, as render_bytes counts */
     size_t moved;                /* by render_move, or to `long_string` */
     size_t bulk_left;            /* bytes that the string in pieces still lacks */
 };
@@ -28,6 +29,7 @@ static inline void render_init(struct render *render, struct resp_buffer *out, i
     render->out = out;
     render->proto = proto;
     render->n_open = 0;
+    render->begin = out->len;
     render->moved = 0;
     render->errors = NULL;
     render->long_string = NULL;
@@ -42,6 +44,11 @@ static inline size_t render_bytes(const struct store_reply *reply)
     const struct render *render = (const struct render *)reply;
     return reply != NULL && reply->ops == &render_ops ? render->moved + render->out->len : 0;
 }
+
+/* Bytes of this reply so far. */
+size_t render_written(const struct render *render);
+/* Remove them, so that another reply can be given. A buffer that has failed stays so. */
+void render_take_back(struct render *render);
 
 /* The way back: record one whole reply that was written as RESP, of either version. A verbatim string becomes a bulk
  * string. False: malformed, or out of memory. */

@@ -40,11 +40,21 @@ bool exec_new_record(struct exec_request *request, size_t len)
     return request->record != NULL;
 }
 
+/* Only new work of clients is refused. */
+static bool may_keep(const struct exec_request *request, size_t len)
+{
+    struct executor *ex = request->session->executor;
+
+    return request->state != EXEC_NEW || request->session == &ex->own ||
+           (request->command != NULL && (request->command->flags & COMMAND_INTERNAL) != 0) ||
+           account_reserve(ex->config.account, 0, len);
+}
+
 bool exec_keep_record(struct exec_request *request, const struct store_request *in)
 {
     const size_t len = request->record == NULL ? store_request_bytes(in) : 0;
 
-    if (len > 0 && exec_new_record(request, len)) {
+    if (len > 0 && (len < ACCOUNT_LARGE_BYTES || may_keep(request, len)) && exec_new_record(request, len)) {
         store_request_write(request->record->bytes, in, len);
     }
     return request->record != NULL;

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
+#include "cmd/lockstepd/util/account.h"
 
 /* --- Fields of several lines -------------------------------------------------------------------------------------- */
 
@@ -139,6 +140,45 @@ void info_groups_write(struct resp_buffer *out, struct sample *s, const struct g
     }
 }
 
+/* The balance, and one line for each holder. */
+void info_account_write(struct resp_buffer *out, struct sample *s, const struct group_sample *g)
+{
+    const struct account *a = s->owner->config->account;
+    uint64_t log = 0, requests = 0, replies = 0;
+
+    if (a == NULL) {
+        return;
+    }
+    for (; g < s->groups + s->n_groups; g++) {
+        log += g->replica.tail_bytes + g->replica.inflight_bytes;
+        requests += g->executor.request_bytes;
+        replies += g->executor.reply_bytes;
+    }
+    const uint64_t used = a->measure(a->ctx);
+    const uint64_t named =
+        a->data_bytes + s->server.memory + requests + a->claimed_bytes + log + replies + s->node.link_bytes;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } lines[] = {
+        {"limit", a->limit_bytes},
+        {"used", used},
+        {"data", a->data_bytes},
+        {"clients", s->server.memory},
+        {"requests", requests},
+        {"running", a->claimed_bytes},
+        {"log", log},
+        {"replies", replies},
+        {"links", s->node.link_bytes},
+        {"other", used > named ? used - named : 0},
+        {"waiting", s->server.waiting},
+        {"refusals", a->refusals},
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        buffer_printf(out, "mem_account_%s:%" PRIu64 "\r\n", lines[i].name, lines[i].value);
+    }
+}
+
 /* --- The command -------------------------------------------------------------------------------------------------- */
 
 static bool condition_holds(enum info_condition when, const struct sample *s)
@@ -227,6 +267,9 @@ void run_info(struct call *call)
             buffer_printf(&text, "%s# %s\r\n", text.len > 0 ? "\r\n" : "", row->name);
         } else if (wanted && !row->is_other && condition_holds(row->when, &s)) {
             field_write(&text, row, &s);
+            if (strcmp(row->name, "mem_entries") == 0) {
+                info_account_write(&text, &s, s.groups);
+            }
         }
     }
     call_text(call, &text);

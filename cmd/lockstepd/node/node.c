@@ -326,6 +326,7 @@ static struct group_settings settings_of(const struct config *c)
         .waits_long = c->repeat_writes,
         .compresses = c->compress_strings,
         .cross_script_ms_max = c->cross_script_ms_max,
+        .account = c->account,
         .memory_bytes = c->memory_bytes,
         .batch_bytes_max = c->batch_bytes_max,
         .entry_bytes_max = c->entry_bytes_max,
@@ -430,6 +431,13 @@ static void flushed_cb(void *ctx)
     }
 }
 
+static bool reserve_cb(void *ctx, uint64_t bytes)
+{
+    struct node *node = ctx;
+
+    return account_grants(&node->memory.account, 0, bytes);
+}
+
 static enum start_error open_server(struct node *node)
 {
     const struct config *c = node->config;
@@ -461,6 +469,7 @@ static enum start_error open_server(struct node *node)
                                      .memory = node->sessions.memory,
                                      .crowded = node->sessions.crowded,
                                      .flushed = flushed_cb,
+                                     .reserve = reserve_cb,
                                      .flushed_ctx = node};
 
     node->server = server_new(&sc);
@@ -789,6 +798,7 @@ void node_stats(struct node *node, struct node_stats *stats)
     groups_share(node->groups, &stats->followed_us, &stats->followed_us_max);
     stats->refused_by = node_links_refusals(groups_links(node->groups, 0), &why);
     (void)snprintf(stats->refused_why, sizeof stats->refused_why, "%s", why);
+    stats->link_bytes = groups_link_bytes(node->groups);
     stats->restarts = *groups_restarts(node->groups);
 }
 

@@ -135,6 +135,7 @@ struct node_stats {
     uint64_t followed_us, followed_us_max;
     uint64_t refused_by; /* members that refuse this node's connections, and what one of them says */
     char refused_why[HELLO_REASON_BYTES];
+    uint64_t link_bytes; /* groups_link_bytes */
     struct restarts restarts;
 };
 void node_stats(struct node *node, struct node_stats *stats);

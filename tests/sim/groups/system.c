@@ -138,6 +138,17 @@ void machine_memory_find(struct memory_budget *budget)
         .bytes = starting->memory_bytes, .from = starting->folders.dir, .rlimit_bytes = UINT64_MAX};
 }
 
+/* All simulated processes share one real one, whose size must not decide anything. */
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t otherwise)
+{
+    (void)budget;
+    return otherwise;
+}
+
+void machine_memory_trim(void)
+{
+}
+
 bool machine_memory_refresh(struct memory_budget *budget, const char *root)
 {
     const uint64_t before = budget->bytes;

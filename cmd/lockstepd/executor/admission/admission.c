@@ -314,6 +314,16 @@ static bool is_batch_of_move(const struct store_request *in)
     return in->command != NULL && strcmp(in->command->name, STORE_ARRIVE_COMMAND) == 0;
 }
 
+/* A large write is copied to the batch, the log and each link. The node has a margin for one, so it waits only while
+ * others are in flight. */
+static bool awaits_buffers(const struct executor *ex, const struct store_request *in)
+{
+    const uint64_t in_flight = ex->writes.queue_bytes + ex->writes.admission.proposed_bytes;
+    const uint64_t bytes = in_flight >= ACCOUNT_LARGE_BYTES ? argument_bytes(in) : 0;
+
+    return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
+}
+
 const char *admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
 {
     struct admission *a = &ex->writes.admission;
@@ -326,6 +336,9 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
         return in->command == NULL ? ERROR_EXEC_RECEIPTS : ERROR_RECEIPTS;
     }
     if (admission_is_paused(ex) && (needs || store_request_has_script(in)) && !is_batch_of_move(in)) {
+        return ERROR_TRYAGAIN;
+    }
+    if (awaits_buffers(ex, in)) {
         return ERROR_TRYAGAIN;
     }
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {

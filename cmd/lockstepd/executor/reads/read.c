@@ -300,7 +300,9 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     }
     struct store_reply *reply = queue_reply(request);
     ex->work.request = request;
-    (void)read_execute(ex, request->session, in, reply, request->is_look); /* if given up, the client takes no more */
+    ex->work.shed.sink = reply;
+    (void)read_execute(ex, request->session, in, reply, request->is_look); /* if given up, nobody takes the rest */
+    shed_end(ex, &ex->work.shed, request);
     ex->work.request = NULL;
     queue_answered(request, EXEC_EXECUTED);
 }

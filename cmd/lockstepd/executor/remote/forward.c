@@ -178,6 +178,11 @@ void forward_fence(struct executor *ex, uint64_t leader)
 
 static void give_reply(struct exec_request *request, const struct wire_reply *reply)
 {
+    if (reply->len >= ACCOUNT_LARGE_BYTES &&
+        !account_reserve(request->session->executor->config.account, 0, reply->len)) {
+        queue_replace_reply(request, queue_reply_lost(request));
+        return;
+    }
     if (!request->reads_reply) {
         queue_reply_rendered(request, reply->bytes, reply->len);
         return;

@@ -220,6 +220,7 @@ static void replace_reply(struct proxy *p, struct exec_request *request)
     frame->failed = frame->full = false;
     frame->max = 0;
     wire_reply_clear(frame, p->item);
+    resp_buffer_cut(frame, frame->len);
     if (request->reads_reply) {
         reply_record_clear(&p->record);
         p->record.reply.ops->error(&p->record.reply, text, strlen(text));
@@ -251,9 +252,10 @@ static enum exec_outcome outcome_of(const struct executor *ex, const struct prox
 static void reply_end(struct executor *ex, struct proxy *p, struct proxy_request *q, const struct trace_report *phases)
 {
     struct resp_buffer *frame = frame_of(p);
-    const bool was_cut = p->apart.full || (p->is_apart && p->record.failed);
+    const bool was_cut =
+        p->apart.full || (p->is_apart && p->record.failed) || (!frame->failed && p->record.len > WIRE_REPLY_BYTES_MAX);
 
-    if (q->request.reads_reply) {
+    if (q->request.reads_reply && !was_cut) {
         append_recorded(frame, &p->record);
     }
     if (was_cut || (!frame->failed && wire_reply_len(frame, p->item) > WIRE_REPLY_BYTES_MAX)) {
@@ -582,6 +584,16 @@ bool proxies_have_room(const struct executor *ex)
         has_room = has_room || reply_queue_has_room(&ex->proxies.replies[i], &ex->config);
     }
     return has_room;
+}
+
+uint64_t proxies_reply_bytes(const struct executor *ex)
+{
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < ex->proxies.n_replies; i++) {
+        bytes += reply_queue_bytes(&ex->proxies.replies[i]);
+    }
+    return bytes;
 }
 
 void proxies_fini(struct executor *ex)

@@ -56,5 +56,7 @@ void proxies_frame_arriving(struct executor *ex, uint64_t peer);
 void proxies_flush(struct executor *ex);
 /* Do replies wait for a link that has room now? */
 bool proxies_have_room(const struct executor *ex);
+/* Of all replies that wait for a link. */
+uint64_t proxies_reply_bytes(const struct executor *ex);
 
 #endif

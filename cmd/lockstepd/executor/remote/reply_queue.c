@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/executor/remote/wire.h"
+#include "cmd/lockstepd/util/account.h"
 
 /* The link gets no further frame while the network has not taken this much of it. */
 #define LINK_BYTES ((uint64_t)2 * 1024 * 1024)
@@ -11,7 +12,6 @@
 #define FULL_BYTES ((uint64_t)4 * 1024 * 1024)
 /* A larger frame is sent alone: the link's queue takes any frame, but only when it is empty. */
 #define SHARING_BYTES_MAX ((size_t)32 * 1024 * 1024)
-#define REPLIES_BYTES_DEFAULT ((uint64_t)256 * 1024 * 1024)
 
 struct reply_frame {
     struct list link; /* in reply_queue.waiting */
@@ -64,9 +64,14 @@ bool reply_queue_waits(const struct reply_queue *q)
     return !list_empty(&q->waiting);
 }
 
+uint64_t reply_queue_bytes(const struct reply_queue *q)
+{
+    return q->waiting_bytes + q->frame.len;
+}
+
 bool reply_queue_is_full(const struct reply_queue *q)
 {
-    return q->waiting_bytes + q->frame.len >= FULL_BYTES;
+    return reply_queue_bytes(q) >= FULL_BYTES;
 }
 
 static bool link_takes(const struct executor_config *config, const struct reply_queue *q, size_t len)
@@ -81,15 +86,19 @@ bool reply_queue_has_room(const struct reply_queue *q, const struct executor_con
     return reply_queue_waits(q) && link_takes(config, q, oldest(q)->bytes.len);
 }
 
+static bool may_grow(const struct executor_config *config, const struct reply_queue *q)
+{
+    if (config->replies_bytes_max != 0 && reply_queue_bytes(q) > config->replies_bytes_max) {
+        return false;
+    }
+    return q->waiting_bytes < FULL_BYTES || account_reserve(config->account, 0, q->frame.len);
+}
+
 /* The frame that was filled waits behind the others; the first one always may. False: it is dropped. */
 static bool waiting_add(const struct executor_config *config, struct reply_queue *q)
 {
-    const uint64_t max = config->replies_bytes_max != 0 ? config->replies_bytes_max : REPLIES_BYTES_DEFAULT;
-    struct reply_frame *frame = NULL;
+    struct reply_frame *frame = !reply_queue_waits(q) || may_grow(config, q) ? malloc(sizeof *frame) : NULL;
 
-    if (!reply_queue_waits(q) || q->waiting_bytes + q->frame.len <= max) {
-        frame = malloc(sizeof *frame);
-    }
     if (frame == NULL) {
         return false;
     }

@@ -35,6 +35,7 @@ void reply_queue_drop(struct reply_queue *queue);
 bool reply_queue_waits(const struct reply_queue *queue);
 /* Would the link take one of them now? */
 bool reply_queue_has_room(const struct reply_queue *queue, const struct executor_config *config);
+uint64_t reply_queue_bytes(const struct reply_queue *queue);
 /* Does the link have enough to do? Then replies that can wait had better do so. */
 bool reply_queue_is_full(const struct reply_queue *queue);
 

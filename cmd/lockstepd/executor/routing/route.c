@@ -9,6 +9,8 @@
 #include "store/once.h"
 #include "store/slots.h"
 
+#define BYSTANDER_BYTES_MAX 4096u
+
 void route_init(struct executor *ex)
 {
     ex->route.leaderless_us = exec_now_us(ex);
@@ -105,6 +107,12 @@ void route_declined(struct executor *ex, uint64_t leader, uint64_t term)
 
 /* --- Routing ------------------------------------------------------------------------------------------------------ */
 
+/* Each session may park one small request, however much others have parked. */
+static bool is_bystander(const struct exec_request *request, const struct store_request *in)
+{
+    return request->session->parked == 0 && store_request_bytes(in) <= BYSTANDER_BYTES_MAX;
+}
+
 /* The request can't be executed now. */
 static void put_off(struct executor *ex, struct exec_request *request, const struct store_request *in,
                     enum exec_outcome reason)
@@ -113,7 +121,8 @@ static void put_off(struct executor *ex, struct exec_request *request, const str
         queue_refuse(request, ERROR_REMOVED);
         return;
     }
-    if (request->state == EXEC_NEW && ex->queues.parked_bytes > ex->config.queue_bytes_max) {
+    if (request->state == EXEC_NEW && ex->queues.parked_bytes > ex->config.queue_bytes_max &&
+        !is_bystander(request, in)) {
         queue_report(request, EXEC_REFUSED);
         return;
     }

@@ -37,11 +37,8 @@ void exec_switch_stack(struct executor *ex, struct coroutine *coroutine)
     }
 }
 
-static bool turn_is_over(struct executor *ex)
+static bool turn_is_over(struct work *w, uint64_t now_us)
 {
-    struct work *w = &ex->work;
-    const uint64_t now_us = exec_now_us(ex);
-
     if (w->began_us == 0) {
         w->began_us = now_us;
     }
@@ -59,6 +56,7 @@ static bool pause_here(struct executor *ex)
         request->ops->pause(request);
     }
     exec_switch_stack(ex, ex->work.coroutine);
+    account_claim_resume(ex->config.account, &ex->work.shed.claim);
     return !replies || (request->ops->go_on(request) && !request->session->detached);
 }
 
@@ -71,7 +69,13 @@ static bool ask_cb(void *ctx)
     if (ex->config.meter != NULL) {
         meter_asked(ex->config.meter);
     }
-    if (!turn_is_over(ex)) {
+    const uint64_t now_us = exec_now_us(ex);
+    if (coroutine_is_running(w->coroutine) && w->request != NULL && shed_check(ex, now_us) &&
+        w->request->state != EXEC_WRITE) {
+        w->gave_up = true;
+        return false;
+    }
+    if (!turn_is_over(w, now_us)) {
         return true;
     }
     if (!coroutine_is_running(w->coroutine)) {
@@ -133,6 +137,7 @@ void work_read(struct executor *ex, struct exec_request *request)
 {
     assert(ex->work.kind == WORK_NOTHING);
     ex->work.request = request;
+    ex->work.shed.sink = NULL;
     (void)run(ex, WORK_READ, read_main);
 }
 

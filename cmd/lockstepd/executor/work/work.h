@@ -12,6 +12,7 @@
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_WORK_H
 
 #include "cmd/lockstepd/executor/request.h"
+#include "cmd/lockstepd/executor/work/shed.h"
 #include "consensus/env.h"
 #include "consensus/replica.h"
 
@@ -32,6 +33,7 @@ struct work {
     enum work_kind kind;
     /* public */
     struct exec_request *request; /* its reply is being given; NULL: none is */
+    struct shed shed;             /* of that request */
     bool gave_up;                 /* the read that is being executed; read_execute clears it */
     /* private */
     struct coroutine *coroutine;

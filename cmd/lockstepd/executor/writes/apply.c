@@ -14,7 +14,6 @@ struct applying {
     struct list *requests;         /* writes and riders that are not answered yet */
     struct reply_reader answers;   /* batch.replies */
     struct exec_request *request;  /* whose record is being executed; NULL: it has none */
-    struct store_reply *sink;      /* of that request */
     uint64_t revision;             /* before that record */
     bool is_metered;               /* the record counts as a command of a client */
     bool has_mismatch;             /* the replies of the trial may be false from here on */
@@ -64,9 +63,9 @@ static inline struct store_reply *begin_request(struct applying *a, unsigned i)
     /* The effects of scripts are not what clients have sent. A follower may apply a request of its own before the
      * leader has reported it. */
     a->is_metered = (a->batch != NULL || !request->is_counted) && !request->is_answered && exec_is_metered(ex, request);
-    a->sink = request->is_answered && !settlement_is_fence(request) ? NULL : queue_reply(request);
+    ex->work.shed.sink = request->is_answered && !settlement_is_fence(request) ? NULL : queue_reply(request);
     ex->work.request = request;
-    return a->sink;
+    return ex->work.shed.sink;
 }
 
 static struct store_reply *begin_cb(void *ctx, unsigned i)
@@ -82,7 +81,7 @@ static void executes_cb(void *ctx, const struct store_command *command)
     const struct applying *a = ctx;
 
     if (a->is_metered) {
-        exec_meter_begin(a->executor, a->request->session, command, a->sink);
+        exec_meter_begin(a->executor, a->request->session, command, a->executor->work.shed.sink);
     }
 }
 
@@ -92,7 +91,7 @@ static void executed_cb(void *ctx, const struct store_command *command, const st
 
     if (a->is_metered) {
         const struct meter_call call = {.session = a->request->session, .command = command, .argv = argv, .argc = argc};
-        exec_meter_end(a->executor, a->request, call, a->sink);
+        exec_meter_end(a->executor, a->request, call, a->executor->work.shed.sink);
     }
 }
 
@@ -118,12 +117,26 @@ static void mismatched_cb(void *ctx)
     ((struct applying *)ctx)->has_mismatch = true;
 }
 
+/* The next answer is copied without a pause: twice if it is examined or relayed. */
+static bool answer_fits(const struct applying *a, const struct exec_request *request)
+{
+    struct reply_reader rest = a->answers;
+
+    reply_skip(&rest);
+    const size_t bytes = a->answers.left - rest.left;
+    const bool is_copied_twice = request->reads_reply || request->session->is_proxy;
+    return account_reserve(a->executor->config.account, 0, is_copied_twice ? bytes : bytes / 2);
+}
+
 /* In an entry of another leader, the request has kept the reply from its stamp. */
 static void answer_from_trial(struct applying *a, struct exec_request *request)
 {
     const bool is_fence = settlement_is_fence(request);
 
-    if (a->batch != NULL) {
+    if (a->batch != NULL && a->answers.left >= ACCOUNT_LARGE_BYTES && !is_fence && !answer_fits(a, request)) {
+        give_answer(a, NULL);
+        queue_replace_reply(request, queue_reply_lost(request));
+    } else if (a->batch != NULL) {
         give_answer(a, is_fence || a->has_mismatch ? NULL : queue_reply(request));
     }
     if (a->has_mismatch && !is_fence) {
@@ -142,6 +155,7 @@ static void end_cb(void *ctx, unsigned i)
     if (request == NULL) {
         return;
     }
+    shed_end(a->executor, &a->executor->work.shed, request);
     a->executor->work.request = NULL;
     if (request->is_answered) {
         answer_from_trial(a, request);

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/util/coroutine.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
+#include "store/address_space.h"
 #include "store/arg.h"
 #include "store/cross_admission.h"
 #include "store/parts.h"
@@ -21,6 +22,7 @@ static void pause_if_due(struct executor *ex, uint64_t now_us)
 {
     if (!ex->scripts.gives_up && now_us - ex->scripts.began_us >= TURN_US) {
         exec_switch_stack(ex, ex->scripts.coroutine);
+        account_claim_resume(ex->config.account, &ex->scripts.claim);
     }
 }
 
@@ -48,6 +50,10 @@ static const char *ask_cb(void *ctx)
     if (ex->config.meter != NULL) {
         meter_asked(ex->config.meter);
     }
+    if (s->claim.bytes > 0 && ex->work.kind != WORK_ENTRY) {
+        store_give_back(ex->config.store);
+    }
+    const bool fits = account_claim_check(ex->config.account, &s->claim, now_us);
     pause_if_due(ex, now_us);
     if (s->gives_up) {
         return ERROR_TRYAGAIN;
@@ -58,8 +64,18 @@ static const char *ask_cb(void *ctx)
     if (s->is_early && replica_apply_is_due(ex->replica)) {
         return store_trial_postponed;
     }
+    if (s->request != NULL && !fits) {
+        return ERROR_NO_MEMORY;
+    }
     /* The frames of a participant, and the end of the trial, belong to no request. */
     return s->request != NULL ? check_time(ex, (now_us - s->request_us) / 1000) : NULL;
+}
+
+static const char *reserve_cb(void *ctx, size_t bytes)
+{
+    const struct executor *ex = ctx;
+
+    return account_reserve(ex->config.account, ex->scripts.claim.bytes, bytes) ? NULL : ERROR_NO_MEMORY;
 }
 
 static void calls_cb(void *ctx, const struct store_command *command)
@@ -202,6 +218,7 @@ bool scripts_wait(struct executor *ex)
     if (!s->gives_up) {
         s->waits = true;
         exec_switch_stack(ex, s->coroutine);
+        account_claim_resume(ex->config.account, &s->claim);
         s->waits = false;
     }
     return !s->gives_up;
@@ -253,6 +270,7 @@ static void begin_request(struct executor *ex, struct exec_request *request, con
 {
     struct scripts *s = &ex->scripts;
 
+    account_claim_end(ex->config.account, &s->claim);
     s->request_us = exec_now_us(ex);
     s->killed = false;
     s->has_script = store_request_has_script(in);
@@ -346,6 +364,7 @@ static void run_main(void *ctx)
     }
     s->growth = store_trial_growth(s->engine);
     store_trial_end(s->engine);
+    account_claim_end(ex->config.account, &s->claim);
     if (!has_run || s->gives_up ||
         store_batch_seal(&effects, s->time_ms, s->level, &batch->effects, &batch->effects_len) != STORE_OK) {
         store_batch_fini(&effects);
@@ -559,6 +578,7 @@ enum replica_status scripts_propose_parts(struct executor *ex, struct exec_batch
 bool scripts_init(struct executor *ex)
 {
     const struct store_script_host host = {.ask = ask_cb,
+                                           .reserve = reserve_cb,
                                            .node = ex->config.script_node,
                                            .calls = calls_cb,
                                            .called = called_cb,

@@ -8,6 +8,7 @@
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_WRITES_SCRIPTS_H
 
 #include "cmd/lockstepd/executor/writes/batch.h"
+#include "cmd/lockstepd/util/account.h"
 #include "consensus/env.h"
 #include "store/cross.h"
 
@@ -20,6 +21,7 @@ struct coroutine;
 struct scripts {
     /* private */
     struct store_scripts *engine;
+    struct account_claim claim; /* of the request that runs, or of a participant's trial */
     struct coroutine *coroutine;
     struct exec_batch *batch; /* its scripts run; NULL: none do */
     bool done;                /* ... and have ended */

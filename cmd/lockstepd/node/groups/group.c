@@ -428,6 +428,7 @@ static enum start_error open_executor(struct group *group)
                                        .id = group->config.identity.id,
                                        .batch_bytes_max = s->batch_bytes_max,
                                        .entry_bytes_max = s->entry_bytes_max,
+                                       .account = s->account,
                                        .queue_bytes_max = s->inflight_bytes_max,
                                        .waits_long = s->waits_long,
                                        .compresses = s->compresses,

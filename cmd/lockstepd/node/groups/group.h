@@ -31,7 +31,8 @@ struct group_settings {
     bool waits_long; /* executor_config.waits_long */
     bool compresses;
     uint32_t cross_script_ms_max;
-    uint64_t memory_bytes; /* that this process may use; 0: not known */
+    struct account *account; /* executor_config.account */
+    uint64_t memory_bytes;   /* that this process may use; 0: not known */
     uint32_t batch_bytes_max, entry_bytes_max;
     uint64_t inflight_bytes_max, replies_bytes_max;
     uint64_t log_tail_bytes, wal_segment_bytes, space_reserve_bytes;

@@ -671,3 +671,17 @@ bool groups_take_snapshot(struct groups *groups)
     }
     return false;
 }
+
+uint64_t groups_link_bytes(struct groups *groups)
+{
+    struct replica_info info;
+    uint64_t bytes = 0;
+
+    for (unsigned i = 0; i < groups->n; i++) {
+        replica_info(group_replica(groups->places[i].group), &info);
+        for (unsigned j = 0; j < info.n_servers; j++) {
+            bytes += link_bytes_cb(&groups->places[i], info.servers[j].id);
+        }
+    }
+    return bytes;
+}

@@ -70,5 +70,7 @@ enum founding_stage groups_founding_stage(struct groups *groups, char text[FOUND
 bool groups_are_twin(const struct groups *groups);
 /* A snapshot of some group is being taken. */
 bool groups_take_snapshot(struct groups *groups);
+/* Bytes that wait in the links to the members of all groups. */
+uint64_t groups_link_bytes(struct groups *groups);
 
 #endif

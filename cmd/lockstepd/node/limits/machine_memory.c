@@ -1,5 +1,6 @@
 #include "cmd/lockstepd/node/limits/machine_memory.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -11,17 +12,20 @@ static uint64_t smaller(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Pages of address space, and of data, that this process has now. */
-static void read_usage(unsigned long long *address_space, unsigned long long *data)
+/* In pages. */
+struct usage {
+    unsigned long long address_space, resident, of_files, data;
+};
+
+static bool read_usage(struct usage *u)
 {
     FILE *file = fopen("/proc/self/statm", "re");
-    *address_space = *data = 0;
-    if (file != NULL) {
-        if (fscanf(file, "%llu %*u %*u %*u %*u %llu", address_space, data) != 2) {
-            *address_space = *data = 0;
-        }
-        (void)fclose(file);
+    if (file == NULL) {
+        return false;
     }
+    const int n = fscanf(file, "%llu %llu %llu %*u %*u %llu", &u->address_space, &u->resident, &u->of_files, &u->data);
+    (void)fclose(file);
+    return n == 4;
 }
 
 static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t used, const char *from)
@@ -34,6 +38,8 @@ static void apply_rlimit(struct memory_budget *budget, int resource, uint64_t us
     if (left < budget->rlimit_bytes) {
         budget->rlimit_bytes = left;
         budget->rlimit_name = from;
+        budget->rlimit_is_data = resource == RLIMIT_DATA;
+        budget->rlimit_used = used;
     }
 }
 
@@ -60,12 +66,32 @@ bool machine_memory_refresh(struct memory_budget *budget, const char *root)
 void machine_memory_find(struct memory_budget *budget)
 {
     const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
-    unsigned long long address_space, data;
+    struct usage u = {0};
 
     *budget = (struct memory_budget){.rlimit_bytes = UINT64_MAX};
-    read_usage(&address_space, &data);
-    apply_rlimit(budget, RLIMIT_AS, address_space * page, "ulimit -v");
-    apply_rlimit(budget, RLIMIT_DATA, data * page, "ulimit -d");
+    (void)read_usage(&u);
+    apply_rlimit(budget, RLIMIT_AS, u.address_space * page, "ulimit -v");
+    apply_rlimit(budget, RLIMIT_DATA, u.data * page, "ulimit -d");
     take_smallest(budget, UINT64_MAX);
     (void)machine_memory_refresh(budget, "");
+}
+
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t otherwise)
+{
+    const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    struct usage u;
+
+    if (!read_usage(&u)) {
+        return otherwise;
+    }
+    if (!budget->counts_mappings) {
+        return (u.resident - u.of_files) * page;
+    }
+    const uint64_t mapped = (budget->rlimit_is_data ? u.data : u.address_space) * page;
+    return mapped - smaller(mapped, budget->rlimit_used);
+}
+
+void machine_memory_trim(void)
+{
+    (void)malloc_trim(0);
 }

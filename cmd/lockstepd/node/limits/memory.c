@@ -13,6 +13,8 @@
 /* The feature level of version 0.3.0. */
 #define LEVEL_SHARED 8u
 #define REFRESH_MS 1000u
+/* While clients hold less than this part of the memory, they have no large work under way. */
+#define IDLE_CLIENTS_PART 64u
 
 /* What this node can hold of each group. */
 static void find_own_bound(struct node_memory *m)
@@ -43,12 +45,51 @@ static void set_default(const struct node_memory *m)
     c->maxmemory_default = !m->is_shared ? c->maxmemory_safe : fits > least ? fits : least;
 }
 
+static uint64_t measure_cb(void *ctx)
+{
+    const struct node_memory *m = ctx;
+
+    return machine_memory_used(&m->budget, m->account.used_bytes);
+}
+
+static void trim_cb(void *ctx)
+{
+    (void)ctx;
+    machine_memory_trim();
+}
+
+static uint64_t less(uint64_t bytes, uint64_t taken)
+{
+    return bytes > taken ? bytes - taken : 0;
+}
+
+static uint64_t client_bytes(const struct node_memory *m)
+{
+    struct server_stats stats = {0};
+
+    if (node_server(m->node) != NULL) {
+        server_stats(node_server(m->node), &stats);
+    }
+    return stats.memory;
+}
+
+static void tick_account(struct node_memory *m)
+{
+    account_tick(&m->account, memory_budget_account(&m->budget, m->held_bytes, m->idle_bytes), m->held_bytes);
+    if (m->account.claimed_bytes == 0 && client_bytes(m) < m->budget.bytes / IDLE_CLIENTS_PART) {
+        m->idle_bytes = less(m->account.used_bytes, m->held_bytes);
+    }
+}
+
 void node_memory_init(struct node_memory *m, struct node *node, unsigned n_groups)
 {
     struct config *c = node_config(node);
 
     *m = (struct node_memory){.node = node, .is_shared = true, .least_id = c->id};
     capacity_measure(&m->budget, c, n_groups);
+    m->account = (struct account){.measure = measure_cb, .trim = trim_cb, .ctx = m};
+    tick_account(m);
+    c->account = &m->account;
     find_own_bound(m);
     c->memory_bytes = m->budget.bytes;
     c->maxmemory_clients_safe = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
@@ -204,11 +245,20 @@ static void limit_groups(struct node_memory *m)
     }
 }
 
+/* Clients may keep what they hold, and take what the account has free. */
+static uint64_t clients_left(const struct node_memory *m)
+{
+    const uint64_t planned = memory_budget_clients_left(&m->budget, m->held_bytes);
+    const uint64_t left = less(m->account.limit_bytes, less(m->account.used_bytes, client_bytes(m)));
+
+    return left < planned ? larger(left, m->budget.bytes / 16) : planned;
+}
+
 void node_memory_enforce(struct node_memory *m)
 {
     struct config *c = node_config(m->node);
     const uint64_t most = memory_budget_clients(m->budget.bytes, c->client_output_bytes);
-    const uint64_t left = memory_budget_clients_left(&m->budget, m->held_bytes);
+    const uint64_t left = clients_left(m);
 
     set_default(m);
     limit_groups(m);
@@ -295,6 +345,7 @@ void node_memory_tick(struct node_memory *m, uint64_t now_ms)
         replica_set_backlog_memory(group_replica(node_group(m->node, i)),
                                    memory_budget_backlog(&m->budget, m->held_bytes));
     }
+    tick_account(m);
     node_memory_enforce(m);
     note_claims(m);
 }

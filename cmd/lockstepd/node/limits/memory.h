@@ -6,11 +6,14 @@
 
 #include "cmd/lockstepd/node/limits/member_memory.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
+#include "cmd/lockstepd/util/account.h"
 
 struct node;
 
 /* Embedded by the node. */
 struct node_memory {
+    /* public */
+    struct account account;
     /* public, read only */
     struct memory_budget budget;
     struct member_memory members;
@@ -30,6 +33,7 @@ struct node_memory {
         uint64_t hole_bytes;     /* the part of held_bytes that no block uses */
     } groups[CONFIG_GROUPS_MAX];
     uint64_t held_bytes;             /* store_footprint of all groups */
+    uint64_t idle_bytes;             /* the rest of the process, when it last had no large work */
     uint64_t refresh_ms;             /* when the budget is read again */
     uint64_t least_id;               /* the member that can hold the least data */
     uint64_t told_limit, told_least; /* what the log has last said */

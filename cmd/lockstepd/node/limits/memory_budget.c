@@ -93,6 +93,13 @@ uint64_t memory_budget_grace(uint64_t limit, uint64_t safe)
     return limit <= safe ? smaller(limit / 4, safe + safe / 16 - limit) : limit / 4;
 }
 
+uint64_t memory_budget_account(const struct memory_budget *b, uint64_t held, uint64_t idle)
+{
+    const uint64_t margin = larger(b->bytes / 16, smaller(ENTRY_COPIES * b->entry_bytes, b->bytes / 8));
+
+    return larger(b->bytes - margin, smaller(held + idle + b->bytes / 16, b->bytes - b->bytes / 16));
+}
+
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes)
 {
     return smaller(larger(bytes / 8, client_bytes), bytes / 4);

@@ -11,6 +11,8 @@ struct memory_budget {
     bool counts_mappings;  /* it is a resource limit: memory counts also if it was never touched */
     uint64_t rlimit_bytes; /* what the resource limits left at the start; UINT64_MAX: there are none */
     const char *rlimit_name;
+    bool rlimit_is_data;  /* it is ulimit -d */
+    uint64_t rlimit_used; /* what counted against it at the start */
     /* Set by the owner: */
     unsigned n_groups;
     unsigned n_io_threads; /* without the executing one */
@@ -25,7 +27,7 @@ struct memory_budget {
  *   up to 75 %   ... with its overhead                      memory_budget_less_overhead
  *   above 77 %   ... holes and old values must give way     memory_budget_is_short
  *   up to 80 %   ... with writes that may pass the limit    memory_budget_grace
- *   the rest     clients, buffers, and a sixteenth spare    memory_budget_clients_left */
+ *   the rest     buffers, and a margin for applying         memory_budget_account */
 uint64_t memory_budget_data(const struct memory_budget *budget);
 /* The same for versions before 0.3.0, which hold two copies while they install a snapshot. `buffers`: of all logs and
  * clients. */
@@ -40,6 +42,10 @@ uint64_t memory_budget_most(const struct memory_budget *budget);
 uint64_t memory_budget_fatal(const struct memory_budget *budget);
 /* By how much the data may pass `limit` (executor/admission/admission.h), if a limit of `safe` is what fits. */
 uint64_t memory_budget_grace(uint64_t limit, uint64_t safe);
+/* The limit of the node's account (util/account.h) while the stores hold `held` bytes of real memory. The rest of the
+ * budget is a margin for what can't be refused: committed entries, and messages of other nodes. The margin shrinks if
+ * `held` and `idle`, which the process keeps even without work, would leave less than a sixteenth to work with. */
+uint64_t memory_budget_account(const struct memory_budget *budget, uint64_t held, uint64_t idle);
 /* How much the requests and replies of all clients together may take, if those of one client may take `client_bytes`.
  */
 uint64_t memory_budget_clients(uint64_t bytes, uint64_t client_bytes);

@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/session/waiting/waiter.h"
 #include "cmd/lockstepd/node/links/waiter_message.h"
+#include "cmd/lockstepd/util/account.h"
 #include "consensus/plant.h"
 
 /* If the leader has not called so long after a key has changed, it is told again that the client waits. */
@@ -15,8 +16,6 @@
 /* If a node says nothing of a client so long after the call, it is the next one's turn. Between far regions the
  * election timeout is longer, and counts. */
 #define ANSWER_MS 500u
-/* For the clients of other nodes. Those for whom there is no room compete for elements. */
-#define LINE_BYTES_MAX (64u << 20)
 
 /* A client of another node, as the leader knows it. */
 struct remote_waiter {
@@ -274,7 +273,7 @@ static void try_cb(struct wait *wait)
     }
 }
 
-/* NULL: there is no room. */
+/* NULL: there is no room. Such a client competes for elements. */
 static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *group, uint64_t node,
                                         const struct waiter_message *m)
 {
@@ -284,7 +283,8 @@ static struct waiter *remote_waiter_new(struct blocks *blocks, struct group *gro
         bytes += m->names[i].iov_len;
     }
     bytes += sizeof(struct remote_waiter) + m->n_names * sizeof(struct waited_key);
-    struct remote_waiter *r = blocks->remote.bytes + bytes <= LINE_BYTES_MAX ? calloc(1, bytes) : NULL;
+    struct remote_waiter *r =
+        account_reserve(blocks->sessions->config->account, blocks->remote.bytes, bytes) ? calloc(1, bytes) : NULL;
     if (r == NULL) {
         return NULL;
     }

@@ -1,0 +1,65 @@
+#include "cmd/lockstepd/executor/work/shed.h"
+
+#include <string.h>
+
+#include "cmd/lockstepd/executor/internal.h"
+#include "cmd/lockstepd/executor/render.h"
+#include "store/address_space.h"
+#include "store/reply_discard.h"
+
+static size_t reply_bytes(struct store_reply *sink)
+{
+    const struct reply_record *record = reply_record_of(sink);
+
+    return sink->ops == &render_ops ? render_written((struct render *)sink) : record != NULL ? record->len : 0;
+}
+
+/* False: the sink is of a kind that can't take a reply back. */
+static bool take_back(struct store_reply *sink)
+{
+    struct reply_record *record = reply_record_of(sink);
+
+    if (record != NULL) {
+        reply_record_clear(record);
+    } else if (sink->ops == &render_ops) {
+        render_take_back((struct render *)sink);
+    }
+    return record != NULL || sink->ops == &render_ops;
+}
+
+bool shed_check(struct executor *ex, uint64_t now_us)
+{
+    struct shed *shed = &ex->work.shed;
+
+    if (shed->sink == NULL || shed->ops != NULL) {
+        return shed->ops != NULL;
+    }
+    const bool writes = ex->work.request->state == EXEC_WRITE && !store_is_reading(ex->config.store);
+    if (!writes && shed->claim.due_us != 0) {
+        store_give_back(ex->config.store); /* a store that is always busy is never tidied */
+    }
+    /* What a write adds to the data is no reason to lose a short reply. */
+    if (writes && reply_bytes(shed->sink) < ACCOUNT_LARGE_BYTES) {
+        account_claim_end(ex->config.account, &shed->claim);
+        return false;
+    }
+    if (account_claim_check(ex->config.account, &shed->claim, now_us) || !take_back(shed->sink)) {
+        return false;
+    }
+    shed->ops = shed->sink->ops;
+    shed->sink->ops = &reply_discard_ops;
+    return true;
+}
+
+void shed_finish(struct executor *ex, const struct exec_request *request)
+{
+    struct shed *shed = &ex->work.shed;
+
+    account_claim_end(ex->config.account, &shed->claim);
+    if (shed->ops != NULL) {
+        const char *error = queue_reply_lost(request);
+        shed->sink->ops = shed->ops;
+        shed->ops = NULL;
+        shed->sink->ops->error(shed->sink, error, strlen(error));
+    }
+}

@@ -1,0 +1,28 @@
+/* Inside the executor: charges the command that is being executed to the node's account (util/account.h), and sheds its
+ * reply if it takes too much. A read is given up then. A write is applied in any case, and loses only its reply. */
+#ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_SHED_H
+#define LOCKSTEP_LOCKSTEPD_EXECUTOR_WORK_SHED_H
+
+#include "cmd/lockstepd/executor/request.h"
+#include "cmd/lockstepd/util/account.h"
+
+struct shed {
+    /* public */
+    struct store_reply *sink; /* of work.request; may be NULL */
+    struct account_claim claim;
+    /* private */
+    const struct store_reply_ops *ops; /* the sink's own, while it discards; NULL: the reply was not shed */
+};
+
+/* Call it while work.request takes long. True: its reply was shed, now or before. */
+bool shed_check(struct executor *ex, uint64_t now_us);
+void shed_finish(struct executor *ex, const struct exec_request *request);
+/* The request has been executed. If its reply was shed, the sink gets an error instead. */
+static inline void shed_end(struct executor *ex, const struct shed *shed, const struct exec_request *request)
+{
+    if (shed->claim.due_us != 0) {
+        shed_finish(ex, request);
+    }
+}
+
+#endif

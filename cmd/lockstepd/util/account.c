@@ -1,0 +1,112 @@
+#include "cmd/lockstepd/util/account.h"
+
+#include <assert.h>
+
+/* A measurement takes some microseconds, so it is repeated only after so many bytes, or so much work. */
+#define UNMEASURED_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
+#define CLAIM_INTERVAL_US 1000u
+
+static uint64_t less(uint64_t bytes, uint64_t taken)
+{
+    return bytes > taken ? bytes - taken : 0;
+}
+
+static void measure(struct account *a)
+{
+    a->used_bytes = a->measure(a->ctx);
+    a->granted_bytes = 0;
+}
+
+static void trim(struct account *a)
+{
+    a->trim(a->ctx);
+    a->is_trimmed = true;
+    measure(a);
+}
+
+uint64_t account_free(const struct account *a)
+{
+    return a != NULL ? less(a->limit_bytes, a->used_bytes + a->granted_bytes) : UINT64_MAX;
+}
+
+void account_tick(struct account *a, uint64_t limit_bytes, uint64_t data_bytes)
+{
+    a->limit_bytes = limit_bytes;
+    a->data_bytes = data_bytes;
+    measure(a);
+    if (less(a->used_bytes, data_bytes) > account_free(a)) {
+        trim(a); /* the data grows without asking, and can't reuse what the allocator keeps */
+    }
+    a->is_trimmed = false;
+}
+
+bool account_grants(struct account *a, uint64_t held, uint64_t more)
+{
+    const uint64_t needed = held + 2 * more;
+
+    if (a == NULL || held + more < ACCOUNT_LARGE_BYTES) {
+        return true;
+    }
+    if (a->granted_bytes + more > UNMEASURED_BYTES_MAX || needed > account_free(a)) {
+        measure(a);
+    }
+    if (needed > account_free(a) && !a->is_trimmed) {
+        trim(a);
+    }
+    if (needed > account_free(a)) {
+        return false;
+    }
+    a->granted_bytes += more;
+    return true;
+}
+
+bool account_reserve(struct account *a, uint64_t held, uint64_t more)
+{
+    if (a == NULL || account_grants(a, held, more)) {
+        return true;
+    }
+    a->refusals++;
+    return false;
+}
+
+static void set_claim(struct account *a, struct account_claim *claim, uint64_t bytes)
+{
+    assert(a->claimed_bytes >= claim->bytes);
+    a->claimed_bytes = a->claimed_bytes - claim->bytes + bytes;
+    claim->bytes = bytes;
+}
+
+bool account_claim_check(struct account *a, struct account_claim *claim, uint64_t now_us)
+{
+    if (a == NULL || now_us < claim->due_us) {
+        return true;
+    }
+    const bool begins = claim->due_us == 0;
+    claim->due_us = now_us + CLAIM_INTERVAL_US;
+    if (begins) {
+        return true;
+    }
+    const uint64_t before = claim->bytes;
+    measure(a);
+    if (claim->base_bytes != 0) {
+        set_claim(a, claim, less(claim->bytes + a->used_bytes, claim->base_bytes));
+    }
+    const bool fits = claim->bytes <= before || account_reserve(a, claim->bytes, 0);
+    claim->base_bytes = a->used_bytes;
+    return fits;
+}
+
+void account_claim_resume(struct account *a, struct account_claim *claim)
+{
+    if (claim->due_us != 0) {
+        measure(a);
+        claim->base_bytes = a->used_bytes;
+    }
+}
+
+void account_claim_release(struct account *a, struct account_claim *claim)
+{
+    a->is_trimmed = a->is_trimmed && claim->bytes <= UNMEASURED_BYTES_MAX;
+    set_claim(a, claim, 0);
+    *claim = (struct account_claim){0};
+}

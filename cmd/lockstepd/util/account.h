@@ -1,0 +1,69 @@
+/* The node's one account of memory, from which every large buffer reserves.
+ *
+ * The balance is measured: it is what the operating system charges to the process. So nothing needs to be released,
+ * and a buffer that can't be refused, such as a committed entry, still leaves less for all others.
+ *
+ * There is one rule. A holder may grow while at least as much stays free as it then holds. That leaves room for one
+ * copy of its result, and for smaller holders. Holders below ACCOUNT_LARGE_BYTES are never refused.
+ *
+ * Knows nothing of the holders. A NULL account grants everything. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
+#define LOCKSTEP_LOCKSTEPD_UTIL_ACCOUNT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define ACCOUNT_LARGE_BYTES ((uint64_t)256 * 1024)
+
+/* Starts as zeros, with the public members set. */
+struct account {
+    /* public */
+    uint64_t (*measure)(void *ctx); /* bytes that the process uses now */
+    void (*trim)(void *ctx);        /* gives the allocator's free memory back to the system */
+    void *ctx;
+    /* public, read only */
+    uint64_t limit_bytes;
+    uint64_t used_bytes;    /* as last measured */
+    uint64_t data_bytes;    /* as of the last tick */
+    uint64_t claimed_bytes; /* of all claims */
+    uint64_t refusals;
+    /* private */
+    uint64_t granted_bytes; /* since the last measurement */
+    bool is_trimmed;        /* since the last tick, or the end of a large claim */
+};
+
+/* Call it at the start, and every 100 ms or so. `data_bytes` is the part of the process that is not buffers. */
+void account_tick(struct account *account, uint64_t limit_bytes, uint64_t data_bytes);
+/* As of the last measurement, less what was granted since. */
+uint64_t account_free(const struct account *account);
+
+/* True if a holder of `held` bytes may allocate `more` now. For work that waits otherwise. */
+bool account_grants(struct account *account, uint64_t held, uint64_t more);
+/* The same for work that fails otherwise, which counts as a refusal. */
+bool account_reserve(struct account *account, uint64_t held, uint64_t more);
+
+/* The memory of a running command or script. It allocates in too many places to reserve in each, so it is charged
+ * with the growth of the process while it runs. Starts as zeros. */
+struct account_claim {
+    /* public, read only */
+    uint64_t bytes;
+    uint64_t due_us; /* of the next measurement; 0: the claim has not begun */
+    /* private */
+    uint64_t base_bytes; /* the last measurement; 0: there was none */
+};
+
+/* Call it often: it measures once per millisecond, and not in the first. False: the work must free its memory. */
+bool account_claim_check(struct account *account, struct account_claim *claim, uint64_t now_us);
+/* Call it after other work has run, whose memory is not this claim's. */
+void account_claim_resume(struct account *account, struct account_claim *claim);
+/* For account_claim_end. */
+void account_claim_release(struct account *account, struct account_claim *claim);
+static inline void account_claim_end(struct account *account, struct account_claim *claim)
+{
+    if (claim->due_us != 0) {
+        account_claim_release(account, claim);
+    }
+}
+
+#endif

@@ -1,0 +1,90 @@
+#include "cmd/lockstepd/util/account.h"
+
+#include <check.h>
+
+#include "tests/unit/suite.h"
+
+#define MIB ((uint64_t)1024 * 1024)
+
+static struct account account;
+static uint64_t live, cached; /* bytes of the process: in use, and kept by the allocator */
+
+static uint64_t measure_cb(void *ctx)
+{
+    (void)ctx;
+    return live + cached;
+}
+
+static void trim_cb(void *ctx)
+{
+    (void)ctx;
+    cached = 0;
+}
+
+/* 100 MiB are free. */
+static void setup(void)
+{
+    account = (struct account){.measure = measure_cb, .trim = trim_cb};
+    live = 900 * MIB;
+    cached = 0;
+    account_tick(&account, 1000 * MIB, live);
+}
+
+START_TEST(a_holder_leaves_as_much_free_as_it_holds)
+{
+    ck_assert(!account_reserve(&account, 0, 51 * MIB));
+    ck_assert(account_reserve(&account, 0, 50 * MIB));
+    live += 50 * MIB;
+    ck_assert(!account_reserve(&account, 50 * MIB, MIB));
+    ck_assert(account_reserve(&account, 0, 25 * MIB));
+    ck_assert_uint_eq(account.refusals, 2);
+}
+END_TEST
+
+START_TEST(small_holders_are_never_refused)
+{
+    account_tick(&account, 800 * MIB, live);
+    ck_assert(account_reserve(&account, 0, ACCOUNT_LARGE_BYTES - 1));
+    ck_assert(!account_reserve(&account, 1, ACCOUNT_LARGE_BYTES - 1));
+}
+END_TEST
+
+START_TEST(free_memory_of_the_allocator_causes_no_refusal)
+{
+    cached = 90 * MIB;
+    ck_assert(account_reserve(&account, 0, 50 * MIB));
+}
+END_TEST
+
+START_TEST(a_claim_is_charged_only_while_its_work_runs)
+{
+    struct account_claim claim = {0};
+
+    ck_assert(account_claim_check(&account, &claim, 1000));
+    ck_assert(account_claim_check(&account, &claim, 2000));
+    live += 60 * MIB;
+    account_claim_resume(&account, &claim);
+    live += 20 * MIB;
+    ck_assert(account_claim_check(&account, &claim, 3000));
+    ck_assert_uint_eq(account.claimed_bytes, 20 * MIB);
+    live += MIB;
+    ck_assert(!account_claim_check(&account, &claim, 4000));
+    account_claim_end(&account, &claim);
+    ck_assert_uint_eq(account.claimed_bytes, 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("account");
+    TCase *tcase = tcase_create("all");
+
+    tcase_set_timeout(tcase, 60);
+    tcase_add_checked_fixture(tcase, setup, NULL);
+    tcase_add_test(tcase, a_holder_leaves_as_much_free_as_it_holds);
+    tcase_add_test(tcase, small_holders_are_never_refused);
+    tcase_add_test(tcase, free_memory_of_the_allocator_causes_no_refusal);
+    tcase_add_test(tcase, a_claim_is_charged_only_while_its_work_runs);
+    suite_add_tcase(suite, tcase);
+    return suite_run(suite);
+}
