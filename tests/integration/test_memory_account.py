@@ -1,0 +1,247 @@
+"""Full nodes of 1 GiB under the largest requests of all kinds. A file in a mount namespace stands in for the cgroup, so
+nothing kills a node: it fails the test if its peak resident memory exceeds the limit."""
+
+import collections
+import concurrent.futures
+import contextlib
+import json
+import os
+import random
+import re
+import statistics
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+import privileges
+from cluster import Client, Cluster, Node, RespError, lockstepd_path, sanitizer, wait_for
+from harness import Skip, expect, expect_equal, expect_same_content, test
+from test_memory import MIB, peak_bytes
+
+LIMIT = 1024 * MIB
+CLIENTS = 200
+REQUESTS = 2  # of each client
+TIMEOUT_S = 300
+VALUE_BYTES = 16 * MIB - 4096  # nearly max-entry-size
+SEED = int(os.environ.get("LOCKSTEP_TEST_SEED", "1"))
+IN_CGROUP = f"""exec unshare --mount sh -ec '
+    mount -t tmpfs none /sys; mkdir -p /sys/fs/cgroup; ln -s . /sys/fs/cgroup/memory
+    echo {LIMIT} >/sys/fs/cgroup/memory.max; exec "$@"' sh"""
+HUGE_JSON = ("JSON.GET", "document", "INDENT", " " * 8000, "$")
+HUGE_SCRIPT = "local t = {} for i = 1, 2400 do t[i] = ARGV[1] .. i end return t"
+
+Command = tuple[Any, ...]
+SMALL: list[Command] = [("INFO", "memory"), ("GET", "small"), ("DEL", "nothing")]
+
+
+def need_real_sizes() -> None:
+    if sanitizer():
+        raise Skip("a sanitizer multiplies the resident memory")
+
+
+@contextlib.contextmanager
+def full_cluster(size: int, policy: str = "volatile-lru") -> Iterator[Cluster]:
+    need_real_sizes()
+    privileges.require(privileges.PRIVATE_MOUNT)
+    cluster = Cluster(size, flags=["--election-timeout-ms", "5000"])
+    cluster.binary = os.path.join(cluster.dir, "lockstepd-limited")
+    with open(cluster.binary, "w") as script:
+        script.write(f'#!/bin/sh\n{IN_CGROUP} "{os.path.abspath(lockstepd_path())}" "$@"\n')
+    os.chmod(cluster.binary, 0o700)
+    with cluster:
+        with cluster.leader().client(TIMEOUT_S) as client:
+            fill(client, int(cluster.leader().info("memory")["maxmemory"]))
+            client.call("CONFIG", "SET", "maxmemory-policy", policy)
+        yield cluster
+
+
+def fill(client: Client, maxmemory: int) -> None:
+    """The keys that the requests read, then evictable ones until -OOM."""
+    expect(LIMIT // 2 < maxmemory < LIMIT, "the node has not found its limit: maxmemory is %d", maxmemory)
+    client.call("SETRANGE", "string", VALUE_BYTES - 1, "x")
+    client.call("SETRANGE", "huge", 100 * MIB, "x")
+    client.call("MSET", "left", "ab" * 2000, "right", "ba" * 2000, "small", "1")
+    client.call("JSON.SET", "document", "$", json.dumps(["j" * 500] * 15000))
+    client.call("FT.CREATE", "index", "PREFIX", 1, "row:", "SCHEMA", "n", "NUMERIC")
+    for i in range(60):
+        client.call("HSET", f"row:{i}", "n", i, "text", b"t" * MIB)
+    members = [b"%01000d" % i for i in range(15000)]
+    client.call("SADD", "set", *members)
+    client.call("RPUSH", "list", *members)
+    client.call("ZADD", "sorted", *[word for member in members for word in (1, member)])
+    replies = client.pipeline([command for i in range(LIMIT // (2 * MIB)) for command in add_filler(f"filler:{i}")])
+    expect_equal(getattr(replies[-2], "code", None), "OOM", "the error at maxmemory")
+
+
+def add_filler(name: str) -> list[Command]:
+    return [("SETRANGE", name, 2 * MIB - 4096, "x"), ("EXPIRE", name, 10000)]
+
+
+def transaction(*commands: Command) -> list[Command]:
+    return [("MULTI",), *commands, ("EXEC",)]
+
+
+def largest_requests() -> dict[str, list[Command]]:
+    """Writes add no more than their entries hold: the evictions for larger ones would leave the node half empty."""
+    value = b"v" * VALUE_BYTES
+    return {
+        "SET": [("SET", "written", value, "EX", 10000)],
+        "SET GET": [("SET", "string", value, "GET")],
+        "SETRANGE": transaction(("SETRANGE", "padded", VALUE_BYTES, "x"), ("EXPIRE", "padded", 10000)),
+        "APPEND": [("APPEND", "huge", b"a" * 100000)],
+        "COPY": [("COPY", "string", "copy", "REPLACE")],
+        "BITOP": [("BITOP", "NOT", "copy", "string")],
+        "HSET": [("HSET", "hash", *[b"%0500d" % i for i in range(30000)])],
+        "XADD": [("XADD", "stream", "MAXLEN", 1, "*", "field", value)],
+        "JSON.SET": [("JSON.SET", "tree", "$", json.dumps([{"a": "j" * 100}] * 140000))],
+        "ZUNIONSTORE": [("ZUNIONSTORE", "union", 2, "sorted", "set")],
+        "PUBLISH": [("PUBLISH", "channel", value)],
+        "ECHO": [("ECHO", value * 3)],
+        "too large": [("SET", "never", value * 16)],
+        "EXISTS": [("EXISTS", *[b"key"] * 1000000)],
+        "GET": [("GET", "string")],
+        "GET huge": [("GET", "huge")],
+        "MGET": [("MGET", *["string"] * 15)],
+        "pipeline": [("GET", "string"), ("DEL", "nothing")] * 6,
+        "DUMP": [("DUMP", "huge")],
+        "LCS": [("LCS", "left", "right")],
+        "SORT": [("SORT", "list", "ALPHA", *["GET", "#"] * 15)],
+        "SRANDMEMBER": [("SRANDMEMBER", "set", -250000)],
+        "ZUNION": [("ZUNION", 2, "sorted", "set")],
+        "JSON.GET": [HUGE_JSON],
+        "FT.SEARCH": [("FT.SEARCH", "index", "*", "LIMIT", 0, 100)],
+        "MULTI writes": transaction(*[("SET", f"part:{i}", value[:MIB], "EX", 10000) for i in range(15)]),
+        "MULTI reads": transaction(("DEL", "nothing"), *[("GET", "string")] * 15),
+        "MULTI JSON": transaction(("DEL", "nothing"), HUGE_JSON),
+        "script memory": [("EVAL", HUGE_SCRIPT, 0, "s" * 100000)],
+        "script reads": [("EVAL", "return redis.call('MGET', KEYS[1], KEYS[1])", 1, "huge")],
+        "script writes": [("EVAL", "for i = 1, 3 do redis.call('SET', 'made:' .. i, ARGV[1], 'EX', 10000) end", 0, value)],
+    }
+
+
+def skip_reply(client: Client) -> str:
+    """Reads a reply without keeping it. Returns the code of its error, or "ok"."""
+    left, outcome = 1, "ok"
+    while left > 0:
+        line = client.reader.readline()
+        if not line.endswith(b"\r\n"):
+            raise EOFError
+        left += max(int(line[1:]), 0) - 1 if line[:1] == b"*" else -1
+        if line[:1] == b"-":
+            outcome = line[1:].split()[0].decode()
+        elif line[:1] == b"$" and line != b"$-1\r\n":
+            for rest in range(int(line[1:]) + 2, 0, -MIB):
+                if len(client.reader.read(min(rest, MIB))) < min(rest, MIB):
+                    raise EOFError
+    return outcome
+
+
+def encode(commands: list[Command]) -> tuple[bytes, int]:
+    return b"".join(Client.encode(*command) for command in commands), len(commands)
+
+
+def send(node: Node, request: bytes, n_replies: int) -> str:
+    """The node may disconnect a large client. It may not leave one waiting."""
+    with node.client(TIMEOUT_S) as client:
+        try:
+            client.socket.sendall(request)
+            return [skip_reply(client) for _ in range(n_replies)][-1]
+        except (ConnectionError, EOFError):
+            return "closed"
+
+
+def stand_by(node: Node, command: Command, done: threading.Event) -> list[Any]:
+    """A small request never lacks memory, and its connection stays. On a slow machine, a forwarded one may time out in the
+    leader's queue. Returns the replies."""
+    replies = []
+    with node.client(TIMEOUT_S) as client:
+        while not done.wait(0.2):
+            try:
+                replies.append(client.once(*command))
+            except RespError as error:
+                expect("overloaded" in str(error), "%s at %r gave %s", command[0], node, error)
+            expect_within_limit(node)
+    return replies
+
+
+def expect_within_limit(node: Node) -> None:
+    node.check_alive()
+    expect(peak_bytes(node) <= LIMIT, "%r has used %d MiB (seed %d)", node, peak_bytes(node) // MIB, SEED)
+
+
+def survive_mix(cluster: Cluster) -> str:
+    requests = {kind: encode(commands) for kind, commands in largest_requests().items()}
+    rng, done = random.Random(SEED), threading.Event()
+    plan = [(rng.choice(cluster.nodes), rng.choice(list(requests))) for _ in range(CLIENTS * REQUESTS)]
+
+    def run(number: int) -> str:
+        node, kind = plan[number]
+        if done.is_set():
+            return "skipped"
+        outcome = send(node, *requests[kind])
+        send(node, *encode(add_filler(f"refill:{number}")))  # keeps the nodes full
+        return outcome
+
+    with concurrent.futures.ThreadPoolExecutor(CLIENTS + len(SMALL) * len(cluster.nodes)) as pool:
+        bystanders = [pool.submit(stand_by, node, command, done) for node in cluster.nodes for command in SMALL]
+        for bystander in bystanders:
+            bystander.add_done_callback(lambda _: done.set())
+        try:
+            outcomes = list(pool.map(run, range(len(plan))))
+        finally:
+            done.set()
+    for node in cluster.nodes:
+        expect_within_limit(node)
+    small = [bystander.result() for bystander in bystanders]
+    expect(all(small), "a bystander was never answered")
+    data = statistics.median(int(re.findall(rb"mem_logical:(\d+)", info)[0]) for info in small[0])
+    expect_same_content(cluster)
+    wait_for(lambda: all(send(node, *requests["GET"]) == "ok" for node in cluster.nodes), what="large reads to work again")
+    return (f"peaks {[peak_bytes(node) // MIB for node in cluster.nodes]} MiB, median data {data / MIB:.0f} MiB, "
+            f"{dict(collections.Counter(outcomes))}, small requests {[len(replies) for replies in small]}")
+
+
+@test
+def errors_for_lack_of_memory_say_what_was_executed() -> None:
+    """A read and a script are refused. A transaction is applied, and loses its reply. The connection stays in step."""
+    with full_cluster(3) as cluster:
+        for count, node in enumerate(cluster.nodes, 1):
+            with node.client(TIMEOUT_S) as client:
+                for commands, code in (
+                    ([HUGE_JSON], "TRYAGAIN"),
+                    ([("DEL", "nothing"), HUGE_JSON, ("DEL", "nothing")], "TRYAGAIN"),
+                    ([("EVAL", "redis.call('INCR', 'count') " + HUGE_SCRIPT, 0, "s" * 100000)], "TRYAGAIN"),
+                    ([("EVAL", "redis.call('INCR', 'count') return redis.call('GET', 'huge')", 0)], "TRYAGAIN"),
+                    (transaction(("GET", "string"), HUGE_JSON, ("INCR", "count")), "UNKNOWN"),
+                ):
+                    codes = [reply.code for reply in client.pipeline(commands) if isinstance(reply, RespError)]
+                    expect_equal(codes, [code], f"errors of {commands[0][0]} at {node}")
+                expect_equal(int(client.call("GET", "count")), count, "executed increments")
+            expect_within_limit(node)
+        expect(int(cluster.leader().info("memory")["mem_account_refusals"]) > 0, "INFO counts no refusal")
+        expect_same_content(cluster)
+
+
+@test
+def a_huge_string_is_not_held_twice_while_it_grows() -> None:
+    need_real_sizes()
+    with Cluster(1) as cluster, cluster.nodes[0].client() as client:
+        offsets = range(100 * MIB, 0, -7 * MIB - 1)
+        for offset in offsets:
+            client.call("SETRANGE", "huge", offset, "x")
+        client.call("SETRANGE", "huge", 120 * MIB, "y")
+        expect_equal({client.call("GETRANGE", "huge", offset, offset) for offset in offsets}, {b"x"}, "the moved bytes")
+        expect(peak_bytes(cluster.nodes[0]) < 180 * MIB, "the peak is %d MiB", peak_bytes(cluster.nodes[0]) // MIB)
+
+
+@test
+def a_full_node_survives_the_largest_requests() -> str:
+    """Without eviction the data stays at maxmemory throughout."""
+    with full_cluster(1, "noeviction") as cluster:
+        return survive_mix(cluster)
+
+
+@test
+def three_full_nodes_survive_the_largest_requests() -> str:
+    with full_cluster(3) as cluster:
+        return survive_mix(cluster)
