@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_TESTS_SIM_SIM_KNOBS_H
 #define LOCKSTEP_TESTS_SIM_SIM_KNOBS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "cmd/lockstepd/util/work_limits.h"

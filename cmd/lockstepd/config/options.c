@@ -166,8 +166,7 @@ static const struct config_option options[] = {
      "Eviction policy, for when the data reaches maxmemory. noeviction: writes that add data get -OOM. Otherwise the "
      "leader evicts keys: of all keys, or of those with a time to live (volatile), the least recently used (lru), the "
      "least "
-     "often used (lfu), any, or the one that expires first (ttl). Other nodes report a sample of their reads "
-     "to it."},
+     "often used (lfu), any, or the one that expires first (ttl). The reads of all nodes count."},
     {"maxmemory-clients", CONFIG_SIZE64, FIELD(maxmemory_clients), 0, 1024 * TIB, "0", CONFIG_NODE,
      "Memory for requests and unread replies of all clients together. Above it, the client that uses most is "
      "disconnected. 0: an eighth of the memory that this node may use, or client-output-limit if that is more; down to "

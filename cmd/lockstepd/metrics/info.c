@@ -267,9 +267,6 @@ void run_info(struct call *call)
             buffer_printf(&text, "%s# %s\r\n", text.len > 0 ? "\r\n" : "", row->name);
         } else if (wanted && !row->is_other && condition_holds(row->when, &s)) {
             field_write(&text, row, &s);
-            if (strcmp(row->name, "mem_entries") == 0) {
-                info_account_write(&text, &s, s.groups);
-            }
         }
     }
     call_text(call, &text);
