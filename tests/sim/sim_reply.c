@@ -49,6 +49,13 @@ static void reply_bytes(struct store_reply *r, const void *data, size_t len)
     add(r, SIM_VALUE_BULK, 0, data, len);
 }
 
+/* For compressed strings. Up to this length they come in one piece. */
+static void reply_bytes_begin(struct store_reply *r, size_t len)
+{
+    (void)r;
+    assert(len > 0 && len <= 256 * 1024);
+}
+
 static void reply_nil(struct store_reply *r)
 {
     add(r, SIM_VALUE_NIL, 0, NULL, 0);
@@ -79,6 +86,8 @@ static const struct store_reply_ops ops = {
     .error = reply_error_text,
     .integer = reply_int,
     .bulk = reply_bytes,
+    .bulk_begin = reply_bytes_begin,
+    .bulk_piece = reply_bytes,
     .null = reply_nil,
     .null_array = reply_nil,
     .aggregate = reply_aggregate,

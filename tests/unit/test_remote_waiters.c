@@ -1,5 +1,6 @@
 /* Clients that wait at other nodes than the leader: what nodes tell each other, and what happens without an answer. */
 #include "cmd/lockstepd/node/links/waiter_message.h"
+#include "cmd/lockstepd/util/account.h"
 #include "tests/unit/fake_node.h"
 #include "tests/unit/suite.h"
 
@@ -374,11 +375,25 @@ START_TEST(a_new_client_gets_what_is_left_for_it)
 }
 END_TEST
 
+static uint64_t measure_cb(void *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
+static void trim_cb(void *ctx)
+{
+    (void)ctx;
+}
+
 START_TEST(the_line_has_a_bound)
 {
+    struct account account = {.measure = measure_cb, .trim = trim_cb};
     static char name[WAITER_BYTES_MAX];
     struct waiter_message m = {.type = WAITER_STANDS, .term = fake_term, .n_names = 1};
 
+    account_tick(&account, 64u << 20, 0);
+    fake_config.account = &account;
     m.names[0] = (struct iovec){name, sizeof name};
     for (; n_sent == 0; m.ticket++) {
         ck_assert_uint_lt(m.ticket, 2000);
@@ -388,6 +403,7 @@ START_TEST(the_line_has_a_bound)
     fake_callbacks.linked(fake_callbacks.ctx, &fake_groups[0], 2, false); /* forgets them */
     receive(3, &m);
     assert_silence();
+    fake_config.account = NULL;
 }
 END_TEST
 
