@@ -91,6 +91,7 @@ struct conn {
     uint32_t turn_requests;       /* ... give so many requests */
     bool waits_memory;            /* for a grant */
     size_t granted;               /* bytes of input that it may buffer */
+    size_t stride_end;            /* buffered bytes at which `heard_ms` is renewed */
     struct list all, greeting, intake;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;

@@ -1,13 +1,15 @@
 /* Backpressure for large input. A connection that has buffered CONN_LARGE_BYTES joins a queue, and is read further only
  * as far as memory was granted to it. Meanwhile TCP holds its client back.
  *
- * Half-read requests can't deadlock: the head of the queue needs no grant. A connection whose client stalls leaves the
- * queue with its grant, and joins the end when it sends again. What these two rules let in is bounded by `crowded`. */
+ * Half-read requests can't deadlock: the head of the queue needs no grant. A connection whose client is slow loses its
+ * place and its grant, and joins the end when it sends again. What these two rules let in is bounded by `crowded`. */
 #include "net/conn.h"
 
 /* An announced length costs a client nothing, so one grant is limited. */
 #define GRANT_BYTES_MAX ((size_t)16 * 1024 * 1024)
-#define STALL_MS 500u
+/* A client is slow if it takes so long for so many bytes. */
+#define STRIDE_MS 500u
+#define STRIDE_BYTES ((size_t)4 * 1024 * 1024)
 
 static size_t unused_grant(const struct conn *conn)
 {
@@ -47,12 +49,16 @@ static void set_waiting(struct conn *conn, bool waits)
 bool conn_intake_allows(struct conn *conn)
 {
     struct server *server = conn->server;
+    const size_t buffered = resp_reader_buffered(conn->reader);
+    if (list_empty(&conn->intake) || conn->waits_memory || buffered >= conn->stride_end) {
+        conn->heard_ms = uv_now(server->config.loop);
+        conn->stride_end = buffered + STRIDE_BYTES;
+    }
     if (list_empty(&conn->intake)) {
         server->promised = list_empty(&server->intake) ? 0 : server->promised;
         list_push(&server->intake, &conn->intake);
         conn_sweep_start(server);
     }
-    conn->heard_ms = uv_now(server->config.loop);
     set_waiting(conn, unused_grant(conn) == 0 && !grant(conn));
     return !conn->waits_memory;
 }
@@ -75,7 +81,7 @@ static void drop_finished(struct server *server)
         struct conn *conn = LIST_OWNER(l, struct conn, intake);
         next = l->next;
         if (conn->state != CONN_OPEN || resp_reader_buffered(conn->reader) < CONN_LARGE_BYTES ||
-            (!conn->waits_memory && now - conn->heard_ms >= STALL_MS))
+            (!conn->waits_memory && now - conn->heard_ms >= STRIDE_MS))
             conn_intake_leave(conn);
         server->promised += unused_grant(conn);
     }

@@ -1,5 +1,6 @@
 """Clients at the bounds of a node: too many of them, requests that are too large, replies that nobody reads."""
 
+import concurrent.futures
 import os
 import resource
 import stat
@@ -122,3 +123,21 @@ def a_long_echo_is_whole_and_leaves_the_store_alone() -> None:
     with Cluster(1) as cluster, cluster.nodes[0].client() as client:
         for command in ("ECHO", "PING"):
             expect(client.pipeline([(command, text), ("SET", "k", "v")]) == [text, "OK"], "wrong replies after %s", command)
+
+
+@test
+def a_slow_upload_does_not_hold_up_other_large_requests():
+    """A stalled client holds the memory for input, so only the head of the queue is read."""
+    with Cluster(1, flags=["--maxmemory-clients", "48mb"]) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+        node = cluster.leader()
+        with node.client() as stalled, node.client() as slow:
+            stalled.socket.sendall(b"*2\r\n$4\r\nECHO\r\n$26000000\r\n" + b"x" * 25900000)
+            wait_for(lambda: int(node.info()["mem_clients_normal"]) > 25900000, what="the stalled client's input")
+            slow.socket.sendall(b"*2\r\n$4\r\nECHO\r\n$10000000\r\n" + b"x" * 1000000)
+            wait_for(lambda: int(node.info()["mem_clients_normal"]) > 26800000, what="the slow client's input")
+            other = pool.submit(node.call, "SET", "k", "v" * 2000000)
+            for _ in range(290):
+                if concurrent.futures.wait([other], 0.1).done:
+                    break
+                slow.socket.sendall(b"x" * 30000)
+            expect_equal(other.done() and other.result(), "OK", "the reply while the upload lasts")
