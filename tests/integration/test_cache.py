@@ -79,3 +79,17 @@ def the_console_plots_the_hit_ratio_of_other_nodes_too():
                  what="the hit ratio with four times the memory")
         photograph(window, "sizing")
         expect_equal(window.complaints(), [], "errors in the browser")
+
+
+@test
+def reads_of_few_volatile_keys_count_among_many_persistent_ones():
+    with Cluster(1, flags=["--maxmemory-policy", "volatile-lru"]) as cluster, cluster.leader().client() as client:
+        client.call("EVAL", "for i = 1, 150000 do redis.call('SET', 'p' .. i, 1) end", 0)
+        client.write_all([("SET", i, "v" * 8000, "EX", 9999) for i in range(1000)])
+        client.call("CONFIG", "SET", "maxmemory", int(cluster.leader().info()["mem_logical"]) + 300000)
+        read = range(0, 1000, 5)
+        client.pipeline([("STRLEN", i) for i in read])
+        for i in range(1000, 1400):
+            client.call("SET", i, "v" * 8000, "EX", 9999)
+        expect(int(cluster.leader().info()["evicted_keys"]) > 300, "too few keys were evicted")
+        expect(client.call("EXISTS", *read) >= 190, "keys that were read have been evicted")

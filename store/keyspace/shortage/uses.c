@@ -10,7 +10,7 @@
 #include "store/search.h"
 
 /* The clock follows the traffic, so the policy works alike at any request rate. It ticks when 1/USED_PART of all keys
- * have been used, or 1/EVICTED_PART of those that the policy may evict have been evicted. */
+ * or of the evictable ones have been used, or 1/EVICTED_PART of the latter have been evicted. */
 #define USED_PART 64u
 #define EVICTED_PART 64u
 /* A burst says little about the future, so only one use in each period of so many ticks is sure to count. */
@@ -34,7 +34,7 @@ struct uses {
     struct recency recency;
     struct score_tuner tuner;
     uint64_t random;
-    uint64_t uses_left, evictions; /* of the current tick */
+    uint64_t uses_left, volatile_uses_left, evictions; /* of the current tick */
     struct {
         uint64_t offered, evictions; /* since the last one was taken */
         bool is_urgent;
@@ -83,6 +83,12 @@ static uint64_t evictable_keys(const struct store *store)
     return store_policy_is_volatile(store->policy) ? store_keys_with_deadline(store) : store_keys(store);
 }
 
+/* A tick sweeps a part of the table, which must not dominate if very few keys are evictable. */
+static uint64_t tick_events_min(const struct uses *u)
+{
+    return u->recency.n_buckets / 4096;
+}
+
 static struct curve_moment moment_of(const struct store *store)
 {
     return (struct curve_moment){store->uses->recency.tick, store->time_ms, store_memory(store)};
@@ -94,6 +100,7 @@ __attribute__((noinline)) static void tick(struct store *store)
     const uint64_t n_keys = store_keys(store);
 
     u->uses_left = n_keys / USED_PART;
+    u->volatile_uses_left = evictable_keys(store) / USED_PART + tick_events_min(u) + 1;
     u->evictions = 0;
     recency_tick(&u->recency, n_keys);
     if (curve_is_stale(&u->curve)) {
@@ -244,6 +251,9 @@ __attribute__((always_inline)) static inline void note(struct store *store, uint
     const unsigned reuses = u->counts_reuses && record != NULL ? next_reuses(u, record) : 0;
     const bool has_changed = update(store, hash, record, reuses);
 
+    if (has_changed && key_has_deadline(key) && u->volatile_uses_left-- == 0) {
+        tick(store);
+    }
     if (has_changed && !store->applying) { /* every replica sees the uses in entries */
         offer(u, hash >> 8 << 8 | (u->counts_reuses ? COUNT_NEW + reuses : 0));
     }
@@ -291,8 +301,7 @@ void uses_note_eviction(struct store *store, uint64_t hash)
     }
     u->report.is_urgent = unreported >= REPORT_EVICTIONS_MAX ||
                           (unreported >= REPORT_EVICTIONS_MIN && unreported > n_keys / EVICTED_PART);
-    /* A tick sweeps a part of the table, which must not dominate if very few keys are evictable. */
-    if (++u->evictions > n_keys / EVICTED_PART + u->recency.n_buckets / 4096) {
+    if (++u->evictions > n_keys / EVICTED_PART + tick_events_min(u)) {
         tick(store);
     }
 }
