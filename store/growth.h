@@ -22,6 +22,8 @@ uint64_t store_growth_bound(struct store_growth *growth, const struct store_requ
 bool store_growth_is_rough(const struct store_growth *growth);
 /* The request that was asked about last does not go into the log: forget it. */
 void store_growth_refused(struct store_growth *growth);
+/* This entry will get writes that are not known yet, such as those of a script. */
+void store_growth_expect_trial(struct store_growth *growth, uint64_t entry);
 /* The entries up to this number are applied, or never will be. */
 void store_growth_settled(struct store_growth *growth, uint64_t entry);
 /* Is there a write, not settled yet, whose bound leaves out the memory that a value has already? If an earlier write

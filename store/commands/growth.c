@@ -57,6 +57,7 @@ struct store_growth {
     uint64_t relying;   /* the newest entry with a write that relies on the memory of a value */
     uint64_t swapping;  /* the newest entry that exchanges databases */
     uint64_t replacing; /* ... that gives a key the value of another one, or of a payload */
+    uint64_t trying;    /* ... whose writes a trial decides */
     uint64_t rough;     /* ... with a rough bound */
     struct noted values[VALUES];
     /* To forget a request that is refused. */
@@ -277,33 +278,36 @@ void growth_note_keep(struct store_growth *g, struct iovec name, struct growth_n
 
 /* --- Commands ----------------------------------------------------------------------------------------------------- */
 
-/* An edit expands a compressed string. Returns what that may add, and counts it in `size`. */
-static uint64_t expand(struct store_growth *g, struct size *size)
+/* What an edit may add by expanding a compressed string. That is rough: an earlier edit may do it first, and an earlier
+ * write may give the key any string. */
+static uint64_t expansion_of(struct store_growth *g, struct iovec name)
 {
+    bool is_unknown;
     if (!keyspace_has_compressed(g->store)) {
         return 0;
     }
-    const uint64_t most = size->most < COMPRESSED_PLAIN_MAX ? size->most : COMPRESSED_PLAIN_MAX;
-    const uint64_t more = most > size->counted ? most - size->counted : 0;
-    size->counted += more;
+    const struct key *key = growth_key(g, name, &is_unknown);
+    const uint64_t known = key != NULL && key_is_compressed(key) ? key_value_bytes(key) - key_value(key).iov_len : 0;
+    const uint64_t bytes = is_unknown || g->trying > g->settled ? COMPRESSED_PLAIN_MAX : known;
     g->relying = g->entry; /* an earlier SET counts with its plain size, and may take less */
-    return more;
+    g->is_rough = g->is_rough || bytes > 0;
+    return bytes;
 }
 
 uint64_t growth_append(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
-    struct size size = size_of(g, argv[1]);
-    const uint64_t more = argv[2].iov_len, expanded = expand(g, &size);
+    const uint64_t more = argv[2].iov_len;
+    const struct size size = size_of(g, argv[1]);
     (void)argc;
     note_change(g, g->database, argv[1], size, without_scores(size.counted + more, size.most + more));
-    return KEYSPACE_KEY_BYTES + argv[1].iov_len + expanded + more;
+    return KEYSPACE_KEY_BYTES + argv[1].iov_len + expansion_of(g, argv[1]) + more;
 }
 
 /* The string `name` will be at least `end` bytes long. */
 static uint64_t grow_to(struct store_growth *g, struct iovec name, uint64_t end)
 {
-    struct size size = size_of(g, name);
-    const uint64_t expanded = expand(g, &size);
+    const struct size size = size_of(g, name);
+    const uint64_t expanded = end < COMPRESSED_PLAIN_MAX ? expansion_of(g, name) : 0;
     note_change(g, g->database, name, size, without_scores(larger(size.counted, end), end));
     if (size.counted > 0) {
         g->relying = g->entry;
@@ -887,6 +891,11 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
 bool store_growth_is_rough(const struct store_growth *g)
 {
     return g->is_rough && !g->uses_indexes; /* a trial has no indexes */
+}
+
+void store_growth_expect_trial(struct store_growth *g, uint64_t entry)
+{
+    g->trying = larger(g->trying, entry);
 }
 
 void store_growth_settled(struct store_growth *g, uint64_t entry)

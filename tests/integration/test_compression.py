@@ -8,6 +8,7 @@ from shards import key_slot, sharded_test
 
 STEADY = ["--election-timeout-ms", "2000"]
 ON = ["--compress-strings", "yes"]
+RENAME_ALL = "for i = 0, 59 do redis.call('RENAME', i, 'new' .. i) end"
 SET_AND_GET = "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[2])"
 
 
@@ -47,9 +48,10 @@ def edits_of_compressed_strings_stay_within_maxmemory(cluster):
     with cluster.leader().client() as client:
         for i in range(60):
             client.call("SET", i, b"x" * 1000000)
-        replies = client.pipeline([["APPEND", i, "y"] for i in range(60)])
+        expect_equal(client.pipeline([["BITFIELD", i, "GET", "u8", 0] for i in range(60)]), [[ord("x")]] * 60, "reads")
+        replies = client.pipeline([["EVAL", RENAME_ALL, 0]] + [["APPEND", f"new{i}", "y"] for i in range(60)])[1:]
         expect_equal({reply.code if isinstance(reply, RespError) else reply for reply in replies}, {1000001, "OOM"}, "replies")
-        expect(sum(client.call("MEMORY", "USAGE", i) for i in range(60)) <= 8 << 20, "the data is above maxmemory")
+        expect(sum(client.call("MEMORY", "USAGE", f"new{i}") for i in range(60)) <= 8 << 20, "the data is above maxmemory")
 
 
 @sharded_test([1, 1], flags=ON + STEADY)

@@ -234,16 +234,17 @@ static uint64_t bound_of(struct store_growth *growth, const char *script)
     return store_growth_bound(growth, &request, 1);
 }
 
-START_TEST(admission_counts_the_expansion_of_an_edit_once)
+START_TEST(admission_counts_the_expansion_of_an_edit)
 {
     static const char *const edits[] = {"APPEND b x", "SETRANGE b 0 x", "SETBIT b 0 1", "BITFIELD b SET u8 0 1"};
     struct store_growth *growth = store_growth_new(packed.probe.store);
 
     make_text(TEXT_MAX, 100);
     run(&packed, "SET a @");
+    ck_assert_uint_lt(bound_of(growth, edits[_i]), 100); /* b is not compressed yet */
     const uint64_t before = store_memory(packed.probe.store), moved = bound_of(growth, "RENAME a b");
     const uint64_t edited = bound_of(growth, edits[_i]);
-    ck_assert_uint_lt(bound_of(growth, edits[_i]), 100);
+    ck_assert(store_growth_is_rough(growth));
     run(&packed, "RENAME a b");
     run(&packed, edits[_i]);
     ck_assert_uint_gt(store_memory(packed.probe.store), TEXT_MAX);
@@ -301,7 +302,7 @@ int main(void)
                         LENGTHS * (int)(sizeof rows / sizeof *rows));
     tcase_add_test(tests, a_long_number_is_a_number);
     tcase_add_test(tests, short_and_random_strings_and_older_levels_stay_plain);
-    tcase_add_loop_test(tests, admission_counts_the_expansion_of_an_edit_once, 0, 4);
+    tcase_add_loop_test(tests, admission_counts_the_expansion_of_an_edit, 0, 4);
     tcase_add_test(tests, the_bytes_of_an_entry_are_pinned);
     tcase_add_test(tests, a_damaged_block_is_refused_or_expands_to_its_length);
     suite_add_tcase(suite, tests);

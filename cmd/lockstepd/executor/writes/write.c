@@ -312,6 +312,7 @@ struct exec_batch *writes_add_trial(struct executor *ex)
         close_open(&ex->writes);
     }
     batch->scripts = 1;
+    store_growth_expect_trial(ex->writes.admission.growth, batch->number);
     batch->is_shared = true;
     list_push(&ex->writes.queue, &batch->link);
     return batch;
