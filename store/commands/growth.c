@@ -692,14 +692,6 @@ uint64_t growth_entry(struct store_growth *g, const struct iovec *argv, unsigned
     return bytes + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
 }
 
-uint64_t growth_deadline(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    (void)g;
-    (void)argv;
-    (void)argc;
-    return KEYSPACE_DEADLINE_BYTES;
-}
-
 uint64_t growth_pairs(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     uint64_t bytes = 0;
@@ -750,22 +742,6 @@ static uint64_t growth_of(struct store_growth *g, const struct store_command *co
 }
 
 /* --- Guards ------------------------------------------------------------------------------------------------------- */
-
-uint64_t growth_receipt(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    (void)g;
-    return RECEIPT_BYTES_MAX + (argc > 6 ? argv[6].iov_len : 0);
-}
-
-uint64_t growth_receipts(struct store_growth *g, const struct iovec *argv, unsigned argc)
-{
-    uint64_t bytes = 0;
-    (void)g;
-    for (unsigned i = 1; i + 2 < argc; i += 3) {
-        bytes += argv[i].iov_len + argv[i + 1].iov_len + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
-    }
-    return bytes;
-}
 
 static void note_access(void *ctx, struct iovec key, unsigned use)
 {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "store/commands/call.h"
+#include "store/commands/growth.h"
 #include "store/guards/receipt.h"
 #include "store/keyspace/state.h"
 #include "store/plant.h"
@@ -94,4 +95,14 @@ void cmd_receipts(struct store_call *call)
     }
     database_select(store, selected);
     reply_ok(call);
+}
+
+uint64_t growth_receipts(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    uint64_t bytes = 0;
+    (void)g;
+    for (unsigned i = 1; i + 2 < argc; i += 3) {
+        bytes += argv[i].iov_len + argv[i + 1].iov_len + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
+    }
+    return bytes;
 }

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "store/commands/call.h"
+#include "store/commands/growth.h"
 #include "store/keyspace/put.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/keyspace/state.h"
@@ -266,4 +267,10 @@ void cmd_receipt(struct store_call *call)
     } else {
         reply_syntax_error(call);
     }
+}
+
+uint64_t growth_receipt(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    (void)g;
+    return RECEIPT_BYTES_MAX + (argc > 6 ? argv[6].iov_len : 0);
 }

@@ -105,7 +105,7 @@ def arguments():
     parser.add_argument("--lockstep", default=os.path.join(ROOT, "build", "lockstep"), help="the load generator")
     parser.add_argument("--lockstepd", help="the server (default build/lockstepd; with --report build/pgo/lockstepd)")
     parser.add_argument("--json", metavar="FILE", help="keep all figures")
-    parser.add_argument("--corpus", metavar="DIR", action="append", help="JSON or HTML files for compressed; may be repeated")
+    parser.add_argument("--corpus", metavar="DIR", action="append", help="JSON or HTML files for compressed; repeatable")
     parser.add_argument("--stall-time", type=float, default=60.0, help="seconds the follower is stopped (default 60)")
     parser.add_argument("--gigabyte-keys", type=int, default=10000000, help="keys of that scenario (default 10000000)")
     parser.add_argument("--snapshot-seconds", type=float, default=15.0, help="its load beside a snapshot (default 15)")

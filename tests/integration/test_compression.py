@@ -50,7 +50,8 @@ def edits_of_compressed_strings_stay_within_maxmemory(cluster):
             client.call("SET", i, b"x" * 1000000)
         expect_equal(client.pipeline([["BITFIELD", i, "GET", "u8", 0] for i in range(60)]), [[ord("x")]] * 60, "reads")
         replies = client.pipeline([["EVAL", RENAME_ALL, 0]] + [["APPEND", f"new{i}", "y"] for i in range(60)])[1:]
-        expect_equal({reply.code if isinstance(reply, RespError) else reply for reply in replies}, {1000001, "OOM"}, "replies")
+        outcomes = {reply.code if isinstance(reply, RespError) else reply for reply in replies}
+        expect_equal(outcomes, {1000001, "OOM"}, "replies")
         expect(sum(client.call("MEMORY", "USAGE", f"new{i}") for i in range(60)) <= 8 << 20, "the data is above maxmemory")
 
 

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "store/commands/growth.h"
+
 static bool in_seconds(enum expiry_unit unit)
 {
     return unit == EXPIRY_EX || unit == EXPIRY_EXAT;
@@ -121,4 +123,12 @@ bool expiry_conditions_hold(const struct expiry_conditions *conditions, uint64_t
     bool earlier = !has_deadline || wanted < 0 || (uint64_t)wanted < current;
     return !(conditions->nx && has_deadline) && !(conditions->xx && !has_deadline) && !(conditions->gt && !later) &&
            !(conditions->lt && !earlier);
+}
+
+uint64_t growth_deadline(struct store_growth *g, const struct iovec *argv, unsigned argc)
+{
+    (void)g;
+    (void)argv;
+    (void)argc;
+    return KEYSPACE_DEADLINE_BYTES;
 }
