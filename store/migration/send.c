@@ -226,7 +226,7 @@ static bool add_of_key(struct store_migration *m, struct tracked *tracked, const
         is_equal = add_of_collection(m, tracked, key);
     } else if (tracked->pages.len > 0 || is_long_string(m, tracked->database, key)) {
         is_equal = add_of_string(m, tracked, key);
-        record.type = key_type_exact(key);
+        record.type = tracked->is_compressed ? KEY_COMPRESSED : KEYSPACE_STRING;
     } else if (key != NULL) {
         add_whole(m, tracked->database, key);
         return true;
