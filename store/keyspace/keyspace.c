@@ -230,6 +230,16 @@ static void block_share(struct store *store, struct key *to, const struct key *k
     }
 }
 
+/* The same if `key`'s mutation has begun, and its value is not read again. */
+static void block_hand_over(struct store *store, struct key *to, const struct key *key, size_t len)
+{
+    if (len >= RELOCATE_BYTES_MIN && !block_is_kept(store, key)) {
+        relocate(store, key_value(to).iov_base, key_value(key).iov_base, len);
+    } else {
+        block_share(store, to, key, len);
+    }
+}
+
 /* A block like `key`'s under another name, without its revision and deadline. */
 static struct key *block_copy(struct store *store, const struct key *key, struct iovec name)
 {
@@ -277,11 +287,7 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
         return key;
     }
     struct key *moved = block_new(store, type, name, value_len, has_deadline);
-    if (keep >= RELOCATE_BYTES_MIN && !block_is_kept(store, key)) {
-        relocate(store, key_value(moved).iov_base, key_value(key).iov_base, keep);
-    } else {
-        block_share(store, moved, key, keep);
-    }
+    block_hand_over(store, moved, key, keep);
     return block_replace(store, key, moved);
 }
 
@@ -545,10 +551,12 @@ void keyspace_rename(struct store *store, struct key *key, struct iovec to)
     assert(!key_name_is(key, to.iov_base, to.iov_len));
     uint64_t hash = keyspace_hash(store, to);
     struct key *old = find_to_write(store, hash, to);
-    struct key *moved = block_copy(store, key, to);
+    const size_t len = key_value(key).iov_len;
+    struct key *moved = block_new(store, block_type(key), to, len, key_has_deadline(key));
     uint64_t deadline_ms = key_deadline_get(key);
     struct mutation m;
     mutation_begin(&m, store, key);
+    block_hand_over(store, moved, key, len);
     remove_key(&m, store, key, STORE_EVENT_RENAME_FROM);
     mutation_join(&m, old);
     put_key(&m, store, hash, moved, old, deadline_ms, STORE_EVENT_RENAME_TO);

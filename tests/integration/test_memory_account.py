@@ -230,7 +230,8 @@ def a_huge_string_is_not_held_twice_while_it_grows() -> None:
         for offset in offsets:
             client.call("SETRANGE", "huge", offset, "x")
         client.call("SETRANGE", "huge", 120 * MIB, "y")
-        expect_equal({client.call("GETRANGE", "huge", offset, offset) for offset in offsets}, {b"x"}, "the moved bytes")
+        client.call("RENAME", "huge", "new")
+        expect_equal({client.call("GETRANGE", "new", offset, offset) for offset in offsets}, {b"x"}, "the moved bytes")
         expect(peak_bytes(cluster.nodes[0]) < 180 * MIB, "the peak is %d MiB", peak_bytes(cluster.nodes[0]) // MIB)
 
 
