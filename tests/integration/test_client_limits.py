@@ -61,7 +61,7 @@ def a_whole_pipeline_before_the_first_reply():
         "40 GETSETs of 1 MB": [("GETSET", "k", b"%02d" % i + b"v" * mib) for i in range(40)],
         "100,000 GETs of long names": [("SET", "n" * 300, b"v" * 300)] + [("GET", "n" * 300)] * 100000,
     }
-    with Cluster(3, flags=CALM) as cluster:
+    with Cluster(3, flags=CALM if SLOWDOWN > 1 else []) as cluster:
         for node in cluster.nodes:
             for what, commands in pipelines.items():
                 def send_all(unused, node=node, commands=commands):

@@ -43,6 +43,17 @@ def compressed_strings_survive_restarts_and_the_option(cluster):
             expect(node.call("MEMORY", "USAGE", key) < len(value) / 2, "%s has not shrunk", key)
 
 
+@cluster_test(3, flags=ON + STEADY)
+def followers_accept_compressed_strings_at_the_bounds(cluster):
+    mib = 1 << 20
+    for count, size, expected in (1, 256, 1), (1, mib, 1), (1, mib + 1, 0), (8, mib - 32, 8), (9, mib, 0):
+        cluster.leader().call("MSET", *(word for i in range(count) for word in (i, b"x" * size)))
+        cluster.wait_converged()
+        for node in cluster.nodes:
+            expect_equal(compressed(node), expected, f"compressed strings among {count} of {size} bytes")
+            expect(node.call("GET", count - 1) == b"x" * size, "%r has another value", node)
+
+
 @cluster_test(1, flags=[*ON, "--maxmemory", "8mb"])
 def edits_of_compressed_strings_stay_within_maxmemory(cluster):
     with cluster.leader().client() as client:
