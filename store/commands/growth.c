@@ -1,6 +1,3 @@
-/* A write may copy or change a value that an earlier write in the log makes, before that value exists. So this file
- * remembers how large such earlier writes may make the values of their keys. It does so only for values above
- * STORE_GROWTH_PLAIN_BYTES. */
 #include "store/commands/growth.h"
 
 #include <stdlib.h>
@@ -8,6 +5,7 @@
 
 #include "store/arg.h"
 #include "store/commands/collections/sort_options.h"
+#include "store/commands/growth_notes.h"
 #include "store/commands/streams/add.h"
 #include "store/commands/streams/read.h"
 #include "store/commands/keys/databases.h"
@@ -24,259 +22,12 @@
 #include "store/search/hooks.h"
 #include "store/value/hll.h"
 
-/* What is known of a value's size once all earlier writes are applied. */
-struct size {
-    uint64_t counted; /* bytes that are part of store_memory, or of the bound of an earlier write */
-    uint64_t most;
-    uint64_t scored; /* at most, if the value is made a sorted set */
-};
-
-/* Values that are kept in mind. When two keys need the same place, the older one is forgotten: it is only known to be
- * one of those that have lost this place. */
-#define VALUES 1024u
-
-struct noted {
-    uint64_t hash;            /* of the key */
-    uint64_t entry;           /* the newest that may change the value; settled: this place is free */
-    struct size size;         /* after that entry */
-    uint64_t forgotten;       /* the most bytes of all keys that have lost this place ... */
-    uint64_t forgotten_entry; /* ... and the newest entry that may change one of them */
-};
-
-/* A place of `values` as it was before the newest request. */
-struct change {
-    uint64_t place;
-    struct noted before;
-};
-
-struct store_growth {
-    const struct store *store;
-    uint64_t entry;     /* of the request that is looked at */
-    unsigned database;  /* of the command that is looked at */
-    uint64_t settled;   /* entries up to here no longer matter */
-    uint64_t relying;   /* the newest entry with a write that relies on the memory of a value */
-    uint64_t swapping;  /* the newest entry that exchanges databases */
-    uint64_t replacing; /* ... that gives a key the value of another one, or of a payload */
-    uint64_t trying;    /* ... whose writes a trial decides */
-    uint64_t rough;     /* ... with a rough bound */
-    struct noted values[VALUES];
-    /* To forget a request that is refused. */
-    struct change changes[VALUES];
-    unsigned n_changes;
-    bool changed[VALUES];
-    uint64_t relying_before;
-    bool is_once; /* the transaction that is looked at is behind IDMP: the replies to its commands are kept */
-    bool is_rough, uses_indexes; /* the request that is looked at */
-};
-
-static uint64_t larger(uint64_t a, uint64_t b)
+/* Of a value from which the write makes another one. */
+static struct size source_of(struct store_growth *g, struct iovec name)
 {
-    return a > b ? a : b;
+    g->copies = true;
+    return notes_size_of(g, name);
 }
-
-/* A transaction can double a value again and again. So sums stop at a size that no memory has, and stay far from the
- * range where they would begin at 0 again. */
-#define BYTES_MOST (UINT64_C(1) << 56)
-
-static uint64_t sum(uint64_t a, uint64_t b)
-{
-    return a + b < BYTES_MOST ? a + b : BYTES_MOST;
-}
-
-/* An element of 2 bytes may grow to 10 when it gets a score. */
-#define SCORED_TIMES 5u
-
-static struct size without_scores(uint64_t counted, uint64_t most)
-{
-    return (struct size){.counted = counted, .most = most, .scored = SCORED_TIMES * most};
-}
-
-static bool matters(const struct store_growth *g, const struct noted *value)
-{
-    return value->entry > g->settled;
-}
-
-static uint64_t hash_of(const struct store_growth *g, unsigned database, struct iovec name)
-{
-    return store_key_hash(g->store, name) + database * UINT64_C(0x9e3779b97f4a7c15);
-}
-
-/* The most bytes of the values that have lost this place, and may not be applied yet. */
-static uint64_t forgotten_at(const struct store_growth *g, const struct noted *place)
-{
-    return place->forgotten_entry > g->settled ? place->forgotten : 0;
-}
-
-static struct size size_in(const struct store_growth *g, unsigned database, struct iovec name)
-{
-    const uint64_t hash = hash_of(g, database, name);
-    const struct noted *value = &g->values[hash % VALUES];
-    if (matters(g, value) && value->hash == hash) {
-        return value->size;
-    }
-    const struct key *key = keyspace_find_in(g->store, database, name);
-    const uint64_t bytes = key != NULL ? keyspace_value_bytes(g->store, key) : 0;
-    const uint64_t stored = key != NULL && key_is_compressed(key) ? key_value(key).iov_len : bytes;
-    const uint64_t forgotten = forgotten_at(g, value);
-    const uint64_t changed = larger(forgotten, STORE_GROWTH_PLAIN_BYTES);
-    const bool has_scores = key != NULL && key_type(key) == KEYSPACE_ZSET;
-    return (struct size){.counted = forgotten > 0 ? 0 : stored,
-                         .most = larger(bytes, changed),
-                         .scored = larger(has_scores ? bytes : SCORED_TIMES * bytes, SCORED_TIMES * changed)};
-}
-
-static struct size size_at(const struct store_growth *g, unsigned database, struct iovec name)
-{
-    if (g->swapping <= g->settled) {
-        return size_in(g, database, name);
-    }
-    /* The value may come from any database. */
-    struct size size = {0};
-    for (unsigned i = 0; i < STORE_DATABASES; i++) {
-        const struct size other = size_in(g, i, name);
-        size.most = larger(size.most, other.most);
-        size.scored = larger(size.scored, other.scored);
-    }
-    return size;
-}
-
-static struct size size_of(const struct store_growth *g, struct iovec name)
-{
-    return size_at(g, g->database, name);
-}
-
-/* `what` is a database, or one of those below. */
-static void remember(struct store_growth *g, unsigned what, struct iovec name, struct size size)
-{
-    const uint64_t hash = hash_of(g, what, name);
-    const uint64_t place = hash % VALUES;
-    struct noted *value = &g->values[place];
-    if (!g->changed[place]) {
-        g->changed[place] = true;
-        g->changes[g->n_changes++] = (struct change){place, *value};
-    }
-    if (matters(g, value) && value->hash != hash) {
-        value->forgotten = larger(forgotten_at(g, value), value->size.most);
-        value->forgotten_entry = value->entry;
-    }
-    value->hash = hash;
-    value->entry = g->entry;
-    value->size =
-        (struct size){.counted = sum(size.counted, 0), .most = sum(size.most, 0), .scored = sum(size.scored, 0)};
-}
-
-/* The value gets the size `after`, or stays as it is: a write may be refused when it is applied, as SET with NX. */
-static void note_change(struct store_growth *g, unsigned database, struct iovec name, struct size before,
-                        struct size after)
-{
-    after.most = larger(after.most, before.most);
-    after.scored = larger(after.scored, before.scored);
-    remember(g, database, name, after);
-}
-
-static void note_size(struct store_growth *g, unsigned database, struct iovec name, struct size size)
-{
-    note_change(g, database, name, size_at(g, database, name), size);
-}
-
-static void note(struct store_growth *g, struct iovec name, uint64_t bytes)
-{
-    note_size(g, g->database, name, without_scores(bytes, bytes));
-}
-
-/* The value grows by at most so much. */
-static void note_more(struct store_growth *g, struct iovec name, uint64_t more)
-{
-    const struct size before = size_of(g, name);
-    note_change(g, g->database, name, before, without_scores(before.most + more, before.most + more));
-}
-
-/* Two more things are kept in mind of streams, as if they were values of further databases: bytes of pending entries,
- * and what may have happened to groups. */
-enum { OF_PENDING = STORE_DATABASES, OF_GROUPS = 2 * STORE_DATABASES, OF_TYPE = 3 * STORE_DATABASES };
-/* And, in `counted`, the rough bounds of a key. As its size, they would pass to other keys when it is forgotten. */
-enum { OF_ROUGH = 4 * STORE_DATABASES };
-enum { GROUP_MOVED = 1, STREAM_REPLACED };
-
-/* The key gets the value of another one, or of a payload. That may be a stream whose groups have everything before
- * them. */
-static void note_other(struct store_growth *g, unsigned database, struct iovec name, struct size size)
-{
-    note_size(g, database, name, size);
-    g->replacing = g->entry;
-    if (size.most > STORE_GROWTH_PLAIN_BYTES) {
-        remember(g, OF_GROUPS + database, name, (struct size){.most = STREAM_REPLACED});
-    }
-}
-
-static struct size pending_of(const struct store_growth *g, unsigned what, struct iovec name)
-{
-    const uint64_t hash = hash_of(g, what + g->database, name);
-    const struct noted *value = &g->values[hash % VALUES];
-    return matters(g, value) && value->hash == hash ? value->size : (struct size){0};
-}
-
-const struct key *growth_key(const struct store_growth *g, struct iovec name, bool *is_unknown)
-{
-    const struct key *key = keyspace_find_in(g->store, g->database, name);
-    const bool is_changing = key != NULL && keyspace_is_changing(g->store, key);
-    *is_unknown = is_changing || g->swapping > g->settled || g->replacing > g->settled;
-    return is_changing ? NULL : key;
-}
-
-static uint64_t rough_bytes(const struct store_growth *g, struct iovec name)
-{
-    return g->rough > g->settled ? pending_of(g, OF_ROUGH, name).counted : 0;
-}
-
-static void note_rough(struct store_growth *g, unsigned database, struct iovec name, uint64_t more)
-{
-    remember(g, OF_ROUGH + database, name, (struct size){.counted = rough_bytes(g, name) + more});
-    g->rough = g->entry;
-}
-
-/* `to` gets the value of `from`. Returns its rough bytes. */
-static uint64_t pass_rough(struct store_growth *g, struct iovec from, unsigned database, struct iovec to)
-{
-    const uint64_t bytes = rough_bytes(g, from);
-    if (bytes > 0) {
-        note_rough(g, database, to, bytes);
-    }
-    return bytes;
-}
-
-uint64_t growth_most(const struct store_growth *g, struct iovec name)
-{
-    return sum(size_of(g, name).most, rough_bytes(g, name));
-}
-
-uint64_t growth_add(struct store_growth *g, struct iovec name, uint64_t more)
-{
-    note_more(g, name, more);
-    return KEYSPACE_KEY_BYTES + name.iov_len + more;
-}
-
-uint64_t growth_add_rough(struct store_growth *g, struct iovec name, uint64_t more)
-{
-    note_rough(g, g->database, name, more);
-    g->is_rough = true;
-    return KEYSPACE_KEY_BYTES + name.iov_len + more;
-}
-
-struct growth_note growth_note_of(const struct store_growth *g, struct iovec name)
-{
-    const struct size size = pending_of(g, OF_TYPE, name);
-    return (struct growth_note){size.counted, size.scored};
-}
-
-void growth_note_keep(struct store_growth *g, struct iovec name, struct growth_note kept)
-{
-    const struct growth_note old = growth_note_of(g, name);
-    remember(g, OF_TYPE + g->database, name,
-             (struct size){.counted = larger(old.first, kept.first), .scored = larger(old.second, kept.second)});
-}
-
-/* --- Commands ----------------------------------------------------------------------------------------------------- */
 
 /* What an edit may add by expanding a compressed string. That is rough: an earlier edit may do it first, and an earlier
  * write may give the key any string. */
@@ -297,18 +48,18 @@ static uint64_t expansion_of(struct store_growth *g, struct iovec name)
 uint64_t growth_append(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     const uint64_t more = argv[2].iov_len;
-    const struct size size = size_of(g, argv[1]);
+    const struct size size = notes_size_of(g, argv[1]);
     (void)argc;
-    note_change(g, g->database, argv[1], size, without_scores(size.counted + more, size.most + more));
+    notes_change(g, g->database, argv[1], size, without_scores(size.counted + more, size.most + more));
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + expansion_of(g, argv[1]) + more;
 }
 
 /* The string `name` will be at least `end` bytes long. */
 static uint64_t grow_to(struct store_growth *g, struct iovec name, uint64_t end)
 {
-    const struct size size = size_of(g, name);
+    const struct size size = notes_size_of(g, name);
     const uint64_t expanded = end < COMPRESSED_PLAIN_MAX ? expansion_of(g, name) : 0;
-    note_change(g, g->database, name, size, without_scores(larger(size.counted, end), end));
+    notes_change(g, g->database, name, size, without_scores(larger(size.counted, end), end));
     if (size.counted > 0) {
         g->relying = g->entry;
     }
@@ -356,21 +107,21 @@ static unsigned target_of(const struct store_growth *g, const struct iovec *argv
 
 uint64_t growth_copy(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
-    const struct size size = size_of(g, argv[1]);
+    const struct size size = source_of(g, argv[1]);
     const unsigned target = target_of(g, argv, argc);
-    const uint64_t rough = pass_rough(g, argv[1], target, argv[2]);
+    const uint64_t rough = notes_pass_rough(g, argv[1], target, argv[2]);
     g->is_rough = g->is_rough || rough > 0;
-    note_other(g, target, argv[2], (struct size){size.most, size.most, size.scored});
+    notes_replace(g, target, argv[2], (struct size){size.most, size.most, size.scored});
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[2].iov_len + size.most + rough;
 }
 
 /* `sure`: unlike others, the write can't leave the value where it is. Else neither key can be sure of its memory. */
 static void note_moved(struct store_growth *g, struct iovec from, unsigned database, struct iovec to, bool sure)
 {
-    const struct size size = size_of(g, from);
-    (void)pass_rough(g, from, database, to);
-    note_change(g, g->database, from, size, (struct size){0, size.most, size.scored});
-    note_other(g, database, to, (struct size){sure ? size.counted : 0, size.most, size.scored});
+    const struct size size = notes_size_of(g, from);
+    (void)notes_pass_rough(g, from, database, to);
+    notes_change(g, g->database, from, size, (struct size){0, size.most, size.scored});
+    notes_replace(g, database, to, (struct size){sure ? size.counted : 0, size.most, size.scored});
 }
 
 /* Nothing is added: the key is in one database or in the other. */
@@ -402,7 +153,7 @@ uint64_t growth_restore(struct store_growth *g, const struct iovec *argv, unsign
     if (type != NULL && rdb_type_kind(type) == RDB_JSON) {
         return KEYSPACE_DEADLINE_BYTES + growth_add_rough(g, argv[1], bytes);
     }
-    note_other(g, g->database, argv[1], without_scores(bytes, bytes));
+    notes_replace(g, g->database, argv[1], without_scores(bytes, bytes));
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + bytes;
 }
 
@@ -418,7 +169,7 @@ uint64_t growth_swapdb(struct store_growth *g, const struct iovec *argv, unsigne
 uint64_t growth_hyperloglog(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     (void)argc;
-    note(g, argv[1], HLL_DENSE_BYTES);
+    notes_set(g, argv[1], HLL_DENSE_BYTES);
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + HLL_DENSE_BYTES;
 }
 
@@ -432,9 +183,9 @@ uint64_t growth_longest(struct store_growth *g, const struct iovec *argv, unsign
 {
     uint64_t bytes = 0;
     for (unsigned i = 3; i < argc; i++) {
-        bytes = larger(bytes, size_of(g, argv[i]).most);
+        bytes = larger(bytes, source_of(g, argv[i]).most);
     }
-    note(g, argv[2], bytes);
+    notes_set(g, argv[2], bytes);
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + bytes;
 }
 
@@ -443,7 +194,7 @@ uint64_t growth_element(struct store_growth *g, const struct iovec *argv, unsign
 {
     (void)argc;
     if (!arg_equal(argv[1], argv[2])) {
-        note_more(g, argv[2], size_of(g, argv[1]).most);
+        notes_add(g, argv[2], notes_size_of(g, argv[1]).most);
     }
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + KEYSPACE_ELEMENT_BYTES_MAX;
 }
@@ -453,9 +204,9 @@ uint64_t growth_union(struct store_growth *g, const struct iovec *argv, unsigned
 {
     uint64_t bytes = 0;
     for (unsigned i = 2; i < argc; i++) {
-        bytes = sum(bytes, size_of(g, argv[i]).most);
+        bytes = sum(bytes, source_of(g, argv[i]).most);
     }
-    note(g, argv[1], bytes);
+    notes_set(g, argv[1], bytes);
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + bytes;
 }
 
@@ -464,7 +215,7 @@ uint64_t growth_union(struct store_growth *g, const struct iovec *argv, unsigned
 static uint64_t elements_of(const struct store_growth *g, struct iovec name)
 {
     const struct key *key = keyspace_find_in(g->store, g->database, name);
-    const uint64_t most = size_of(g, name).most;
+    const uint64_t most = notes_size_of(g, name).most;
     struct value value;
     if (key == NULL || key_type(key) == KEYSPACE_STRING || keyspace_is_changing(g->store, key)) {
         return most;
@@ -499,8 +250,8 @@ uint64_t growth_sort(struct store_growth *g, const struct iovec *argv, unsigned 
     if (to == 0) {
         return 0;
     }
-    const uint64_t bytes = sorted_bytes(argv, argc, size_of(g, argv[1]).most);
-    note(g, argv[to], bytes);
+    const uint64_t bytes = sorted_bytes(argv, argc, source_of(g, argv[1]).most);
+    notes_set(g, argv[to], bytes);
     const uint64_t elements = elements_of(g, argv[1]);
     return KEYSPACE_KEY_BYTES + argv[to].iov_len + bytes +
            SORT_ELEMENT_BYTES * (elements < SORT_ELEMENTS_MAX ? elements : SORT_ELEMENTS_MAX);
@@ -511,9 +262,9 @@ uint64_t growth_scores(struct store_growth *g, const struct iovec *argv, unsigne
 {
     uint64_t bytes = 0;
     for (unsigned i = 2; i < argc; i++) {
-        bytes = sum(bytes, size_of(g, argv[i]).scored);
+        bytes = sum(bytes, source_of(g, argv[i]).scored);
     }
-    note_size(g, g->database, argv[1], (struct size){bytes, bytes, bytes});
+    notes_set_size(g, g->database, argv[1], (struct size){bytes, bytes, bytes});
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + bytes;
 }
 
@@ -540,7 +291,7 @@ uint64_t growth_result(struct store_growth *g, const struct iovec *argv, unsigne
 uint64_t growth_real(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     (void)argc;
-    note(g, argv[1], NUMBER_TEXT_BYTES_MAX);
+    notes_set(g, argv[1], NUMBER_TEXT_BYTES_MAX);
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + NUMBER_TEXT_BYTES_MAX;
 }
 
@@ -553,7 +304,7 @@ uint64_t growth_field_real(struct store_growth *g, const struct iovec *argv, uns
 {
     const uint64_t more = argv[2].iov_len + NUMBER_TEXT_BYTES_MAX + KEYSPACE_ELEMENT_BYTES_MAX;
     (void)argc;
-    note_more(g, argv[1], more);
+    notes_add(g, argv[1], more);
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + more;
 }
 
@@ -563,20 +314,19 @@ uint64_t growth_fields(struct store_growth *g, const struct iovec *argv, unsigne
     for (unsigned i = 2; i < argc; i++) {
         more += argv[i].iov_len + sizeof(uint64_t) + KEYSPACE_ELEMENT_BYTES_MAX;
     }
-    note_more(g, argv[1], more);
+    notes_add(g, argv[1], more);
     return KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES + argv[1].iov_len + more;
 }
 
 static uint64_t noted_of(const struct store_growth *g, unsigned what, struct iovec stream)
 {
-    return pending_of(g, what, stream).most;
+    return notes_get(g, what, stream).most;
 }
 
 /* What may have happened to the groups of a stream. What was forgotten may be anything. */
 static uint64_t groups_of(const struct store_growth *g, struct iovec stream)
 {
-    const uint64_t hash = hash_of(g, OF_GROUPS + g->database, stream);
-    return forgotten_at(g, &g->values[hash % VALUES]) > 0 ? STREAM_REPLACED : noted_of(g, OF_GROUPS, stream);
+    return notes_may_be_lost(g, OF_GROUPS, stream) ? STREAM_REPLACED : noted_of(g, OF_GROUPS, stream);
 }
 
 /* A new group or consumer, whose name may be kept twice, and so many pending entries. */
@@ -584,8 +334,8 @@ static uint64_t grow_group(struct store_growth *g, struct iovec stream, struct i
 {
     const uint64_t bytes = STREAM_GROUP_BYTES_MAX + 2 * name.iov_len + n_pending * STREAM_PENDING_BYTES_MAX;
     const uint64_t pending = noted_of(g, OF_PENDING, stream);
-    note_more(g, stream, bytes);
-    remember(g, OF_PENDING + g->database, stream, (struct size){.most = pending + bytes});
+    notes_add(g, stream, bytes);
+    notes_put(g, OF_PENDING + g->database, stream, (struct size){.most = pending + bytes});
     return bytes;
 }
 
@@ -595,8 +345,8 @@ uint64_t growth_group(struct store_growth *g, const struct iovec *argv, unsigned
         return 0;
     }
     const struct iovec name = argc > 4 && argv[4].iov_len > argv[3].iov_len ? argv[4] : argv[3];
-    remember(g, OF_GROUPS + g->database, argv[2],
-             (struct size){.most = larger(noted_of(g, OF_GROUPS, argv[2]), GROUP_MOVED)});
+    notes_put(g, OF_GROUPS + g->database, argv[2],
+              (struct size){.most = larger(noted_of(g, OF_GROUPS, argv[2]), GROUP_MOVED)});
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + grow_group(g, argv[2], name, 0);
 }
 
@@ -612,7 +362,7 @@ static uint64_t turns_of(const struct store_growth *g, struct iovec name, struct
 {
     const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
     const bool is_known = key != NULL && key_type(key) == KEYSPACE_STREAM && groups_of(g, name) != STREAM_REPLACED;
-    const uint64_t unknown = larger(is_known ? 0 : size_of(g, name).most, STORE_GROWTH_PLAIN_BYTES);
+    const uint64_t unknown = larger(is_known ? 0 : notes_size_of(g, name).most, STORE_GROWTH_PLAIN_BYTES);
     const uint64_t pending =
         (is_known ? stream_pending_for(key, group) : 0) + unknown / (STREAM_PENDING_BYTES_MAX - STREAM_TURN_BYTES);
     return (pending < n ? pending : n) * STREAM_TURN_BYTES / STREAM_PENDING_BYTES_MAX + 1;
@@ -630,14 +380,14 @@ uint64_t growth_autoclaim(struct store_growth *g, const struct iovec *argv, unsi
 uint64_t growth_producers(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
     const uint64_t bytes = STREAM_RECORD_BYTES_MAX + (argc > 3 ? argv[2].iov_len + 2 * argv[3].iov_len : 0);
-    note_more(g, argv[1], bytes);
+    notes_add(g, argv[1], bytes);
     return bytes;
 }
 
 /* Entries that the group may have before it once all earlier writes are applied. */
 static uint64_t entries_for(const struct store_growth *g, struct iovec name, struct iovec group)
 {
-    const uint64_t most = size_of(g, name).most, pending = noted_of(g, OF_PENDING, name);
+    const uint64_t most = notes_size_of(g, name).most, pending = noted_of(g, OF_PENDING, name);
     const struct key *key = g->swapping <= g->settled ? keyspace_find_in(g->store, g->database, name) : NULL;
     const uint64_t groups = groups_of(g, name);
     if (key == NULL || key_type(key) != KEYSPACE_STREAM || groups == STREAM_REPLACED) {
@@ -687,7 +437,7 @@ uint64_t growth_entry(struct store_growth *g, const struct iovec *argv, unsigned
     }
     bytes += idmp > 0 ? STREAM_RECORD_BYTES_MAX + 2 * STREAM_IID_BYTES + argv[idmp + 2].iov_len : 0;
     if (bytes > STORE_GROWTH_PLAIN_BYTES) {
-        note_more(g, argv[1], bytes);
+        notes_add(g, argv[1], bytes);
     }
     return bytes + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
 }
@@ -697,7 +447,7 @@ uint64_t growth_pairs(struct store_growth *g, const struct iovec *argv, unsigned
     uint64_t bytes = 0;
     for (unsigned i = 1; i + 1 < argc; i += 2) {
         if (argv[i + 1].iov_len > STORE_GROWTH_PLAIN_BYTES) {
-            note(g, argv[i], argv[i + 1].iov_len);
+            notes_set(g, argv[i], argv[i + 1].iov_len);
         }
         bytes += KEYSPACE_KEY_BYTES + argv[i].iov_len + argv[i + 1].iov_len;
     }
@@ -720,9 +470,9 @@ static uint64_t growth_plain(struct store_growth *g, const struct store_command 
         bytes += argv[i].iov_len + (adds ? KEYSPACE_ELEMENT_BYTES_MAX : 0);
     }
     if (bytes > STORE_GROWTH_PLAIN_BYTES && adds) {
-        note_more(g, argv[1], bytes);
+        notes_add(g, argv[1], bytes);
     } else if (bytes > STORE_GROWTH_PLAIN_BYTES) {
-        note(g, argv[1], bytes);
+        notes_set(g, argv[1], bytes);
     }
     return bytes + KEYSPACE_KEY_BYTES + KEYSPACE_DEADLINE_BYTES;
 }
@@ -736,7 +486,7 @@ static uint64_t growth_of(struct store_growth *g, const struct store_command *co
     const struct store_request request = {.command = command, .argv = argv, .argc = argc};
     if (bytes > 0 && store_has_indexes(g->store)) {
         const bool moves = command->growth == growth_rename || command->growth == growth_move;
-        return sum(bytes, search_growth(g->store, &request, moves ? size_of(g, argv[1]).most : bytes));
+        return sum(bytes, search_growth(g->store, &request, moves ? notes_size_of(g, argv[1]).most : bytes));
     }
     return sum(bytes, merge_growth(g->store, &request, bytes));
 }
@@ -757,10 +507,10 @@ static void note_access(void *ctx, struct iovec key, unsigned use)
 static void note_taken(void *ctx, struct iovec key, unsigned use)
 {
     struct store_growth *g = ctx;
-    const struct size size = size_of(g, key);
+    const struct size size = notes_size_of(g, key);
     (void)use;
     if (size.counted > STORE_GROWTH_PLAIN_BYTES) {
-        note_change(g, g->database, key, size, (struct size){0, size.most, size.scored});
+        notes_change(g, g->database, key, size, (struct size){0, size.most, size.scored});
     }
 }
 
@@ -798,7 +548,7 @@ static uint64_t reply_bytes(struct store_growth *g, const struct store_command *
         return taken_bytes(g, command, argv, argc);
     }
     if (size == REPLY_SIZE_VALUE) {
-        const uint64_t bytes = sum(RECEIPT_BYTES_MAX, size_of(g, argv[1]).most);
+        const uint64_t bytes = sum(RECEIPT_BYTES_MAX, notes_size_of(g, argv[1]).most);
         return bytes < RECEIPT_REPLY_MAX ? bytes : RECEIPT_REPLY_MAX;
     }
     return RECEIPT_REPLY_MAX;
@@ -824,30 +574,13 @@ uint64_t growth_guarded(struct store_growth *g, const struct iovec *argv, unsign
 
 /* --- Interface ---------------------------------------------------------------------------------------------------- */
 
-/* From here on changes belong to the next request. */
-static void changes_begin(struct store_growth *g)
-{
-    while (g->n_changes > 0) {
-        g->changed[g->changes[--g->n_changes].place] = false;
-    }
-    g->relying_before = g->relying;
-}
-
-void store_growth_refused(struct store_growth *g)
-{
-    for (unsigned i = 0; i < g->n_changes; i++) {
-        g->values[g->changes[i].place] = g->changes[i].before;
-    }
-    g->relying = g->relying_before;
-}
-
 uint64_t store_growth_bound(struct store_growth *g, const struct store_request *request, uint64_t entry)
 {
     uint64_t bytes = 0, replies = 0;
-    changes_begin(g);
+    notes_begin(g);
     g->entry = entry;
     g->database = request->database;
-    g->is_once = g->is_rough = g->uses_indexes = false;
+    g->is_once = g->is_rough = g->copies = g->uses_indexes = false;
     if (request->command != NULL) {
         return growth_of(g, request->command, request->argv, request->argc);
     }
@@ -867,6 +600,16 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
 bool store_growth_is_rough(const struct store_growth *g)
 {
     return g->is_rough && !g->uses_indexes; /* a trial has no indexes */
+}
+
+bool store_growth_copies(const struct store_growth *g)
+{
+    return g->copies && !g->uses_indexes;
+}
+
+bool store_growth_expects_trial(const struct store_growth *g)
+{
+    return g->trying > g->settled;
 }
 
 void store_growth_expect_trial(struct store_growth *g, uint64_t entry)

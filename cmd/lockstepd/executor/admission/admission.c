@@ -308,6 +308,15 @@ static bool affords_rough(const struct executor *ex, uint64_t bound)
     return a->limit_bytes == 0 || a->expected_bytes + bound <= room_below(ex, a->limit_bytes) / 2 + evictable;
 }
 
+/* An earlier trial may make any value huge, so the bound of a write that copies one says nothing. */
+static bool copies_unknown(const struct executor *ex)
+{
+    const struct admission *a = &ex->writes.admission;
+
+    return a->limit_bytes != 0 && store_growth_copies(a->growth) &&
+           (store_growth_expects_trial(a->growth) || writes_await_trial(ex));
+}
+
 /* The other regions get the keys of a move from their own source, and need not merge them. */
 static bool is_batch_of_move(const struct store_request *in)
 {
@@ -345,8 +354,9 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
         return ERROR_TRYAGAIN;
     }
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
-    const bool is_measured = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
-    if (is_measured) {
+    const bool is_too_rough = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
+    const bool is_measured = is_too_rough || copies_unknown(ex);
+    if (is_too_rough) {
         bound = needs ? argument_bytes(in) : 0;
     }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;

@@ -4,6 +4,7 @@
  *
  * Some bounds are rough, such as that of a JSON write with a wildcard. If memory is too short to reserve one, the write
  * is *measured*: it runs in a trial, like a script. So no write is refused, and little is evicted, for a worst case.
+ * A write that copies values, such as SUNIONSTORE, is also measured while a script before it may still enlarge them.
  *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *

@@ -440,6 +440,18 @@ bool writes_are_idle(const struct executor *ex)
     return w->gather.entries == 0 && w->open == NULL && list_empty(&w->queue);
 }
 
+bool writes_await_trial(const struct executor *ex)
+{
+    const struct writes *w = &ex->writes;
+
+    for (const struct list *l = w->queue.next; l != &w->queue; l = l->next) {
+        if (LIST_OWNER(l, struct exec_batch, link)->scripts > 0) {
+            return true;
+        }
+    }
+    return ex->scripts.batch != NULL || (w->open != NULL && w->open->scripts > 0);
+}
+
 bool writes_init(struct executor *ex)
 {
     struct writes *w = &ex->writes;

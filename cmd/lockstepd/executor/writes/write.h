@@ -40,6 +40,8 @@ struct exec_batch *writes_add_trial(struct executor *ex);
 void writes_withdraw(struct executor *ex, struct exec_batch *batch);
 /* Try to propose an empty entry with this time, ahead of the queue. */
 void writes_propose_time(struct executor *ex, uint64_t time_ms, unsigned level);
+/* True if a batch with a trial is not proposed yet. */
+bool writes_await_trial(const struct executor *ex);
 /* Nothing is in flight or waits to be proposed. */
 bool writes_are_idle(const struct executor *ex);
 
