@@ -139,10 +139,10 @@ void machine_memory_find(struct memory_budget *budget)
 }
 
 /* All simulated processes share one real one, whose size must not decide anything. */
-uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t otherwise)
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
 {
     (void)budget;
-    return otherwise;
+    return data_bytes;
 }
 
 void machine_memory_trim(void)

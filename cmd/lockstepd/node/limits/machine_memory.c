@@ -76,13 +76,14 @@ void machine_memory_find(struct memory_budget *budget)
     (void)machine_memory_refresh(budget, "");
 }
 
-uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t otherwise)
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes)
 {
     const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
     struct usage u;
 
     if (!read_usage(&u)) {
-        return otherwise;
+        const struct mallinfo2 heap = mallinfo2();
+        return data_bytes + heap.uordblks + heap.hblkhd;
     }
     if (!budget->counts_mappings) {
         return (u.resident - u.of_files) * page;

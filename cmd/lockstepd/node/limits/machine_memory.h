@@ -10,8 +10,9 @@
 void machine_memory_find(struct memory_budget *budget);
 /* Follows a container or machine that was resized. `root` is as in cgroup.h. True: `bytes` has changed. */
 bool machine_memory_refresh(struct memory_budget *budget, const char *root);
-/* Bytes of the process that count against the budget now, or `otherwise` if the system does not tell. */
-uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t otherwise);
+/* Bytes of the process that count against the budget now. Without /proc, or a free file descriptor: `data_bytes` and
+ * the C library's heap. */
+uint64_t machine_memory_used(const struct memory_budget *budget, uint64_t data_bytes);
 /* Gives the free memory of the C library's heap back to the system. */
 void machine_memory_trim(void);
 

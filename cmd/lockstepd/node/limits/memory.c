@@ -49,7 +49,7 @@ static uint64_t measure_cb(void *ctx)
 {
     const struct node_memory *m = ctx;
 
-    return machine_memory_used(&m->budget, m->account.used_bytes);
+    return machine_memory_used(&m->budget, m->held_bytes);
 }
 
 static void trim_cb(void *ctx)
