@@ -86,12 +86,13 @@ struct conn {
     const char *why;
     size_t counted; /* in server.stats.memory, where shared bytes count once for all */
     uint64_t id, created_ms;
-    uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent then, or in the intake */
+    uint64_t linger_ms, heard_ms; /* since when it lingers; when the client last sent then */
     uint64_t turn;                /* in this turn of the loop the connection may still ... */
     uint32_t turn_requests;       /* ... give so many requests */
     bool waits_memory;            /* for a grant */
     size_t granted;               /* bytes of input that it may buffer */
-    size_t stride_end;            /* buffered bytes at which `heard_ms` is renewed */
+    uint64_t stride_ms;           /* when the client last made progress in the intake */
+    size_t stride_end;            /* buffered bytes at which `stride_ms` is renewed */
     struct list all, greeting, intake;
     union { /* owns the socket, which the transport reads and writes; both begin as a uv_stream_t */
         uv_tcp_t tcp;

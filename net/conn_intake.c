@@ -51,7 +51,7 @@ bool conn_intake_allows(struct conn *conn)
     struct server *server = conn->server;
     const size_t buffered = resp_reader_buffered(conn->reader);
     if (list_empty(&conn->intake) || conn->waits_memory || buffered >= conn->stride_end) {
-        conn->heard_ms = uv_now(server->config.loop);
+        conn->stride_ms = uv_now(server->config.loop);
         conn->stride_end = buffered + STRIDE_BYTES;
     }
     if (list_empty(&conn->intake)) {
@@ -81,7 +81,7 @@ static void drop_finished(struct server *server)
         struct conn *conn = LIST_OWNER(l, struct conn, intake);
         next = l->next;
         if (conn->state != CONN_OPEN || resp_reader_buffered(conn->reader) < CONN_LARGE_BYTES ||
-            (!conn->waits_memory && now - conn->heard_ms >= STRIDE_MS))
+            (!conn->waits_memory && now - conn->stride_ms >= STRIDE_MS))
             conn_intake_leave(conn);
         server->promised += unused_grant(conn);
     }
