@@ -15,6 +15,7 @@
 #include "store/keyspace/relocate.h"
 #include "store/keyspace/state.h"
 #include "store/slots/table.h"
+#include "store/snapshot/shared_string.h"
 #include "store/value/compressed.h"
 #include "store/value/value.h"
 
@@ -186,6 +187,25 @@ static bool block_is_kept(const struct store *store, const struct key *key)
     return store->cut != NULL && cut_keeps(store->cut, key);
 }
 
+static bool block_is_huge(const struct key *key)
+{
+    return key_value(key).iov_len >= RELOCATE_BYTES_MIN && key_type_exact(key) == KEYSPACE_STRING;
+}
+
+/* May a mutation that has begun use the block itself? It changes the value only through edit_write. */
+static bool block_claim(struct store *store, struct key *key)
+{
+    if (!block_is_kept(store, key)) {
+        return true;
+    }
+    if (!block_is_huge(key)) {
+        return false;
+    }
+    cut_share(store->cut, key);
+    key_revision_set(key, store->revision);
+    return true;
+}
+
 void keyspace_release(struct store *store, struct key *key)
 {
     struct key_view view;
@@ -230,14 +250,25 @@ static void block_share(struct store *store, struct key *to, const struct key *k
     }
 }
 
-/* The same if `key`'s mutation has begun, and its value is not read again. */
-static void block_hand_over(struct store *store, struct key *to, const struct key *key, size_t len)
+/* As block_new and block_share, for a huge string whose mutation has begun, and whose value is not read again. */
+static struct key *block_relocate(struct store *store, struct key *key, struct iovec name, size_t value_len,
+                                  bool has_deadline)
 {
-    if (len >= RELOCATE_BYTES_MIN && !block_is_kept(store, key)) {
-        relocate(store, key_value(to).iov_base, key_value(key).iov_base, len);
-    } else {
-        block_share(store, to, key, len);
+    const size_t header = key_header_bytes(block_type(key), name.iov_len, value_len, has_deadline);
+    (void)block_claim(store, key);
+    struct shared_string *shared = cut_shared(store->cut, key);
+    if (shared != NULL) {
+        shared->is_moving = true;
     }
+    struct key *moved = relocate(store, key, header + name.iov_len, header + name.iov_len + value_len);
+    key_header_write(moved, block_type(key), name.iov_len, value_len, has_deadline);
+    pause_copy(store, (uint8_t *)moved + header, name.iov_base, name.iov_len);
+    shared = cut_shared(store->cut, key); /* the snapshot may have ended in a pause */
+    if (shared != NULL) {
+        shared->block = moved;
+        shared->is_moving = false;
+    }
+    return moved;
 }
 
 /* A block like `key`'s under another name, without its revision and deadline. */
@@ -250,13 +281,12 @@ static struct key *block_copy(struct store *store, const struct key *key, struct
 }
 
 /* Can the block hold a value of `value_len`, and a deadline or not, without moving anything before the value? */
-static bool block_fits(const struct store *store, const struct key *key, unsigned type, size_t value_len,
-                       bool has_deadline)
+static bool block_fits(const struct key *key, unsigned type, size_t value_len, bool has_deadline)
 {
     struct key_view view;
     key_view(key, &view);
     size_t header = key_header_bytes(type, view.name_len, value_len, has_deadline);
-    return header == (size_t)(view.name - (uint8_t *)key) && !block_is_kept(store, key) &&
+    return header == (size_t)(view.name - (uint8_t *)key) &&
            (value_len == view.value_len ||
             memory_usable(header + view.name_len + value_len) == memory_usable(view.bytes));
 }
@@ -282,12 +312,16 @@ static struct key *block_resize(struct store *store, struct key *key, size_t val
 {
     struct iovec name = key_name(key);
     const unsigned type = block_type(key);
-    if (block_fits(store, key, type, value_len, has_deadline)) {
+    if (block_fits(key, type, value_len, has_deadline) &&
+        (keep > 0 ? block_claim(store, key) : !block_is_kept(store, key))) {
         key_header_write(key, type, name.iov_len, value_len, has_deadline);
         return key;
     }
+    if (keep > 0 && block_is_huge(key)) {
+        return block_replace(store, key, block_relocate(store, key, name, value_len, has_deadline));
+    }
     struct key *moved = block_new(store, type, name, value_len, has_deadline);
-    block_hand_over(store, moved, key, keep);
+    block_share(store, moved, key, keep);
     return block_replace(store, key, moved);
 }
 
@@ -396,7 +430,7 @@ __attribute__((always_inline)) static inline bool overwrite(struct store *store,
     const bool has_deadline = deadline_ms != KEYSPACE_NO_DEADLINE;
     struct mutation m;
     if (old == NULL || key_large(old) != NULL || key_is_compressed(old) ||
-        !block_fits(store, old, KEYSPACE_STRING, value.iov_len, has_deadline)) {
+        !block_fits(old, KEYSPACE_STRING, value.iov_len, has_deadline) || block_is_kept(store, old)) {
         return false;
     }
     mutation_begin(&m, store, old);
@@ -481,12 +515,27 @@ static uint64_t edit_sum(const struct edit *edit, size_t from, size_t to)
                : 0;
 }
 
+/* Copy-on-write for a snapshot that shares the string. */
+static void edit_save(const struct edit *edit, size_t from, size_t to)
+{
+    struct store *store = edit->mutation.store;
+    struct shared_string *shared;
+    for (size_t end; from < to && (shared = cut_shared(store->cut, edit->key)) != NULL; from = end) {
+        end = to - from > PAUSE_EVERY ? from + PAUSE_EVERY : to;
+        shared_string_save(shared, store->memory, from, end);
+        (void)pause_after(store, end - from);
+    }
+}
+
 void edit_write(struct edit *edit, size_t offset, struct iovec piece)
 {
     struct store *store = edit->mutation.store;
     uint8_t *value = key_value(edit->key).iov_base;
     const size_t to = offset + piece.iov_len, first = offset < edit->end ? offset : edit->end;
     assert(to <= key_value(edit->key).iov_len);
+    if (store->cut != NULL) {
+        edit_save(edit, offset, to);
+    }
     edit->mutation.sum -= edit_sum(edit, first, to);
     if (offset > edit->end) {
         pause_clear(store, value + edit->end, offset - edit->end);
@@ -552,11 +601,11 @@ void keyspace_rename(struct store *store, struct key *key, struct iovec to)
     uint64_t hash = keyspace_hash(store, to);
     struct key *old = find_to_write(store, hash, to);
     const size_t len = key_value(key).iov_len;
-    struct key *moved = block_new(store, block_type(key), to, len, key_has_deadline(key));
     uint64_t deadline_ms = key_deadline_get(key);
     struct mutation m;
     mutation_begin(&m, store, key);
-    block_hand_over(store, moved, key, len);
+    struct key *moved =
+        block_is_huge(key) ? block_relocate(store, key, to, len, key_has_deadline(key)) : block_copy(store, key, to);
     remove_key(&m, store, key, STORE_EVENT_RENAME_FROM);
     mutation_join(&m, old);
     put_key(&m, store, hash, moved, old, deadline_ms, STORE_EVENT_RENAME_TO);
@@ -595,9 +644,8 @@ void keyspace_move(struct store *store, struct key *key, unsigned database)
     struct key *old = find_to_write(store, hash, key_name(key)); /* dead, if there was one */
     assert(old == NULL);
     database_select(store, own);
-    /* The block itself moves, unless a snapshot needs it as it is. */
-    struct key *moved = block_is_kept(store, key) ? block_copy(store, key, key_name(key)) : key;
     mutation_begin(&m, store, key);
+    struct key *moved = block_claim(store, key) ? key : block_copy(store, key, key_name(key));
     table_remove(&store->table, hash, key);
     mutation_end_removed(&m, STORE_EVENT_MOVE_FROM);
     if (moved != key) {

@@ -40,7 +40,7 @@ static void *map(size_t bytes)
     return address;
 }
 
-static void unmap(void *address, size_t bytes)
+void mapping_unmap(void *address, size_t bytes)
 {
     UNPOISON(address, bytes);
     int rc = munmap(address, bytes);
@@ -55,6 +55,17 @@ struct mapping *mapping_new(size_t bytes)
     return mapping;
 }
 
+struct mapping *mapping_grow(struct mapping *mapping, size_t bytes)
+{
+    assert(mapping->gaps == 0);
+    struct mapping *grown = mremap(mapping, mapping->bytes, bytes, MREMAP_MAYMOVE);
+    if (grown == MAP_FAILED) {
+        memory_exhausted(bytes);
+    }
+    grown->bytes = bytes;
+    return grown;
+}
+
 struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
 {
     uint8_t *address = map(bytes + MAPPING_ALIGNMENT);
@@ -62,9 +73,9 @@ struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages)
     struct mapping *mapping = (void *)(address + before);
 
     if (before > 0) {
-        unmap(address, before);
+        mapping_unmap(address, before);
     }
-    unmap(address + before + bytes, MAPPING_ALIGNMENT - before);
+    mapping_unmap(address + before + bytes, MAPPING_ALIGNMENT - before);
     if (!allows_huge_pages) {
         (void)madvise(mapping, bytes, MADV_NOHUGEPAGE); /* before the first write */
     }
@@ -76,8 +87,8 @@ void mapping_add_gap(struct mapping *mapping, uint64_t pages)
 {
     assert(mapping->bytes == MAPPING_ALIGNMENT);
     assert((pages & (mapping->gaps | 1)) == 0);
-    unmap((uint8_t *)mapping + (size_t)__builtin_ctzll(pages) * MAPPING_PAGE_BYTES,
-          (size_t)__builtin_popcountll(pages) * MAPPING_PAGE_BYTES);
+    mapping_unmap((uint8_t *)mapping + (size_t)__builtin_ctzll(pages) * MAPPING_PAGE_BYTES,
+                  (size_t)__builtin_popcountll(pages) * MAPPING_PAGE_BYTES);
     mapping->gaps |= pages;
 }
 
@@ -105,6 +116,6 @@ size_t mapping_shrink(struct mapping *mapping, size_t bytes)
     if (mapping->bytes == 0) {
         list_remove(&mapping->link);
     }
-    unmap((uint8_t *)mapping + mapping->bytes, given);
+    mapping_unmap((uint8_t *)mapping + mapping->bytes, given);
     return given;
 }

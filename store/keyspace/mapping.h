@@ -1,4 +1,4 @@
-/* Inside memory.c and spans.c: address space from the system. Ends the process when there is no more. */
+/* Inside store/keyspace/: address space from the system. Ends the process when there is no more. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_MAPPING_H
 #define LOCKSTEP_STORE_KEYSPACE_MAPPING_H
 
@@ -26,6 +26,10 @@ size_t mapping_grain_bytes(size_t limit_bytes);
 /* `bytes` is a multiple of the system's page size. Give a mapping, for mapping_shrink. */
 struct mapping *mapping_new(size_t bytes);
 struct mapping *mapping_new_aligned(size_t bytes, bool allows_huge_pages);
+/* For one of mapping_new that is in no list. It may move; the added bytes are zeros. */
+struct mapping *mapping_grow(struct mapping *mapping, size_t bytes);
+/* For whole pages that belong to no `struct mapping`. */
+void mapping_unmap(void *address, size_t bytes);
 /* Unmaps the adjacent pages of a bit mask, which lacks the first page. */
 void mapping_add_gap(struct mapping *mapping, uint64_t pages);
 /* Unmaps up to about `bytes` from the end, and returns how many. With its last byte, the mapping leaves its list. */

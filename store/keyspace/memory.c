@@ -574,6 +574,30 @@ static void *large_alloc(struct memory *memory, size_t size)
     return large + 1;
 }
 
+void *memory_grow(struct memory *memory, void *block, size_t size)
+{
+    struct mapping *large = (struct mapping *)block - 1;
+    const size_t bytes = memory_usable(size) + sizeof(struct mapping);
+    if (bytes > large->bytes) {
+        memory->large_bytes += bytes - large->bytes;
+        list_remove(&large->link);
+        large = mapping_grow(large, bytes);
+        list_add(&memory->large, &large->link);
+    }
+    return large + 1;
+}
+
+struct iovec memory_split(struct memory *memory, void *block, size_t size)
+{
+    struct mapping *large = (struct mapping *)block - 1;
+    const size_t bytes = (size + sizeof *large + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES;
+    assert(bytes <= large->bytes);
+    const struct iovec rest = {(uint8_t *)large + bytes, large->bytes - bytes};
+    memory->large_bytes -= rest.iov_len;
+    large->bytes = bytes;
+    return rest;
+}
+
 static void large_release(struct memory *memory, void *block)
 {
     struct mapping *large = (struct mapping *)block - 1;

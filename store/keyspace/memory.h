@@ -30,6 +30,12 @@ void *memory_alloc(struct memory *memory, enum memory_kind kind, size_t size);
 /* `kind` and `size` as given to memory_alloc, or any size of equal memory_usable. Any size costs the same here: the
  * rest is memory_step's. */
 void memory_release(struct memory *memory, enum memory_kind kind, void *block, size_t size);
+/* Blocks of at least this size begin as zeros, and have these two functions. */
+#define MEMORY_MAPPED_MIN ((size_t)1024 * 1024)
+/* Makes the block hold at least `size` bytes, without a second copy. It may move. */
+void *memory_grow(struct memory *memory, void *block, size_t size);
+/* Gives the whole pages after the first `size` bytes, for mapping_unmap. The block is released as before. */
+struct iovec memory_split(struct memory *memory, void *block, size_t size);
 /* Fetch ahead what memory_release will touch, if this is a small block. Harmless for any other. */
 void memory_prefetch(const void *block);
 /* Bytes that a block of `size` really holds. Depends on `size` alone. */

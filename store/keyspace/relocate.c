@@ -1,22 +1,46 @@
 #include "store/keyspace/relocate.h"
 
-#include <sys/mman.h>
+#include <assert.h>
 
+#include "store/keyspace/mapping.h"
 #include "store/keyspace/pause.h"
 
-/* A multiple of every page size. */
-#define PIECE_BYTES ((size_t)2 * 1024 * 1024)
+#define STEP_BYTES (4 * MAPPING_PAGE_BYTES)
 
-void relocate(struct store *store, void *to, void *from, size_t len)
+static size_t smaller(size_t a, size_t b)
 {
-    for (size_t at = 0; at < len;) {
-        char *source = (char *)from + at;
-        const size_t aligned = PIECE_BYTES - (uintptr_t)source % PIECE_BYTES;
-        const size_t piece = aligned < len - at ? aligned : len - at;
-        pause_copy_long(store, (char *)to + at, source, piece);
-        if (piece == PIECE_BYTES) {
-            (void)madvise(source, piece, MADV_DONTNEED);
-        }
-        at += piece;
+    return a < b ? a : b;
+}
+
+/* Most of a long string in a trial is never copied in (store/script/overlay.c), and must not become resident here. */
+static void copy_step(struct store *store, uint8_t *to, const uint8_t *from, size_t len)
+{
+    if (len > 0 && !(store->is_trial && from[0] == 0 && memcmp(from, from + 1, len - 1) == 0)) {
+        memcpy(to, from, len);
     }
+    (void)pause_after(store, len);
+}
+
+struct key *relocate(struct store *store, struct key *key, size_t offset, size_t bytes)
+{
+    struct key_view view;
+    key_view(key, &view);
+    assert(view.value_len >= RELOCATE_BYTES_MIN);
+    assert(offset + view.value_len <= bytes);
+    pause_give_back(store, 2 * bytes);
+    const struct iovec unused = memory_split(store->memory, key, view.bytes);
+    if (unused.iov_len > 0) {
+        mapping_unmap(unused.iov_base, unused.iov_len);
+    }
+    const struct iovec pages = memory_split(store->memory, key, view.bytes - view.value_len);
+    const size_t first = (size_t)((uint8_t *)pages.iov_base - view.value);
+    uint8_t *block = memory_alloc(store->memory, MEMORY_KEY, offset + MEMORY_MAPPED_MIN);
+    copy_step(store, block + offset, view.value, first);
+    for (size_t at = first; at < view.value_len; at += STEP_BYTES) {
+        const size_t len = smaller(STEP_BYTES, view.value_len - at);
+        block = memory_grow(store->memory, block, offset + at + len);
+        copy_step(store, block + offset + at, view.value + at, len);
+        mapping_unmap(view.value + at, smaller(STEP_BYTES, first + pages.iov_len - at));
+    }
+    return memory_grow(store->memory, block, bytes);
 }

@@ -1,16 +1,15 @@
-/* Inside store/: moves a huge value to another block without holding it twice. A committed APPEND or EXPIRE can't be
- * refused, and a full node has no room for a second copy of 512 MB. */
+/* Inside store/: moves a huge string to another block, without holding it twice in memory or in address space. A
+ * committed APPEND or RENAME can't be refused, and a full node has no room for a second copy of 512 MB. */
 #ifndef LOCKSTEP_STORE_KEYSPACE_RELOCATE_H
 #define LOCKSTEP_STORE_KEYSPACE_RELOCATE_H
 
-#include <stddef.h>
+#include "store/keyspace/key.h"
 
-struct store;
-
-/* Only strings are this long. Shorter ones are not worth the system calls. */
+/* Only strings are this long. Shorter ones are simply copied. */
 #define RELOCATE_BYTES_MIN ((size_t)8 * 1024 * 1024)
 
-/* As pause_copy, but gives the pages of `from` back to the system on the way: its bytes are undefined afterwards. */
-void relocate(struct store *store, void *to, void *from, size_t len);
+/* Gives a block of `bytes` with the value of `key` at `offset`. Only the header and the name of `key` stay readable.
+ * Pauses. */
+struct key *relocate(struct store *store, struct key *key, size_t offset, size_t bytes);
 
 #endif

@@ -247,6 +247,13 @@ static void note_deadlines(struct overlay *o, const struct key *key)
     }
 }
 
+/* The blank copy of a long string takes no memory, but all its address space. */
+static bool can_map(const struct overlay *o, const struct key *key)
+{
+    return o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
+           o->reserve_mapping(o->view.trial, key_value(key).iov_len);
+}
+
 /* From now on the overlay's selected database alone tells whether there is such a key. */
 static struct overlay_name *take_over(struct overlay *o, struct iovec name)
 {
@@ -262,7 +269,7 @@ static struct overlay_name *take_over(struct overlay *o, struct iovec name)
     if (key != NULL && key_has_deadline(key)) {
         note_deadlines(o, key);
     }
-    if (key != NULL && is_alive(o, key)) {
+    if (key != NULL && is_alive(o, key) && can_map(o, key)) {
         if (key_type_exact(key) == KEYSPACE_STRING && key_value(key).iov_len >= PAGED_BYTES) {
             touched->pages = pages_new(key_value(key));
             o->has_pages = true;
@@ -668,6 +675,7 @@ void overlay_begin(struct overlay *o, uint64_t time_ms, unsigned level)
 {
     assert(o->n_names == 0);
     o->settle = NULL;
+    o->reserve_mapping = NULL;
     o->is_pending = NULL;
     o->store->origin_ms = 0;
     o->changes = 0;

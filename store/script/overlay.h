@@ -52,6 +52,9 @@ struct overlay {
     /* Asked, with `view.trial`, before much of a long string is copied in. NULL: the command can't be refused. */
     bool (*reserve)(void *trial, uint64_t bytes);
     bool is_refused; /* by `reserve`, so the last overlay_run has not executed its command */
+    /* Asked before a long string is mapped; NULL after overlay_begin. False: the key is left out, so the trial must not
+     * go on. */
+    bool (*reserve_mapping)(void *trial, uint64_t bytes);
     /* store_script_host.is_pending. NULL, as after overlay_begin: no entry is missing beneath. */
     bool (*is_pending)(void *ctx, uint64_t hash);
     void *pending_ctx;

@@ -68,6 +68,14 @@ static bool reserve_cb(void *ctx, uint64_t bytes)
     return error == NULL;
 }
 
+static bool reserve_mapping_cb(void *ctx, uint64_t bytes)
+{
+    struct store_scripts *s = ctx;
+    const bool fits = reserve_cb(s, bytes / 2); /* the host keeps room for a copy, which a mapping does not need */
+    s->spoiled = s->spoiled || !fits;
+    return fits;
+}
+
 static void check_overlay(struct store_scripts *s)
 {
     check_early(s);
@@ -622,6 +630,7 @@ static void begin_overlay(struct store_scripts *s)
     overlay_begin(&s->overlay, s->trial.time_ms, s->trial.level);
     s->overlay.view.trial = s;
     s->overlay_reserved = 0;
+    s->overlay.reserve_mapping = memory_limit(s->store->memory) != 0 ? reserve_mapping_cb : NULL;
     s->overlay.settle = effects_settle_cb;
     s->overlay.settle_ctx = s;
     s->overlay.is_pending = s->trial.is_early ? s->host.is_pending : NULL;

@@ -7,6 +7,7 @@
 #include "store/keyspace/state.h"
 #include "store/plant.h"
 #include "store/snapshot/format.h"
+#include "store/snapshot/shared_string.h"
 #include "store/value/value.h"
 
 static_assert(sizeof(struct cut_chunk) == CUT_CHUNK_BYTES, "a chunk is what it is counted as");
@@ -36,14 +37,22 @@ void cut_init(struct cut *cut, struct store *store, size_t side_bytes_max)
     }
 }
 
+static struct key *block_of(const struct cut_large *large)
+{
+    return large->string != NULL ? large->string->block : large->key;
+}
+
 static void large_free(struct cut *cut, struct cut_large *large)
 {
     if (large->tree != NULL && !cut->detached) {
         large_drop(&cut->store->nodes, large->tree);
     } else if (large->tree == NULL && large->owned) {
         struct key_view view;
-        key_view(large->key, &view);
-        memory_release(cut->memory, MEMORY_KEY, large->key, view.bytes);
+        key_view(block_of(large), &view);
+        memory_release(cut->memory, MEMORY_KEY, block_of(large), view.bytes);
+    }
+    if (large->string != NULL) {
+        shared_string_free(large->string, cut->memory);
     }
     free(large);
 }
@@ -269,7 +278,7 @@ void cut_exclude(struct cut *cut, const struct key *key)
 static struct cut_large *walked_find(const struct cut *cut, const struct key *key)
 {
     struct cut_large *large = cut->walked;
-    while (large != NULL && large->key != key) {
+    while (large != NULL && block_of(large) != key) {
         large = large->next;
     }
     return large;
@@ -283,6 +292,26 @@ bool cut_pins(const struct cut *cut, const struct key *key)
 bool cut_keeps(const struct cut *cut, const struct key *key)
 {
     return is_large(key) && !cut->failed && (walked_find(cut, key) != NULL || is_ahead(cut, key));
+}
+
+void cut_share(struct cut *cut, struct key *key)
+{
+    assert(key_type_exact(key) == KEYSPACE_STRING);
+    struct cut_large *large = walked_find(cut, key);
+    if (large == NULL) {
+        cut_remember(cut, key, 0, cut->databases[cut->store->table.id]);
+        large = cut->walked;
+    }
+    if (large->string == NULL) {
+        large->string = shared_string_new(key);
+        large->key = large->string->head;
+    }
+}
+
+struct shared_string *cut_shared(const struct cut *cut, const struct key *key)
+{
+    const struct cut_large *large = cut != NULL && !cut->failed ? walked_find(cut, key) : NULL;
+    return large != NULL ? large->string : NULL;
 }
 
 static struct cut_large *block_keep(struct key *key, size_t bytes, unsigned database)

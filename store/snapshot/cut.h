@@ -9,6 +9,7 @@
  * - Blocks above MEMORY_SMALL_MAX are not copied. When the keyspace releases such a block, the cut takes it over. A
  *   change in place is done by copy-on-write. When the walk reaches a large key, it puts the key into a list, to be
  *   emitted later, and continues.
+ * - A huge string changes in place, and only the overwritten pages are copied (shared_string.h).
  * - Large collections are trees. The cut becomes a further owner of the tree, which later writes then copy where they
  *   change it (store/value/tree/node.h).
  * - FLUSHALL hands the whole table and its memory to the cut.
@@ -35,9 +36,10 @@ struct cut_large {
     struct cut_large *next;
     struct key *key;
     size_t bytes;
-    unsigned database;  /* at the cut */
-    bool owned;         /* no longer part of the keyspace */
-    struct large *tree; /* of a collection, with the cut as an owner; `key` is a copy behind this struct */
+    unsigned database;            /* at the cut */
+    bool owned;                   /* no longer part of the keyspace */
+    struct large *tree;           /* of a collection, with the cut as an owner; `key` is a copy behind this struct */
+    struct shared_string *string; /* after cut_share; `key` is its head */
 };
 
 /* The walk goes through the tables in the order of their ids. A position is the id of a table, above a cursor in it. */
@@ -55,7 +57,7 @@ struct cut {
     struct cut_chunk *chunks, *chunks_last;
     struct cut_chunk *spare;
     struct cut_large *saved, *saved_last; /* by writes: owned */
-    struct cut_large *walked;             /* by the walk: owned once a write has destroyed them */
+    struct cut_large *walked;             /* by the walk or cut_share: owned once a write has destroyed them */
     struct cut_excluded **excluded;       /* a hash table by revision; NULL: no key is */
     size_t side_bytes;                    /* of chunks, of blocks in `saved`, and of `excluded` */
     size_t excluded_bytes;                /* the part of side_bytes that is never emitted */
@@ -81,6 +83,10 @@ void cut_exclude(struct cut *cut, const struct key *key);
 bool cut_has(const struct cut *cut, uint32_t table_id, const struct key *key);
 /* Must this block stay as it is, and be handed over when the keyspace is done with it? */
 bool cut_keeps(const struct cut *cut, const struct key *key);
+/* Lets a huge string of which cut_keeps is true change in place. The caller gives it a new revision at once. */
+void cut_share(struct cut *cut, struct key *key);
+/* NULL: the block is not shared, or `cut` is NULL. Valid until the next pause. */
+struct shared_string *cut_shared(const struct cut *cut, const struct key *key);
 /* Does the cut point to this block of the keyspace, so that it must not move? */
 bool cut_pins(const struct cut *cut, const struct key *key);
 /* Takes a block of which cut_keeps was true. False: it gave up, the block is still the caller's. */

@@ -14,6 +14,7 @@
 #include "store/plant.h"
 #include "store/snapshot/format.h"
 #include "store/snapshot/removals.h"
+#include "store/snapshot/shared_string.h"
 #include "store/snapshot/slots.h"
 #include "store/snapshot/tokens.h"
 #include "store/keyspace/state.h"
@@ -335,6 +336,13 @@ static size_t piece_of(struct store_snapshot *snapshot, const uint8_t *data, siz
     return bytes;
 }
 
+static void open_hash(struct store_snapshot *snapshot, const uint8_t *data, size_t bytes)
+{
+    XXH_errorcode rc = XXH3_64bits_update(snapshot->open_hash, data, bytes);
+    assert(rc == XXH_OK);
+    (void)rc;
+}
+
 /* What the digest needs of the next `bytes` of name and value. */
 static void open_read(struct store_snapshot *snapshot, const struct key_view *view, size_t at, size_t bytes)
 {
@@ -342,9 +350,7 @@ static void open_read(struct store_snapshot *snapshot, const struct key_view *vi
         snapshot->open_sum += pieces_sum_between(view, at, at + bytes);
         return;
     }
-    XXH_errorcode rc = XXH3_64bits_update(snapshot->open_hash, view->name + at, bytes);
-    assert(rc == XXH_OK);
-    (void)rc;
+    open_hash(snapshot, view->name + at, bytes);
 }
 
 static uint64_t open_digest(const struct store_snapshot *snapshot)
@@ -357,14 +363,39 @@ static uint64_t open_digest(const struct store_snapshot *snapshot)
                               : digest_key_hashed(key, XXH3_64bits_digest(snapshot->open_hash));
 }
 
+/* The value of a shared string from byte `at` on, up to the end of a page. */
+static void pages_emit(struct store_snapshot *snapshot, size_t at)
+{
+    assert(snapshot->open->string != NULL);
+    if (snapshot->open->string->is_moving) {
+        snapshot->budget = 0;
+        return;
+    }
+    const size_t page = at / PIECE_BYTES, done = at % PIECE_BYTES;
+    const struct iovec run =
+        shared_string_read(snapshot->open->string, snapshot->cut.memory, page, (size_t)snapshot->budget);
+    const uint8_t *data = run.iov_base;
+    const size_t bytes = piece_of(snapshot, data + done, run.iov_len - done);
+    assert(bytes == run.iov_len - done);
+    if (key_in_pieces(snapshot->open->key)) {
+        snapshot->open_sum += pieces_sum_from(page, data, run.iov_len);
+    } else {
+        open_hash(snapshot, data + done, bytes);
+    }
+}
+
 static void piece_emit(struct store_snapshot *snapshot)
 {
     struct key_view view;
     key_view(snapshot->open->key, &view);
-    const size_t at = snapshot->open_at, left = view.name_len + view.value_len - at;
-    const size_t bytes = piece_of(snapshot, view.name + at, left);
-    open_read(snapshot, &view, at, bytes);
-    if (bytes == left) {
+    const size_t at = snapshot->open_at, all = view.name_len + view.value_len;
+    const size_t in_key = snapshot->open->string != NULL ? view.name_len : all;
+    if (at < in_key) {
+        open_read(snapshot, &view, at, piece_of(snapshot, view.name + at, in_key - at));
+    } else {
+        pages_emit(snapshot, at - in_key);
+    }
+    if (snapshot->open_at == all) {
         large_end(snapshot, open_digest(snapshot));
     }
 }

@@ -1,5 +1,5 @@
 """Full nodes of 1 GiB under the largest requests of all kinds. A file in a mount namespace stands in for the cgroup, so
-nothing kills a node: it fails the test if its peak resident memory exceeds the limit."""
+nothing kills a node: it fails the test if its peak resident memory exceeds the limit. Under `ulimit` the limit is real."""
 
 import collections
 import concurrent.futures
@@ -15,7 +15,7 @@ from typing import Any
 
 import privileges
 from cluster import Client, Cluster, Node, RespError, lockstepd_path, sanitizer, wait_for
-from harness import Skip, expect, expect_equal, expect_same_content, test
+from harness import Skip, cluster_test, expect, expect_equal, expect_same_content, test
 from test_memory import MIB, peak_bytes
 
 LIMIT = 1024 * MIB
@@ -27,6 +27,8 @@ SEED = int(os.environ.get("LOCKSTEP_TEST_SEED", "1"))
 IN_CGROUP = f"""exec unshare --mount sh -ec '
     mount -t tmpfs none /sys; mkdir -p /sys/fs/cgroup; ln -s . /sys/fs/cgroup/memory
     echo {LIMIT} >/sys/fs/cgroup/memory.max; exec "$@"' sh"""
+UNDER_ULIMIT = f"ulimit -d {LIMIT // 1024}; exec"
+CALM = ["--election-timeout-ms", "5000"]
 HUGE_JSON = ("JSON.GET", "document", "INDENT", " " * 8000, "$")
 HUGE_SCRIPT = "local t = {} for i = 1, 2400 do t[i] = ARGV[1] .. i end return t"
 
@@ -39,16 +41,20 @@ def need_real_sizes() -> None:
         raise Skip("a sanitizer multiplies the resident memory")
 
 
-@contextlib.contextmanager
-def full_cluster(size: int, policy: str = "volatile-lru") -> Iterator[Cluster]:
-    need_real_sizes()
-    privileges.require(privileges.PRIVATE_MOUNT)
-    cluster = Cluster(size, flags=["--election-timeout-ms", "5000"])
+def limited(cluster: Cluster, wrapper: str) -> Cluster:
     cluster.binary = os.path.join(cluster.dir, "lockstepd-limited")
     with open(cluster.binary, "w") as script:
-        script.write(f'#!/bin/sh\n{IN_CGROUP} "{os.path.abspath(lockstepd_path())}" "$@"\n')
+        script.write(f'#!/bin/sh\n{wrapper} "{os.path.abspath(lockstepd_path())}" "$@"\n')
     os.chmod(cluster.binary, 0o700)
-    with cluster:
+    return cluster
+
+
+@contextlib.contextmanager
+def full_cluster(size: int, policy: str = "volatile-lru", wrapper: str = IN_CGROUP) -> Iterator[Cluster]:
+    need_real_sizes()
+    if wrapper == IN_CGROUP:
+        privileges.require(privileges.PRIVATE_MOUNT)
+    with limited(Cluster(size, flags=CALM), wrapper) as cluster:
         with cluster.leader().client(TIMEOUT_S) as client:
             fill(client, int(cluster.leader().info("memory")["maxmemory"]))
             client.call("CONFIG", "SET", "maxmemory-policy", policy)
@@ -231,8 +237,43 @@ def a_huge_string_is_not_held_twice_while_it_grows() -> None:
             client.call("SETRANGE", "huge", offset, "x")
         client.call("SETRANGE", "huge", 120 * MIB, "y")
         client.call("RENAME", "huge", "new")
+        client.call("EVAL", "return redis.call('SETRANGE', 'new', ARGV[1], 'z')", 0, 128 * MIB)
         expect_equal({client.call("GETRANGE", "new", offset, offset) for offset in offsets}, {b"x"}, "the moved bytes")
         expect(peak_bytes(cluster.nodes[0]) < 180 * MIB, "the peak is %d MiB", peak_bytes(cluster.nodes[0]) // MIB)
+
+
+@test
+def a_huge_string_is_not_mapped_twice() -> None:
+    """Only a script needs a second mapping. It is refused, and never sees the key as missing."""
+    need_real_sizes()
+    cluster = limited(Cluster(1, flags=[*CALM, "--maxmemory", "300mb"]), "ulimit -d 540000; exec")
+    with cluster, cluster.nodes[0].client() as client:
+        client.call("SETRANGE", "huge", 250 * MIB, "x")
+        client.call("BGSAVE")
+        client.call("SETRANGE", "huge", 270 * MIB, "y")
+        client.call("RENAME", "huge", "new")
+        look = ("EVAL", "redis.call('SET', 'ran', 1) return redis.call('EXISTS', 'new')", 0)
+        replies = client.pipeline([("APPEND", "new", "z"), look, look, ("EVAL", "return redis.call('EXISTS', 'ran')", 0)])
+        expect_equal([getattr(reply, "code", reply) for reply in replies], [270 * MIB + 2, "TRYAGAIN", "TRYAGAIN", 0], "replies")
+
+
+@cluster_test(1, flags=["--maxmemory", "8mb"])
+def copies_of_what_a_script_makes_stay_within_maxmemory(cluster: Cluster) -> None:
+    string = "redis.call('SETRANGE', '0', 1000000, 'x')"
+    members = "for i = 1, 1000 do redis.call('SADD', '0', string.rep('m', 900) .. i) end"
+    with cluster.leader().client() as client:
+        for script, copy in ((string, "COPY {old} {new}"), (string, "BITOP NOT {new} 0"), (members, "SUNIONSTORE {new} 0"),
+                             (members, "ZUNIONSTORE {new} 1 {old}"), (members, "SORT 0 ALPHA STORE {new}")):
+            client.call("FLUSHALL")
+            replies = client.pipeline([["EVAL", script, 0]] + [copy.format(old=i, new=i + 1).split() for i in range(30)])
+            expect_equal({reply.code for reply in replies if isinstance(reply, RespError)}, {"OOM"}, f"errors of {copy}")
+            expect(2 <= client.call("DBSIZE") <= 9, "%s has made %d values", copy, client.call("DBSIZE"))
+
+
+@test
+def a_full_node_under_ulimit_survives_the_largest_requests() -> str:
+    with full_cluster(1, "noeviction", UNDER_ULIMIT) as cluster:
+        return survive_mix(cluster)
 
 
 @test

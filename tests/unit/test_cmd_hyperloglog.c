@@ -63,6 +63,24 @@ START_TEST(counts_are_those_of_redis)
 }
 END_TEST
 
+/* A single element patches its register in place. */
+START_TEST(single_elements_give_the_same_string)
+{
+    struct probe probe;
+    char line[64];
+    probe_init(&probe);
+    for (unsigned i = 0; i < 6000; i++) {
+        snprintf(line, sizeof line, "PFADD one e%u", i);
+        probe_ask(&probe, line);
+        snprintf(line, sizeof line, "PFADD two e%u e0", i);
+        probe_ask(&probe, line);
+    }
+    ck_assert_str_eq(probe_ask(&probe, "BITOP XOR difference one two"), ":12304");
+    ck_assert_str_eq(probe_ask(&probe, "BITCOUNT difference"), ":0");
+    probe_fini(&probe);
+}
+END_TEST
+
 /* Otherwise a small command would keep all nodes busy. */
 START_TEST(one_key_is_not_merged_too_often)
 {
@@ -88,6 +106,7 @@ int main(void)
     TCase *tcase = tcase_create("cmd_hyperloglog");
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof rows[0]));
     tcase_add_test(tcase, counts_are_those_of_redis);
+    tcase_add_test(tcase, single_elements_give_the_same_string);
     tcase_add_test(tcase, one_key_is_not_merged_too_often);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

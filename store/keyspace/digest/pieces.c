@@ -21,16 +21,22 @@ uint64_t pieces_hash(const void *bytes, size_t len)
     return XXH3_64bits(bytes, len);
 }
 
-uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to)
+uint64_t pieces_sum_from(size_t piece, const uint8_t *bytes, size_t len)
 {
     uint64_t sum = 0;
-    to = to < len ? to : len;
-    for (size_t piece = from / PIECE_BYTES; piece * PIECE_BYTES < to; piece++) {
-        const size_t at = piece * PIECE_BYTES, left = len - at;
-        const uint64_t words[2] = {XXH3_64bits(value + at, left < PIECE_BYTES ? left : PIECE_BYTES), piece};
+    for (size_t at = 0; at < len; at += PIECE_BYTES, piece++) {
+        const uint64_t words[2] = {XXH3_64bits(bytes + at, len - at < PIECE_BYTES ? len - at : PIECE_BYTES), piece};
         sum += XXH3_64bits(words, sizeof words);
     }
     return sum;
+}
+
+uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to)
+{
+    const size_t begin = from - from % PIECE_BYTES;
+    const size_t whole = to < len ? (to + PIECE_BYTES - 1) / PIECE_BYTES * PIECE_BYTES : len;
+    const size_t end = whole < len ? whole : len;
+    return begin < end ? pieces_sum_from(begin / PIECE_BYTES, value + begin, end - begin) : 0;
 }
 
 /* Of the first `n` bytes of name and value: those of the value in pieces that have ended. */

@@ -19,6 +19,8 @@ static inline bool key_in_pieces(const struct key *key)
 unsigned pieces_type(const struct store *store, size_t value_len);
 /* XXH3 with the widest vectors of the processor: for long input, it beats the inlined one. */
 uint64_t pieces_hash(const void *bytes, size_t len);
+/* The sum of the pieces in `bytes`, the first of which has the number `piece`. */
+uint64_t pieces_sum_from(size_t piece, const uint8_t *bytes, size_t len);
 /* The sum of those pieces of a value of `len` bytes that have bytes from `from` up to, but not including, `to`. */
 uint64_t pieces_sum(const uint8_t *value, size_t len, size_t from, size_t to);
 /* While name and value are read, which lie side by side: the sum of the pieces that end between these two bytes of both

@@ -1,0 +1,32 @@
+/* Inside store/: the version of a huge string that a snapshot still has to emit, while writes change the string in
+ * place. Copy-on-write by pages: it owns a copy of each page that was overwritten, and reads the others from the
+ * string's block. A string never gets shorter in place. Knows nothing of the cut. */
+#ifndef LOCKSTEP_STORE_SNAPSHOT_SHARED_STRING_H
+#define LOCKSTEP_STORE_SNAPSHOT_SHARED_STRING_H
+
+#include "store/keyspace/key.h"
+#include "store/keyspace/memory.h"
+
+struct shared_string {
+    /* public */
+    struct key *block; /* borrowed; follows the string when it grows or is renamed */
+    bool is_moving;    /* to another block, so it can't be read */
+    /* public, read only */
+    struct key *head; /* a copy of the header and the name, without the value */
+    /* private */
+    size_t len;
+    size_t n_passed;  /* pages that are no longer needed */
+    uint8_t *pages[]; /* of PIECE_BYTES, in `memory`; NULL: unchanged */
+};
+
+/* Gives the string as it is now, for shared_string_free. */
+struct shared_string *shared_string_new(struct key *key);
+void shared_string_free(struct shared_string *string, struct memory *memory);
+
+/* Call it before the bytes from `from` up to `to` are overwritten. */
+void shared_string_save(struct shared_string *string, struct memory *memory, size_t from, size_t to);
+/* Adjacent bytes of the old version from this page on: at least that page, and no further one beyond `bytes_max`. Frees
+ * the pages before it. */
+struct iovec shared_string_read(struct shared_string *string, struct memory *memory, size_t page, size_t bytes_max);
+
+#endif
