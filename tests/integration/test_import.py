@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 
-from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, wait_for
+from cluster import HOST, Client, Cluster, Process, free_ports, release_ports, sanitizer, wait_for
 from harness import expect, expect_equal, settled, test
 from test_backup import LOCKSTEP, addr, made_json, run, run_json
 from test_cli import lockstep
@@ -270,7 +270,7 @@ def change_keys(redis, stop):
     chance = random.Random(1)
     with redis.client() as client:
         for i in itertools.count():
-            if stop.is_set():
+            if stop.wait(0.02 if sanitizer() == "tsan" else 0):  # there, Redis would outrun the import by minutes
                 return
             key = "key:%d" % chance.randrange(3000)
             client.pipeline([("INCR", "count:%d" % (i % 20)), ("SET", key, i), ("DEL", "key:%d" % chance.randrange(3000)),
