@@ -20,14 +20,12 @@ uint64_t store_growth_bound(struct store_growth *growth, const struct store_requ
 /* True if the last bound is *rough*: a worst case that may be far above what the write adds. A trial can measure such a
  * write instead (store_trial_measure). */
 bool store_growth_is_rough(const struct store_growth *growth);
-/* True if the last bound follows from the size of other values, as that of COPY, and a trial can measure the write. */
-bool store_growth_copies(const struct store_growth *growth);
+/* The last request will be measured, so no memory is reserved for it: later writes must not count on any. */
+void store_growth_measured(struct store_growth *growth);
+/* The bound if any key may have any value by then, as after a script. Remembers nothing of the request. */
+uint64_t store_growth_worst(struct store_growth *growth, const struct store_request *request, uint64_t entry);
 /* The request that was asked about last does not go into the log: forget it. */
 void store_growth_refused(struct store_growth *growth);
-/* This entry will get writes that are not known yet, such as those of a script. */
-void store_growth_expect_trial(struct store_growth *growth, uint64_t entry);
-/* True until that entry is settled. */
-bool store_growth_expects_trial(const struct store_growth *growth);
 /* The entries up to this number are applied, or never will be. */
 void store_growth_settled(struct store_growth *growth, uint64_t entry);
 /* Is there a write, not settled yet, whose bound leaves out the memory that a value has already? If an earlier write

@@ -22,13 +22,6 @@
 #include "store/search/hooks.h"
 #include "store/value/hll.h"
 
-/* Of a value from which the write makes another one. */
-static struct size source_of(struct store_growth *g, struct iovec name)
-{
-    g->copies = true;
-    return notes_size_of(g, name);
-}
-
 /* What an edit may add by expanding a compressed string. That is rough: an earlier edit may do it first, and an earlier
  * write may give the key any string. */
 static uint64_t expansion_of(struct store_growth *g, struct iovec name)
@@ -39,7 +32,7 @@ static uint64_t expansion_of(struct store_growth *g, struct iovec name)
     }
     const struct key *key = growth_key(g, name, &is_unknown);
     const uint64_t known = key != NULL && key_is_compressed(key) ? key_value_bytes(key) - key_value(key).iov_len : 0;
-    const uint64_t bytes = is_unknown || g->trying > g->settled ? COMPRESSED_PLAIN_MAX : known;
+    const uint64_t bytes = is_unknown ? COMPRESSED_PLAIN_MAX : known;
     g->relying = g->entry; /* an earlier SET counts with its plain size, and may take less */
     g->is_rough = g->is_rough || bytes > 0;
     return bytes;
@@ -107,7 +100,7 @@ static unsigned target_of(const struct store_growth *g, const struct iovec *argv
 
 uint64_t growth_copy(struct store_growth *g, const struct iovec *argv, unsigned argc)
 {
-    const struct size size = source_of(g, argv[1]);
+    const struct size size = notes_size_of(g, argv[1]);
     const unsigned target = target_of(g, argv, argc);
     const uint64_t rough = notes_pass_rough(g, argv[1], target, argv[2]);
     g->is_rough = g->is_rough || rough > 0;
@@ -183,7 +176,7 @@ uint64_t growth_longest(struct store_growth *g, const struct iovec *argv, unsign
 {
     uint64_t bytes = 0;
     for (unsigned i = 3; i < argc; i++) {
-        bytes = larger(bytes, source_of(g, argv[i]).most);
+        bytes = larger(bytes, notes_size_of(g, argv[i]).most);
     }
     notes_set(g, argv[2], bytes);
     return KEYSPACE_KEY_BYTES + argv[2].iov_len + bytes;
@@ -204,7 +197,7 @@ uint64_t growth_union(struct store_growth *g, const struct iovec *argv, unsigned
 {
     uint64_t bytes = 0;
     for (unsigned i = 2; i < argc; i++) {
-        bytes = sum(bytes, source_of(g, argv[i]).most);
+        bytes = sum(bytes, notes_size_of(g, argv[i]).most);
     }
     notes_set(g, argv[1], bytes);
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + bytes;
@@ -250,7 +243,7 @@ uint64_t growth_sort(struct store_growth *g, const struct iovec *argv, unsigned 
     if (to == 0) {
         return 0;
     }
-    const uint64_t bytes = sorted_bytes(argv, argc, source_of(g, argv[1]).most);
+    const uint64_t bytes = sorted_bytes(argv, argc, notes_size_of(g, argv[1]).most);
     notes_set(g, argv[to], bytes);
     const uint64_t elements = elements_of(g, argv[1]);
     return KEYSPACE_KEY_BYTES + argv[to].iov_len + bytes +
@@ -262,7 +255,7 @@ uint64_t growth_scores(struct store_growth *g, const struct iovec *argv, unsigne
 {
     uint64_t bytes = 0;
     for (unsigned i = 2; i < argc; i++) {
-        bytes = sum(bytes, source_of(g, argv[i]).scored);
+        bytes = sum(bytes, notes_size_of(g, argv[i]).scored);
     }
     notes_set_size(g, g->database, argv[1], (struct size){bytes, bytes, bytes});
     return KEYSPACE_KEY_BYTES + argv[1].iov_len + bytes;
@@ -580,7 +573,7 @@ uint64_t store_growth_bound(struct store_growth *g, const struct store_request *
     notes_begin(g);
     g->entry = entry;
     g->database = request->database;
-    g->is_once = g->is_rough = g->copies = g->uses_indexes = false;
+    g->is_once = g->is_rough = g->uses_indexes = false;
     if (request->command != NULL) {
         return growth_of(g, request->command, request->argv, request->argc);
     }
@@ -602,19 +595,13 @@ bool store_growth_is_rough(const struct store_growth *g)
     return g->is_rough && !g->uses_indexes; /* a trial has no indexes */
 }
 
-bool store_growth_copies(const struct store_growth *g)
+uint64_t store_growth_worst(struct store_growth *g, const struct store_request *request, uint64_t entry)
 {
-    return g->copies && !g->uses_indexes;
-}
-
-bool store_growth_expects_trial(const struct store_growth *g)
-{
-    return g->trying > g->settled;
-}
-
-void store_growth_expect_trial(struct store_growth *g, uint64_t entry)
-{
-    g->trying = larger(g->trying, entry);
+    g->knows_no_values = true;
+    const uint64_t bytes = store_growth_bound(g, request, entry);
+    g->knows_no_values = false;
+    store_growth_refused(g);
+    return bytes;
 }
 
 void store_growth_settled(struct store_growth *g, uint64_t entry)

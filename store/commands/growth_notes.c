@@ -3,6 +3,9 @@
 #include "store/keyspace/key.h"
 #include "store/keyspace/keyspace.h"
 
+/* More than any value has. */
+#define ANY_BYTES (UINT64_C(1) << 40)
+
 static bool matters(const struct store_growth *g, const struct noted *value)
 {
     return value->entry > g->settled;
@@ -39,6 +42,9 @@ static struct size size_in(const struct store_growth *g, unsigned database, stru
 
 static struct size size_at(const struct store_growth *g, unsigned database, struct iovec name)
 {
+    if (g->knows_no_values) {
+        return without_scores(g->swapping <= g->settled ? size_in(g, database, name).counted : 0, ANY_BYTES);
+    }
     if (g->swapping <= g->settled) {
         return size_in(g, database, name);
     }
@@ -124,7 +130,7 @@ const struct key *growth_key(const struct store_growth *g, struct iovec name, bo
 {
     const struct key *key = keyspace_find_in(g->store, g->database, name);
     const bool is_changing = key != NULL && keyspace_is_changing(g->store, key);
-    *is_unknown = is_changing || g->swapping > g->settled || g->replacing > g->settled;
+    *is_unknown = is_changing || g->knows_no_values || g->swapping > g->settled || g->replacing > g->settled;
     return is_changing ? NULL : key;
 }
 
@@ -185,6 +191,14 @@ void notes_begin(struct store_growth *g)
         g->changed[g->changes[--g->n_changes].place] = false;
     }
     g->relying_before = g->relying;
+}
+
+void store_growth_measured(struct store_growth *g)
+{
+    for (unsigned i = 0; i < g->n_changes; i++) {
+        struct size *size = &g->values[g->changes[i].place].size;
+        size->counted = size->most > 0 ? 0 : size->counted; /* OF_ROUGH and OF_TYPE have no `most` */
+    }
 }
 
 void store_growth_refused(struct store_growth *g)

@@ -39,7 +39,6 @@ struct store_growth {
     uint64_t relying;   /* the newest entry with a write that relies on the memory of a value */
     uint64_t swapping;  /* the newest entry that exchanges databases */
     uint64_t replacing; /* ... that gives a key the value of another one, or of a payload */
-    uint64_t trying;    /* ... whose writes a trial decides */
     uint64_t rough;     /* ... with a rough bound */
     struct noted values[VALUES];
     /* To forget a request that is refused. */
@@ -47,8 +46,9 @@ struct store_growth {
     unsigned n_changes;
     bool changed[VALUES];
     uint64_t relying_before;
-    bool is_once; /* the transaction that is looked at is behind IDMP: the replies to its commands are kept */
-    bool is_rough, copies, uses_indexes; /* the request that is looked at */
+    bool knows_no_values; /* during store_growth_worst */
+    bool is_once;         /* the transaction that is looked at is behind IDMP: the replies to its commands are kept */
+    bool is_rough, uses_indexes; /* the request that is looked at */
 };
 
 static inline uint64_t larger(uint64_t a, uint64_t b)

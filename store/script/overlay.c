@@ -248,10 +248,12 @@ static void note_deadlines(struct overlay *o, const struct key *key)
 }
 
 /* The blank copy of a long string takes no memory, but all its address space. */
-static bool can_map(const struct overlay *o, const struct key *key)
+static bool can_map(struct overlay *o, const struct key *key)
 {
-    return o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
-           o->reserve_mapping(o->view.trial, key_value(key).iov_len);
+    const bool can = o->reserve_mapping == NULL || key_value(key).iov_len < SCRIPT_RESERVE_BYTES_MIN ||
+                     o->reserve_mapping(o->view.trial, key_value(key).iov_len);
+    o->is_refused = o->is_refused || !can;
+    return can;
 }
 
 /* From now on the overlay's selected database alone tells whether there is such a key. */

@@ -15,7 +15,8 @@ from typing import Any
 
 import privileges
 from cluster import Client, Cluster, Node, RespError, lockstepd_path, sanitizer, wait_for
-from harness import Skip, cluster_test, expect, expect_equal, expect_same_content, test
+from harness import Skip, cluster_test, expect, expect_equal, expect_error, expect_same_content, test
+from shards import ShardedCluster, sharded_test
 from test_memory import MIB, peak_bytes
 
 LIMIT = 1024 * MIB
@@ -255,19 +256,52 @@ def a_huge_string_is_not_mapped_twice() -> None:
         look = ("EVAL", "redis.call('SET', 'ran', 1) return redis.call('EXISTS', 'new')", 0)
         replies = client.pipeline([("APPEND", "new", "z"), look, look, ("EVAL", "return redis.call('EXISTS', 'ran')", 0)])
         expect_equal([getattr(reply, "code", reply) for reply in replies], [270 * MIB + 2, "TRYAGAIN", "TRYAGAIN", 0], "replies")
+        expect_error(client, "TRYAGAIN", "EVAL", "return redis.call('SETRANGE', 'new', ARGV[1], 'x')", 0, 269 * MIB)
 
 
 @cluster_test(1, flags=["--maxmemory", "8mb"])
-def copies_of_what_a_script_makes_stay_within_maxmemory(cluster: Cluster) -> None:
+def writes_behind_a_script_stay_within_maxmemory(cluster: Cluster) -> None:
     string = "redis.call('SETRANGE', '0', 1000000, 'x')"
     members = "for i = 1, 1000 do redis.call('SADD', '0', string.rep('m', 900) .. i) end"
+    documents = "for i = 0, 29 do redis.call('JSON.SET', i, '$', '[' .. string.rep('1,', 2000) .. '1]') end"
+    stream = ("for i = 1, 5000 do redis.call('XADD', 's', '*', 'a', 'b') end "
+              "for i = 0, 29 do redis.call('XGROUP', 'CREATE', 's', i, 0) end redis.call('SETRANGE', 'filler', 6000000, 'x')")
     with cluster.leader().client() as client:
-        for script, copy in ((string, "COPY {old} {new}"), (string, "BITOP NOT {new} 0"), (members, "SUNIONSTORE {new} 0"),
-                             (members, "ZUNIONSTORE {new} 1 {old}"), (members, "SORT 0 ALPHA STORE {new}")):
+        for script, lines in (
+            (string, "COPY {old} {new}"), (string, "BITOP NOT {new} 0"), (string, "COPY 0 {new}; SETRANGE {new} 1000000 y"),
+            (string, "MULTI; FT._LIST; COPY 0 {new}; EXEC"), (members, "SUNIONSTORE {new} 0"),
+            (members, "ZUNIONSTORE {new} 1 {old}"), (members, "SORT 0 ALPHA STORE {new}"),
+            (documents, f'JSON.SET {{old}} $[*] "{"x" * 300}"'), (stream, "XREADGROUP GROUP {old} c STREAMS s >"),
+        ):
             client.call("FLUSHALL")
-            replies = client.pipeline([["EVAL", script, 0]] + [copy.format(old=i, new=i + 1).split() for i in range(30)])
-            expect_equal({reply.code for reply in replies if isinstance(reply, RespError)}, {"OOM"}, f"errors of {copy}")
-            expect(2 <= client.call("DBSIZE") <= 9, "%s has made %d values", copy, client.call("DBSIZE"))
+            commands = [line.split() for i in range(30) for line in lines.format(old=i, new=i + 1).split(";")]
+            errors = [str(reply) for reply in client.pipeline([["EVAL", script, 0], *commands]) if isinstance(reply, RespError)]
+            expect(0 < len(errors) < len(commands) and "OOM" in errors[0], "errors of %.40s: %.200s", lines, errors)
+            limit = (10 if script == stream else 8) * MIB  # XREADGROUP may use the grace
+            expect(int(cluster.leader().info("memory")["mem_logical"]) <= limit, "%.40s has passed maxmemory", lines)
+
+
+@sharded_test([1, 2], flags=["--election-timeout-ms", "2000"])
+def scripts_do_not_starve_a_copy(cluster: ShardedCluster) -> None:
+    """The scripts run in either shard, or in both."""
+    done, keys = threading.Event(), ["{%s}" % cluster.key_in(shard) for shard in cluster.shards]
+    count = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end"
+
+    def run_scripts(node: Node, named: list[str]) -> None:
+        with node.client() as client:
+            while not done.is_set():
+                client.pipeline([("EVAL", count, len(named), *named)] * 50)
+
+    with concurrent.futures.ThreadPoolExecutor(9) as pool:
+        loads = [pool.submit(run_scripts, node, named) for node in cluster.nodes for named in (keys, keys[:1], keys[1:])]
+        try:
+            wait_for(lambda: cluster.nodes[0].call("EXISTS", *keys) == 2, what="the first scripts")
+            replies = [node.call("COPY", key, key + "copy", "REPLACE") for node in cluster.nodes * 5 for key in keys]
+            expect_equal(replies, [1] * 30, "replies")
+        finally:
+            done.set()
+    for load in loads:
+        load.result()
 
 
 @test

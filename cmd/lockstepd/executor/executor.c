@@ -64,6 +64,7 @@ void executor_turn_end(struct executor *ex)
         transactions_turn(ex);
     }
     indexes_turn(ex);
+    admission_turn(&ex->writes.admission);
     route_turn(ex);
     recovery_turn_end(ex);
     local_reads_ask_for_newest(ex);

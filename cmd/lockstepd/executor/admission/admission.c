@@ -308,15 +308,6 @@ static bool affords_rough(const struct executor *ex, uint64_t bound)
     return a->limit_bytes == 0 || a->expected_bytes + bound <= room_below(ex, a->limit_bytes) / 2 + evictable;
 }
 
-/* An earlier trial may make any value huge, so the bound of a write that copies one says nothing. */
-static bool copies_unknown(const struct executor *ex)
-{
-    const struct admission *a = &ex->writes.admission;
-
-    return a->limit_bytes != 0 && store_growth_copies(a->growth) &&
-           (store_growth_expects_trial(a->growth) || writes_await_trial(ex));
-}
-
 /* The other regions get the keys of a move from their own source, and need not merge them. */
 static bool is_batch_of_move(const struct store_request *in)
 {
@@ -331,6 +322,18 @@ static bool awaits_buffers(const struct executor *ex, const struct store_request
     const uint64_t bytes = in_flight >= ACCOUNT_LARGE_BYTES ? argument_bytes(in) : 0;
 
     return bytes >= ACCOUNT_LARGE_BYTES && 2 * in_flight >= bytes && !account_grants(ex->config.account, 0, 2 * bytes);
+}
+
+/* What the write may add after the scripts before it; 0: they make no difference. */
+static uint64_t worst_bound(struct executor *ex, const struct store_request *in)
+{
+    struct admission *a = &ex->writes.admission;
+
+    if (a->scripted_batches == 0 || a->limit_bytes == 0 || !admission_is_special(in) || store_request_has_script(in) ||
+        (in->command != NULL && (in->command->flags & COMMAND_INTERNAL) != 0)) {
+        return 0;
+    }
+    return store_growth_worst(a->growth, in, a->batches + 1);
 }
 
 const char *admission_check(struct executor *ex, const struct store_request *in, struct admitted *admitted)
@@ -353,11 +356,17 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
     if (evicts_later(ex, 0) && store_request_has_script(in) && admission_lags(ex) && !make_room_for_script(ex, in)) {
         return ERROR_TRYAGAIN;
     }
+    const uint64_t worst = worst_bound(ex, in);
     uint64_t bound = store_growth_bound(a->growth, in, a->batches + 1); /* or the batch before that */
-    const bool is_too_rough = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
-    const bool is_measured = is_too_rough || copies_unknown(ex);
-    if (is_too_rough) {
+    const bool is_measured = store_growth_is_rough(a->growth) && !affords_rough(ex, bound);
+    if (is_measured) {
         bound = needs ? argument_bytes(in) : 0;
+    } else if (worst > bound && !affords_rough(ex, worst)) {
+        store_growth_refused(a->growth);
+        a->holds_scripts = true;
+        return ERROR_TRYAGAIN;
+    } else if (worst > bound) {
+        bound = worst;
     }
     const uint64_t above = bound > 0 || needs ? admission_excess(ex, bound) : 0;
     /* An eviction ends a trial, so those for measured writes come afterwards, unless they lag. */
@@ -369,6 +378,7 @@ const char *admission_check(struct executor *ex, const struct store_request *in,
             return error;
         }
         bound = store_growth_bound(a->growth, in, a->batches + 1);
+        bound = worst > bound ? worst : bound;
     }
     if (ex->writes.queue_bytes > ex->config.queue_bytes_max) {
         store_growth_refused(a->growth);
@@ -475,6 +485,12 @@ void admission_begin(struct executor *ex, struct exec_batch *batch)
     update(ex);
 }
 
+void admission_scripted(struct executor *ex, struct exec_batch *batch)
+{
+    ex->writes.admission.scripted_batches += !batch->is_scripted;
+    batch->is_scripted = true;
+}
+
 void admission_proposed(struct executor *ex, const struct exec_batch *batch)
 {
     ex->writes.admission.proposed_bytes += batch->bytes;
@@ -509,6 +525,10 @@ void admission_end(struct executor *ex, const struct exec_batch *batch)
     assert(a->expected_bytes >= batch->growth);
     a->expected_bytes -= batch->growth;
     a->evicting_bytes -= batch->evicting;
+    a->scripted_batches -= batch->is_scripted;
+    if (a->holds_scripts && a->scripted_batches == 0 && !ex->stopping) {
+        executor_turn_again(ex);
+    }
     if (batch->proposed) {
         assert(a->proposed_bytes >= batch->bytes);
         a->proposed_bytes -= batch->bytes;

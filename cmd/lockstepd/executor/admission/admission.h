@@ -4,7 +4,9 @@
  *
  * Some bounds are rough, such as that of a JSON write with a wildcard. If memory is too short to reserve one, the write
  * is *measured*: it runs in a trial, like a script. So no write is refused, and little is evicted, for a worst case.
- * A write that copies values, such as SUNIONSTORE, is also measured while a script before it may still enlarge them.
+ *
+ * A script may give any key any value. Until it is applied, a later write whose bound depends on values reserves its
+ * worst case. If that is too much, as for COPY, the write waits, and further scripts wait behind it.
  *
  * If disk space runs out, commands that add data are refused as well (replica_accepts_growth).
  *
@@ -26,16 +28,18 @@ struct admission {
     /* public, read only */
     /* While writes.queue_bytes is below this, and there is disk space, a plain command needs no admission_check. */
     uint64_t plenty_bytes;
+    bool holds_scripts; /* a write waits for the earlier ones */
     /* private */
     struct store_growth *growth;
-    uint64_t limit_bytes;    /* of store_memory; 0: none */
-    uint64_t grace_bytes;    /* by which the data may pass it */
-    uint64_t pause_bytes;    /* executor_pause_above */
-    uint64_t reserve_from;   /* the least size of the data at a use of the reserve, under this limit; 0: none */
-    uint64_t evicting_bytes; /* of keys whose removal is on its way */
-    uint64_t proposed_bytes; /* of batches that are proposed and not applied */
-    uint64_t expected_bytes; /* what batches that are not applied may add beyond their bytes */
-    uint64_t memory_bytes;   /* store_memory after the last batch */
+    unsigned scripted_batches; /* not applied yet, with writes that no bound has foreseen */
+    uint64_t limit_bytes;      /* of store_memory; 0: none */
+    uint64_t grace_bytes;      /* by which the data may pass it */
+    uint64_t pause_bytes;      /* executor_pause_above */
+    uint64_t reserve_from;     /* the least size of the data at a use of the reserve, under this limit; 0: none */
+    uint64_t evicting_bytes;   /* of keys whose removal is on its way */
+    uint64_t proposed_bytes;   /* of batches that are proposed and not applied */
+    uint64_t expected_bytes;   /* what batches that are not applied may add beyond their bytes */
+    uint64_t memory_bytes;     /* store_memory after the last batch */
     /* What batches have freed while later writes rely on it (store_growth_relies): of the batches since `freed_at`, and
      * of those before. */
     uint64_t freed_bytes, freed_before_bytes;
@@ -51,6 +55,13 @@ static inline bool admission_is_special(const struct store_request *input)
 {
     return input->command == NULL || input->command->growth != NULL;
 }
+/* Call it before parked requests are routed again: the write that has waited is ahead of the scripts. */
+static inline void admission_turn(struct admission *admission)
+{
+    admission->holds_scripts = admission->holds_scripts && admission->scripted_batches > 0;
+}
+/* The batch has got a script, or a request across shards. */
+void admission_scripted(struct executor *ex, struct exec_batch *batch);
 struct admitted {
     uint64_t growth; /* for admission_taken */
     bool is_measured;

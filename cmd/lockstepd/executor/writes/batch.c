@@ -70,7 +70,7 @@ enum store_status batch_add(struct exec_batch *batch, struct exec_request *reque
     if (batch_needs_trial(request, in)) {
         batch->scripts++;
         if (!request->is_measured || store_request_has_script(in)) {
-            store_growth_expect_trial(batch->executor->writes.admission.growth, batch->number);
+            admission_scripted(batch->executor, batch);
         }
         batch->drains = batch->drains || request->reach == EXEC_REACH_CLUSTER || request->is_measured ||
                         (request->session->wants & WIRE_WANTS_WORDS) != 0;

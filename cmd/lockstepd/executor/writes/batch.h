@@ -37,6 +37,7 @@ struct exec_batch {
     bool changes_slots; /* requests of clients wait until the batch is freed (routing/ownership.h) */
     /* If there are scripts among the commands, the log gets this instead of `data` (scripts.h). */
     unsigned scripts; /* commands that are scripts, have one inside, or span shards */
+    bool is_scripted; /* admission_scripted */
     unsigned run_max; /* commands that the next trial takes; 0: all */
     bool drains;      /* its trial is not early */
     void *effects;    /* NULL: they have not run */

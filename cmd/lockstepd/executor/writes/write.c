@@ -120,6 +120,10 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     if (obstacle != EXEC_UNDECIDED) {
         return obstacle;
     }
+    if (ex->writes.admission.holds_scripts && request->session != &ex->own &&
+        (request->reach == EXEC_REACH_CLUSTER || store_request_has_script(in))) {
+        return EXEC_NOT_READY;
+    }
     const char *error =
         is_sharded && request->reach == EXEC_REACH_CLUSTER ? admit_across(ex) : admit(ex, &in, &recall, &admitted);
     if (error != NULL && strcmp(error, ERROR_TRYAGAIN) == 0 && request->session != &ex->own) {
@@ -131,6 +135,9 @@ enum exec_outcome write_submit(struct executor *ex, struct exec_request *request
     }
     request->is_measured = admitted.is_measured;
     const enum store_status status = add(ex, request, in, admitted.growth);
+    if (admitted.is_measured) {
+        store_growth_measured(ex->writes.admission.growth);
+    }
     if (status != STORE_OK && admitted.growth > 0) {
         admission_not_taken(ex);
     }
@@ -312,7 +319,7 @@ struct exec_batch *writes_add_trial(struct executor *ex)
         close_open(&ex->writes);
     }
     batch->scripts = 1;
-    store_growth_expect_trial(ex->writes.admission.growth, batch->number);
+    admission_scripted(ex, batch);
     batch->is_shared = true;
     list_push(&ex->writes.queue, &batch->link);
     return batch;
@@ -438,18 +445,6 @@ bool writes_are_idle(const struct executor *ex)
     const struct writes *w = &ex->writes;
 
     return w->gather.entries == 0 && w->open == NULL && list_empty(&w->queue);
-}
-
-bool writes_await_trial(const struct executor *ex)
-{
-    const struct writes *w = &ex->writes;
-
-    for (const struct list *l = w->queue.next; l != &w->queue; l = l->next) {
-        if (LIST_OWNER(l, struct exec_batch, link)->scripts > 0) {
-            return true;
-        }
-    }
-    return ex->scripts.batch != NULL || (w->open != NULL && w->open->scripts > 0);
 }
 
 bool writes_init(struct executor *ex)

@@ -25,7 +25,8 @@ bool writes_init(struct executor *ex);
 void writes_fini(struct executor *ex);
 
 /* Add a request to the log: a command that writes, or a transaction. Unless this gives EXEC_UNDECIDED, the request is
- * untouched, and can't go on for that reason. EXEC_NOT_READY: eviction lags, or the queue is full. */
+ * untouched, and can't go on for that reason. EXEC_NOT_READY: eviction lags, the queue is full, or scripts must be
+ * applied first. */
 enum exec_outcome write_submit(struct executor *ex, struct exec_request *request, const struct store_request *input);
 /* Propose what should wait no longer, or an empty entry if keys are due to expire. */
 void writes_propose(struct executor *ex);
@@ -40,8 +41,6 @@ struct exec_batch *writes_add_trial(struct executor *ex);
 void writes_withdraw(struct executor *ex, struct exec_batch *batch);
 /* Try to propose an empty entry with this time, ahead of the queue. */
 void writes_propose_time(struct executor *ex, uint64_t time_ms, unsigned level);
-/* True if a batch with a trial is not proposed yet. */
-bool writes_await_trial(const struct executor *ex);
 /* Nothing is in flight or waits to be proposed. */
 bool writes_are_idle(const struct executor *ex);
 
