@@ -42,8 +42,11 @@ target_link_libraries(lockstep_store_planted PRIVATE $<TARGET_PROPERTY:lockstep_
 lockstep_planted_library(lockstep_consensus) # who links it defines lockstep_plant
 target_link_libraries(lockstep_consensus_planted PUBLIC $<TARGET_PROPERTY:lockstep_consensus,LINK_LIBRARIES>)
 
+lockstep_planted_library(lockstep_topology)
+target_link_libraries(lockstep_topology_planted PUBLIC lockstep_consensus_planted lockstep_store_planted PkgConfig::JANSSON)
+
 # lockstep_files is named as a file: as a target it would bring along the libraries without planted bugs.
 lockstep_planted_library(lockstep_server)
 target_link_libraries(lockstep_server_planted PUBLIC lockstep_page lockstep_net $<TARGET_FILE:lockstep_files>
-    lockstep_consensus_planted lockstep_store_planted)
+    lockstep_topology_planted lockstep_consensus_planted lockstep_store_planted)
 add_dependencies(lockstep_server_planted lockstep_files)

@@ -11,6 +11,7 @@ install(CODE "
             COMMAND_ERROR_IS_FATAL ANY)
     endif()")
 add_subdirectory(files)
+add_subdirectory(topology)
 add_subdirectory(lockstepd)
 add_subdirectory(lockstep)
 if(LOCKSTEP_SYNC)

@@ -149,6 +149,9 @@ enum plant {
     PLANT_TURN_KEPT,                /* a stand-in that was called leaves without calling the next waiter */
     PLANT_CONVERTED_UNDRAINED,      /* a prefix is given to the merge groups without its last changes */
     PLANT_CONVERTED_UNMERGED,       /* ... or before all regions have merged its keys */
+    PLANT_JOB_IGNORES_QUORUM,       /* a job restarts a voter while its group needs it */
+    PLANT_JOB_GIVES_UP,             /* a job goes on without a node that nobody has declared lost */
+    PLANT_JOBS_OVERLAP,             /* jobs that exclude each other run together */
     PLANT_TOKEN_WITHOUT_UUID        /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 

@@ -11,7 +11,7 @@ ORDER = [
     ["commands"],
     ["console"],
     ["metrics"],
-    ["admission"],
+    ["admission", "jobs"],
     ["session"],
     ["router"],
     ["node", "acl"],

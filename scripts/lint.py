@@ -37,9 +37,10 @@ LAYERS = {
     "net/tls": ({"net/tls"}, {"openssl/*"}, set()),
     "net": ({"net", "net/tls"}, {"uv", "xxhash", "xxh_x86dispatch"}, set()),
     "cmd/files": ({"cmd/files", "consensus", "store"}, {"xxhash"}, set()),
-    "cmd/lockstepd": ({"cmd/lockstepd", "cmd/files", "net", "net/tls", "consensus", "store"},
+    "cmd/topology": ({"cmd/topology", "cmd/files", "consensus", "store"}, {"jansson", "xxhash"}, IMPURE),
+    "cmd/lockstepd": ({"cmd/lockstepd", "cmd/topology", "cmd/files", "net", "net/tls", "consensus", "store"},
                       {"uv", "xxhash", "xxh_x86dispatch"}, set()),
-    "cmd/lockstep": ({"cmd/lockstep", "cmd/files", "net/tls", "consensus", "store"},
+    "cmd/lockstep": ({"cmd/lockstep", "cmd/topology", "cmd/files", "net/tls", "consensus", "store"},
                      {"uv", "hiredis/*", "editline/*", "histedit", "jansson", "xxhash"}, set()),
     "cmd/sync": ({"cmd/sync", "cmd/lockstep", "net", "net/tls"}, {"uv", "jansson", "xxhash"}, set()),
 }

@@ -3,15 +3,14 @@ find_package(Threads REQUIRED)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
 pkg_check_modules(LIBEDIT REQUIRED IMPORTED_TARGET libedit)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET GLOBAL jansson)
 pkg_check_modules(LIBCURL REQUIRED IMPORTED_TARGET libcurl>=7.86)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
 list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
 add_library(lockstep_cli STATIC ${sources})
 target_link_libraries(lockstep_cli PRIVATE lockstep_flags PkgConfig::EXPAT PkgConfig::SODIUM
-    PUBLIC lockstep_tls lockstep_files lockstep_consensus lockstep_store PkgConfig::XXHASH PkgConfig::HIREDIS
-    PkgConfig::LIBEDIT PkgConfig::JANSSON PkgConfig::LIBCURL Threads::Threads m)
+    PUBLIC lockstep_tls lockstep_topology lockstep_files lockstep_consensus lockstep_store PkgConfig::XXHASH
+    PkgConfig::HIREDIS PkgConfig::LIBEDIT PkgConfig::JANSSON PkgConfig::LIBCURL Threads::Threads m)
 
 add_executable(lockstep main.c)
 target_link_libraries(lockstep PRIVATE lockstep_flags lockstep_cli)

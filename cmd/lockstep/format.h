@@ -9,8 +9,6 @@
 
 #include "cmd/lockstep/options.h"
 
-#define ADDRESS_TEXT_MAX (ADDRESS_HOST_MAX + 16)
-
 /* HOST:PORT; an IPv6 host stands in brackets. */
 void address_format(char text[ADDRESS_TEXT_MAX], const struct address *address);
 /* "12 B", "1.5 MiB" */

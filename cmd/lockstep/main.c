@@ -18,6 +18,7 @@ static const struct subcommand subcommands[] = {
     {"group", command_group, "change, add and repair groups of a cluster"},
     {"transfer", command_transfer, "hand leadership to another node"},
     {"prefix", command_prefix, "show and change which group owns which keys"},
+    {"job", command_job, "list, follow and cancel changes of topology"},
     {"upgrade", command_upgrade, "switch on the new features of a version"},
     {"check", command_check, "check that all nodes hold the same data"},
     {"backup", command_backup, "copy all data to a file"},

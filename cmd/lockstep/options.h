@@ -6,26 +6,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ADDRESS_HOST_MAX 256
-#define ADDRESS_PORT_DEFAULT 7379
-
-struct address {
-    char host[ADDRESS_HOST_MAX];
-    unsigned port;
-};
+#include "cmd/topology/report/address.h"
 
 /* Parses a whole number from min to max. The suffixes k, m and g multiply by 10^3, 10^6 and 10^9. */
 bool option_u64(const char *option, const char *text, uint64_t min, uint64_t max, uint64_t *value);
 bool option_u32(const char *option, const char *text, uint32_t min, uint32_t max, uint32_t *value);
 bool option_double(const char *option, const char *text, double min, double max, double *value);
 
-/* Parses "host:port", "host", ":port", "port" or "[IPv6]:port". The default host is 127.0.0.1, the default port
- * ADDRESS_PORT_DEFAULT. */
+/* As option_address_parse, with a message. */
 bool option_address(const char *option, const char *text, struct address *address);
-/* The same without a message. */
-bool option_address_parse(const char *text, struct address *address);
-/* HOST:PORT as -MOVED and -NOTLEADER write it: the port is never left out, and an IPv6 host has no brackets. */
-bool option_address_of_reply(const char *text, struct address *address);
 /* Parses several addresses, separated by commas, which are overwritten. Adds them to addresses[*n], up to `max`. */
 bool option_address_list(const char *option, char *list, struct address *addresses, unsigned max, unsigned *n);
 

@@ -12,7 +12,7 @@ target_link_libraries(lockstep_page PRIVATE lockstep_flags)
 if(sources)
     add_library(lockstep_server STATIC ${sources})
     target_link_libraries(lockstep_server PRIVATE lockstep_flags
-        PUBLIC lockstep_page lockstep_net lockstep_files lockstep_consensus lockstep_store)
+        PUBLIC lockstep_page lockstep_net lockstep_topology lockstep_files lockstep_consensus lockstep_store)
 endif()
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/main.c)
     add_executable(lockstepd main.c)

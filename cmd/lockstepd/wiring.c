@@ -9,6 +9,7 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/jobs/runner.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/merge/list_snapshot.h"
 #include "cmd/lockstepd/node/shards/balancer/balancer.h"
@@ -33,9 +34,10 @@ static bool attach_cb(struct sessions *sessions)
     sessions->balancer = balancer_attach(sessions->node);
     sessions->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
     sessions->notices = notices_new(sessions->node, sessions->loop);
-    return sessions->notices != NULL && sessions->balancer != NULL && sessions->overview->poll != NULL &&
-           redirects_attach(sessions) && copies_attach(sessions) && relay_attach(sessions) &&
-           forward_attach(sessions) && list_snapshot_attach(sessions->node);
+    sessions->jobs = job_runner_attach(sessions);
+    return sessions->jobs != NULL && sessions->notices != NULL && sessions->balancer != NULL &&
+           sessions->overview->poll != NULL && redirects_attach(sessions) && copies_attach(sessions) &&
+           relay_attach(sessions) && forward_attach(sessions) && list_snapshot_attach(sessions->node);
 }
 
 static void tick_cb(struct sessions *sessions)
@@ -50,12 +52,19 @@ static bool figures_cb(struct sessions *sessions, uint64_t id, const void *frame
                                                            : overview_hear(sessions, id, frame, len);
 }
 
+static bool job_frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)
+{
+    return sessions->jobs == NULL ||
+           job_calls_receive(&sessions->jobs->calls, group, (struct shard_peer){.id = peer}, frame);
+}
+
 struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
 {
     struct sessions *sessions = sessions_new(&(struct sessions_hooks){.commands = &own_commands,
                                                                       .attach = attach_cb,
                                                                       .tick = tick_cb,
                                                                       .figures = figures_cb,
+                                                                      .job_frame = job_frame_cb,
                                                                       .close_when_answered = acl_close_when_answered,
                                                                       .stop = stop,
                                                                       .stop_ctx = ctx});

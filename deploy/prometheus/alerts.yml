@@ -68,6 +68,14 @@ groups:
           summary: "only some nodes require TLS"
           description: "Finish the rollout, and remove peer-auth optional. lockstep status names the nodes."
 
+      - alert: LockstepJobWaits
+        expr: max by (job) (lockstep_warnings_by_code{code="job-waits"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "a change of topology makes no progress"
+          description: "lockstep job list says what it waits for."
+
       - alert: LockstepOpenPort
         expr: max by (job) (lockstep_warnings_by_code{code="open-port"}) > 0
         for: 5m

@@ -202,7 +202,7 @@ def repair_asks_who_leads_after_a_refused_transfer():
     def refusals(group):
         group["term"] += 1
         yield b"-ERR after an election\r\n"
-        yield b"-ERR for good\r\n"
+        yield from itertools.repeat(b"-ERR for good\r\n")
 
     leader, follower = in_groups(eu="leader"), in_groups(eu="follower")
     replies = {"LOCKSTEP TRANSFER": refusals(leader["groups"][0])}

@@ -255,7 +255,8 @@ def a_huge_string_is_not_mapped_twice() -> None:
         client.call("RENAME", "huge", "new")
         look = ("EVAL", "redis.call('SET', 'ran', 1) return redis.call('EXISTS', 'new')", 0)
         replies = client.pipeline([("APPEND", "new", "z"), look, look, ("EVAL", "return redis.call('EXISTS', 'ran')", 0)])
-        expect_equal([getattr(reply, "code", reply) for reply in replies], [270 * MIB + 2, "TRYAGAIN", "TRYAGAIN", 0], "replies")
+        expect_equal([getattr(reply, "code", reply) for reply in replies],
+                     [270 * MIB + 2, "TRYAGAIN", "TRYAGAIN", 0], "replies")
         expect_error(client, "TRYAGAIN", "EVAL", "return redis.call('SETRANGE', 'new', ARGV[1], 'x')", 0, 269 * MIB)
 
 
@@ -265,7 +266,7 @@ def writes_behind_a_script_stay_within_maxmemory(cluster: Cluster) -> None:
     members = "for i = 1, 1000 do redis.call('SADD', '0', string.rep('m', 900) .. i) end"
     documents = "for i = 0, 29 do redis.call('JSON.SET', i, '$', '[' .. string.rep('1,', 2000) .. '1]') end"
     stream = ("for i = 1, 5000 do redis.call('XADD', 's', '*', 'a', 'b') end "
-              "for i = 0, 29 do redis.call('XGROUP', 'CREATE', 's', i, 0) end redis.call('SETRANGE', 'filler', 6000000, 'x')")
+              "for i = 0, 29 do redis.call('XGROUP', 'CREATE', 's', i, 0) end redis.call('SETRANGE', 'pad', 6000000, 'x')")
     with cluster.leader().client() as client:
         for script, lines in (
             (string, "COPY {old} {new}"), (string, "BITOP NOT {new} 0"), (string, "COPY 0 {new}; SETRANGE {new} 1000000 y"),
@@ -275,7 +276,8 @@ def writes_behind_a_script_stay_within_maxmemory(cluster: Cluster) -> None:
         ):
             client.call("FLUSHALL")
             commands = [line.split() for i in range(30) for line in lines.format(old=i, new=i + 1).split(";")]
-            errors = [str(reply) for reply in client.pipeline([["EVAL", script, 0], *commands]) if isinstance(reply, RespError)]
+            replies = client.pipeline([["EVAL", script, 0], *commands])
+            errors = [str(reply) for reply in replies if isinstance(reply, RespError)]
             expect(0 < len(errors) < len(commands) and "OOM" in errors[0], "errors of %.40s: %.200s", lines, errors)
             limit = (10 if script == stream else 8) * MIB  # XREADGROUP may use the grace
             expect(int(cluster.leader().info("memory")["mem_logical"]) <= limit, "%.40s has passed maxmemory", lines)

@@ -28,9 +28,9 @@ def prefix_merge_adds_groups_and_is_repeatable():
         expect_equal(len(eu.status()["groups"]), 3, "groups after the refusals")
 
         cluster.run("prefix", "give", "cart:us:", "us")
-        with subprocess.Popen([lockstep_path(), "prefix", "merge", "cart:", "--addr", "%s:%d" % (HOST, eu.port)],
-                              stderr=subprocess.PIPE, text=True) as first:
-            expect(any("node 2 restarts" in line for line in first.stderr), "the second restart to be announced")
+        with subprocess.Popen([lockstep_path(), "prefix", "merge", "cart:gone:", "regional", "delete-wins",
+                               "--addr", "%s:%d" % (HOST, eu.port)], stderr=subprocess.PIPE, text=True) as first:
+            expect(any("node 2" in line for line in first.stderr), "the second restart to be announced")
             first.kill()
         cluster.run("prefix", "merge", "cart:gone:", "regional", "delete-wins")
         cluster.run("prefix", "merge", "cart:")

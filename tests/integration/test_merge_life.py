@@ -75,6 +75,13 @@ def restored(regions, *sources, command="restore"):
         yield cluster
 
 
+def forbid_jobs(nodes):
+    """From now on the command line does the work itself, as it does for an older cluster."""
+    nodes[0].call("ACL", "SETUSER", "default", "-lockstep|job")
+    for node in nodes:
+        wait_for(lambda node=node: b"-lockstep|job" in node.call("ACL", "LIST")[0], what="the new rules")
+
+
 def run_in_pieces(cluster, seeds, *words):
     """Kills the command whenever it reports a step that it has not reported before, and runs it again. Returns the exit
     code and the messages of the last run."""
@@ -85,7 +92,7 @@ def run_in_pieces(cluster, seeds, *words):
             said = ""
             for line in run.stderr:
                 said += line
-                if line not in seen and not any(word in line for word in ("lockstep", "catches up", "not answer")):
+                if line not in seen and not any(word in line for word in ("lockstep", "note:", "catches up", "not answer")):
                     seen.add(line)
                     run.kill()
                     break
@@ -243,6 +250,7 @@ def a_removal_is_interrupted_at_each_step():
         us.call("LOCKSTEP", "GROUP", "us+", "HOME", "eu")  # the first step
         wait_for(lambda: "region remove us" in cluster.run("region", "status", code=3), what="a warning")
 
+        forbid_jobs(cluster.nodes)
         code, said = run_in_pieces(cluster, (eu, asia), "region", "remove", "us")
         expect(code == 0 or 'there is no region "us"' in said, said)  # the run before has done the last step
         if us.alive():
@@ -288,6 +296,7 @@ def a_recovery_is_interrupted_at_each_step():
         eu.call("INCRBY", "stock:k", 300)
         total = count_everywhere(cluster, 0)
         old = merge_groups(us)["eu+"]
+        forbid_jobs(cluster.nodes)
         eu.kill()
         code, said = run_in_pieces(cluster, (us, asia), "region", "recover", "--yes")
         expect_equal(code, 0, "the exit code after " + said)
@@ -308,6 +317,7 @@ def a_repeated_recovery_spares_the_node_that_it_restarted_last() -> None:
         cluster.run("region", "move", "us", "eu")  # so that each node restarts only once
         log.unlink()
         os.mkfifo(log)
+        forbid_jobs(cluster.nodes)
         us.kill()
         recover = ("region", "recover", "--yes", "--addr", "%s:%d" % (HOST, eu.port))
 

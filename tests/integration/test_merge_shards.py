@@ -174,8 +174,9 @@ def merge_prefixes_get_a_shard_which_is_recovered():
         cluster.move("4096-8191", further)
         values.update(fill(further.nodes[1], ["cart:last:"], 10))
         tool(cluster, "region", "move", "us", "eu")
-        said = tool(cluster, "region", "remove", "us")
-        expect(said.rindex("removing node") < said.index("restarts without"), "us+ ends too early: %s", said)
+        tool(cluster, "region", "remove", "us")
+        said = cluster.first.nodes[0].log_text().partition("(region remove)")[2]  # the runner logs every step
+        expect(said.rindex("removing node") < said.index("us+: the other groups record"), "us+ ends too early: %s", said)
         wait_values([shard.nodes[0] for shard in cluster.shards], values)
         with further.nodes[0].redirect_client() as client:
             expect_equal(client.call("DBSIZE"), sum(key_slot(key) >= 4096 for key in values), "keys of the further shard")

@@ -248,12 +248,12 @@ def a_region_that_is_needed_is_not_removed():
 
 @test
 def the_removal_of_a_region_outlasts_a_silence_after_its_checks():
-    """--addr is a relay for LOCKSTEP STATUS, which breaks the fourth and the fifth connection."""
+    """--addr is a relay for LOCKSTEP STATUS, which breaks all connections after the first."""
     with Cluster(3, regions=REGIONS) as cluster:
         eu, asked = cluster.nodes[0], itertools.count(1)
 
         def answer(_):
-            if next(asked) in (4, 5):
+            if next(asked) > 1:
                 raise EOFError("the connection breaks")
             return bulk(json.dumps(eu.status()))
 
@@ -261,7 +261,6 @@ def the_removal_of_a_region_outlasts_a_silence_after_its_checks():
         with HostileServer(answer) as relay:
             run = lockstep("region", "remove", "asia", "--timeout-ms", 10000, "--addr", "%s:%d" % (HOST, relay.port))
         expect_equal(run.returncode, 0, "exit code: %s%s" % (run.stdout, run.stderr))
-        expect(next(asked) > 6, "the command to ask again")
         expect_equal({member["region"] for member in group(eu, "us")["members"]}, {"eu", "us"}, "regions")
 
 
@@ -575,7 +574,7 @@ def a_group_begins_on_another_node():
         lost.kill()
         wait_for(lambda: group(eu, "us")["leader"] not in (0, lost.id), what="a leader of us")
         for name in ("carts", "orders"):
-            run = lockstep("group", "add", name, "us", "--addr", "%s:%d" % (HOST, eu.port))
+            run = lockstep("group", "add", name, "us", "--without", lost.id, "--addr", "%s:%d" % (HOST, eu.port))
             expect_equal(run.returncode, 0, "%s%s" % (run.stdout, run.stderr))
         lost.start()
         wait_for(lambda: group(lost, "orders")["role"] == "retired", what="the node to learn of it")
@@ -630,7 +629,7 @@ def a_leader_that_lacks_an_added_group_keeps_its_prefixes():
     with Cluster(3, regions=("eu",)) as cluster:
         others, away = cluster.nodes[:2], cluster.nodes[2]
         away.kill()
-        add_group(cluster, "orders", home="eu")
+        add_group(cluster, "orders", "--without", str(away.id), home="eu")
         give_prefix(cluster, "order:", "orders")
         expect_equal(others[0].call("SET", "order:1", "one"), "OK", "a write to the new group")
         for node in others:
@@ -675,7 +674,7 @@ def an_added_group_whose_only_copy_is_lost_begins_again():
         text = add_group(cluster, "carts", "--wait", "1", code=1)
         expect("waits for a copy of orders" in text, "it says what to do: %s", text)
         for name in ("orders", "carts"):
-            add_group(cluster, name)
+            add_group(cluster, name, "--without", str(source.id))
         give_prefix(cluster, "order:", "orders")
         expect_equal(cluster.nodes[0].call("SET", "order:1", "new"), "OK", "a write to the new group")
         source.start()

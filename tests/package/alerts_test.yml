@@ -119,6 +119,7 @@ tests:
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="certificate"}', values: 0 1x9 0x60}
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="waiting-for-init"}', values: 0 1x9 0x60}
       - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="tls-rollout"}', values: 0 1x70}
+      - {series: 'lockstep_warnings_by_code{job="l", instance="a", code="job-waits"}', values: 0 1x70}
     promql_expr_test:
       - expr: count by (alertname, shard) (ALERTS{alertstate="firing", alertname="LockstepTwoLeaders"})
         eval_time: 2m
@@ -138,6 +139,7 @@ tests:
         eval_time: 65m
         exp_samples:
           - {labels: '{alertname="LockstepTlsRolloutUnfinished"}', value: 1}
+          - {labels: '{alertname="LockstepJobWaits"}', value: 1}
   - interval: 1m
     input_series:
       - {series: 'lockstep_warnings_by_code{job="dead", instance="a", code="restore-point"}', values: 0 1x9 0x9}

@@ -168,6 +168,9 @@ const struct sim_plant sim_plants[] = {
     {"no-drift-watch", PLANT_NO_DRIFT_WATCH, "the rates of other nodes' clocks are not checked", "clock-slow-leader"},
     {"admin-unconfirmed", PLANT_ADMIN_UNCONFIRMED, "administrative commands pass no read barrier",
      "shards-admin-replay"},
+    {"job-ignores-quorum", PLANT_JOB_IGNORES_QUORUM, "a job restarts a voter that its group needs", "job-quorum"},
+    {"job-gives-up", PLANT_JOB_GIVES_UP, "a job ends without a node that is slow to restart", "job-slow-restart"},
+    {"jobs-overlap", PLANT_JOBS_OVERLAP, "two repairs of one group run together", "job-queue"},
 #include "tests/sim/merge/plants.def"
 #include "tests/sim/sites/move_plants.def"
 #include "tests/sim/shards/plants.def"

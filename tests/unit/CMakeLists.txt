@@ -32,8 +32,9 @@ endfunction()
 
 # A test is linked with a library only if it includes a header of that folder, so that changes elsewhere don't link it again.
 # A few names exist in both programs; a test that includes both gets those of lockstep.
-set(folders cmd/sync cmd/lockstep cmd/lockstepd cmd/files net consensus store)
-set(libraries lockstep_sync lockstep_cli lockstep_server lockstep_files lockstep_net lockstep_consensus lockstep_store)
+set(folders cmd/sync cmd/lockstep cmd/lockstepd cmd/topology cmd/files net consensus store)
+set(libraries lockstep_sync lockstep_cli lockstep_server lockstep_topology lockstep_files lockstep_net
+    lockstep_consensus lockstep_store)
 
 # One executable per test_<module>.c.
 file(GLOB tests CONFIGURE_DEPENDS test_*.c)

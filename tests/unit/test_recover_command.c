@@ -8,9 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "cmd/lockstep/cluster/regions/region_remove.h"
 #include "cmd/lockstep/cluster/regions/steps.h"
-#include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/command.h"
 #include "tests/unit/suite.h"
 
@@ -56,18 +55,34 @@ bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsi
     *view = (struct cluster_view){.nodes = nodes, .n = NODES, .leader = &nodes[0]};
     return true;
 }
-int shard_list_visit(const struct shard_visit *visit)
+bool census_take_own(struct census *census, const struct seeds *seeds, unsigned timeout_ms)
 {
-    return visit->run(visit->ctx, visit->seeds, NULL);
+    static struct census_shard only = {.view = {.nodes = nodes, .n = NODES, .leader = &nodes[0]}};
+
+    (void)seeds, (void)timeout_ms;
+    *census = (struct census){.shards = &only, .n = 1, .own = &only, .is_complete = true};
+    return true;
+}
+bool census_take(struct census *census, const struct seeds *seeds, unsigned timeout_ms)
+{
+    return census_take_own(census, seeds, timeout_ms);
+}
+bool census_confirm(struct census *census, unsigned timeout_ms)
+{
+    (void)timeout_ms;
+    return census->is_complete;
+}
+void census_free(struct census *census)
+{
+    (void)census;
+}
+void cluster_view_seeds(const struct cluster_view *view, struct seeds *seeds)
+{
+    (void)view, (void)seeds;
 }
 void cluster_view_free(struct cluster_view *view)
 {
     (void)view;
-}
-bool cluster_view_is_up(const struct cluster_view *view, uint64_t id)
-{
-    (void)view;
-    return id >= 1 && id <= NODES && nodes[id - 1].up;
 }
 /* Refuses each step, so that the command ends. */
 bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, const char *const *argv,
@@ -79,11 +94,6 @@ bool leader_ask(const struct address *address, unsigned timeout_ms, int argc, co
         asked_at = looks;
     }
     (void)snprintf(reply, LEADER_REPLY_MAX, "-ERR enough");
-    return false;
-}
-bool leader_ask_again(const char *reply)
-{
-    (void)reply;
     return false;
 }
 
@@ -136,19 +146,25 @@ static void setup(void)
     asked[0] = '\0';
 }
 
+/* The nodes are of a version without jobs, so the command does the work. Its first look is for a running job. */
+static int recover_without(uint64_t id)
+{
+    struct recover_options options = {
+        .pursuit = {.wait_s = 5, .job = {.request.kind = JOB_REGION_RECOVER, .without = {{id}, id != 0}}}, .yes = true};
+
+    return recover_begin(&options) == EXIT_OK ? recover_finish(&options.pursuit) : EXIT_FAILED;
+}
+
 static int recover(void)
 {
-    static const struct seeds seeds;
-    const struct recover_options options = {.seeds = &seeds, .timeout_ms = 1000, .wait_s = 5, .yes = true};
-
-    return region_recover(&options);
+    return recover_without(0);
 }
 
 START_TEST(without_a_lost_group_there_is_nothing_to_do)
 {
     ck_assert_int_eq(recover(), EXIT_OK);
     ck_assert_str_eq(asked, "");
-    ck_assert_uint_eq(looks, 1);
+    ck_assert_uint_eq(looks, 2);
 }
 END_TEST
 
@@ -176,7 +192,7 @@ START_TEST(a_recovery_that_ends_meanwhile_is_not_begun_again)
 {
     retire_orders();
     informed_at = 1;
-    renewed_at = 2;
+    renewed_at = 3;
     ck_assert_int_eq(recover(), EXIT_OK);
     ck_assert_str_eq(asked, "");
     ck_assert_uint_ge(looks, renewed_at);
@@ -200,9 +216,6 @@ enum evidence { HALF_DONE, ANNOUNCED, HEARD, EVIDENCES };
 
 START_TEST(only_the_operator_gives_up_a_node_that_may_be_alive)
 {
-    static const struct seeds seeds;
-    const struct recover_options without = {.seeds = &seeds, .wait_s = 5, .without = {2}, .n_without = 1, .yes = true};
-
     restart_voter();
     if (_i == HALF_DONE) {
         retire_orders();
@@ -212,7 +225,7 @@ START_TEST(only_the_operator_gives_up_a_node_that_may_be_alive)
     nodes[0].status.groups[1].members[1].heard = _i == HEARD;
     ck_assert_int_eq(recover(), EXIT_FAILED);
     ck_assert_str_eq(asked, "");
-    ck_assert_int_eq(region_recover(&without), EXIT_FAILED); /* since each step is refused */
+    ck_assert_int_eq(recover_without(2), EXIT_FAILED); /* since each step is refused */
     ck_assert_str_eq(asked, "RECOVER CLOSE");
 }
 END_TEST
@@ -221,7 +234,7 @@ START_TEST(a_recovery_that_is_half_done_waits_for_a_slow_restart)
 {
     retire_orders();
     informed_at = 1;
-    returned_at = STEPS_RESTART_S + 4;
+    returned_at = 10; /* after the grace period of a silent node */
     restart_voter();
     ck_assert_int_eq(recover(), EXIT_FAILED); /* since each step is refused */
     ck_assert_str_eq(asked, "RECOVER RENEW");
@@ -274,13 +287,13 @@ END_TEST
 /* Otherwise the command would refuse because a leader is missing for a moment. */
 START_TEST(the_removal_of_a_region_waits_for_an_election)
 {
-    static const struct seeds seeds;
+    struct pursuit removal = {.wait_s = 5, .job.request = {.kind = JOB_REGION_REMOVE, .region = "eu"}};
 
     for (unsigned i = 0; i < NODES; i++) {
         nodes[i].status.groups[1].leader = 0;
     }
     elected_at = 3;
-    ck_assert_int_eq(region_remove(&seeds, 1000, 5, "eu"), EXIT_FAILED); /* since it is the home of both groups */
+    ck_assert(!pursuit_run(&removal)); /* since it is the home of both groups */
     ck_assert_uint_eq(looks, elected_at);
 }
 END_TEST
@@ -292,7 +305,7 @@ struct steps_taken {
 };
 
 /* The 20th one is the last. */
-static enum result take_step(void *ctx)
+static enum verdict take_step(void *ctx)
 {
     struct steps_taken *taken = ctx;
 

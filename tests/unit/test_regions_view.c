@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstep/cluster/regions/regions.h"
+#include "cmd/topology/report/regions.h"
 #include "tests/unit/suite.h"
 
 #define NODES 7u /* 3 in eu, 2 in us, 2 in asia */

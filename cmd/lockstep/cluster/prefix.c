@@ -6,11 +6,12 @@
 #include <time.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/regions/group_add.h"
+#include "cmd/lockstep/cluster/jobs/pursuit.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/terminal.h"
+#include "cmd/topology/answer.h"
 #include "store/merge.h"
 
 /* The node answers when the other group has opened the prefix: after 10 s at most. */
@@ -27,8 +28,8 @@ static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
                                  "                      let every region write these keys, also when it is cut off.\n"
                                  "                      Keys that exist keep their values and TTLs.\n"
                                  "                      The first time, this adds a merge group for each region, and\n"
-                                 "                      all nodes restart, one after the other. Run it again after\n"
-                                 "                      an interruption, or when a region was added\n"
+                                 "                      all nodes restart, one after the other. Run it again when\n"
+                                 "                      a node or a region lacks its merge group\n"
                                  "\n"
                                  "Rules of a merge prefix:\n"
                                  "  delete-wins  a delete beats a concurrent update; by default the update wins\n"
@@ -188,29 +189,37 @@ static int list(const struct prefix_options *o)
 
 /* --- Give --------------------------------------------------------------------------------------------------------- */
 
-/* Asks the seeds in turn, and the leader that each names, until one decides. True: done. */
-static bool ask(const struct prefix_options *o, int argc, const char *const *words, char reply[LEADER_REPLY_MAX])
+static struct answer ask_one(const struct address *address, const char *const words[5])
 {
-    static const char progress[] = "-TRYAGAIN the conversion goes on: ";
-    const time_t until = time(NULL) + (time_t)o->wait_s;
-    struct address leader;
+    char reply[LEADER_REPLY_MAX];
 
-    for (unsigned i = 0;; i++) {
-        if (leader_ask(&o->seeds.at[i % o->seeds.n], TIMEOUT_MS, argc, words, reply) ||
-            (leader_named(reply, &leader) && leader_ask(&leader, TIMEOUT_MS, argc, words, reply))) {
-            return true;
+    (void)leader_ask(address, TIMEOUT_MS, 5, words, reply);
+    return answer_of(reply);
+}
+
+/* Asks the seeds in turn, and the leader that each names, until one decides. What was given is not given again. */
+static struct answer give_empty(const struct prefix_options *o, const char *prefix, const char *group)
+{
+    const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group};
+    const time_t until = time(NULL) + (time_t)o->wait_s;
+
+    for (unsigned i = 0;; i++, pause_ms(100)) {
+        const struct answer first = ask_one(&o->seeds.at[i % o->seeds.n], words);
+        const struct answer answer = first.kind == ANSWER_ELSEWHERE ? ask_one(&first.address, words) : first;
+        if (answer.kind == ANSWER_OK || answer.kind == ANSWER_UNOPENED || answer_is_refusal(&answer) ||
+            time(NULL) > until) {
+            return answer;
         }
-        if (strncmp(reply, progress, strlen(progress)) == 0) { /* an attempt that stalls ends by itself */
-            fprintf(stderr, "%s\n", reply + strlen(progress));
-            i--; /* this seed answers */
-            continue;
-        }
-        /* What was given already is not given again. */
-        if ((!leader_ask_again(reply) && strncmp(reply, "-UNKNOWN", 8) != 0) || time(NULL) > until) {
-            return false;
-        }
-        pause_ms(100);
     }
+}
+
+static struct pursuit pursuit_of(const struct prefix_options *o, enum job_kind kind, const char *prefix)
+{
+    struct pursuit p = {
+        .seeds = o->seeds, .wait_s = o->wait_s, .job = {.request.kind = kind, .timeout_ms = STATUS_TIMEOUT_MS}};
+
+    (void)snprintf(p.job.request.prefix, JOB_PREFIX_BYTES, "%s", prefix);
+    return p;
 }
 
 static void warn_of_pattern(const char *prefix)
@@ -228,30 +237,33 @@ static void warn_of_pattern(const char *prefix)
     fputc('\n', stderr);
 }
 
-static void advise_on_memory(const char *reply)
+static int advise(const struct pursuit *p)
 {
-    if (strncmp(reply, "-OOM", 4) == 0) {
+    if (p->job.reason == JOB_NO_MEMORY) {
         fputs("The prefix stays as it is, since a copy of all its keys does not fit. Merged keys are larger than\n"
               "others, too. Raise maxmemory or delete keys, and run the command again\n",
               stderr);
     }
+    return pursuit_fail(p);
 }
 
 static int give(const struct prefix_options *o, const char *prefix, const char *group)
 {
-    const char *const words[] = {"LOCKSTEP", "PREFIX", "GIVE", prefix, group, "WITHKEYS"};
-    char reply[LEADER_REPLY_MAX];
+    struct pursuit p = pursuit_of(o, JOB_PREFIX_GIVE, prefix);
 
     warn_of_pattern(prefix);
-    if (!ask(o, o->with_keys ? 6 : 5, words, reply)) {
-        fprintf(stderr, "lockstep: %s was not given to %s: %s\n", prefix, group, leader_reason(reply));
-        if (!o->with_keys && strstr(reply, "keys with this prefix") != NULL) {
+    (void)snprintf(p.job.request.group, JOB_NAME_BYTES, "%s", group);
+    const struct answer answer = o->with_keys ? (struct answer){.kind = pursuit_run(&p) ? ANSWER_OK : ANSWER_REFUSED}
+                                              : give_empty(o, prefix, group);
+    const char *text = o->with_keys ? p.job.text : answer.text;
+    if (answer.kind != ANSWER_OK && answer.kind != ANSWER_UNOPENED) {
+        fprintf(stderr, "lockstep: %s was not given to %s: %s\n", prefix, group, text);
+        if (answer.kind == ANSWER_HAS_KEYS) {
             fputs("To move the keys and their IDMP records, too, add --with-keys\n", stderr);
         }
-        advise_on_memory(reply);
-        return EXIT_FAILED;
+        return advise(&p);
     }
-    printf("%s belongs to %s now%s\n", prefix, group, strcmp(reply, "+OK") == 0 ? "" : reply + 3);
+    printf("%s belongs to %s now%s%s\n", prefix, group, text[0] != '\0' ? " " : "", text);
     return EXIT_OK;
 }
 
@@ -274,55 +286,23 @@ static bool is_agreed(const char *prefix)
     return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
 }
 
-static bool lacks_group(const char *reply)
-{
-    return strstr(reply, "a merge group is missing") != NULL;
-}
-
-/* The first shard hears of the others' new groups a moment after they have them. */
-static bool ask_with_groups(const struct prefix_options *o, int argc, const char *const *words,
-                            char reply[LEADER_REPLY_MAX])
-{
-    const time_t until = time(NULL) + (time_t)o->wait_s;
-
-    while (!ask(o, argc, words, reply)) {
-        if (!lacks_group(reply) || time(NULL) > until) {
-            return false;
-        }
-        pause_ms(100);
-    }
-    return true;
-}
-
-/* `operands` are the prefix and its rules. The first request finds all obstacles before any node restarts. */
+/* `operands` are the prefix and its rules. */
 static int merge(const struct prefix_options *o, int n, char **operands)
 {
-    const struct group_add_options all = {.seeds = &o->seeds, .timeout_ms = STATUS_TIMEOUT_MS, .wait_s = o->wait_s};
-    const char *words[6] = {"LOCKSTEP", "PREFIX", "MERGE"};
-    char reply[LEADER_REPLY_MAX];
+    struct pursuit p = pursuit_of(o, JOB_PREFIX_MERGE, operands[0]);
 
     warn_of_pattern(operands[0]);
     if (!o->yes && terminal_can_ask() && !is_agreed(operands[0])) {
         fputs("lockstep prefix: nothing was changed. --yes skips this question\n", stderr);
         return EXIT_FAILED;
     }
-    memcpy(words + 3, operands, (size_t)n * sizeof *words);
-    const bool is_given = ask(o, 3 + n, words, reply);
-    const bool lacks = !is_given && lacks_group(reply);
-    if (lacks) {
-        fprintf(stderr, "adding a merge group for each region: the nodes restart, one after the other\n");
+    for (int i = 1; i < n; i++) { /* an empty word is no rule, and must not pass for none */
+        (void)snprintf(p.job.request.rules[i - 1], JOB_NAME_BYTES, "%s", operands[i][0] != '\0' ? operands[i] : "''");
     }
-    if ((is_given || lacks) && !groups_add(&all)) { /* other nodes may lack what that one has */
-        return EXIT_FAILED;
-    }
-    if (!(is_given || lacks) || !ask_with_groups(o, 3 + n, words, reply)) {
-        fprintf(stderr, "lockstep prefix: %s: %s\n", operands[0], leader_reason(reply));
-        advise_on_memory(reply);
-        return EXIT_FAILED;
-    }
-    if (strcmp(reply, "+OK") != 0) {
-        fprintf(stderr, "lockstep prefix: not done yet:%s\n", reply + 3);
-        return EXIT_FAILED;
+    if (!pursuit_run(&p)) {
+        fprintf(stderr, "lockstep prefix: %s: %s\n", p.job.state == JOB_FAILED ? operands[0] : "not done yet",
+                p.job.text);
+        return advise(&p);
     }
     printf("done: every region writes %s now\n", operands[0]);
     return EXIT_OK;

@@ -7,7 +7,7 @@
 #include <jansson.h>
 #include <limits.h>
 
-#include "cmd/lockstep/cluster/view/node_groups.h"
+#include "cmd/topology/report/node_groups.h"
 #include "cmd/lockstep/s3/client.h"
 #include "consensus/snapshot/file/snapshot.h"
 #include "store/prepared.h"

@@ -3,7 +3,7 @@
 #define LOCKSTEP_LOCKSTEP_REPOSITORY_LOG_NAME_H
 
 #include "cmd/files/shard_text.h"
-#include "cmd/lockstep/cluster/view/node_groups.h"
+#include "cmd/topology/report/node_groups.h"
 #include "cmd/lockstep/repository/repository.h"
 #include "consensus/members/history.h"
 

@@ -7,6 +7,7 @@
 
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/jobs/runner.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"
@@ -196,6 +197,7 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->has_met_other_history = strstr(stats.refused_why, GREETING_OTHER_HISTORY) != NULL;
     facts->protection_of_shard = owner->overview->protection_of_shard;
     facts->protection_of_any = owner->overview->protection_of_any;
+    facts->jobs = &owner->jobs->table;
     facts->backup_s = owner->overview->backup_s;
     facts->restore_point_s = notices_point_s(owner->notices);
     facts->repository = repositories_newest(notices_list(owner->notices));

@@ -81,6 +81,7 @@ struct fact_merge {
 };
 
 struct health_report;
+struct job_table;
 struct known_repository;
 
 /* Another shard. */
@@ -134,6 +135,7 @@ struct facts {
     struct fact_merge merge;
     uint64_t backup_s;                         /* when the last backup was fetched, since 1970; 0: not known */
     uint64_t restore_point_s;                  /* the newest one, likewise */
+    const struct job_table *jobs;              /* NULL: there are none */
     const struct known_repository *repository; /* that has it; NULL: none is known, or this is a further shard */
     uint64_t restore_point_age_ms_max;         /* 0: no limit */
 };

@@ -179,6 +179,7 @@ static inline void recover_shard_step(struct warning *w)
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
 void finder_check_backups(struct finder *f);
+void finder_check_jobs(struct finder *f);
 void finder_check_shards(struct finder *f);
 /* Call it after finder_check_shards. */
 void finder_check_levels(struct finder *f);

@@ -844,6 +844,7 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     }
     look_for_failures(&f);
     check_replacement(&f);
+    finder_check_jobs(&f);
     check_spares(&f);
     for (unsigned i = 0; i < facts->n_nodes; i++) {
         look_at_node(&f, i);

@@ -139,6 +139,11 @@ struct node_stats {
     struct restarts restarts;
 };
 void node_stats(struct node *node, struct node_stats *stats);
+/* Tells this run of the node from others, which may have the same pid. Never 0. */
+static inline uint64_t node_process(const struct node_stats *stats)
+{
+    return stats->start_ms + 1;
+}
 void node_stats_reset(struct node *node); /* also those of the groups */
 
 /* One log line: level 0 error .. 3 debug; a line carries time, level, node id and the first group's term. */

@@ -176,7 +176,7 @@ static const struct {
     {"lockstep|log", "backup", NULL},        {"client|kill", "clients", NULL},
     {"client|pause", "clients", NULL},       {"monitor", "clients", NULL},
     {"shutdown", "shutdown", NULL},          {"lockstep|frozen", "cluster", "list"},
-    {"lockstep|init", "cluster", NULL},
+    {"lockstep|init", "cluster", NULL},      {"lockstep|job", "cluster", "list"},
 };
 
 /* A backup service reports every few seconds. */
@@ -296,7 +296,7 @@ void audit_change_begin(const struct call *call, const struct command_entry *ent
     }
     s->audited->hides_errors = strcmp(entry->name, "acl|setuser") == 0;
     s->audited->read = read;
-    begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->user->name), event);
+    begin_line(&s->audited->line, s->owner, address_of(s), arg_of(s->is_of_job ? "" : s->user->name), event);
     put_command(&s->audited->line, entry->name);
     put_arguments(&s->audited->line, entry, call->argv, call->argc);
 }

@@ -432,7 +432,7 @@ static bool allows(const struct acl_user *user, const struct command_table *tabl
 
 bool rights_allow(const struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
 {
-    return allows(s->user, s->owner->commands, entry, argv, argc);
+    return s->is_of_job || allows(s->user, s->owner->commands, entry, argv, argc);
 }
 
 const char *rights_check(struct session *s, const struct command_entry *entry, const struct iovec *argv, unsigned argc)
@@ -443,7 +443,7 @@ const char *rights_check(struct session *s, const struct command_entry *entry, c
     };
     struct rights *rights = s->owner->rights;
 
-    if (s->user->allows_all) {
+    if (s->user->allows_all || s->is_of_job) {
         return NULL;
     }
     const struct acl_decision decision = acl_check(s->user, rights->users.table, entry, argv, argc);

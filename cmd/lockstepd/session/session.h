@@ -96,6 +96,7 @@ struct session {
     bool slow;
     bool is_trusted;            /* the client has given the password of its user, or needed none when it came ... */
     bool is_doubtful;           /* ... but this node's copy of the users was old then (rights.h) */
+    bool is_of_job;             /* it runs one command of a job, whose submitter was checked instead */
     bool is_audited;            /* the audit log has all commands of its user */
     struct audit_read read;     /* the audit log has a line about that: further pieces need none */
     struct audit_note *audited; /* the change that the audit log will tell of when it is answered; NULL: none */

@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/calls/table.h"
 #include "cmd/lockstepd/node/census.h"
 #include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/node/links/deliver.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/waiting/block.h"
 #include "cmd/lockstepd/session/waiting/remote_waiters.h"
@@ -165,6 +166,9 @@ static bool waiter_cb(void *ctx, struct group *group, uint64_t peer, const void 
 {
     struct sessions *owner = ctx;
 
+    if (*(const uint8_t *)frame == JOBS_CHANNEL) {
+        return owner->hooks.job_frame(owner, group, peer, (struct iovec){(void *)(uintptr_t)frame, len});
+    }
     return *(const uint8_t *)frame == CENSUS_CHANNEL ? subscriptions_receive(owner->subscriptions, peer, frame, len)
                                                      : remote_waiters_receive(owner->blocks, group, peer, frame, len);
 }

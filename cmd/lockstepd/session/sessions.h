@@ -20,6 +20,7 @@
 
 struct client_request;
 struct collection;
+struct job_runner;
 struct notices;
 struct overview;
 struct own_commands;
@@ -34,6 +35,8 @@ struct sessions_hooks {
     bool (*attach)(struct sessions *sessions); /* to a node. False: out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
     bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
+    /* A frame of JOBS_CHANNEL. False: it is malformed. */
+    bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
     /* The session's user was removed. True: by its own command, and the connection closes after the reply. */
     bool (*close_when_answered)(struct session *session);
     void (*stop)(void *ctx); /* stop the node soon, but not before returning */
@@ -92,11 +95,12 @@ struct sessions {
     bool restarts; /* the node stops in order to start again */
     /* State of the layers above, which create and free it. */
     struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
-    struct notices *notices;               /* of backup services: node/backups/notices.h */
-    struct overview *overview;             /* of all nodes: console/overview.h */
-    struct gate *gate;                     /* admission/gate.h; NULL: there is no peer port, as in the simulator */
-    struct collection *collection;         /* of HOTKEYS; NULL: there is none */
-    void (*changed)(void *ctx);            /* a leader, a member or a link has changed; NULL: nobody wants to know */
+    struct job_runner *jobs;
+    struct notices *notices;       /* of backup services: node/backups/notices.h */
+    struct overview *overview;     /* of all nodes: console/overview.h */
+    struct gate *gate;             /* admission/gate.h; NULL: there is no peer port, as in the simulator */
+    struct collection *collection; /* of HOTKEYS; NULL: there is none */
+    void (*changed)(void *ctx);    /* a leader, a member or a link has changed; NULL: nobody wants to know */
     void *changed_ctx;
     bool is_syncing; /* a client gets an RDB file: SYNC */
     bool rewriting;  /* the configuration file: CONFIG REWRITE */

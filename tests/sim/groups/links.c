@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/node/links/deliver.h"
+#include "cmd/lockstepd/node/links/known_nodes.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
 #include "tests/sim/groups/envs.h"
 #include "tests/sim/groups/process.h"
@@ -20,9 +21,10 @@ static bool is_silent(const struct node_links *links)
 bool links_frame(struct sim_node *node, const struct sim_frame *frame)
 {
     const struct node_links *links = node->group->links;
+    const bool is_heard = !is_silent(links) || (!links->config.is_stand_in && frame->bytes[0] == JOBS_CHANNEL);
 
-    return is_silent(links) || deliver_frame(&links->config, frame->from + 1, frame->connection,
-                                             (struct iovec){(void *)(uintptr_t)frame->bytes, frame->len});
+    return !is_heard || deliver_frame(&links->config, frame->from + 1, frame->connection,
+                                      (struct iovec){(void *)(uintptr_t)frame->bytes, frame->len});
 }
 
 void links_arriving(struct sim_node *node, unsigned peer)
@@ -34,6 +36,12 @@ void links_arriving(struct sim_node *node, unsigned peer)
 
 void links_state(struct sim_node *node, unsigned peer, bool connected)
 {
+    /* The handshake also tells of a peer's new copy, which a repair waits for. */
+    if (connected && node->copies_met[peer] > 1) {
+        const struct known_node met = {
+            .id = peer + 1, .copy = node->copies_met[peer], .incarnation = node->copies_met[peer]};
+        (void)known_nodes_meet(group_known_nodes(node->group->real), &met, NULL, NULL);
+    }
     deliver_state(&node->group->links->config, peer + 1, connected);
 }
 

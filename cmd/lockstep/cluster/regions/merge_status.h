@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_MERGE_STATUS_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_MERGE_STATUS_H
 
-#include "cmd/lockstep/cluster/regions/regions.h"
+#include "cmd/topology/report/regions.h"
 
 /* Prints nothing if the cluster has no merge groups. */
 void merge_status_print(const struct regions *regions);

@@ -1,27 +1,21 @@
-/* `lockstep region recover`: lets new groups take the places of those that have lost most of their voters. */
+/* `lockstep region recover`: finds the groups that have lost most of their voters, asks the operator, and has a job
+ * replace them. All functions return an exit code. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_RECOVER_H
 
-#include "cmd/lockstep/cluster/regions/origins.h"
-#include "cmd/lockstep/options.h"
+#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/topology/planners/losses.h"
 
 struct recover_options {
-    const struct seeds *seeds;
-    const char *shard; /* of the seeds; NULL or "": there is only one */
-    unsigned timeout_ms, wait_s;
-    const char *home; /* region of the new groups; NULL: the one with the most nodes */
-    /* Nodes that are lost for good, or whose copies can't be read: the new groups begin without them. */
-    uint64_t without[NODE_GROUP_MEMBERS_MAX];
-    unsigned n_without;
-    bool yes; /* the operator has confirmed that the lost nodes are stopped */
-    /* Of region_recover_shards; otherwise NULL */
-    struct origins *successors;   /* of merge groups, in the shards that were visited */
-    const struct origins *living; /* groups that differ here are replaced, although they run */
+    struct pursuit pursuit; /* with the request */
+    bool yes;               /* the operator has confirmed that the lost nodes are stopped */
+    struct losses_origins origins;
 };
 
-/* In all shards, whose merge groups then have equal origins. Returns the exit code. */
+/* In the shard of the seeds. If that has nothing to recover, the job has no lost groups afterwards. */
+int recover_begin(struct recover_options *options);
+int recover_finish(struct pursuit *pursuit);
+/* In all shards, whose merge groups then have equal origins. */
 int region_recover_shards(const struct recover_options *options);
-/* In the shard of the seeds. Returns the exit code. */
-int region_recover(const struct recover_options *options);
 
 #endif

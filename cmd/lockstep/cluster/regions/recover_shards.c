@@ -6,10 +6,14 @@
 #include "cmd/lockstep/cluster/regions/steps.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
+#include "store/slots.h"
 
+/* All shards have their jobs before the command waits for any. */
 struct pass {
     struct recover_options options;
     struct origins *found; /* after the recovery of each shard */
+    struct pursuit begun[STORE_SHARDS_MAX + 1];
+    unsigned n_begun;
 };
 
 static int note_origins(const struct pass *pass, const struct seeds *seeds, const char *shard)
@@ -17,7 +21,7 @@ static int note_origins(const struct pass *pass, const struct seeds *seeds, cons
     static struct regions regions; /* too large for the stack */
     struct cluster_view view = {0};
     char text[LEADER_REPLY_MAX];
-    const bool is_seen = steps_look(seeds, pass->options.timeout_ms, &view, &regions, text);
+    const bool is_seen = steps_look(seeds, (unsigned)pass->options.pursuit.job.timeout_ms, &view, &regions, text);
 
     if (is_seen) {
         origins_note(pass->found, &regions);
@@ -28,15 +32,42 @@ static int note_origins(const struct pass *pass, const struct seeds *seeds, cons
     return is_seen ? EXIT_OK : EXIT_FAILED;
 }
 
-static int recover_cb(const void *ctx, const struct seeds *seeds, const char *shard)
+/* Nodes whose first group is lost may name their shard only after the recovery. So that one is not put off. */
+static int begin_cb(const void *ctx, const struct seeds *seeds, const char *shard)
 {
-    const struct pass *pass = ctx;
+    struct pass *pass = *(struct pass *const *)ctx;
     struct recover_options options = pass->options;
 
-    options.shard = shard;
-    options.seeds = seeds;
-    const int code = region_recover(&options);
+    options.pursuit.seeds = *seeds;
+    (void)snprintf(options.pursuit.shard, sizeof options.pursuit.shard, "%s", shard != NULL ? shard : "");
+    int code = recover_begin(&options);
+    if (code == EXIT_OK && shard != NULL && pursuit_goes_on(&options.pursuit)) {
+        pass->begun[pass->n_begun++] = options.pursuit;
+        return EXIT_OK;
+    }
+    code = code == EXIT_OK ? recover_finish(&options.pursuit) : code;
     return code == EXIT_OK && shard != NULL ? note_origins(pass, seeds, shard) : code;
+}
+
+static int run_pass(struct pass *pass, bool goes_on)
+{
+    const struct pursuit *given = &pass->options.pursuit;
+
+    pass->n_begun = 0;
+    int code = shard_list_visit(&(struct shard_visit){.command = "region",
+                                                      .seeds = &given->seeds,
+                                                      .timeout_ms = (unsigned)given->job.timeout_ms,
+                                                      .goes_on = goes_on,
+                                                      .run = begin_cb,
+                                                      .ctx = (const void *)&pass});
+    for (struct pursuit *one = pass->begun; one < pass->begun + pass->n_begun; one++) {
+        printf("\nshard %s:\n", one->shard);
+        (void)fflush(stdout);
+        if (recover_finish(one) != EXIT_OK || note_origins(pass, &one->seeds, one->shard) != EXIT_OK) {
+            code = EXIT_FAILED;
+        }
+    }
+    return code;
 }
 
 static bool any_differs(const struct origins *origins)
@@ -51,25 +82,20 @@ static bool any_differs(const struct origins *origins)
 
 int region_recover_shards(const struct recover_options *options)
 {
-    struct origins successors = {.n = 0}, recovered = {.n = 0}, aligned = {.n = 0};
-    struct pass pass = {.options = *options, .found = &recovered};
-    struct shard_visit visit = {.command = "region",
-                                .seeds = options->seeds,
-                                .timeout_ms = options->timeout_ms,
-                                .goes_on = true,
-                                .run = recover_cb,
-                                .ctx = &pass};
+    static struct origins successors, recovered, aligned;
+    static struct pass pass; /* too large for the stack */
 
-    pass.options.successors = &successors;
-    int code = shard_list_visit(&visit);
+    pass.options = *options;
+    pass.options.origins.successors = &successors;
+    pass.found = &recovered;
+    int code = run_pass(&pass, true);
     if (code != EXIT_OK || !any_differs(&recovered)) {
         return code;
     }
     puts("\nSlots of merge prefixes can move only when a merge group has been replaced in all shards.");
-    pass.options.living = &recovered;
+    pass.options.origins.living = &recovered;
     pass.found = &aligned;
-    visit.goes_on = false;
-    code = shard_list_visit(&visit);
+    code = run_pass(&pass, false);
     if (code == EXIT_OK && any_differs(&aligned)) {
         fputs("lockstep region: not done yet: the shards still differ. Run the command again\n", stderr);
         return EXIT_FAILED;

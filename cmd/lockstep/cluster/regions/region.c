@@ -8,14 +8,11 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
-#include "cmd/lockstep/cluster/regions/group_add.h"
-#include "cmd/lockstep/cluster/regions/growth/growth.h"
+#include "cmd/lockstep/cluster/regions/region_name.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/cluster/view/locate.h"
 #include "cmd/lockstep/cluster/regions/recover.h"
-#include "cmd/lockstep/cluster/regions/region_remove.h"
 #include "cmd/lockstep/cluster/regions/region_status.h"
-#include "cmd/lockstep/cluster/regions/repair.h"
 #include "cmd/lockstep/cluster/regions/thaw.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 #include "cmd/lockstep/command.h"
@@ -52,6 +49,7 @@ static const char region_usage[] =
     "  thaw WHOSE         release those of a region, of an origin, or `all`; needs --to\n"
     "                     or --write-off\n"
     "\n"
+    "The cluster runs add, recover and remove as jobs, also after Ctrl-C: lockstep job.\n"
     "With shards, each action covers one shard after the other; with --without only the\n"
     "shard of those nodes.\n" NODE_NAME_TEXT "\n" COMMON_OPTIONS_TEXT
     "  --watch                 status: show it again every second, until Ctrl-C\n"
@@ -94,6 +92,7 @@ static const char group_usage[] =
     "  repair GROUP NODE        give a node a new copy of the group, if its own one\n"
     "                           is damaged or lost; the node restarts\n"
     "\n"
+    "The cluster runs add and repair as jobs, also after Ctrl-C: see lockstep job.\n"
     "With shards, set and add cover all of them.\n" NODE_NAME_TEXT "\n"
     "Settings:\n"
     "  survives node     all voters are at home: writes are fast, and stop while\n"
@@ -106,8 +105,8 @@ static const char group_usage[] =
     "                    a leader that is silent for so long is replaced; at least\n"
     "                    four round trips between any two voters, each with a\n"
     "                    write to disk\n"
-    "\n" COMMON_OPTIONS_TEXT "  --without NODE          add: the node on which the group has begun is lost\n"
-    "                          for good, and with it the keys that only it has\n"
+    "\n" COMMON_OPTIONS_TEXT "  --without NODE          add: this node is lost for good, and with it the\n"
+    "                          keys of the group that only it has\n"
     "  --json                  afterwards print what `region status --json` does\n"
     "  --help                  show this help\n"
     "\n"
@@ -384,26 +383,118 @@ static int change(const char *command, const struct region_options *o, const str
                                                   .ctx = &(struct change){o, s}});
 }
 
+/* --- Jobs --------------------------------------------------------------------------------------------------------- */
+
+static struct pursuit pursuit_of(const struct region_options *o, enum job_kind kind, const char *group,
+                                 const char *region)
+{
+    struct pursuit p = {
+        .seeds = o->seeds, .wait_s = o->wait_s, .job = {.request.kind = kind, .timeout_ms = o->timeout_ms}};
+
+    (void)snprintf(p.job.request.group, JOB_NAME_BYTES, "%s", group);
+    (void)snprintf(p.job.request.region, JOB_NAME_BYTES, "%s", region);
+    return p;
+}
+
+static bool run_job(struct pursuit *p)
+{
+    const bool is_group = p->job.request.kind == JOB_GROUP_ADD || p->job.request.kind == JOB_GROUP_REPAIR;
+
+    if (pursuit_run(p)) {
+        return true;
+    }
+    fprintf(stderr, "lockstep %s: %s: %s\n", is_group ? "group" : "region",
+            is_group || p->job.phase > 0 || pursuit_goes_on(p) ? "not done yet" : "nothing was changed", p->job.text);
+    (void)pursuit_fail(p);
+    return false;
+}
+
+static int region_add(const struct region_options *o, const char *region, uint64_t nodes)
+{
+    struct pursuit p = pursuit_of(o, JOB_REGION_ADD, "", region);
+
+    p.job.request.number = nodes;
+    if (!run_job(&p)) {
+        return EXIT_FAILED;
+    }
+    if (p.job.text[0] != '\0') {
+        fprintf(stderr, "note: %s\n", p.job.text);
+    }
+    printf("done: %s is a region of the cluster\n", region);
+    return EXIT_OK;
+}
+
+static int region_remove(const struct region_options *o, const char *region)
+{
+    struct pursuit p = pursuit_of(o, JOB_REGION_REMOVE, "", region);
+
+    if (!run_job(&p)) {
+        return EXIT_FAILED;
+    }
+    printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", region);
+    return EXIT_OK;
+}
+
+/* Ids repeat: a node without the name of its shard is in the one that --addr names. */
+static int group_add(const struct region_options *o, const char *group, const char *home)
+{
+    struct pursuit p = pursuit_of(o, JOB_GROUP_ADD, group, home);
+    struct node_name lost;
+
+    if (strchr(group, '+') != NULL) {
+        fputs("lockstep group: only merge groups have a '+' in their names: `lockstep prefix merge` adds them\n",
+              stderr);
+        return EXIT_FAILED;
+    }
+    if (o->without != NULL) {
+        if (!node_name_parse("--without", o->without, &lost)) {
+            return EXIT_USAGE;
+        }
+        if (lost.shard[0] == '\0' && !shard_of_seeds_name("group", &o->seeds, o->timeout_ms, lost.shard)) {
+            return EXIT_FAILED;
+        }
+        node_set_add(&p.job.without, lost.id);
+        memcpy(p.job.without_shard, lost.shard, sizeof lost.shard);
+    }
+    if (!run_job(&p)) {
+        return EXIT_FAILED;
+    }
+    printf("done: all nodes have the group %s. Give it prefixes: lockstep prefix give PREFIX %s\n", group, group);
+    return EXIT_OK;
+}
+
+static int group_repair(const struct region_options *o, const char *group, uint64_t node)
+{
+    struct pursuit p = pursuit_of(o, JOB_GROUP_REPAIR, group, "");
+
+    p.job.request.number = node;
+    if (!run_job(&p)) {
+        return EXIT_FAILED;
+    }
+    printf("done: node %s has a new copy of %s\n", NODE_NAME(node, p.shard), group);
+    return EXIT_OK;
+}
+
 /* Nodes with commas between them. False: the reason has been printed. */
-static bool read_without(const char *text, struct recover_options *options, struct node_name *name)
+static bool read_without(const char *text, struct node_set *without, struct node_name *name)
 {
     char word[sizeof(struct node_name_text) + 1];
 
     for (const char *at = text; at != NULL; at = strchr(at, ',') != NULL ? strchr(at, ',') + 1 : NULL) {
         const struct node_name before = *name;
         (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(at, ","), at);
-        if (options->n_without == NODE_GROUP_MEMBERS_MAX) {
+        if (without->n == NODE_GROUP_MEMBERS_MAX) {
             fprintf(stderr, "lockstep: --without takes at most %u nodes\n", NODE_GROUP_MEMBERS_MAX);
             return false;
         }
         if (!node_name_parse("--without", word, name)) {
             return false;
         }
-        if (options->n_without > 0 && strcmp(before.shard, name->shard) != 0) {
+        if (without->n > 0 && strcmp(before.shard, name->shard) != 0) {
             fprintf(stderr, "lockstep: --without takes nodes of one shard: run the command once for each\n");
             return false;
         }
-        options->without[options->n_without++] = name->id;
+        node_set_add(without, name->id);
     }
     return true;
 }
@@ -412,22 +503,19 @@ static int recover(const struct region_options *o)
 {
     const struct node_search search = {
         .command = "region", .timeout_ms = o->timeout_ms, .wait_s = o->wait_s, .risk = o->yes ? NULL : "give up"};
-    struct seeds seeds = o->seeds;
     struct node_name name = {0};
-    struct recover_options r = {.seeds = &seeds,
-                                .shard = name.shard,
-                                .timeout_ms = o->timeout_ms,
-                                .wait_s = o->wait_s,
-                                .home = o->home,
+    struct recover_options r = {.pursuit = pursuit_of(o, JOB_REGION_RECOVER, "", o->home != NULL ? o->home : ""),
                                 .yes = o->yes};
 
     if (o->without == NULL) {
         return region_recover_shards(&r);
     }
-    if (!read_without(o->without, &r, &name)) {
+    if (!read_without(o->without, &r.pursuit.job.without, &name)) {
         return EXIT_USAGE;
     }
-    return node_locate(&search, &name, &seeds) == EXIT_OK ? region_recover(&r) : EXIT_FAILED;
+    return node_locate(&search, &name, &r.pursuit.seeds) == EXIT_OK && recover_begin(&r) == EXIT_OK
+               ? recover_finish(&r.pursuit)
+               : EXIT_FAILED;
 }
 
 /* --- The commands ------------------------------------------------------------------------------------------------- */
@@ -472,9 +560,9 @@ static int grow(const struct region_options *o, const char *region, const char *
     if (nodes != NULL && !option_u64("NODES", nodes, 1, NODE_GROUP_MEMBERS_MAX, &n)) {
         return EXIT_USAGE;
     }
-    const struct growth_options growth = {
-        .seeds = &o->seeds, .timeout_ms = o->timeout_ms, .wait_s = o->wait_s, .region = region, .nodes = (unsigned)n};
-    return changed(o, nodes != NULL ? region_add(&growth) : region_name(&growth));
+    const struct naming_options naming = {
+        .seeds = &o->seeds, .timeout_ms = o->timeout_ms, .wait_s = o->wait_s, .region = region};
+    return changed(o, nodes != NULL ? region_add(o, region, n) : region_name(&naming));
 }
 
 int command_region(int argc, char **argv)
@@ -522,7 +610,7 @@ int command_region(int argc, char **argv)
         return changed(&o, recover(&o));
     }
     if (strcmp(argv[optind], "remove") == 0 && argc - optind == 2) {
-        return changed(&o, region_remove(&o.seeds, o.timeout_ms, o.wait_s, argv[optind + 1]));
+        return changed(&o, region_remove(&o, argv[optind + 1]));
     }
     if (strcmp(argv[optind], "thaw") == 0 && argc - optind <= 2) {
         return thaw(&o, argc - optind == 2 ? argv[optind + 1] : NULL);
@@ -546,11 +634,10 @@ static int timeout_set(const struct region_options *o, const struct setting *s)
 int command_group(int argc, char **argv)
 {
     struct region_options o = {.timeout_ms = TIMEOUT_MS_DEFAULT, .wait_s = 60};
-    uint64_t without = 0;
     const struct option_rule rules[] = {{.name = "addr", .seeds = &o.seeds},
                                         {.name = "timeout-ms", .u32 = &o.timeout_ms, .min = 1, .max = 3600000},
                                         {.name = "wait", .u32 = &o.wait_s, .min = 0, .max = 86400},
-                                        {.name = "without", .u64 = &without, .min = 1, .max = INT64_MAX},
+                                        {.name = "without", .text = &o.without},
                                         {.name = "json", .flag = &o.json},
                                         {.name = NULL}};
     const struct command_line line = {.usage = group_usage,
@@ -572,17 +659,11 @@ int command_group(int argc, char **argv)
             return EXIT_USAGE;
         }
         return node_locate(&search, &node, &o.seeds) == EXIT_OK
-                   ? changed(&o, group_repair(&o.seeds, o.timeout_ms, o.wait_s, argv[optind + 1], node.id))
+                   ? changed(&o, group_repair(&o, argv[optind + 1], node.id))
                    : EXIT_FAILED;
     }
     if (strcmp(argv[optind], "add") == 0 && argc - optind == 3) {
-        const struct group_add_options add = {.seeds = &o.seeds,
-                                              .timeout_ms = o.timeout_ms,
-                                              .wait_s = o.wait_s,
-                                              .name = argv[optind + 1],
-                                              .home = argv[optind + 2],
-                                              .without = without};
-        return changed(&o, group_add(&add));
+        return changed(&o, group_add(&o, argv[optind + 1], argv[optind + 2]));
     }
     const bool has_group = argc - optind == 4;
     if (strcmp(argv[optind], "set") != 0 || (!has_group && strcmp(argv[optind + 1], "election-timeout") != 0)) {

@@ -2,7 +2,7 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_REGION_STATUS_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_REGIONS_REGION_STATUS_H
 
-#include "cmd/lockstep/cluster/regions/regions.h"
+#include "cmd/topology/report/regions.h"
 
 void region_status_print(const struct regions *regions);
 /* Gives an object (json_decref). */

@@ -38,7 +38,7 @@ struct thaw {
 
 /* --- The list ----------------------------------------------------------------------------------------------------- */
 
-static enum result read_holders(struct thaw *t, const char *data, size_t len)
+static enum verdict read_holders(struct thaw *t, const char *data, size_t len)
 {
     struct reply_cursor cursor;
     struct reply_item item = {.type = 0};
@@ -62,12 +62,12 @@ static enum result read_holders(struct thaw *t, const char *data, size_t len)
 }
 
 /* The node visits all keys for this, so the answer may take as long as the whole command. */
-static enum result ask_holders(struct thaw *t, const struct address *node)
+static enum verdict ask_holders(struct thaw *t, const struct address *node)
 {
     static const char *const words[] = {"LOCKSTEP", "FROZEN", "LIST"};
     char error[CONNECTION_ERROR_MAX];
     struct connection *connection = connection_open(node, t->options->timeout_ms, true, error);
-    enum result result = WAITS;
+    enum verdict result = WAITS;
     const char *data;
     size_t len;
 
@@ -87,7 +87,7 @@ static enum result ask_holders(struct thaw *t, const struct address *node)
 }
 
 /* Asks the leader of a merge group: the heir's, if there is one. */
-static enum result look(void *ctx)
+static enum verdict look(void *ctx)
 {
     struct thaw *t = ctx;
     const char *to = t->options->to;
@@ -134,8 +134,8 @@ static void print_holders_json(const struct holders *holders)
 /* --- The decision ------------------------------------------------------------------------------------------------- */
 
 /* Asks a node to record that the region `to` gets the shares of a retired origin. */
-static enum result decide(const struct address *node, unsigned timeout_ms, uint32_t origin, const char *to,
-                          char text[LEADER_REPLY_MAX])
+static enum verdict decide(const struct address *node, unsigned timeout_ms, uint32_t origin, const char *to,
+                           char text[LEADER_REPLY_MAX])
 {
     char number[16], reply[LEADER_REPLY_MAX];
     const char *const words[] = {"LOCKSTEP", "FROZEN", to != NULL ? "GIVE" : "WRITE-OFF", number, to};
@@ -184,10 +184,10 @@ static bool holds_units(const struct holders *holders, uint32_t origin)
     return found;
 }
 
-static enum result step(void *ctx)
+static enum verdict step(void *ctx)
 {
     struct thaw *t = ctx;
-    enum result result = look(t);
+    enum verdict result = look(t);
 
     for (unsigned i = 0; i < t->chosen.n && result == DONE; i++) {
         if (holds_units(&t->holders, t->chosen.at[i].origin)) { /* another shard may not know the origin */
@@ -227,7 +227,7 @@ static int shard_cb(const void *ctx, const struct seeds *seeds, const char *shar
     struct thaw *t = *(struct thaw *const *)ctx;
 
     t->seeds = seeds;
-    const enum result result = steps_run(step, t, t->text, t->options->wait_s);
+    const enum verdict result = steps_run(step, t, t->text, t->options->wait_s);
     if (result != DONE) {
         const char *outcome = t->chosen.n == 0 ? "" : result == WAITS ? "not done yet: " : "refused: ";
         fprintf(stderr, "lockstep region: %s%s%s%s\n", outcome, shard != NULL ? shard : "", shard != NULL ? ": " : "",

@@ -28,12 +28,3 @@ bool node_name_parse(const char *option, const char *text, struct node_name *nam
     (void)snprintf(id, sizeof id, "%.*s", (int)digits, text);
     return option_u64(option, id, 1, INT64_MAX, &name->id);
 }
-
-struct node_name_text node_name_format(uint64_t id, const char *shard)
-{
-    const bool has_shard = shard != NULL && shard[0] != '\0';
-    struct node_name_text name;
-
-    (void)snprintf(name.text, sizeof name.text, "%" PRIu64 "%s%.32s", id, has_shard ? "." : "", has_shard ? shard : "");
-    return name;
-}

@@ -1,11 +1,11 @@
-/* The name of a node. Ids repeat between shards, so node 3 of the shard blue is `3.blue`. Without shards it is `3`. */
+/* Reads a node's name from the command line. */
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_VIEW_NODE_NAME_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_VIEW_NODE_NAME_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#define NODE_SHARD_BYTES 33u /* of a shard's name, with the NUL */
+#include "cmd/topology/report/name.h"
 
 struct node_name {
     uint64_t id;
@@ -14,13 +14,5 @@ struct node_name {
 
 /* False: a message that names `option` was printed. */
 bool node_name_parse(const char *option, const char *text, struct node_name *name);
-
-struct node_name_text {
-    char text[21 + NODE_SHARD_BYTES];
-};
-/* `shard` may be "" or NULL. */
-struct node_name_text node_name_format(uint64_t id, const char *shard);
-/* A string that lives until the end of the full expression. */
-#define NODE_NAME(id, shard) (node_name_format(id, shard).text)
 
 #endif

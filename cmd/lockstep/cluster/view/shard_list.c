@@ -6,22 +6,6 @@
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "store/slot_set.h"
 
-const char *cluster_view_shard(const struct cluster_view *view)
-{
-    return view->shard[0] != '\0' ? view->shard : NULL;
-}
-
-bool cluster_view_is_sharded(const struct cluster_view *view)
-{
-    bool is = cluster_view_shard(view) != NULL;
-    for (unsigned i = 0; i < view->n; i++) {
-        for (unsigned g = 0; view->nodes[i].up && g < view->nodes[i].status.n_groups; g++) {
-            is = is || view->nodes[i].status.groups[g].is_sharded;
-        }
-    }
-    return is;
-}
-
 bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned timeout_ms,
                                     char error[CONNECTION_ERROR_MAX])
 {

@@ -6,10 +6,6 @@
 
 #include "cmd/lockstep/cluster/view/view.h"
 
-/* The name of the shard of these nodes, borrowed from the view. NULL: the cluster has only one. */
-const char *cluster_view_shard(const struct cluster_view *view);
-/* Also true if no node can name its shard, having restarted while its first group is lost: its other groups tell. */
-bool cluster_view_is_sharded(const struct cluster_view *view);
 /* For a view that names no shard. A leader that replays its log does not know of shards yet, so it must confirm that
  * there are none. False: `error` says why it does not. */
 bool cluster_view_confirm_unsharded(const struct cluster_view *view, unsigned timeout_ms,

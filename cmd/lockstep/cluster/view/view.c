@@ -8,9 +8,6 @@
 #include "cmd/lockstep/parallel.h"
 #include "consensus/members/region.h"
 
-/* A follower counts as up to date if it is at most this many entries behind. */
-#define BEHIND_MAX 10000u
-
 static bool members_of(struct cluster_view *view, const struct node_status *seed, const struct address *address)
 {
     view->n = seed->n_members > 0 ? seed->n_members : 1;
@@ -88,14 +85,8 @@ static void nodes_ask(struct cluster_view *view, const struct node_status *seed,
             history_check(node, seed);
             seed_note(node, seed, at);
         }
-        if (node->up && view->shard[0] == '\0') {
-            memcpy(view->shard, node->status.shard, sizeof view->shard);
-        }
-        if (node->up && strcmp(node->status.role, "leader") == 0 &&
-            (view->leader == NULL || node->status.term > view->leader->status.term)) {
-            view->leader = node;
-        }
     }
+    cluster_view_settle(view);
 }
 
 /* Replaces the view's nodes with the members that `seed` names. It may be one of them. */
@@ -229,62 +220,4 @@ void cluster_view_seeds(const struct cluster_view *view, struct seeds *seeds)
     seeds->n = 0;
     seeds_add(view, true, seeds);
     seeds_add(view, false, seeds);
-}
-
-const struct cluster_node *cluster_view_node(const struct cluster_view *view, uint64_t id)
-{
-    for (unsigned i = 0; i < view->n; i++) {
-        if (view->nodes[i].member.id == id) {
-            return &view->nodes[i];
-        }
-    }
-    return NULL;
-}
-
-bool cluster_view_is_up(const struct cluster_view *view, uint64_t id)
-{
-    const struct cluster_node *node = cluster_view_node(view, id);
-
-    return node != NULL && node->up;
-}
-
-const struct cluster_node *cluster_view_speaker(const struct cluster_view *view)
-{
-    return view->leader != NULL ? view->leader : cluster_view_follower(view);
-}
-
-const char *cluster_view_region(const struct cluster_view *view, uint64_t id)
-{
-    for (unsigned i = 0; i < view->n; i++) {
-        const struct node_status *status = &view->nodes[i].status;
-        if (view->nodes[i].up && status->n_groups > 0) {
-            return node_group_region(&status->groups[0], id);
-        }
-    }
-    return "";
-}
-
-uint64_t cluster_view_lag(const struct cluster_view *view, const struct cluster_node *node)
-{
-    const uint64_t commit = view->leader != NULL ? view->leader->status.commit : 0;
-    return commit > node->status.applied ? commit - node->status.applied : 0;
-}
-
-const char *cluster_node_role(const struct cluster_node *node)
-{
-    return node->up ? node->status.role : "down";
-}
-
-const struct cluster_node *cluster_view_follower(const struct cluster_view *view)
-{
-    const struct cluster_node *best = view->leader;
-    for (unsigned i = 0; i < view->n; i++) {
-        const struct cluster_node *node = &view->nodes[i];
-        const bool fresh = node->up && node != view->leader &&
-                           (view->leader == NULL || node->status.applied + BEHIND_MAX >= view->leader->status.commit);
-        if (fresh && (best == view->leader || node->status.applied > best->status.applied)) {
-            best = node;
-        }
-    }
-    return best;
 }

@@ -1,5 +1,5 @@
 /* LOCKSTEP RECOVER: the steps of `lockstep region recover` (node/groups/lost/successors.h), `lockstep group add` and
- * `lockstep group repair`. The operator's command line sends them in order, and each one again until all nodes show its
+ * `lockstep group repair`. A job (cmd/topology/) sends them in order, and each one again until all nodes show its
  * effect in LOCKSTEP STATUS. */
 #include <errno.h>
 #include <inttypes.h>

@@ -17,6 +17,7 @@ bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t c
         return to->figures(to->ctx, peer, frame.iov_base, frame.iov_len);
     case WAITERS_CHANNEL:
     case CENSUS_CHANNEL:
+    case JOBS_CHANNEL:
         return to->waiter(to->ctx, peer, frame.iov_base, frame.iov_len);
     case HANDOVER_CHANNEL:
         return handover_receive(group_replica(to->group), frame.iov_base, frame.iov_len);

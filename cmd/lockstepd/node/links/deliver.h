@@ -5,6 +5,9 @@
 
 #include "cmd/lockstepd/node/links/links.h"
 
+/* The commands of jobs (jobs/calls.h). They are about the node, so a retired group carries them, too. */
+#define JOBS_CHANNEL 11u
+
 /* The frame is not empty, and its first byte is its channel. False: it is malformed. */
 bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t connection, struct iovec frame);
 /* A part of a large frame has arrived. */

@@ -17,12 +17,13 @@
 #define HELLO_OTHER_NODE "it looks for another node at this address"
 
 enum hello_takes {
-    HELLO_FIGURES = 1,      /* FIGURES_CHANNEL (observe/figures.h) */
-    HELLO_WAITERS = 2,      /* WAITERS_CHANNEL (waiter_message.h) */
-    HELLO_CENSUS = 4,       /* CENSUS_CHANNEL (node/census.h) */
-    HELLO_HANDOVER = 8,     /* HANDOVER_CHANNEL (handover.h) */
-    HELLO_RESTART = 16,     /* RESTART_CHANNEL (restarts.h) */
-    HELLO_REPOSITORIES = 32 /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
+    HELLO_FIGURES = 1,       /* FIGURES_CHANNEL (observe/figures.h) */
+    HELLO_WAITERS = 2,       /* WAITERS_CHANNEL (waiter_message.h) */
+    HELLO_CENSUS = 4,        /* CENSUS_CHANNEL (node/census.h) */
+    HELLO_HANDOVER = 8,      /* HANDOVER_CHANNEL (handover.h) */
+    HELLO_RESTART = 16,      /* RESTART_CHANNEL (restarts.h) */
+    HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
+    HELLO_JOBS = 64          /* JOBS_CHANNEL (deliver.h) */
 };
 
 struct hello {

@@ -389,7 +389,7 @@ static bool frame_cb(void *ctx, uint64_t peer_id, uint64_t connection, const voi
     if (*(const uint8_t *)frame == RESTART_CHANNEL) { /* it is about the node, so a retired group carries it, too */
         return !counts(l, peer_id) || restarts_receive(l->config.restarts, peer_id, frame, len);
     }
-    return group_is_retired(l->config.group) || !counts(l, peer_id) ||
+    return (group_is_retired(l->config.group) && *(const uint8_t *)frame != JOBS_CHANNEL) || !counts(l, peer_id) ||
            deliver_frame(&l->config, peer_id, connection, (struct iovec){(void *)(uintptr_t)frame, len});
 }
 
@@ -736,8 +736,10 @@ void node_links_tell(struct node_links *l, const void *frame, size_t len)
 bool node_links_send_waiter(struct node_links *l, uint64_t peer, struct iovec frame)
 {
     const struct linked *linked = linked_find(&l->nodes, peer);
-    static const uint32_t needs[] = {
-        [WAITERS_CHANNEL] = HELLO_WAITERS, [CENSUS_CHANNEL] = HELLO_CENSUS, [HANDOVER_CHANNEL] = HELLO_HANDOVER};
+    static const uint32_t needs[] = {[WAITERS_CHANNEL] = HELLO_WAITERS,
+                                     [CENSUS_CHANNEL] = HELLO_CENSUS,
+                                     [HANDOVER_CHANNEL] = HELLO_HANDOVER,
+                                     [JOBS_CHANNEL] = HELLO_JOBS};
     const uint8_t channel = *(const uint8_t *)frame.iov_base;
 
     assert(channel < sizeof needs / sizeof needs[0] && needs[channel] != 0);

@@ -65,8 +65,8 @@ void node_links_update(struct node_links *links, bool changed);
 bool node_links_send(struct node_links *links, uint64_t peer, const struct iovec *pieces, unsigned n);
 /* Send figures to all members whose version takes them. */
 void node_links_tell(struct node_links *links, const void *frame, size_t len);
-/* Send a frame about waiting clients, subscribers or a handover. False: the member is not connected, or its version
- * takes no such frames. */
+/* Send a frame about waiting clients, subscribers, a job or a handover. False: the member is not connected, or its
+ * version takes no such frames. */
 bool node_links_send_waiter(struct node_links *links, uint64_t peer, struct iovec frame);
 /* Notify the members at once that this node restarts, and also those that are linked later. */
 void node_links_announce_restart(struct node_links *links);

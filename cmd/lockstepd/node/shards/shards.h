@@ -107,6 +107,7 @@ enum shard_channel {
     SHARD_CHANNEL_GROUP, /* wraps the frames of other groups than the first */
     SHARD_CHANNEL_HEALTH,
     SHARD_CHANNEL_TRANSACTIONS,
+    SHARD_CHANNEL_JOBS,
     SHARD_CHANNELS
 };
 

@@ -1,0 +1,342 @@
+#include "cmd/lockstep/cluster/jobs/pursuit.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/files/new_group.h"
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/jobs/records.h"
+#include "cmd/lockstep/cluster/view/census.h"
+#include "cmd/lockstep/cluster/view/leader.h"
+#include "cmd/lockstep/command.h"
+#include "cmd/topology/planners/losses.h"
+#include "cmd/topology/record.h"
+
+#define POLL_MS 100u
+/* A node answers SUBMIT and CANCEL when they are committed. */
+#define COMMIT_MS 10000u
+
+static struct plan plan; /* too large for the stack */
+
+static unsigned timeout_of(const struct pursuit *p)
+{
+    return (unsigned)p->job.timeout_ms;
+}
+
+static void note(struct pursuit *p, const char *text)
+{
+    (void)snprintf(p->job.text, sizeof p->job.text, "%s", text);
+    p->job.advice[0] = '\0';
+}
+
+/* The record does not change while nobody runs the job. */
+static void note_no_runner(struct pursuit *p, const struct cluster_view *view, const struct job *job)
+{
+    uint64_t id = cluster_view_is_up(view, job->restarting) ? 0 : job->restarting;
+
+    for (unsigned i = 0; i < job->visit.up.n && id == 0; i++) {
+        id = cluster_view_is_up(view, job->visit.up.ids[i]) ? 0 : job->visit.up.ids[i];
+    }
+    note(p, "the group that runs the job has no leader");
+    if (id != 0 && job->shard == 0) {
+        (void)snprintf(p->job.text, sizeof p->job.text, "node %s does not answer, and the job waits for a leader",
+                       NODE_NAME(id, view->shard));
+        (void)snprintf(p->job.advice, sizeof p->job.advice,
+                       ". If it is lost for good, run: lockstep region recover --without %s",
+                       NODE_NAME(id, view->shard));
+    }
+    p->job.reason = JOB_AWAITS_LEADER;
+}
+
+/* Prints what has changed, and pauses. False: there is nothing more to wait for, or the time is over. */
+static bool keeps_waiting(struct pursuit *p)
+{
+    const struct job *job = &p->job;
+    const bool is_new = job->text[0] != '\0' && strcmp(job->text, p->told) != 0;
+
+    if (job->state != JOB_RUNNING || job->reason == JOB_REFUSED) {
+        return false;
+    }
+    if (is_new) {
+        fprintf(stderr, "%s\n", job->text);
+        memcpy(p->told, job->text, sizeof p->told);
+    }
+    if (is_new || p->told_ms == 0 || job->reason == JOB_AWAITS_KEYS) {
+        p->told_ms = now_ms();
+    }
+    pause_ms(POLL_MS);
+    /* A job without a reason is in its first round, which the timeouts of its actions bound. */
+    if (now_ms() - p->told_ms <= 1000 * ((uint64_t)p->wait_s + 1) + (job->text[0] == '\0' ? 3 * COMMIT_MS : 0)) {
+        return true;
+    }
+    (void)snprintf(p->job.text, sizeof p->job.text, "%.800s%s", job->text[0] != '\0' ? p->told : "the job does not run",
+                   job->advice);
+    return false;
+}
+
+/* The given nodes may restart, or be removed. So the leader's members take their place. */
+static bool look(struct pursuit *p, struct seeds *seeds, struct cluster_view *view)
+{
+    char error[CONNECTION_ERROR_MAX];
+
+    cluster_view_free(view);
+    if (!cluster_view_get(view, seeds, timeout_of(p), error)) {
+        note(p, error);
+        return false;
+    }
+    if (view->leader != NULL || view->n > seeds->n) {
+        cluster_view_seeds(view, seeds);
+    }
+    return true;
+}
+
+/* --- In this process ---------------------------------------------------------------------------------------------- */
+
+static void run_round(struct pursuit *p, const struct plan_input *input)
+{
+    const char *words[1 + PLAN_WORDS_MAX] = {"LOCKSTEP"};
+    char reply[LEADER_REPLY_MAX];
+
+    for (plan_begin(&plan, &p->job, input); plan_continue(&plan); plan_answer(&plan, reply)) {
+        const struct plan_action *a = &plan.action;
+        for (unsigned i = 0; i < a->n_words; i++) {
+            words[1 + i] = a->words[i];
+        }
+        (void)leader_ask(&a->node->member.address, (unsigned)a->timeout_ms, 1 + (int)a->n_words, words, reply);
+    }
+    p->job = plan.job;
+}
+
+static void run_here(struct pursuit *p, struct census *census)
+{
+    p->job.id = 0;
+    do {
+        struct census_shard *shard = &census->shards[p->job.shard];
+        if (look(p, &shard->seeds, &shard->view)) {
+            run_round(p, &(struct plan_input){.view = &shard->view,
+                                              .next_shard = (p->job.shard + 1) % census->n,
+                                              .is_unrecorded = true});
+        }
+    } while (keeps_waiting(p));
+}
+
+/* --- Submitting --------------------------------------------------------------------------------------------------- */
+
+enum attempt { AGAIN, SETTLED, HERE };
+
+static void interrupted_cb(int number)
+{
+    static const char text[] = "\nlockstep: interrupted. The cluster continues the job: `lockstep job list` shows it\n";
+    const ssize_t written = write(STDERR_FILENO, text, sizeof text - 1);
+
+    (void)written;
+    (void)raise(number);
+}
+
+static bool has_level(const struct node_status *status)
+{
+    bool has = status->process != 0 && status->n_groups > 0;
+
+    for (const struct node_group *g = status->groups; has && g < status->groups + status->n_groups; g++) {
+        has = g->leader != status->id || g->feature_level >= JOB_LEVEL;
+    }
+    return has;
+}
+
+static bool have_level(const struct census *census)
+{
+    bool have = true;
+
+    for (const struct census_shard *shard = census->shards; shard < census->shards + census->n; shard++) {
+        for (unsigned i = 0; have && i < shard->view.n; i++) {
+            have = !shard->view.nodes[i].up || has_level(&shard->view.nodes[i].status);
+        }
+    }
+    return have;
+}
+
+/* The group that is to run the job: the first one, or for a recovery the first that lives. NULL: it has no leader. */
+static const struct region_group *choose_group(const struct pursuit *p, const struct job *running)
+{
+    const struct region_group *chosen = NULL;
+    const unsigned n = p->job.request.kind == JOB_REGION_RECOVER ? plan.regions.n_groups : plan.regions.n_groups > 0;
+
+    for (const struct region_group *g = plan.regions.groups; g < plan.regions.groups + n; g++) {
+        const struct lost_group *lost = losses_find(&plan, g->state->name);
+        if (lost != NULL && (lost->ends || strcmp(lost->successor, g->state->cluster) != 0)) {
+            continue;
+        }
+        if (running != NULL && strcmp(g->state->cluster, running->cluster) == 0) {
+            return g->leader != 0 ? g : NULL;
+        }
+        chosen = chosen == NULL && g->leader != 0 ? g : chosen;
+    }
+    return chosen;
+}
+
+static enum attempt send_to(struct pursuit *p, const struct region_group *group)
+{
+    char record[JOB_RECORD_BYTES], reply[LEADER_REPLY_MAX];
+    const char *const words[] = {"LOCKSTEP", "JOB", "SUBMIT", record, "GROUP", group->state->name};
+
+    if (!job_record_write(&p->job, record)) {
+        return HERE;
+    }
+    if (leader_ask(regions_leader(plan.view, group), COMMIT_MS, 6, words, reply)) {
+        p->job.id = strtoull(reply + 1, NULL, 10);
+        note(p, "");
+        p->job.reason = JOB_NO_REASON;
+        return SETTLED;
+    }
+    const struct answer answer = answer_of(reply);
+    note(p, answer.text);
+    if (answer.kind == ANSWER_FORBIDDEN) {
+        fputs("note: this user may not run LOCKSTEP JOB, so the change stops if this command is interrupted\n", stderr);
+        return HERE;
+    }
+    p->job.reason = answer_is_refusal(&answer) ? JOB_REFUSED : JOB_AWAITS_LEADER;
+    return AGAIN;
+}
+
+/* Without a leader, a dry round finds what else is wrong. A repair and a gift need no first group, if that is lost. */
+static enum attempt attempt_without_leader(struct pursuit *p, const struct job *running)
+{
+    const enum job_kind kind = p->job.request.kind;
+    const bool is_lost = plan.regions.n_groups > 0 && !plan.regions.groups[0].is_served;
+
+    if (running != NULL || kind == JOB_REGION_RECOVER) {
+        note_no_runner(p, plan.view, running != NULL ? running : &p->job);
+    } else if (is_lost && (kind == JOB_GROUP_REPAIR || kind == JOB_PREFIX_GIVE)) {
+        return HERE;
+    } else {
+        run_round(p,
+                  &(struct plan_input){.view = plan.view, .next_shard = 1, .blocked = "the first group has no leader"});
+        p->job.advice[0] = '\0'; /* no other job is in the way */
+    }
+    return AGAIN;
+}
+
+static enum attempt attempt(struct pursuit *p, struct census *census)
+{
+    const bool is_alone = job_is_in_one_shard(&p->job);
+    struct job found;
+
+    if (!(is_alone ? census_take_own : census_take)(census, &p->seeds, timeout_of(p))) {
+        note(p, census->error);
+        p->job.reason = p->job.request.kind == JOB_REGION_REMOVE && p->told_ms == 0 ? JOB_REFUSED : JOB_AWAITS_NODE;
+        return AGAIN;
+    }
+    if (!is_alone &&
+        (!census->is_complete || (census->shards[0].view.leader != NULL && !census_confirm(census, timeout_of(p))))) {
+        note(p, census->error);
+        return AGAIN;
+    }
+    const struct cluster_view *view = &census->shards[0].view;
+    const struct job *running = job_records_find(view, &p->job, &found) ? &found : NULL;
+    cluster_view_seeds(view, &p->seeds);
+    memcpy(p->shard, view->shard, sizeof p->shard);
+    if (running != NULL && running->state != JOB_RUNNING) {
+        p->job = found;
+        return SETTLED;
+    }
+    if (running == NULL && p->job.id == 0 && (is_alone || view->leader != NULL) && !have_level(census)) {
+        return HERE;
+    }
+    p->is_own = running == NULL;
+    plan_begin(&plan, &p->job, &(struct plan_input){.view = view});
+    const struct region_group *group = choose_group(p, running);
+    return group != NULL ? send_to(p, group) : attempt_without_leader(p, running);
+}
+
+bool pursuit_submit(struct pursuit *p)
+{
+    enum attempt result;
+
+    do {
+        struct census census = {0};
+        result = attempt(p, &census);
+        if (result == HERE) {
+            run_here(p, &census);
+        }
+        census_free(&census);
+    } while (result == AGAIN && keeps_waiting(p));
+    return result == SETTLED || p->job.state == JOB_DONE;
+}
+
+/* --- Following ---------------------------------------------------------------------------------------------------- */
+
+static void update(struct pursuit *p, const struct cluster_view *view)
+{
+    struct job found;
+    const bool is_found = job_records_find(view, &p->job, &found);
+
+    if (is_found && found.version >= p->job.version) {
+        p->job = found;
+    }
+    if (p->job.state == JOB_RUNNING && (!is_found || job_records_runner(view, &p->job) == NULL)) {
+        note_no_runner(p, view, &p->job);
+    }
+}
+
+/* Otherwise a command that has failed might restart nodes much later. */
+static void withdraw(struct pursuit *p, const struct cluster_view *view)
+{
+    const struct cluster_node *runner = job_records_runner(view, &p->job);
+    char reply[LEADER_REPLY_MAX];
+
+    if (runner != NULL && leader_ask(&runner->member.address, COMMIT_MS, 4,
+                                     WORDS("LOCKSTEP", "JOB", "CANCEL", DIGITS(p->job.id)), reply)) {
+        job_end(&p->job, JOB_CANCELLED);
+    }
+}
+
+bool pursuit_follow(struct pursuit *p)
+{
+    struct cluster_view view = {0};
+
+    (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = interrupted_cb, .sa_flags = (int)SA_RESETHAND}, NULL);
+    p->told_ms = 0;
+    do {
+        if (p->job.state == JOB_RUNNING && look(p, &p->seeds, &view)) {
+            update(p, &view);
+        }
+    } while (keeps_waiting(p));
+    if (p->job.state == JOB_RUNNING && p->is_own && !p->job.is_committed) {
+        withdraw(p, &view);
+    }
+    (void)signal(SIGINT, SIG_DFL);
+    cluster_view_free(&view);
+    return p->job.state == JOB_DONE;
+}
+
+bool pursuit_init(struct pursuit *p)
+{
+    uint8_t uuid[16];
+
+    if (!new_group_uuid(uuid)) {
+        note(p, "the system gives no random numbers");
+        return false;
+    }
+    hex_format(p->job.token, uuid, sizeof uuid);
+    return true;
+}
+
+bool pursuit_run(struct pursuit *p)
+{
+    return pursuit_init(p) && pursuit_submit(p) && pursuit_follow(p);
+}
+
+bool pursuit_goes_on(const struct pursuit *p)
+{
+    return p->job.id != 0 && p->job.state == JOB_RUNNING;
+}
+
+int pursuit_fail(const struct pursuit *p)
+{
+    if (pursuit_goes_on(p)) {
+        fprintf(stderr, "The cluster continues as soon as it can: lockstep job wait %s\n",
+                NODE_NAME(p->job.id, p->shard));
+    }
+    return EXIT_FAILED;
+}

@@ -1,0 +1,36 @@
+/* Submits a job and follows it. If the cluster can't run it, as below JOB_LEVEL, this process runs the same planner,
+ * and the job ends with it. Progress goes to standard error. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_PURSUIT_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_PURSUIT_H
+
+#include "cmd/lockstep/options.h"
+#include "cmd/topology/job.h"
+
+struct pursuit {
+    /* public */
+    struct seeds seeds; /* of a job in one shard: of that shard */
+    unsigned wait_s;    /* how long to go on without progress */
+    struct job job;     /* the request, `without` and the timeout; later its state, and why a function has failed */
+    /* public, read only */
+    char shard[NODE_SHARD_BYTES]; /* that runs it */
+    /* private */
+    bool is_own; /* this process has made the job, and withdraws it if it has not begun in time */
+    char told[JOB_TEXT_BYTES];
+    uint64_t told_ms;
+};
+
+/* The three steps below. True: the job is done. */
+bool pursuit_run(struct pursuit *pursuit);
+/* Draws the token. */
+bool pursuit_init(struct pursuit *pursuit);
+/* True: the cluster has the job, or it is done. */
+bool pursuit_submit(struct pursuit *pursuit);
+/* For a job with an id, or one that is done. False: it has failed, was refused an action, or makes no progress. */
+bool pursuit_follow(struct pursuit *pursuit);
+
+/* Does the cluster still run the job? */
+bool pursuit_goes_on(const struct pursuit *pursuit);
+/* After the caller's message: says so if it does. Returns the exit code. */
+int pursuit_fail(const struct pursuit *pursuit);
+
+#endif

@@ -1,0 +1,97 @@
+#include "cmd/lockstep/cluster/jobs/records.h"
+
+#include <stdio.h>
+
+#include "cmd/topology/record.h"
+
+static void add(struct job_records *records, const struct job *job)
+{
+    struct job *at = records->at, *end = at + records->n;
+
+    while (at < end && (at->id < job->id || (at->id == job->id && at->request.kind < job->request.kind))) {
+        at++;
+    }
+    if (at < end && at->id == job->id && at->request.kind == job->request.kind) {
+        *at = job->version > at->version ? *job : *at;
+    } else if (records->n < JOB_RECORDS_MAX) {
+        memmove(at + 1, at, (size_t)(end - at) * sizeof *at);
+        *at = *job;
+        records->n++;
+    }
+}
+
+static bool ask(struct job_records *records, struct connection *connection, char error[CONNECTION_ERROR_MAX])
+{
+    static const char *const words[] = {"LOCKSTEP", "JOB", "LIST"};
+    struct reply_cursor cursor;
+    struct reply_item item;
+    struct job job;
+    const char *data;
+    size_t len;
+
+    if (!connection_send(connection, 3, words, NULL) || !connection_read(connection, &data, &len)) {
+        (void)snprintf(error, CONNECTION_ERROR_MAX, "%s", connection_error(connection));
+        return false;
+    }
+    if (data[0] != '*') {
+        (void)snprintf(error, CONNECTION_ERROR_MAX, "%.*s", (int)strcspn(data + 1, "\r"), data + 1);
+        return false;
+    }
+    for (reply_begin(&cursor, data, len); reply_read(&cursor, &item);) {
+        if (item.type == '$' && item.text != NULL && job_record_read(&job, item.text, item.len)) {
+            add(records, &job);
+        }
+    }
+    return true;
+}
+
+bool job_records_get(struct job_records *records, const struct cluster_view *view, unsigned timeout_ms,
+                     char error[CONNECTION_ERROR_MAX])
+{
+    bool is_known = false;
+
+    records->n = 0;
+    (void)snprintf(error, CONNECTION_ERROR_MAX, "no node answers");
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        const bool is_old = node->up && node->status.process == 0;
+        struct connection *connection =
+            node->up && !is_old ? connection_open(&node->member.address, timeout_ms, true, error) : NULL;
+        is_known = is_known || is_old;
+        if (connection != NULL) {
+            is_known = ask(records, connection, error) || is_known;
+            connection_close(connection);
+        }
+    }
+    return is_known;
+}
+
+bool job_records_find(const struct cluster_view *view, const struct job *like, struct job *found)
+{
+    static struct job_records records;
+    char error[CONNECTION_ERROR_MAX];
+
+    (void)job_records_get(&records, view, (unsigned)like->timeout_ms, error);
+    for (unsigned i = records.n; i-- > 0;) {
+        const struct job *job = &records.at[i];
+        if (like->id != 0 ? job->id == like->id && job->request.kind == like->request.kind
+                          : strcmp(job->token, like->token) == 0 ||
+                                (job->state == JOB_RUNNING && job_has_request(job, &like->request))) {
+            *found = *job;
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct cluster_node *job_records_runner(const struct cluster_view *view, const struct job *job)
+{
+    static struct regions regions; /* too large for the stack */
+
+    regions_of(view, &regions);
+    for (const struct region_group *g = regions.groups; g < regions.groups + regions.n_groups; g++) {
+        if (strcmp(g->state->cluster, job->cluster) == 0) {
+            return cluster_view_node(view, g->leader);
+        }
+    }
+    return NULL;
+}

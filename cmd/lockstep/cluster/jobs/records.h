@@ -1,0 +1,25 @@
+/* The jobs that the nodes of one shard know. */
+#ifndef LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_RECORDS_H
+#define LOCKSTEP_LOCKSTEP_CLUSTER_JOBS_RECORDS_H
+
+#include "cmd/lockstep/cluster/view/view.h"
+#include "cmd/topology/job.h"
+
+#define JOB_RECORDS_MAX 128u
+
+/* The newest version of each, by id. Too large for the stack. */
+struct job_records {
+    struct job at[JOB_RECORDS_MAX];
+    unsigned n;
+};
+
+/* Asks all nodes that are up: one that has just started may know little. False: none has answered, and `error` says
+ * why. Nodes of a version without jobs have none. */
+bool job_records_get(struct job_records *records, const struct cluster_view *view, unsigned timeout_ms,
+                     char error[CONNECTION_ERROR_MAX]);
+/* The job with the id and kind of `like`. Without an id: that with its token, or the running one with its request. */
+bool job_records_find(const struct cluster_view *view, const struct job *like, struct job *found);
+/* The leader of the group that runs the job. NULL: it has none. */
+const struct cluster_node *job_records_runner(const struct cluster_view *view, const struct job *job);
+
+#endif

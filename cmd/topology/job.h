@@ -1,0 +1,125 @@
+/* A change of topology, with all that must survive whoever runs it: the request, the choices made so far, and what it
+ * waits for (docs/internals/JOBS.md). Pure. */
+#ifndef LOCKSTEP_TOPOLOGY_JOB_H
+#define LOCKSTEP_TOPOLOGY_JOB_H
+
+#include "cmd/topology/report/origins.h"
+
+/* From this feature level on, the cluster stores and runs jobs. */
+#define JOB_LEVEL 10u
+#define JOB_TEXT_BYTES 1024u
+#define JOB_ADVICE_BYTES 200u
+#define JOB_STALLED_S 10u
+#define JOB_PREFIX_BYTES 130u                    /* a longer prefix is cut, and is still too long for the nodes */
+#define JOB_NAME_BYTES (NODE_GROUP_NAME_MAX + 1) /* the same */
+#define JOB_RECORD_BYTES 3968u
+
+enum job_kind {
+    JOB_GROUP_ADD,
+    JOB_GROUP_REPAIR,
+    JOB_REGION_ADD,
+    JOB_REGION_REMOVE,
+    JOB_REGION_RECOVER,
+    JOB_PREFIX_MERGE,
+    JOB_PREFIX_GIVE,
+    JOB_KINDS
+};
+enum job_state { JOB_RUNNING, JOB_DONE, JOB_FAILED, JOB_CANCELLED, JOB_STATES };
+
+/* What a running job waits for, or why one has failed. */
+enum job_reason {
+    JOB_NO_REASON,
+    JOB_AWAITS_STEP, /* the effect of an action */
+    JOB_AWAITS_NODE, /* that does not answer */
+    JOB_AWAITS_LEADER,
+    JOB_AWAITS_CATCH_UP,
+    JOB_AWAITS_RESTART,
+    JOB_AWAITS_QUORUM, /* a restart would take a group's majority */
+    JOB_AWAITS_JOB,
+    JOB_AWAITS_KEYS,     /* their conversion, which ends by itself if it stalls */
+    JOB_AWAITS_OPERATOR, /* the text says what to do first */
+    JOB_REFUSED,         /* a node has refused an action, or the request can't be met */
+    JOB_NO_MEMORY,       /* the same, for this reason */
+    JOB_REASONS
+};
+extern const char *const job_kinds[JOB_KINDS], *const job_states[JOB_STATES], *const job_reasons[JOB_REASONS];
+
+/* What the operator has asked for. Equal requests are one job. */
+struct job_request {
+    enum job_kind kind;
+    char group[JOB_NAME_BYTES], region[JOB_NAME_BYTES];
+    uint64_t number; /* the node to repair, or the nodes of a new region in each shard */
+    char prefix[JOB_PREFIX_BYTES], rules[2][JOB_NAME_BYTES];
+};
+
+/* A group that a job replaces or ends. */
+struct lost_group {
+    char name[NODE_GROUP_NAME_MAX];
+    char uuid[NODE_GROUP_UUID_BYTES];      /* of the lost group ... */
+    char successor[NODE_GROUP_UUID_BYTES]; /* ... and of the new one */
+    char home[NODE_GROUP_NAME_MAX];
+    bool is_given_up; /* `uuid` is an earlier successor, whose source was lost, too */
+    bool ends;        /* a merge group that gets no successor */
+    bool has_ended;   /* a node has said so */
+    bool is_outdated; /* it ended earlier, and a new group of its name exists */
+    bool is_alive;    /* it is replaced for the sake of its origin */
+};
+
+/* The choices of one phase in one shard. */
+struct job_visit {
+    struct node_set up;     /* answered when it began, and are awaited before each restart */
+    struct node_set silent; /* recovery: the nodes whose loss the operator has confirmed */
+    struct lost_group lost[NODE_GROUPS_MAX];
+    unsigned n_lost;
+    uint64_t next_id;      /* region add: the least id for a new node */
+    uint64_t copy;         /* repair: the number of the new copy; 0: not chosen */
+    uint64_t term;         /* ... the term of the leader that has met it */
+    uint64_t refused_term; /* ... and that in which the last action was refused */
+    bool had_vote;
+    char repaired[NODE_GROUP_UUID_BYTES]; /* the group's uuid */
+    struct job_attempts {
+        uint64_t state, process; /* of the node that was last asked to restart; the state is a hash of its copies */
+        uint64_t n;              /* of its processes that were asked in this state; or of failed conversions */
+    } attempts;
+};
+
+struct job {
+    uint64_t id, version;                /* the version counts the changes of the record */
+    char cluster[NODE_GROUP_UUID_BYTES]; /* the uuid of the group whose leader runs it */
+    struct job_request request;
+    char token[NODE_GROUP_UUID_BYTES];    /* a new uuid for each submission, from which those of new groups follow */
+    uint64_t timeout_ms;                  /* for each reply of a node */
+    struct node_set without;              /* named by the operator as lost for good ... */
+    char without_shard[NODE_SHARD_BYTES]; /* ... in this shard; "": the only one of the job */
+    enum job_state state;
+    uint64_t phase, shard;
+    bool is_committed; /* it may have changed something, and only goes forward */
+    enum job_reason reason;
+    char text[JOB_TEXT_BYTES];      /* the reason in words; when done, a remark or "" */
+    char advice[JOB_ADVICE_BYTES];  /* continues the text, once the wait has lasted for JOB_STALLED_S */
+    uint64_t created_s, progress_s; /* since 1970 */
+    uint64_t restarting;            /* the node that was asked to restart, and is not back; 0: none */
+    struct job_visit visit;
+    /* Of the shards that were visited */
+    struct origins origins;
+    bool has_region, has_merge_groups, lacks_merge_group;
+};
+
+/* The only change of `state`. */
+void job_end(struct job *job, enum job_state state);
+/* Does it work in one shard, which also runs it? The first shard runs the others, in all shards. */
+bool job_is_in_one_shard(const struct job *job);
+/* Must the job wait with its first change until `other` has ended? */
+bool job_yields_to(const struct job *job, const struct job *other);
+bool job_has_request(const struct job *job, const struct job_request *request);
+/* The operator has repeated the command of a running job. False: it contradicts the job, which is unchanged. */
+bool job_amend(struct job *job, const struct job *repeated);
+/* The job's text, or "" if that may name keys. */
+const char *job_public_text(const struct job *job);
+/* The request as a command, such as "group add orders us". */
+struct job_title {
+    char text[256];
+};
+struct job_title job_title(const struct job *job);
+
+#endif

@@ -1,0 +1,30 @@
+/* Ends the merge group of a region that is lost or removed, in steps:
+ *
+ *   merge   the other merge groups take all that it has
+ *   close   all other groups record its end; nodes retire their copies, and the other merge groups its origin
+ *   drop    the nodes restart without it, one after the other */
+#ifndef LOCKSTEP_TOPOLOGY_PLANNERS_ENDING_H
+#define LOCKSTEP_TOPOLOGY_PLANNERS_ENDING_H
+
+#include "cmd/topology/planners/planner.h"
+
+/* The region of the merge group of this name; NULL: none of its nodes answers. */
+const struct region *ending_living_region(const struct regions *regions, const char *name);
+/* Does another merge group serve, which would keep the keys? */
+bool ending_has_heir(const struct cluster_view *view, const struct regions *regions, const char *name);
+
+/* Does a node say that its copy is of a group of this name that has ended? Then `uuid` is that group's, unless it is
+ * NULL. */
+bool ending_has_begun(const struct cluster_view *view, const char *name, char uuid[NODE_GROUP_UUID_BYTES]);
+
+/* ANSWER_OK: the merge group `into` has merged all of the group that ends, as this node sees both. ANSWER_OTHER_SLOTS:
+ * it can't until the balancer has aligned them. */
+enum answer_kind ending_ask(struct plan *plan, const struct lost_group *ending, const struct region_group *into,
+                            uint64_t node);
+/* `heir` gets the shares of bounded counters; NULL: sales may be lost, so they freeze. DONE: all nodes that answer have
+ * retired their copies. */
+enum verdict ending_close(struct plan *plan, const struct lost_group *ending, const struct region_group *heir);
+/* DONE: they have dropped them, and have caught up again. */
+enum verdict ending_drop_copies(struct plan *plan, const struct lost_group *ending);
+
+#endif

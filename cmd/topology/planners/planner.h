@@ -1,0 +1,49 @@
+/* What planners are written with. A planner is a function of `struct plan`: it reads the reports, changes `job`, asks
+ * nodes, and returns. plan.c runs it again from the start for each answer, and hands it the earlier answers in order.
+ * So a planner must depend on nothing else. */
+#ifndef LOCKSTEP_TOPOLOGY_PLANNERS_PLANNER_H
+#define LOCKSTEP_TOPOLOGY_PLANNERS_PLANNER_H
+
+#include <stdio.h>
+
+#include "cmd/topology/plan.h"
+
+/* DONE: the phase is, in this shard. */
+enum verdict { WAITS, DONE, REFUSED };
+
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define NAMED(plan, id) NODE_NAME(id, (plan)->view->shard)
+/* Lives until the end of the full expression. */
+#define DIGITS(number) NODE_NAME(number, NULL)
+
+/* Set the job's reason, and return WAITS or REFUSED. */
+enum verdict plan_wait(struct plan *plan, enum job_reason reason, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+enum verdict plan_refuse(struct plan *plan, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Sends a command that changes nothing. Node 0, or one that is down, gives ANSWER_RETRY. */
+const struct answer *plan_query(struct plan *plan, uint64_t node, const char *const *words);
+/* Sends a change, which is the job's commit point unless it surely had no effect. */
+const struct answer *plan_ask(struct plan *plan, uint64_t node, const char *const *words);
+/* For an answer whose effect the next reports show: REFUSED or WAITS. */
+enum verdict plan_await(struct plan *plan, const struct answer *answer);
+/* Lets every led group but `about` record a step: RECOVER `words` GROUP name. Returns WAITS or REFUSED. */
+enum verdict plan_record(struct plan *plan, const char *about, const char *const *words);
+
+/* What node `i` of the view says of a group. NULL: it does not answer, or lacks the group. */
+const struct node_group *plan_said(const struct plan *plan, unsigned i, const char *group);
+/* Has the operator named this node of the shard as lost? */
+bool plan_is_without(const struct plan *plan, uint64_t node);
+/* The uuid for a new group of this name in this shard. */
+void plan_uuid(const struct plan *plan, const char *group, char uuid[NODE_GROUP_UUID_BYTES]);
+
+/* The phases; plan.c has their order. */
+typedef enum verdict planner(struct plan *plan);
+planner addition_check, addition_plan;
+planner repair_plan;
+planner growth_check, growth_join, growth_merge;
+planner removal_check, removal_leave, removal_end;
+planner recovery_plan;
+planner prefix_try_merge, prefix_merge, prefix_give, prefix_give_to_region;
+
+#endif

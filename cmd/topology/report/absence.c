@@ -1,0 +1,63 @@
+#include "cmd/topology/report/absence.h"
+
+#include "cmd/topology/report/copy.h"
+
+bool absence_lacks_voters(const struct cluster_view *view, const struct regions *regions)
+{
+    for (unsigned g = 0; g < regions->n_groups; g++) {
+        if (!regions->groups[g].is_served && !copy_any_is_retired(view, &regions->groups[g])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Zeros: the node is no member. */
+static struct group_member member_of(const struct node_group *group, uint64_t id)
+{
+    for (unsigned i = 0; i < group->n_members; i++) {
+        if (group->members[i].id == id) {
+            return group->members[i];
+        }
+    }
+    return (struct group_member){.id = 0};
+}
+
+bool absence_is_restart(const struct cluster_view *view, uint64_t id)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
+            if (member_of(&node->status.groups[g], id).restarting) {
+                return !cluster_view_is_up(view, id);
+            }
+        }
+    }
+    return false;
+}
+
+/* A recovery chooses a source only when it has closed all groups that were lost. */
+static bool has_chosen_source(const struct cluster_view *view)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        for (unsigned g = 0; node->up && g < node->status.n_groups; g++) {
+            if (node->status.groups[g].successor.source != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+const char *absence_explain(const struct cluster_view *view, uint64_t id, const struct node_group *closing)
+{
+    if (absence_is_restart(view, id)) {
+        return "has begun a restart, and does not answer yet";
+    }
+    if (closing == NULL || !member_of(closing, id).voter || cluster_view_is_up(view, id)) {
+        return NULL;
+    }
+    if (regions_who_hears(view, id) != 0) {
+        return "does not answer here, but another node hears from it";
+    }
+    return has_chosen_source(view) ? "does not answer, and an earlier run may have restarted it" : NULL;
+}

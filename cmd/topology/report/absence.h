@@ -1,0 +1,16 @@
+/* Evidence that a node which does not answer is not lost. No timeout outweighs it: only the operator can give such a
+ * node up. Pure functions of what the other nodes have answered. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_ABSENCE_H
+#define LOCKSTEP_TOPOLOGY_REPORT_ABSENCE_H
+
+#include "cmd/topology/report/regions.h"
+
+/* Do most voters of a group not answer, which no recovery has closed? */
+bool absence_lacks_voters(const struct cluster_view *view, const struct regions *regions);
+/* Has the node announced a restart, and not returned? Versions before 0.5.0 announce none. */
+bool absence_is_restart(const struct cluster_view *view, uint64_t id);
+/* Returns the evidence, as words that follow "node N"; static. NULL: there is none, or the node answers. `closing` is a
+ * group that a recovery is about to close, or NULL. */
+const char *absence_explain(const struct cluster_view *view, uint64_t id, const struct node_group *closing);
+
+#endif

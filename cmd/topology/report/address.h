@@ -1,0 +1,22 @@
+/* The address of a node for clients, and its text. Pure. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_ADDRESS_H
+#define LOCKSTEP_TOPOLOGY_REPORT_ADDRESS_H
+
+#include <stdbool.h>
+
+#define ADDRESS_HOST_MAX 256
+#define ADDRESS_TEXT_MAX (ADDRESS_HOST_MAX + 16)
+#define ADDRESS_PORT_DEFAULT 7379
+
+struct address {
+    char host[ADDRESS_HOST_MAX];
+    unsigned port;
+};
+
+/* Parses "host:port", "host", ":port", "port" or "[IPv6]:port". The default host is 127.0.0.1, the default port
+ * ADDRESS_PORT_DEFAULT. */
+bool option_address_parse(const char *text, struct address *address);
+/* HOST:PORT as -MOVED and -NOTLEADER write it: the port is never left out, and an IPv6 host has no brackets. */
+bool option_address_of_reply(const char *text, struct address *address);
+
+#endif

@@ -1,0 +1,29 @@
+/* What a node says of its history, or of its wait to found a cluster: part of the reply of LOCKSTEP STATUS. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_NODE_HISTORY_H
+#define LOCKSTEP_TOPOLOGY_REPORT_NODE_HISTORY_H
+
+#include <jansson.h>
+
+#include "cmd/topology/report/address.h"
+#include "consensus/members/history.h"
+
+#define NODE_FOUNDERS_MAX 15u
+
+struct node_founding {
+    /* refused, listening, incomplete, ready or electing. "": the node has data, joins a cluster, or is older than 0.5
+     */
+    char stage[16];
+    char why[400];
+    struct node_founder {
+        uint64_t id;
+        struct address address;
+    } founders[NODE_FOUNDERS_MAX]; /* by its member lines */
+    unsigned n_founders;
+    bool lacks_option; /* with an empty directory it would not wait for `lockstep init` */
+};
+
+/* `object` is the whole reply, or one of its groups. The id is 0 if the node does not name one. */
+struct group_history node_history_read(const json_t *object);
+void node_founding_read(const json_t *status, struct node_founding *founding);
+
+#endif

@@ -1,0 +1,31 @@
+/* The spares of a shard and its latest replacement of a node: part of the reply of LOCKSTEP STATUS. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_NODE_SPARES_H
+#define LOCKSTEP_TOPOLOGY_REPORT_NODE_SPARES_H
+
+#include "cmd/topology/report/node_groups.h"
+#include "cmd/topology/report/address.h"
+
+#define NODE_SPARES_MAX 16u
+
+struct node_spares {
+    struct node_spare {
+        char address[ADDRESS_TEXT_MAX];
+        char region[NODE_GROUP_NAME_MAX];
+    } at[NODE_SPARES_MAX];
+    unsigned n;
+    struct node_spare refused; /* the first that is not admitted; without an address: there is none */
+    char refused_why[168];
+    struct node_replacement {
+        char state[16];          /* running, done or cancelled; "": there was none */
+        uint64_t old_id, new_id; /* new_id 0: not added yet */
+        char address[ADDRESS_TEXT_MAX];
+        char waits[256]; /* leader: why it does not advance */
+    } replacement;
+};
+
+/* Versions without spares send neither field. */
+void node_spares_read(const json_t *status, struct node_spares *spares);
+/* Gives an object with these two fields (json_decref). */
+json_t *node_spares_json(const struct node_spares *spares);
+
+#endif

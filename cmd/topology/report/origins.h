@@ -1,0 +1,26 @@
+/* A region's merge group has the same origin in all shards, or else its slots can't move (docs/internals/MERGE.md,
+ * section Shards). Commands that visit one shard after the other collect the origins here. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_ORIGINS_H
+#define LOCKSTEP_TOPOLOGY_REPORT_ORIGINS_H
+
+#include "cmd/topology/report/regions.h"
+
+/* Starts as zeros. */
+struct origins {
+    struct origin {
+        char name[NODE_GROUP_NAME_MAX];
+        char digits[9]; /* the end of the first uuid that was noted */
+        bool differs;   /* in a later one */
+    } at[NODE_GROUPS_MAX];
+    unsigned n;
+};
+
+/* NULL: none was noted for this group. */
+const struct origin *origins_find(const struct origins *origins, const char *name);
+bool origin_is_of(const struct origin *origin, const char uuid[NODE_GROUP_UUID_BYTES]);
+/* Notes the merge groups of a shard that have leaders. */
+void origins_note(struct origins *origins, const struct regions *regions);
+/* Gives the uuid of a new merge group the origin that was noted for its name. Without one, notes its own. */
+void origins_share(struct origins *origins, const char *name, char uuid[NODE_GROUP_UUID_BYTES]);
+
+#endif

@@ -1,0 +1,84 @@
+/* A cluster with regions, as operators see it: which nodes of a region are up, where the voters of each group stand,
+ * and what happens if a region is lost. Pure functions of what the nodes have answered. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_REGIONS_H
+#define LOCKSTEP_TOPOLOGY_REPORT_REGIONS_H
+
+#include "cmd/topology/report/view.h"
+
+#define REGIONS_MAX NODE_GROUP_MEMBERS_MAX
+#define REGION_AGE_UNKNOWN UINT64_MAX
+
+struct region {
+    char name[NODE_GROUP_NAME_MAX];
+    unsigned nodes, up;
+    const char *read_modes; /* the option prefix-read-modes of a node that is up, borrowed from the view; "": none */
+};
+
+struct region_group {
+    const struct node_group *state; /* of the node that knows most of this group; borrowed from the view */
+    uint64_t leader;                /* 0: none */
+    unsigned voters[REGIONS_MAX];   /* in each region */
+    uint64_t age_ms[REGIONS_MAX];   /* of the oldest copy in each region, of nodes that are up */
+    const struct node_merge *merge; /* of a merge group, from a node of its region; borrowed. NULL: none answers */
+    uint64_t outdated; /* a node that still has an earlier merge group of this name, which has ended; 0: none */
+    uint64_t lacking;  /* a node that answers, and has no group of this name; 0: none */
+    unsigned n_voters;
+    bool is_served; /* most of them answer, and have a copy */
+};
+
+struct regions {
+    char shard[NODE_SHARD_BYTES]; /* as in the view */
+    struct region list[REGIONS_MAX];
+    unsigned n;                                /* 0: the cluster has no regions */
+    uint64_t rtt_us[REGIONS_MAX][REGIONS_MAX]; /* between two regions, as leaders have measured it; 0: not known */
+    struct region_group groups[NODE_GROUPS_MAX];
+    unsigned n_groups;
+};
+
+/* `view` is borrowed for as long as `regions` is used. */
+void regions_of(const struct cluster_view *view, struct regions *regions);
+/* NULL: there is no group of this name. */
+const struct region_group *regions_group(const struct regions *regions, const char *name);
+/* The address of the node that leads a group; NULL: it has no leader. */
+const struct address *regions_leader(const struct cluster_view *view, const struct region_group *group);
+/* Does a node answer that has a copy of a group? A node that can't use the files of its copy has none. */
+bool regions_has_copy(const struct cluster_view *view, const char *group, uint64_t node);
+/* A node that answers, but can't use its copy of a group that has a leader; 0: there is none. */
+uint64_t regions_stand_in(const struct cluster_view *view, const struct region_group *group);
+/* Do most of the voters that `state` names answer, and have a copy? */
+bool regions_is_served(const struct cluster_view *view, const struct node_group *state);
+/* The same for the group of this name and uuid, by any node's copy of it. */
+bool regions_is_served_as(const struct cluster_view *view, const char *group, const char *uuid);
+/* The leader of any group that hears from a node; 0: none does. */
+uint64_t regions_who_hears(const struct cluster_view *view, uint64_t id);
+/* A set of nodes. */
+struct node_set {
+    uint64_t ids[NODE_STATUS_MEMBERS_MAX];
+    unsigned n;
+};
+bool node_set_has(const struct node_set *up, uint64_t id);
+void node_set_add(struct node_set *set, uint64_t id);
+/* Replaces the set with the nodes that answer. */
+void node_set_note(struct node_set *up, const struct cluster_view *view);
+/* Has the node that says this caught up with the group? Then the next one may restart. */
+bool regions_is_fresh(const struct node_group *said);
+/* The index of a region; regions->n: there is none of this name. */
+unsigned regions_find(const struct regions *regions, const char *name);
+
+/* Is it a region without a merge group, in a cluster that has some? Then its clients can't use merge prefixes. */
+bool regions_lacks_merge_group(const struct regions *regions, const struct region *region);
+
+/* The region that takes over if region `lost` is gone; regions->n: none, since the others have no majority. */
+unsigned regions_heir(const struct regions *regions, const struct region_group *group, unsigned lost);
+/* The two regions of a group's voters that are farthest from each other, and the shortest election timeout that they
+ * allow; 0: not known. */
+struct region_span {
+    unsigned a, b;
+    uint64_t timeout_ms;
+};
+struct region_span regions_span(const struct regions *regions, const struct region_group *group);
+/* What an operator should know about a group: "" if all is well, else a sentence that says what to do. */
+#define REGION_WARNING_MAX 400u
+void regions_warn(const struct regions *regions, const struct region_group *group, char text[REGION_WARNING_MAX]);
+
+#endif

@@ -1,0 +1,144 @@
+#include "cmd/topology/report/status.h"
+
+#include <stdio.h>
+
+static bool get_u64(const json_t *object, const char *name, uint64_t *value)
+{
+    const json_t *field = json_object_get(object, name);
+    if (!json_is_integer(field) || json_integer_value(field) < 0) {
+        return false;
+    }
+    *value = (uint64_t)json_integer_value(field);
+    return true;
+}
+
+static bool get_address(const json_t *object, const char *name, struct address *address)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL && text[0] != '\0' && option_address_parse(text, address);
+}
+
+static bool members_read(const json_t *array, struct node_status *status)
+{
+    size_t n = json_array_size(array);
+    if (n > NODE_STATUS_MEMBERS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const json_t *object = json_array_get(array, i);
+        struct node_member *member = &status->members[i];
+        member->voter = json_is_true(json_object_get(object, "voter"));
+        member->is_linked = json_is_true(json_object_get(object, "connected"));
+        if (!get_u64(object, "id", &member->id) || !get_address(object, "address", &member->address)) {
+            return false;
+        }
+    }
+    status->n_members = (unsigned)n;
+    return true;
+}
+
+static const char *const read_names[NODE_STATUS_READS] = {"local",   "waited", "confirmed", "riding",
+                                                          "session", "stale",  "too_stale"};
+
+const char *node_status_read_name(unsigned i)
+{
+    return read_names[i];
+}
+
+static void reads_read(const json_t *root, struct node_status *status)
+{
+    const char *local = json_string_value(json_object_get(root, "local_reads"));
+    const json_t *reads = json_object_get(root, "reads");
+    snprintf(status->local_reads, sizeof(status->local_reads), "%s", local != NULL ? local : "");
+    for (unsigned i = 0; i < NODE_STATUS_READS; i++) {
+        (void)get_u64(reads, read_names[i], &status->reads[i]);
+    }
+    (void)get_u64(root, "local_left_us", &status->local_left_us);
+    (void)get_u64(root, "exposed", &status->exposed);
+    (void)get_u64(root, "transfers", &status->transfers);
+}
+
+static void handover_read(const json_t *object, struct node_handover *handover)
+{
+    const char *why = json_string_value(json_object_get(object, "why"));
+    const char *group = json_string_value(json_object_get(object, "group"));
+
+    (void)get_u64(object, "to", &handover->to);
+    (void)get_u64(object, "time_ms", &handover->time_ms);
+    (void)snprintf(handover->why, sizeof handover->why, "%s", why != NULL ? why : "");
+    (void)snprintf(handover->group, sizeof handover->group, "%s", group != NULL ? group : "");
+}
+
+static bool status_read(const json_t *root, struct node_status *status)
+{
+    const char *role = json_string_value(json_object_get(root, "role"));
+    if (role == NULL || strlen(role) >= sizeof(status->role)) {
+        return false;
+    }
+    memcpy(status->role, role, strlen(role) + 1);
+    reads_read(root, status);
+    const char *why = json_string_value(json_object_get(root, "refused_why"));
+    snprintf(status->refused_why, sizeof(status->refused_why), "%s", why != NULL ? why : "");
+    (void)get_u64(root, "refused_by", &status->refused_by);
+    const char *modes = json_string_value(json_object_get(root, "prefix_read_modes"));
+    snprintf(status->prefix_read_modes, sizeof(status->prefix_read_modes), "%s", modes != NULL ? modes : "");
+    const char *cluster = json_string_value(json_object_get(root, "cluster"));
+    snprintf(status->cluster, sizeof(status->cluster), "%s", cluster != NULL ? cluster : "");
+    const char *shard = json_string_value(json_object_get(root, "shard"));
+    snprintf(status->shard, sizeof(status->shard), "%s", shard != NULL ? shard : "");
+    const char *version = json_string_value(json_object_get(root, "version"));
+    snprintf(status->version, sizeof(status->version), "%s", version != NULL ? version : "");
+    uint64_t port = 0;
+    status->peer_port = get_u64(root, "peer_port", &port) && port <= 65535 ? (unsigned)port : 0;
+    (void)get_u64(root, "election_timeout_ms", &status->election_timeout_ms);
+    (void)get_u64(root, "election_timeout_next_ms", &status->election_timeout_next_ms);
+    (void)get_u64(root, "feature_level", &status->feature_level);
+    (void)get_u64(root, "feature_level_max", &status->feature_level_max);
+    (void)get_u64(root, "restore_point_s", &status->restore_point_s);
+    (void)get_u64(root, "restore_point_age_s", &status->restore_point_age_s);
+    const json_t *cross = json_object_get(root, "cross_shard");
+    (void)get_u64(cross, "routed", &status->routed);
+    (void)get_u64(cross, "crossing", &status->crossing);
+    (void)get_u64(cross, "locked_slots", &status->locked_slots);
+    (void)get_u64(cross, "locked_s", &status->locked_s);
+    const json_t *stalls = json_object_get(root, "stalls");
+    (void)get_u64(stalls, "pipeline_waits", &status->stalls.pipeline_waits);
+    (void)get_u64(stalls, "pipeline_us", &status->stalls.pipeline_us);
+    (void)get_u64(stalls, "script_us", &status->stalls.script_us);
+    node_merge_read(json_object_get(root, "merge"), &status->merge);
+    node_spares_read(root, &status->spares);
+    status->history = node_history_read(root);
+    node_founding_read(root, &status->founding);
+    handover_read(json_object_get(root, "handover"), &status->handover);
+    (void)get_u64(root, "process", &status->process);
+    status->is_restarting = json_is_true(json_object_get(root, "restarting"));
+    status->is_unconfirmed = json_is_true(json_object_get(root, "shard_unconfirmed"));
+    status->change_pending = json_is_true(json_object_get(root, "change_pending"));
+    return get_u64(root, "id", &status->id) && get_u64(root, "term", &status->term) &&
+           get_u64(root, "leader", &status->leader) && get_u64(root, "commit", &status->commit) &&
+           get_u64(root, "applied", &status->applied) && get_u64(root, "last", &status->last) &&
+           get_u64(root, "pid", &status->pid) && get_u64(root, "uptime_ms", &status->uptime_ms) &&
+           members_read(json_object_get(root, "members"), status) &&
+           node_groups_read(json_object_get(root, "groups"), status->groups, &status->n_groups);
+}
+
+bool node_status_parse(const char *text, size_t len, struct node_status *status, char error[NODE_STATUS_ERROR_MAX])
+{
+    json_error_t json_error;
+    json_t *root = json_loadb(text, len, 0, &json_error);
+    memset(status, 0, sizeof(*status));
+    bool ok = root != NULL && status_read(root, status);
+    if (!ok) {
+        snprintf(error, NODE_STATUS_ERROR_MAX, "its reply to LOCKSTEP STATUS makes no sense: %.150s",
+                 root == NULL ? json_error.text : "a field is missing or of the wrong kind");
+    }
+    json_decref(root);
+    return ok;
+}
+
+/* With regions, a first group with another uuid has taken the place of a lost one. */
+bool node_status_histories_differ(const struct node_status *a, const struct node_status *b)
+{
+    return history_ids_differ(a->history.id, b->history.id) &&
+           (strcmp(a->cluster, b->cluster) == 0 || (a->n_groups == 0 && b->n_groups == 0));
+}

@@ -1,0 +1,265 @@
+/* Scenarios in which the cluster runs jobs (docs/internals/JOBS.md). Each is submitted once. After every event a check
+ * makes sure that no node begins a restart which takes a group's majority. */
+#include <stdio.h>
+
+#include "cmd/lockstepd/jobs/runner.h"
+#include "cmd/lockstepd/util/uuid.h"
+#include "tests/sim/groups/steps.h"
+#include "tests/sim/sim_regions.h"
+
+/* Lines are split at blanks. */
+#define ADD "\"kind\":\"group\\u0020add\",\"group\":\"orders\",\"region\":\"a\""
+#define REPAIR(group, id) "\"kind\":\"group\\u0020repair\",\"group\":\"" group "\",\"number\":" #id
+#define GIVE "\"kind\":\"prefix\\u0020give\",\"prefix\":\"moved:\",\"group\":\"b\""
+/* A runner may not have heard yet of a more recent crash. */
+#define NEWS_US (1500 * MS)
+
+struct watch {
+    struct groups *g;
+    struct sim_random random;
+    unsigned n_jobs, crashes_left;
+    uint64_t seen_up_us[SIM_NODES_MAX];
+    bool restarts[SIM_NODES_MAX];
+    struct job jobs[2]; /* the newest versions that any node has applied */
+    int hanging;        /* this node stays down when it restarts; -1: none */
+};
+
+static struct watch watch_of(struct sim_cluster *first, unsigned crashes)
+{
+    struct watch w = {.g = groups_of(first), .crashes_left = crashes, .hanging = -1};
+
+    sim_random_init(&w.random, w.g->world.seed);
+    return w;
+}
+
+static void submit(struct watch *w, const char *fields, char group)
+{
+    char line[500];
+
+    w->n_jobs++;
+    (void)snprintf(line, sizeof line,
+                   "LOCKSTEP JOB SUBMIT {%s,\"timeout_ms\":500,\"token\":\"0123456789ab%020x\"} GROUP %c", fields,
+                   w->n_jobs, group);
+    groups_expect(w->g, line, ""); /* an integer has no text */
+    step_require(w->g->clusters, w->g->caller.number == w->n_jobs, "the job has the next id");
+}
+
+static void check_restart(const struct watch *w, const struct process *p)
+{
+    for (const struct process_group *group = p->groups; group < p->groups + p->n_groups; group++) {
+        struct replica_info info;
+        unsigned voters = 0, left = 0;
+        bool votes = false;
+        replica_info(group_replica(group->real), &info);
+        for (unsigned i = 0; i < info.n_servers; i++) {
+            const uint64_t at = info.servers[i].id - 1;
+            voters += info.servers[i].voter;
+            votes = votes || (info.servers[i].voter && at == p->position);
+            left += info.servers[i].voter && !w->restarts[at] && w->seen_up_us[at] + NEWS_US > w->g->world.now_us;
+        }
+        if (votes && voters > 2 && 2 * left <= voters && !group_is_retired(group->real)) {
+            sim_world_violation(&w->g->world, "job", "node %u restarts, and %s loses its majority", p->label,
+                                group->name);
+        }
+    }
+}
+
+/* The node that applies a version first is its runner. That crashes in each phase, and at random. */
+static void follow_jobs(struct watch *w, const struct process *p)
+{
+    bool crashes = false;
+
+    for (struct job_cursor at = {0}; job_table_next(&p->sessions->jobs->table, &at);) {
+        struct job *known = &w->jobs[at.job->id - 1];
+        if (at.job->version > known->version) {
+            crashes = known->version == 0 || at.job->phase != known->phase || sim_random_below(&w->random, 4) == 0;
+            *known = *at.job;
+        }
+    }
+    if (crashes && w->crashes_left > 0) {
+        w->crashes_left--;
+        groups_crash(w->g, p->position);
+    }
+}
+
+static void check(struct watch *w)
+{
+    for (const struct process *p = w->g->processes; p < w->g->processes + w->g->n_nodes; p++) {
+        const bool restarted = w->restarts[p->position];
+        w->restarts[p->position] = p->is_up && sessions_restarts(p->sessions);
+        if (!p->is_up) {
+            continue;
+        }
+        w->seen_up_us[p->position] = w->g->world.now_us;
+        if (w->restarts[p->position] && !restarted) {
+            check_restart(w, p);
+        }
+        if (restarted && !w->restarts[p->position] && (int)p->position == w->hanging) {
+            sim_node_crash(p->groups[0].node);
+        } else {
+            follow_jobs(w, p);
+        }
+    }
+}
+
+static bool have_ended(const struct watch *w)
+{
+    return w->jobs[0].state != JOB_RUNNING && w->jobs[w->n_jobs - 1].state != JOB_RUNNING;
+}
+
+static bool repairs(const struct job *job)
+{
+    return job->state == JOB_RUNNING && job->is_committed && job->request.kind == JOB_GROUP_REPAIR;
+}
+
+static void run(struct watch *w, uint64_t duration_us)
+{
+    struct sim_world *world = &w->g->world;
+
+    for (const uint64_t until_us = world->now_us + duration_us;
+         !world->violated && !have_ended(w) && sim_world_step(world, until_us);) {
+        check(w);
+        if (repairs(&w->jobs[0]) && repairs(&w->jobs[1]) &&
+            strcmp(w->jobs[0].request.group, w->jobs[1].request.group) == 0) {
+            sim_world_violation(world, "job", "two copies of one group are replaced at once");
+        }
+    }
+}
+
+static void expect_job(const struct watch *w, const struct job *job, bool holds)
+{
+    if (!holds && !w->g->world.violated) {
+        sim_world_violation(&w->g->world, "job", "%s is %s: %s", job_title(job).text, job_states[job->state],
+                            job->text);
+    }
+}
+
+static void finish(struct watch *w)
+{
+    run(w, 5 * SECOND);
+    clients_stop(&w->g->clients); /* they cost far more than the jobs */
+    run(w, 100 * SECOND);
+    sim_cluster_run(w->g->clusters, SECOND); /* the last runner starts again */
+    for (const struct job *job = w->jobs; job < w->jobs + w->n_jobs; job++) {
+        /* Keys don't move between groups whose clocks the seed has set too far apart. */
+        expect_job(w, job, job->state == JOB_DONE || (job->state == JOB_FAILED && strstr(job->text, "clocks") != NULL));
+        if (job->request.kind == JOB_GROUP_REPAIR && !w->g->world.violated) {
+            const struct sim_node *copy = &w->g->clusters[job->request.group[0] - 'a'].nodes[job->request.number - 1];
+            step_require(w->g->clusters, replica_copy(copy->replica) == 2, "the node has got one new copy");
+        }
+        for (unsigned i = 0; i < w->g->n_nodes && job->request.kind == JOB_GROUP_ADD && !w->g->world.violated; i++) {
+            step_require(w->g->clusters, w->g->next->nodes[i].state == SIM_NODE_UP, "each node has the new group");
+        }
+    }
+}
+
+static void job_add(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 6);
+
+    groups_prepare_next(w.g);
+    submit(&w, ADD, 'a');
+    finish(&w);
+}
+
+/* For as long as the node is down, the job waits for this reason. */
+static void await_node(struct watch *w, unsigned node, enum job_reason reason)
+{
+    groups_stop_clients(w->g);
+    groups_prepare_next(w->g);
+    submit(w, ADD, 'a');
+    run(w, (reason == JOB_AWAITS_RESTART ? 70 : 15) * SECOND);
+    expect_job(w, w->jobs, w->jobs->state == JOB_RUNNING && w->jobs->reason == reason);
+    w->hanging = -1;
+    sim_node_start(&w->g->clusters[0].nodes[node]);
+    finish(w);
+}
+
+static void job_quorum(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 0);
+    const unsigned node = (unsigned)sim_random_below(&w.random, 9);
+
+    sim_node_crash(&first->nodes[node]);
+    await_node(&w, node, JOB_AWAITS_QUORUM);
+}
+
+static void job_slow_restart(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 2);
+
+    w.hanging = 8;
+    await_node(&w, 8, JOB_AWAITS_RESTART);
+}
+
+static void job_queue(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 0);
+
+    submit(&w, REPAIR("c", 4), 'a');
+    submit(&w, REPAIR("c", 5), 'a');
+    finish(&w);
+}
+
+static void job_pairs(struct sim_cluster *first)
+{
+    static const char *const kinds[] = {ADD, GIVE, REPAIR("c", 2), REPAIR("c", 8), REPAIR("b", 7), REPAIR("a", 5)};
+    const uint64_t n = sizeof kinds / sizeof *kinds;
+    struct watch w = watch_of(first, 5);
+    const uint64_t one = sim_random_below(&w.random, n), other = (one + sim_random_range(&w.random, 1, n - 1)) % n;
+
+    if (one == 0 || other == 0) {
+        groups_prepare_next(w.g);
+    }
+    groups_expect(w.g, "SET moved:key 1", "OK");
+    submit(&w, kinds[one], 'a');
+    submit(&w, kinds[other], 'a');
+    finish(&w);
+    groups_expect(w.g, "GET moved:key", "1");
+}
+
+static bool have_returned(struct sim_cluster *first, void *unused)
+{
+    const struct sim_node *nodes = groups_of(first)->next->nodes;
+
+    (void)unused;
+    return nodes[6].state == SIM_NODE_UP && nodes[7].state == SIM_NODE_UP && nodes[8].state == SIM_NODE_UP;
+}
+
+/* Any group that lives can run it. */
+static void job_recover(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 5);
+    struct groups *g = w.g;
+    char uuid[UUID_TEXT_BYTES], fields[300];
+
+    groups_stop_clients(g);
+    groups_expect(g, "SET c:kept 1", "OK");
+    sim_cluster_expect(&g->clusters[2], sim_cluster_is_converged, NULL, 5 * SECOND, "liveness", "copies are equal");
+    sim_regions_crash(first, 'c');
+    sim_cluster_run(first, 3 * SECOND); /* the nodes forget its leader */
+    groups_prepare_next(g);
+    g->next->check.highest_applied = g->clusters[2].check.highest_applied; /* the successor continues the indexes */
+    uuid_format(g->processes[0].groups[2].uuid, uuid);
+    (void)snprintf(fields, sizeof fields,
+                   "\"kind\":\"region\\u0020recover\",\"up\":[1,2,3,4,5,6],\"silent\":[7,8,9],\"lost\":[{\"group\":"
+                   "\"c\",\"uuid\":\"%s\",\"next\":\"0123456789abcdef0404040404040404\",\"home\":\"a\"}]",
+                   uuid);
+    submit(&w, fields, g->world.seed % 2 == 0 ? 'a' : 'b');
+    finish(&w);
+    for (unsigned i = 0; i < 6 && !g->world.violated; i++) {
+        step_require(first, strcmp(groups_get(g, i, "c:kept"), "1") == 0, "each node reads the key of the new group");
+    }
+    sim_regions_start(first, 'c');
+    sim_cluster_expect(first, have_returned, NULL, 60 * SECOND, "liveness", "returned nodes renew by themselves");
+}
+
+const struct sim_scenario sim_scenarios_jobs[] = {
+    {"job-add", "a job adds a group, while its runners crash", 9, 0, job_add},
+    {"job-recover", "a job replaces a lost group, while its runners crash", 9, 0, job_recover},
+    {"job-pairs", "two random jobs run together, while their runners crash", 9, 0, job_pairs},
+    {"job-queue", "the second repair of a group waits for the first", 9, 0, job_queue},
+    {"job-quorum", "a job restarts no voter while another one is down", 9, 0, job_quorum},
+    {"job-slow-restart", "a job waits for a restart that takes a minute", 9, 0, job_slow_restart},
+    {0},
+};
