@@ -23,9 +23,20 @@ PARTS="unit sim fuzz integration conformance"
 PARTS_WITH_SLOW_TESTS="sim integration"
 SLOW_SIM='^sim_(scenarios|planted)$'
 
+# A program that calls none of these has one thread. TSan can find no race in it, and takes up to ten minutes to say so.
+STARTS_THREADS=' (pthread_create|uv_(thread_create|queue_work|fs_|get(addr|name)info|random)|MHD_|rd_kafka_|curl_)'
+
 part_unit() {
+    local program symbols excluded='_corpus$' n=0
+    if [ "$preset" = tsan ]; then
+        for program in "$DIR"/tests/unit/test_*; do
+            symbols=$(nm "$program") || return 1
+            grep -qE "$STARTS_THREADS" <<<"$symbols" || { excluded+="|^${program##*/}\$" && n=$((n + 1)); }
+        done
+        say "$n unit test programs have one thread, and are left to the other builds"
+    fi
     # Tests of sockets and time limits wait much of the time.
-    CTEST_JOBS=$((2 * $(nproc))) run_ctest --label-exclude sim --exclude-regex '_corpus$'
+    CTEST_JOBS=$((2 * $(nproc))) run_ctest --label-exclude sim --exclude-regex "$excluded"
 }
 
 part_sim() {
