@@ -11,7 +11,7 @@ ORDER = [
     ["commands"],
     ["console"],
     ["metrics"],
-    ["admission", "jobs"],
+    ["admission", "control"],
     ["session"],
     ["router"],
     ["node", "acl"],

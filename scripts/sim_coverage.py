@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 SERVER = "cmd/lockstepd/"
-FOLDERS = ("executor/", "session/")
+FOLDERS = ("executor/", "session/", "control/copies/")
 
 
 def read_counts(directory: Path) -> dict[str, dict[int, int]]:

@@ -28,7 +28,8 @@ target_link_libraries(sim_planted PRIVATE sim_process sim_parts lockstep_server_
 
 # For ./dev sim --coverage: these copies of the server's files count which of their lines run.
 file(GLOB_RECURSE counted_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/cmd/lockstepd/executor/*.c
-    ${PROJECT_SOURCE_DIR}/cmd/lockstepd/router/*.c ${PROJECT_SOURCE_DIR}/cmd/lockstepd/session/*.c)
+    ${PROJECT_SOURCE_DIR}/cmd/lockstepd/router/*.c ${PROJECT_SOURCE_DIR}/cmd/lockstepd/session/*.c
+    ${PROJECT_SOURCE_DIR}/cmd/lockstepd/control/copies/*.c)
 add_library(sim_counted OBJECT EXCLUDE_FROM_ALL ${counted_sources})
 target_compile_options(sim_counted PRIVATE --coverage -O0)
 target_link_libraries(sim_counted PRIVATE lockstep_flags lockstep_server)

@@ -2,9 +2,9 @@
 #include <check.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/shards/balancer/goal.h"
-#include "cmd/lockstepd/node/shards/balancer/plan.h"
-#include "cmd/lockstepd/node/shards/balancer/report.h"
+#include "cmd/lockstepd/control/balancer/goal.h"
+#include "cmd/lockstepd/control/balancer/plan.h"
+#include "cmd/lockstepd/control/balancer/report.h"
 #include "store/arg.h"
 #include "tests/unit/suite.h"
 

@@ -1,5 +1,5 @@
 /* What shards share: from one store into a reply, and from there into another store. */
-#include "cmd/lockstepd/session/shards/copies/state.h"
+#include "cmd/lockstepd/control/copies/state.h"
 #include "store/arg.h"
 #include "store/libraries.h"
 #include "tests/unit/store_probe.h"

@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
-#include "cmd/lockstepd/node/shards/balancer/balancer.h"
+#include "cmd/lockstepd/control/balancer/balancer.h"
 #include "cmd/lockstepd/session/session.h"
 
 #define SLOW_SHOWN 8u

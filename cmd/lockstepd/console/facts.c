@@ -7,7 +7,7 @@
 
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
-#include "cmd/lockstepd/jobs/runner.h"
+#include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/metrics/shards.h"
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/backups/notices.h"

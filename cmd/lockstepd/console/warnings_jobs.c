@@ -1,6 +1,6 @@
 /* Warnings of jobs that make no progress. They name no prefix, because readers without a password may see them. */
 #include "cmd/lockstepd/console/finder.h"
-#include "cmd/lockstepd/jobs/table.h"
+#include "cmd/lockstepd/control/jobs/table.h"
 
 void finder_check_jobs(struct finder *f)
 {

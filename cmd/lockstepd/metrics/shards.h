@@ -3,7 +3,7 @@
 #define LOCKSTEP_LOCKSTEPD_METRICS_SHARDS_H
 
 #include "cmd/lockstepd/metrics/table.h"
-#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/observe/crossing.h"
 #include "cmd/lockstepd/router/router.h"
 

@@ -20,7 +20,7 @@
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/primary.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
-#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/observe/figures.h"
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/rights.h"

@@ -8,7 +8,7 @@
  *
  * The first group's settings count. Commands may depend on settings, and all replicas of a group must execute a command
  * alike. So each group has a copy of the settings in its own log and content, which its leader keeps up to date.
- * Likewise a further shard stores no first values: it copies those of the first shard (session/shards/copies/copies.h).
+ * Likewise a further shard stores no first values: it copies those of the first shard (control/copies/copies.h).
  *
  * While the cluster's feature level is 1, each node uses its own values. What CONFIG SET changes on a node
  * meanwhile becomes the cluster's value when the level is raised. Loop thread only. */

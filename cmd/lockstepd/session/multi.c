@@ -11,12 +11,12 @@
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/shards/copies/scripts.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "cmd/lockstepd/session/gather/gather.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/watch.h"
+#include "store/libraries.h"
 
 #define COMMANDS_MAX 65536u
 #define TURN_US 5000u /* the node runs its own commands of one EXEC for so long before other clients have a turn */
@@ -274,7 +274,7 @@ static const char *queue(struct session *s, const struct command_entry *entry, c
     const char *error = is_guard ? check_guard(s->multi, argv, argc) : NULL;
 
     error = error == NULL ? check_group(s, entry, argv, argc) : error;
-    error = error == NULL ? copies_scripts_refusal(s, argv, argc) : error;
+    error = error == NULL ? multi_shards_refusal(s, argv, argc) : error;
     if (error != NULL) {
         return error;
     }
@@ -704,4 +704,14 @@ void run_exec(struct call *call)
     } else {
         execute_if(call);
     }
+}
+
+/* SCRIPT LOAD in a transaction serves the EVALSHA after it. Other shards reply NOSCRIPT, which clients expect. */
+const char *multi_shards_refusal(const struct session *s, const struct iovec *argv, unsigned argc)
+{
+    const bool is_refused =
+        s->owner->is_sharded && (store_changes_libraries(argv, argc) ||
+                                 (argc > 1 && !s->is_routed && arg_is(argv[0], "script") && arg_is(argv[1], "flush")));
+
+    return is_refused ? ERROR_ALL_SHARDS_ALONE : NULL;
 }

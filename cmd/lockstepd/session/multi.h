@@ -30,5 +30,7 @@ struct store_queued multi_command(const struct session *session, unsigned i);
 /* Of the open transaction: commands, and bytes of their arguments. */
 unsigned multi_count(const struct session *session);
 size_t multi_bytes(const struct session *session);
+/* NULL, or the error for a command of the store that can't be queued in a transaction, since all shards need it. */
+const char *multi_shards_refusal(const struct session *session, const struct iovec *argv, unsigned argc);
 
 #endif

@@ -76,8 +76,8 @@ struct sessions {
     struct redirects *redirects;   /* shards/redirect.h */
     struct forwarding *forwarding; /* shards/forward.h */
 
-    struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: node/shards/move/move.h */
-    struct balancer *balancer;               /* node/shards/balancer/balancer.h */
+    struct mover *movers[CONFIG_GROUPS_MAX]; /* of each group: control/move/move.h */
+    struct balancer *balancer;               /* control/balancer/balancer.h */
     struct spares spare;                     /* requests: replies.c */
     struct resp_buffer scratch;              /* for replies that nobody wants (CLIENT REPLY OFF) */
     struct resp_buffer nowhere;              /* takes the rest of a reply whose client has gone */

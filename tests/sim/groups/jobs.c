@@ -2,7 +2,7 @@
  * makes sure that no node begins a restart which takes a group's majority. */
 #include <stdio.h>
 
-#include "cmd/lockstepd/jobs/runner.h"
+#include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "tests/sim/groups/steps.h"
 #include "tests/sim/sim_regions.h"

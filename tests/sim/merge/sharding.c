@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "cmd/lockstepd/node/shards/balancer/goal.h"
+#include "cmd/lockstepd/control/balancer/goal.h"
 #include "store/division.h"
 #include "store/merge_slots.h"
 #include "store/migration.h"

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/shards/balancer/goal.h"
+#include "cmd/lockstepd/control/balancer/goal.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "tests/sim/groups/reply_parser.h"
 #include "tests/sim/shards/sharded.h"

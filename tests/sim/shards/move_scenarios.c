@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/control/move/move.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "store/migration.h"
 #include "tests/sim/groups/knob_taps.h"

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/shards/reconcile.h"
+#include "cmd/lockstepd/node/shards/list_changes.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/node/shards/calls.h"
-#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/control/move/move.h"
 #include "tests/sim/shards/sharded.h"
 #include "store/prefixes.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/shards/move/move.h"
+#include "cmd/lockstepd/control/move/move.h"
 #include "tests/sim/shards/sharded.h"
 #include "store/prefixes.h"
 #include "store/prepared.h"

@@ -2,7 +2,7 @@
  *
  * Options of this node change at once. Options of the whole cluster are replicated like a write (store/settings.h): the
  * command is answered when this node shows the new values, too. With several shards they go through all of them
- * (session/shards/copies/change.h). */
+ * (control/copies/change.h). */
 #include "cmd/lockstepd/commands/config/config_set.h"
 
 #include <assert.h>
@@ -20,7 +20,7 @@
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/submit.h"
-#include "cmd/lockstepd/session/shards/copies/change.h"
+#include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/slow_calls.h"
 #include "store/arg.h"

@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/jobs/runner.h"
+#include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"

@@ -1,5 +1,5 @@
 /* LOCKSTEP SHARD: adds and removes shards, and moves slots between them. The balancer does the work
- * (node/shards/balancer/balancer.h). docs/guides/shards.md. */
+ * (control/balancer/balancer.h). docs/guides/shards.md. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,15 +8,15 @@
 #include "cmd/lockstepd/commands/lockstep/change.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/shards/balancer/balancer.h"
-#include "cmd/lockstepd/node/shards/reconcile.h"
+#include "cmd/lockstepd/control/balancer/balancer.h"
+#include "cmd/lockstepd/node/shards/list_changes.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/check.h"
 #include "cmd/lockstepd/util/json.h"
 #include "cmd/lockstepd/util/uuid.h"
-#include "cmd/lockstepd/node/shards/balancer/admin.h"
+#include "cmd/lockstepd/control/balancer/admin.h"
 #include "cmd/files/shard_uuid.h"
 #include "store/merge_slots.h"
 #include "store/recovery.h"

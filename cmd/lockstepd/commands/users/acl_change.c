@@ -1,6 +1,6 @@
 /* ACL SETUSER and ACL DELUSER. Users are part of the cluster's settings (store/settings.h), so a change is replicated
  * like a write. The command is answered when this node has applied the change. With several shards it goes
- * through all of them (session/shards/copies/change.h). */
+ * through all of them (control/copies/change.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
-#include "cmd/lockstepd/session/shards/copies/change.h"
+#include "cmd/lockstepd/control/copies/change.h"
 #include "cmd/lockstepd/session/shards/outside.h"
 #include "store/arg.h"
 #include "store/settings.h"

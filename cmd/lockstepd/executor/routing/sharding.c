@@ -88,7 +88,7 @@ bool sharding_is_locked(const struct executor *ex, const struct exec_session *s,
            (mode != EXEC_STALE || exec_is_write(in->command));
 }
 
-/* In a cluster with shards, sessions make such changes through session/shards/copies/. */
+/* In a cluster with shards, sessions make such changes through control/copies/. */
 static bool is_for_all_copies(const struct store_command *command, const struct store_request *in)
 {
     return (command->flags & (COMMAND_INTERNAL | COMMAND_SCRIPT)) != 0 &&

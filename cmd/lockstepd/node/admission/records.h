@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/node/groups/group.h"
 
-/* Records that begin so are written in the first shard, and all others copy them (session/shards/copies/). */
+/* Records that begin so are written in the first shard, and all others copy them (control/copies/). */
 #define RECORD_SHARED "admission-"
 #define RECORD_CLUSTER_NAME RECORD_SHARED "name"
 /* The `requirepass` of the first shard's members (admission/protection.h), as config/password.h has it. */

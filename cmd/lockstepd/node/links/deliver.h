@@ -5,7 +5,7 @@
 
 #include "cmd/lockstepd/node/links/links.h"
 
-/* The commands of jobs (jobs/calls.h). They are about the node, so a retired group carries them, too. */
+/* The commands of jobs (control/jobs/calls.h). They are about the node, so a retired group carries them, too. */
 #define JOBS_CHANNEL 11u
 
 /* The frame is not empty, and its first byte is its channel. False: it is malformed. */

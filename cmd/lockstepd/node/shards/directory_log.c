@@ -15,7 +15,7 @@
 #include "cmd/lockstepd/node/address.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
-#include "cmd/lockstepd/node/shards/reconcile.h"
+#include "cmd/lockstepd/node/shards/list_changes.h"
 #include "consensus/plant.h"
 #include "store/prefixes.h"
 #include "store/recovery.h"
@@ -551,4 +551,9 @@ const char *shards_retire(struct shards *shards, unsigned number)
     }
     plan_changed(shards);
     return NULL;
+}
+
+const struct shard_list *shards_list(const struct shards *shards)
+{
+    return shards->first->own != SHARD_UNLISTED ? &shards->first->directory->list : NULL;
 }

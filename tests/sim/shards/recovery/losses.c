@@ -6,7 +6,7 @@
 
 #include "cmd/files/shard_succession.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
-#include "cmd/lockstepd/node/shards/reconcile.h"
+#include "cmd/lockstepd/node/shards/list_changes.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 #include "store/succession.h"

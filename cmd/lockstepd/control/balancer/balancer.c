@@ -1,0 +1,501 @@
+/* Callbacks only record what has happened, and call `advance`. That does nothing while a change of the goal is on its
+ * way, so every decision is made on the goal that is stored. */
+#include "cmd/lockstepd/control/balancer/balancer.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/control/balancer/admin.h"
+#include "cmd/lockstepd/control/balancer/alignment.h"
+#include "cmd/lockstepd/control/balancer/status.h"
+#include "consensus/plant.h"
+
+#define SERVICE "shard.admin"
+#define REQUESTS_MAX 256u
+/* In election timeouts. A call gives up after 10. */
+#define ROUND_TIMEOUTS 3u
+#define REQUEST_TIMEOUTS 8u
+/* Between the rounds */
+#define WORKING_MS 50u
+#define PAUSED_MS 500u
+#define WATCHING_MS 10000u /* with `shard-balance auto` */
+#define LONG_MOVE_BYTES ((uint64_t)1 << 20)
+/* Of the status for the console */
+#define FRESH_MS 1000u
+#define RECENT_MS 15000u
+
+struct request {
+    struct iovec *argv;
+    unsigned argc;
+    uint64_t round; /* the last one that had begun when it came */
+    uint64_t came_ms;
+    shard_call_cb *done;
+    void *ctx;
+};
+
+/* For the groups of one name. The rounds of all begin together. */
+struct part {
+    struct survey survey;
+    struct job job;
+};
+
+struct balancer {
+    struct shards_module module;
+    struct shard_service service;
+    struct node *node;
+    struct shards *shards;
+    struct group *group;
+    bool is_stopped;
+    uint64_t term; /* in which this node works; 0: it does not */
+    struct goal goal;
+    uint64_t goal_revision;
+    bool is_storing; /* another goal; it ends with a new revision, or with the term */
+    uint64_t stored_ms;
+    bool has_news;                         /* an owner or a leader has changed since the last round began */
+    uint64_t news_ms;                      /* when the last round with news began */
+    uint64_t uneven_ms;                    /* see plan_is_due */
+    uint64_t watched_ms;                   /* when that was checked */
+    struct request requests[REQUESTS_MAX]; /* the oldest first */
+    unsigned n_requests;
+    struct reply_record recent; /* see balancer_recent_status */
+    uint64_t recent_ms;
+    bool is_asking;
+    unsigned n_parts;
+    struct part parts[]; /* in the order of node_group */
+};
+
+static uint64_t now_ms(const struct balancer *b)
+{
+    return group_now_us(b->group) / 1000;
+}
+
+static bool has_passed(const struct balancer *b, uint64_t since_ms, unsigned timeouts)
+{
+    return now_ms(b) - since_ms >= (uint64_t)timeouts * replica_election_timeout_ms(group_replica(b->group));
+}
+
+static void reset_jobs(struct balancer *b)
+{
+    for (unsigned i = 0; i < b->n_parts; i++) {
+        job_reset(&b->parts[i].job);
+    }
+}
+
+static bool is_round_open(const struct balancer *b)
+{
+    bool is_open = false;
+
+    for (unsigned i = 0; i < b->n_parts; i++) {
+        is_open = is_open || b->parts[i].survey.is_open;
+    }
+    return is_open;
+}
+
+/* True: a round has ended now. */
+static bool end_round(struct balancer *b, bool is_late)
+{
+    const bool was_open = is_round_open(b);
+
+    for (unsigned i = 0; i < b->n_parts; i++) {
+        if (b->parts[i].survey.is_open) {
+            (void)survey_end(&b->parts[i].survey, is_late);
+        }
+    }
+    return was_open && !is_round_open(b);
+}
+
+/* --- The goal ----------------------------------------------------------------------------------------------------- */
+
+static void read_goal(struct balancer *b)
+{
+    struct store_setting setting = {.value = arg_of("")};
+
+    (void)store_setting_find(group_store(b->group), GOAL_SETTING, &setting);
+    if (setting.revision != b->goal_revision) {
+        b->goal_revision = setting.revision;
+        b->is_storing = false;
+        b->has_news = true;
+        goal_parse(&b->goal, setting.value);
+        reset_jobs(b);
+    }
+}
+
+static void store_goal(struct balancer *b, const struct goal *goal)
+{
+    char text[GOAL_TEXT_BYTES];
+    const bool fits = goal_format(goal, text);
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(GOAL_SETTING), arg_of("text"),
+                                 arg_of(text)};
+
+    assert(fits);
+    assert(!b->is_storing);
+    b->is_storing = executor_command(group_executor(b->group), argv, 5, EXECUTOR_DROP);
+    b->stored_ms = now_ms(b);
+    node_log(b->node, goal->kind == GOAL_FAILED ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO, "goal of the balancer: %.400s",
+             text);
+}
+
+/* The list of shards shows which ones the goal removes. */
+static void mark_draining(struct balancer *b)
+{
+    for (unsigned number = 1; number < STORE_SHARDS_MAX; number++) {
+        const struct shard *shard = shards_get(b->shards, number);
+        if (shard != NULL && shard->is_draining != ((b->goal.leaving >> number & 1) != 0)) {
+            struct shard changed = *shard;
+            changed.is_draining = !shard->is_draining;
+            (void)shards_put(b->shards, &changed); /* the next tick tries again */
+        }
+    }
+}
+
+/* --- Requests ----------------------------------------------------------------------------------------------------- */
+
+/* `record` NULL: without a reply. */
+static void end_request(struct balancer *b, const struct reply_record *record)
+{
+    const struct request request = b->requests[0];
+    const bool has_reply = record != NULL && !record->failed;
+    struct reply_reader reader;
+
+    memmove(b->requests, b->requests + 1, --b->n_requests * sizeof *b->requests);
+    if (has_reply) {
+        reply_reader_init(&reader, record->data, record->len);
+    }
+    request.done(request.ctx, has_reply ? &reader : NULL);
+    free(request.argv);
+}
+
+static enum admin_outcome try_request(struct balancer *b, const struct request *request)
+{
+    struct reply_record record;
+    struct goal wanted;
+
+    reply_record_init(&record);
+    const struct admin_request admin = {.argv = request->argv,
+                                        .argc = request->argc,
+                                        .job = &b->parts[0].job,
+                                        .goal = &b->goal,
+                                        .is_surveyed = !is_round_open(b) && b->parts[0].survey.round > request->round,
+                                        .now_ms = now_ms(b),
+                                        .reply = &record.reply};
+    const enum admin_outcome outcome = admin_try(&admin, &wanted);
+    if (outcome == ADMIN_REPLIED) {
+        end_request(b, &record);
+    } else if (outcome == ADMIN_NEEDS_GOAL) {
+        store_goal(b, &wanted);
+    }
+    reply_record_fini(&record);
+    return outcome;
+}
+
+/* In the order in which they came. True: the next one waits for a round. */
+static bool serve_requests(struct balancer *b)
+{
+    enum admin_outcome outcome = ADMIN_REPLIED;
+
+    while (b->n_requests > 0 && outcome == ADMIN_REPLIED && !b->is_storing) {
+        outcome = try_request(b, &b->requests[0]);
+    }
+    return outcome == ADMIN_NEEDS_SURVEY;
+}
+
+static bool add_request(struct balancer *b, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx)
+{
+    struct iovec *copy = !b->is_stopped && b->n_requests < REQUESTS_MAX ? args_copy(argv, argc) : NULL;
+
+    if (copy != NULL) {
+        b->requests[b->n_requests++] = (struct request){.argv = copy,
+                                                        .argc = argc,
+                                                        .round = b->parts[0].survey.round,
+                                                        .came_ms = now_ms(b),
+                                                        .done = done,
+                                                        .ctx = ctx};
+    }
+    return copy != NULL;
+}
+
+/* --- Rounds ------------------------------------------------------------------------------------------------------- */
+
+static bool is_watching(const struct balancer *b)
+{
+    return node_config(b->node)->shard_balance == SHARD_BALANCE_AUTO && shards_are_on(b->shards) &&
+           !goal_is_active(&b->goal) && now_ms(b) - b->watched_ms >= WATCHING_MS;
+}
+
+static void watch(struct balancer *b)
+{
+    struct goal goal = {.kind = GOAL_AUTO};
+    struct plan plan;
+    unsigned worst = 0;
+
+    if (now_ms(b) - b->watched_ms > 3 * (uint64_t)WATCHING_MS) {
+        b->uneven_ms = 0; /* nobody has looked meanwhile */
+    }
+    b->watched_ms = now_ms(b);
+    for (unsigned i = 0; i < b->n_parts; i++) {
+        if (job_plan(&b->parts[i].job, &goal, &plan, goal.message) != JOB_PLANNED) {
+            b->uneven_ms = 0;
+            return;
+        }
+        worst = plan.imbalance_percent > worst ? plan.imbalance_percent : worst;
+    }
+    plan.imbalance_percent = worst;
+    if (plan_is_due(&plan, now_ms(b), &b->uneven_ms)) {
+        b->uneven_ms = 0;
+        store_goal(b, &goal);
+    }
+}
+
+static void work(struct balancer *b)
+{
+    struct goal outcome = {.kind = GOAL_FAILED};
+    bool is_done = true;
+
+    for (struct job *job = &b->parts[0].job; job != NULL; job = job->next) {
+        const enum job_state state = job_step(job, &b->goal, now_ms(b));
+        if (state == JOB_FAILED) {
+            status_name_group(job, job->message, outcome.message);
+            store_goal(b, &outcome);
+            return;
+        }
+        is_done = is_done &&
+                  (state == JOB_DONE || (job != &b->parts[0].job && b->goal.leaving != 0 && PLANT(PLANT_RETIRE_EARLY)));
+    }
+    if (is_done && job_retire(&b->parts[0].job, &b->goal, now_ms(b)) == JOB_DONE) {
+        outcome.kind = GOAL_DONE;
+        store_goal(b, &outcome);
+    }
+}
+
+/* True if the last round found moves, and each had much left to send. */
+static bool moves_are_long(const struct balancer *b)
+{
+    bool has_long = false;
+
+    for (unsigned i = 0; i < b->n_parts * STORE_SHARDS_MAX; i++) {
+        const struct surveyed *s = survey_of(&b->parts[i / STORE_SHARDS_MAX].survey, i % STORE_SHARDS_MAX);
+        if (s == NULL || s->report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE ||
+            s->report.numbers[REPORT_MOVE_TARGET] == i % STORE_SHARDS_MAX) {
+            continue;
+        }
+        if (s->report.numbers[REPORT_MOVE_BYTES] < s->report.numbers[REPORT_MOVE_BYTES_SENT] + LONG_MOVE_BYTES) {
+            return false;
+        }
+        has_long = true;
+    }
+    return has_long;
+}
+
+static bool is_round_due(const struct balancer *b)
+{
+    if (!goal_is_active(&b->goal)) {
+        return is_watching(b) ||
+               (now_ms(b) - b->parts[0].survey.begun_ms >= PAUSED_MS && alignment_is_due(&b->parts[0].job));
+    }
+    /* A round costs each leader about 1 ms, which its clients notice. The end of a long move comes as news. */
+    const bool waits = status_is_paused(&b->parts[0].job) || now_ms(b) - b->news_ms >= PAUSED_MS || moves_are_long(b);
+    return b->has_news || now_ms(b) - b->parts[0].survey.begun_ms >= (waits ? PAUSED_MS : WORKING_MS);
+}
+
+/* Does this node work as the balancer? */
+static bool follow_leadership(struct balancer *b)
+{
+    const bool works = replica_is_leader(group_replica(b->group)) && group_is_current(b->group) &&
+                       shards_own(b->shards) == 0 && !shards_is_outside(b->shards);
+    const uint64_t term = works ? group_term(b->group) : 0;
+
+    if (term != b->term) {
+        b->term = term;
+        b->is_storing = false;
+        reset_jobs(b);
+        (void)end_round(b, true); /* its reports may be of any age */
+    }
+    return works;
+}
+
+static void advance(struct balancer *b)
+{
+    if (b->is_stopped || !follow_leadership(b)) {
+        return;
+    }
+    read_goal(b);
+    if (b->is_storing && !has_passed(b, b->stored_ms, REQUEST_TIMEOUTS)) {
+        return;
+    }
+    b->is_storing = false;
+    const bool has_ended = end_round(b, has_passed(b, b->parts[0].survey.begun_ms, ROUND_TIMEOUTS));
+    const bool is_asked = serve_requests(b);
+    if (has_ended) {
+        alignment_step(&b->parts[0].job, now_ms(b));
+    }
+    if (has_ended && !b->is_storing && goal_is_active(&b->goal)) {
+        work(b);
+    } else if (has_ended && !b->is_storing && is_watching(b)) {
+        watch(b);
+    }
+    if (!is_round_open(b) && !b->is_storing && (is_asked || is_round_due(b))) {
+        b->news_ms = b->has_news ? now_ms(b) : b->news_ms;
+        b->has_news = false;
+        for (unsigned i = 0; i < b->n_parts; i++) {
+            survey_begin(&b->parts[i].survey, now_ms(b));
+        }
+    }
+}
+
+/* --- Callbacks ---------------------------------------------------------------------------------------------------- */
+
+static void heard_cb(void *ctx)
+{
+    advance(ctx);
+}
+
+static void changed_cb(void *ctx)
+{
+    struct balancer *b = ctx;
+
+    b->has_news = true;
+}
+
+/* News are taken up here, and not within the directory's own change. */
+static void turn_end_cb(void *ctx)
+{
+    struct balancer *b = ctx;
+
+    if (b->term != 0 && (b->is_storing || (b->has_news && goal_is_active(&b->goal) && !is_round_open(b)))) {
+        advance(b);
+    }
+}
+
+static void tick_cb(void *ctx)
+{
+    struct balancer *b = ctx;
+
+    advance(b);
+    if (b->term != 0 && shards_are_on(b->shards)) {
+        mark_draining(b);
+    }
+    while (b->n_requests > 0 && has_passed(b, b->requests[0].came_ms, REQUEST_TIMEOUTS)) {
+        end_request(b, NULL);
+    }
+}
+
+static void answer_cb(void *ctx, struct reply_reader *reply)
+{
+    if (reply != NULL) {
+        reply_play(reply, shard_answer_reply(ctx));
+    }
+    shard_answer_end(ctx);
+}
+
+static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    if (argc > 1 && add_request(ctx, argv + 1, argc - 1, answer_cb, answer)) {
+        advance(ctx);
+    } else {
+        shard_answer_end(answer);
+    }
+}
+
+static void stop_cb(void *ctx)
+{
+    struct balancer *b = ctx;
+
+    b->is_stopped = true;
+    while (b->n_requests > 0) {
+        end_request(b, NULL);
+    }
+}
+
+static void free_cb(void *ctx)
+{
+    struct balancer *b = ctx;
+
+    reply_record_fini(&b->recent);
+    free(b);
+}
+
+struct balancer *balancer_attach(struct node *node)
+{
+    struct balancer *b = calloc(1, sizeof *b + node_groups(node) * sizeof b->parts[0]);
+
+    if (b == NULL) {
+        return NULL;
+    }
+    b->module = (struct shards_module){
+        .ctx = b, .changed = changed_cb, .turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free_cb};
+    b->service = (struct shard_service){.name = SERVICE, .ctx = b, .is_linearizable = true, .serve = serve_cb};
+    b->node = node;
+    b->shards = node_shards(node);
+    b->group = node_first_group(node);
+    reply_record_init(&b->recent);
+    struct job *pilot = NULL;
+    for (struct shards *at = b->shards; at != NULL; at = shards_next(at)) {
+        struct part *part = &b->parts[b->n_parts++];
+        const bool merges = group_merges(shards_group(at));
+        pilot = pilot == NULL && merges ? &part->job : pilot;
+        survey_init(&part->survey, at, heard_cb, b);
+        job_init(&part->job, &part->survey, shards_next(at) != NULL ? &part[1].job : NULL, merges ? pilot : NULL);
+    }
+    shards_attach(b->shards, &b->module);
+    shard_serve(b->shards, &b->service);
+    return b;
+}
+
+bool balancer_call(struct balancer *b, const struct iovec *argv, unsigned argc, shard_call_cb *done, void *ctx)
+{
+    struct iovec words[1 + BALANCER_WORDS_MAX] = {arg_of(SERVICE)};
+
+    assert(argc >= 1);
+    assert(argc <= BALANCER_WORDS_MAX);
+    if (!shards_are_on(b->shards)) {
+        return add_request(b, argv, argc, done, ctx);
+    }
+    memcpy(words + 1, argv, argc * sizeof *argv);
+    return shard_call(b->shards, 0, words, 1 + argc, done, ctx);
+}
+
+void balancer_own_status(struct balancer *b, bool is_unconfirmed, struct store_reply *reply)
+{
+    read_goal(b);
+    status_write(&(struct status_source){.node = b->node, .goal = &b->goal, .is_unconfirmed = is_unconfirmed}, reply);
+}
+
+static void recent_cb(void *ctx, struct reply_reader *reply)
+{
+    struct balancer *b = ctx;
+
+    b->is_asking = false;
+    if (b->is_stopped) {
+        return;
+    }
+    b->recent_ms = now_ms(b);
+    reply_record_clear(&b->recent);
+    if (reply != NULL) {
+        reply_play(reply, &b->recent.reply);
+    } else {
+        balancer_own_status(b, true, &b->recent.reply);
+    }
+}
+
+struct iovec balancer_recent_status(struct balancer *b)
+{
+    const struct shard *first = shards_are_on(b->shards) ? shards_get(b->shards, 0) : NULL;
+    const struct iovec word = arg_of("status");
+    struct reply_element element = {.kind = REPLY_NULL};
+    struct reply_reader reader;
+
+    if (first != NULL && !b->is_asking && now_ms(b) - b->recent_ms >= FRESH_MS) {
+        b->is_asking = first->is_led && balancer_call(b, &word, 1, recent_cb, b);
+        if (!b->is_asking) {
+            recent_cb(b, NULL);
+        }
+    }
+    if (first != NULL && b->recent.len > 0 && !b->recent.failed && now_ms(b) - b->recent_ms < RECENT_MS) {
+        reply_reader_init(&reader, b->recent.data, b->recent.len);
+        reply_next(&reader, &element);
+    }
+    return element.kind == REPLY_BULK ? element.text : (struct iovec){.iov_len = 0};
+}

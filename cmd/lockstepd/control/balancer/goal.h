@@ -1,0 +1,46 @@
+/* What the operator wants of the balancer, or how that has ended. It is one setting of the first shard, so a new leader
+ * goes on with it. Format: docs/internals/FORMATS.md, section Goal of the balancer. Pure. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_GOAL_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_GOAL_H
+
+#include "store/settings.h"
+#include "store/slots.h"
+
+#define GOAL_SETTING "balance-goal"
+#define GOAL_TEXT_BYTES (STORE_SETTING_VALUE_MAX + 1)
+#define GOAL_MESSAGE_BYTES 384u
+
+enum goal_kind {
+    GOAL_NONE,
+    GOAL_DONE,
+    GOAL_STOPPED,
+    GOAL_FAILED,
+    /* The balancer works for these */
+    GOAL_MEMORY,
+    GOAL_LOAD,
+    GOAL_AUTO, /* as GOAL_MEMORY, but slots that were moved lately stay */
+    GOAL_MOVE,
+    GOAL_REMOVE,
+    GOAL_KINDS
+};
+
+struct goal {
+    enum goal_kind kind;
+    unsigned target;                  /* of GOAL_MOVE ... */
+    struct slot_set slots;            /* ... too */
+    uint64_t leaving;                 /* of GOAL_REMOVE, else 0: a mask of further shards */
+    char message[GOAL_MESSAGE_BYTES]; /* of GOAL_FAILED */
+};
+
+static inline bool goal_is_active(const struct goal *goal)
+{
+    return goal->kind >= GOAL_MEMORY;
+}
+
+const char *goal_name(enum goal_kind kind);
+/* False: the text would be too long. */
+bool goal_format(const struct goal *goal, char text[GOAL_TEXT_BYTES]);
+/* A text that is not understood gives GOAL_NONE. */
+void goal_parse(struct goal *goal, struct iovec text);
+
+#endif

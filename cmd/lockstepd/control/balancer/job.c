@@ -1,0 +1,399 @@
+#include "cmd/lockstepd/control/balancer/job.h"
+
+#include <stdio.h>
+
+#include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/lockstepd/node/shards/list_check.h"
+#include "cmd/lockstepd/util/wall_clock.h"
+
+/* An empty shard stays for so many election timeouts, so that the requests that it has taken can end. */
+#define RETIRE_TIMEOUTS 4u
+
+static uint64_t bit(unsigned shard)
+{
+    return (uint64_t)1 << shard;
+}
+
+static const char *name_of(const struct job *job, unsigned number)
+{
+    const struct shard *shard = shards_get(job->shards, number);
+
+    return shard != NULL ? shard->name : "?";
+}
+
+void job_init(struct job *job, struct survey *survey, struct job *next, struct job *pilot)
+{
+    job->pilot = pilot;
+    job->next = next;
+    job->node = shards_node(survey->directory);
+    job->shards = survey->directory;
+    job->survey = survey;
+}
+
+void job_reset(struct job *job)
+{
+    job->has_plan = job->is_paused = false;
+    job->whole = job->rest = (struct plan_rest){0};
+    job->emptied_ms = 0;
+    job->message[0] = '\0';
+    for (struct job_attempt *a = job->attempts; a < job->attempts + STORE_SHARDS_MAX; a++) {
+        a->failures = 0;
+        a->next_ms = 0;
+    }
+}
+
+/* --- Planning ----------------------------------------------------------------------------------------------------- */
+
+/* Is one of these shards not up? Then `message` names it. */
+static bool find_absent(const struct job *job, uint64_t shards, char message[GOAL_MESSAGE_BYTES])
+{
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        if ((shards & bit(number)) != 0 && shards_get(job->shards, number) != NULL &&
+            !survey_is_up(job->survey, number)) {
+            (void)snprintf(message, GOAL_MESSAGE_BYTES, "shard %s %s", name_of(job, number),
+                           survey_of(job->survey, number) == NULL ? "has no leader that answers"
+                           : number == 0                          ? "is still counting the keys of each slot"
+                                                                  : "has not joined the cluster yet");
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_open_attempt(const struct job *job)
+{
+    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
+        if (job->attempts[source].is_open && survey_is_up(job->survey, source)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A shard without slots may be down if it is to be removed, or if it is not concerned. While the first shard counts its
+ * keys, it reports all slots, but too few bytes. */
+static bool can_plan(const struct job *job, const struct goal *goal, char message[GOAL_MESSAGE_BYTES])
+{
+    const bool is_settled = survey_is_complete(job->survey) && survey_is_quiet(job->survey) && !has_open_attempt(job);
+    const uint64_t first = survey_of(job->survey, 0) != NULL ? bit(0) : 0;
+    const uint64_t needed = goal->kind == GOAL_MOVE ? bit(goal->target) | first : ~goal->leaving;
+
+    if (find_absent(job, is_settled ? needed : UINT64_MAX, message)) {
+        return false;
+    }
+    (void)snprintf(message, GOAL_MESSAGE_BYTES, "%s", is_settled ? "" : "an earlier move has not ended yet");
+    return is_settled;
+}
+
+static void pin(const struct job *job, const struct goal *goal, struct plan_facts *facts)
+{
+    const uint64_t time_ms = wall_clock_us() / 1000;
+    uint64_t epoch;
+
+    facts->pinned = (struct slot_set){0};
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        (void)shards_owner(job->shards, slot, &epoch);
+        if (goal->kind == GOAL_REMOVE || (goal->kind == GOAL_AUTO && plan_slot_rests(epoch, time_ms))) {
+            slot_set_add(&facts->pinned, slot);
+        }
+    }
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        facts->shards[number].is_draining = (goal->leaving & bit(number)) != 0;
+    }
+}
+
+enum job_planning job_plan(const struct job *job, const struct goal *goal, struct plan *plan,
+                           char message[GOAL_MESSAGE_BYTES])
+{
+    struct plan_facts *facts = &job->survey->facts;
+
+    if (goal->kind == GOAL_MOVE && shards_get(job->shards, goal->target) == NULL) {
+        (void)snprintf(message, GOAL_MESSAGE_BYTES, "the target is no longer part of the cluster");
+        return JOB_IMPOSSIBLE;
+    }
+    if (!can_plan(job, goal, message)) {
+        return JOB_UNSURE;
+    }
+    pin(job, goal, facts);
+    if (goal->kind == GOAL_MOVE && !plan_give(facts, &goal->slots, goal->target, plan)) {
+        (void)snprintf(message, GOAL_MESSAGE_BYTES,
+                       "shard %s has no room: these slots would fill more than 90 %% of its maxmemory",
+                       name_of(job, goal->target));
+        return JOB_IMPOSSIBLE;
+    }
+    if (goal->kind != GOAL_MOVE &&
+        !plan_balance(facts, goal->kind == GOAL_LOAD ? PLAN_BY_LOAD : PLAN_BY_MEMORY, plan)) {
+        (void)snprintf(message, GOAL_MESSAGE_BYTES,
+                       "the other shards have no room: the data would fill more than 90 %% of their maxmemory");
+        return JOB_IMPOSSIBLE;
+    }
+    return JOB_PLANNED;
+}
+
+static enum job_planning copy_plan(struct job *job)
+{
+    if (!job->pilot->has_plan || !survey_is_complete(job->survey)) {
+        (void)find_absent(job, UINT64_MAX, job->message);
+        return JOB_UNSURE;
+    }
+    job->plan = job->pilot->plan;
+    return JOB_PLANNED;
+}
+
+/* --- Moves -------------------------------------------------------------------------------------------------------- */
+
+static void begun_cb(void *ctx, struct reply_reader *reply)
+{
+    struct job_attempt *a = ctx;
+    struct reply_element element = {.kind = REPLY_NULL};
+
+    a->is_called = false;
+    a->round = a->job->survey->round;
+    if (reply != NULL) {
+        reply_next(reply, &element);
+    }
+    if (element.kind == REPLY_INTEGER) {
+        a->epoch = (uint64_t)element.integer;
+    } else if (element.kind == REPLY_ERROR) {
+        (void)snprintf(a->why, sizeof a->why, "%.*s", (int)element.text.iov_len, (const char *)element.text.iov_base);
+    } else {
+        (void)snprintf(a->why, sizeof a->why, "the leader of the source has not answered");
+    }
+}
+
+static void start(struct job *job, const struct plan_move *move)
+{
+    struct job_attempt *a = &job->attempts[move->source];
+    char target[12], slots[SLOT_SET_TEXT_MAX];
+    unsigned last;
+
+    (void)snprintf(target, sizeof target, "%u", move->target);
+    (void)slot_set_format(&move->slots, slots);
+    const struct iovec argv[] = {arg_of(MOVE_SERVICE), arg_of(target), arg_of(slots)};
+    a->job = job;
+    a->target = move->target;
+    a->epoch = 0;
+    (void)slot_set_next_range(&move->slots, 0, &a->slot, &last);
+    a->is_open = a->is_called = shard_call(job->shards, move->source, argv, 3, begun_cb, a);
+}
+
+static bool is_idle(const struct job *job, unsigned shard)
+{
+    return survey_is_up(job->survey, shard) &&
+           job->survey->shards[shard].report.numbers[REPORT_MOVE_STAGE] == STORE_MOVE_NONE;
+}
+
+/* Close the attempt of this source if the round shows its outcome. */
+static void judge(struct job *job, unsigned source, uint64_t now_ms)
+{
+    struct job_attempt *a = &job->attempts[source];
+    const struct surveyed *from = &job->survey->shards[source];
+
+    if (!a->is_open || a->is_called || a->round == job->survey->round) {
+        return;
+    }
+    if (shards_get(job->shards, source) == NULL || shards_get(job->shards, a->target) == NULL ||
+        ((is_idle(job, source) || !survey_is_up(job->survey, source)) && job->survey->facts.owner[a->slot] != source)) {
+        a->is_open = false;
+        a->failures = 0;
+    } else if (is_idle(job, source) && slot_set_has(&from->slots, a->slot)) {
+        a->is_open = false;
+        a->failing_ms = a->failures == 0 ? now_ms : a->failing_ms;
+        a->failures = survey_is_up(job->survey, a->target) ? a->failures + 1 : 0;
+        a->next_ms = now_ms + plan_backoff_ms(a->failures);
+        if (a->epoch != 0) {
+            const bool is_told = a->epoch == from->report.numbers[REPORT_ABORTED_EPOCH];
+            (void)snprintf(a->why, sizeof a->why, "%s",
+                           is_told ? from->report.aborted_why : "the leader of the source has changed");
+        }
+    }
+}
+
+/* The shards that can't begin a move now. */
+static uint64_t find_busy(const struct job *job, uint64_t now_ms)
+{
+    uint64_t busy = 0;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        const struct job_attempt *a = &job->attempts[shard];
+        busy |= a->is_open ? bit(shard) | bit(a->target) : 0;
+        busy |= !is_idle(job, shard) || now_ms < a->next_ms ? bit(shard) : 0;
+    }
+    return busy;
+}
+
+/* The next job whose moves `job` starts together with those of `at`. NULL: there is none. */
+static struct job *next_follower(const struct job *job, const struct job *at)
+{
+    struct job *next = at->next;
+
+    while (next != NULL && next->pilot != job) {
+        next = next->next;
+    }
+    return next;
+}
+
+/* The shards in which a merge group has not merged the last move, or has other slots than its pilot. */
+static uint64_t find_unmerged(const struct job *job)
+{
+    uint64_t unmerged = 0;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX && job->pilot != NULL; shard++) {
+        const struct surveyed *own = survey_of(job->survey, shard), *pilots = survey_of(job->pilot->survey, shard);
+        if (own != NULL && pilots != NULL &&
+            (own->report.numbers[REPORT_IS_RESYNCING] != 0 ||
+             memcmp(&own->slots, &pilots->slots, sizeof own->slots) != 0)) {
+            unmerged |= bit(shard);
+        }
+    }
+    return unmerged;
+}
+
+static void start_next(struct job *job, uint64_t now_ms)
+{
+    const struct plan_facts *facts = &job->survey->facts;
+    struct plan_move move;
+    uint64_t busy = 0;
+
+    for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
+        busy |= find_busy(at, now_ms) | find_unmerged(at);
+    }
+    while (plan_next_move(facts, &job->plan, busy, &move)) {
+        /* Keys that an earlier move has left at the target take memory, and may be in these slots. */
+        uint64_t leftovers = 0;
+        for (const struct job *at = job; at != NULL; at = next_follower(job, at)) {
+            leftovers += at->survey->shards[move.target].report.numbers[REPORT_LEFTOVER_KEYS];
+        }
+        for (struct job *at = job; at != NULL && leftovers == 0; at = next_follower(job, at)) {
+            start(at, &move);
+            busy |= bit(move.source);
+        }
+        busy |= bit(move.target);
+    }
+}
+
+bool job_has_ended_moves(struct job *job, uint64_t now_ms)
+{
+    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
+        judge(job, source, now_ms);
+    }
+    return survey_is_quiet(job->survey) && !has_open_attempt(job);
+}
+
+void job_align(struct job *job, const struct plan *plan, uint64_t now_ms)
+{
+    struct plan_move move;
+
+    for (uint64_t busy = find_busy(job, now_ms); plan_next_move(&job->survey->facts, plan, busy, &move);) {
+        start(job, &move);
+        busy |= bit(move.source) | bit(move.target);
+    }
+}
+
+static enum plan_cause cause_of(const char *why)
+{
+    return strstr(why, "OOM ") != NULL              ? PLAN_NO_MEMORY
+           : strstr(why, MOVE_CLOCKS_APART) != NULL ? PLAN_CLOCKS_APART
+                                                    : PLAN_OTHER_CAUSE;
+}
+
+unsigned job_memory_failures(const struct job *job, unsigned source)
+{
+    const struct job_attempt *a = &job->attempts[source];
+
+    return a->failures > 0 && cause_of(a->why) == PLAN_NO_MEMORY ? a->failures : 0;
+}
+
+static enum job_state go_on(struct job *job, uint64_t now_ms)
+{
+    for (unsigned source = 0; source < STORE_SHARDS_MAX; source++) {
+        const struct job_attempt *a = &job->attempts[source];
+        if (a->failures == 0) {
+            continue;
+        }
+        (void)snprintf(job->message, sizeof job->message, "a move from shard %s to shard %s has failed %u time%s: %s",
+                       name_of(job, source), name_of(job, a->target), a->failures, a->failures > 1 ? "s" : "", a->why);
+        const enum plan_retry retry = plan_retry(a->failures, now_ms - a->failing_ms, cause_of(a->why));
+        if (retry == PLAN_GIVE_UP && !a->is_open) {
+            return JOB_FAILED;
+        }
+        job->is_paused |= retry != PLAN_RETRY && !a->is_open;
+    }
+    if (!job_follows(job)) {
+        start_next(job, now_ms);
+    }
+    if (job->message[0] == '\0' && find_unmerged(job) != 0) {
+        (void)snprintf(job->message, sizeof job->message, "the regions are merging the last move");
+    }
+    job->is_paused |= find_absent(job, UINT64_MAX, job->message);
+    return JOB_WORKING;
+}
+
+/* --- The end ------------------------------------------------------------------------------------------------------ */
+
+static uint64_t find_listed(const struct job *job, uint64_t shards)
+{
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        shards &= shards_get(job->shards, number) != NULL ? UINT64_MAX : ~bit(number);
+    }
+    return shards;
+}
+
+/* A leader that answers has been sent the list. Any other may publish until its lease ends, by a slower clock. */
+static uint64_t notice_ms(const struct job *first, unsigned number)
+{
+    const uint64_t ms =
+        (uint64_t)RETIRE_TIMEOUTS * replica_election_timeout_ms(group_replica(node_first_group(first->node)));
+
+    for (const struct job *job = first; job != NULL; job = job->next) {
+        if (survey_of(job->survey, number) == NULL) {
+            return ms + LIST_LEASE_MS * 5 / 4;
+        }
+    }
+    return ms;
+}
+
+/* One at a time, so that the last one is known to be the last. */
+enum job_state job_retire(struct job *job, const struct goal *goal, uint64_t now_ms)
+{
+    const uint64_t leaving = find_listed(job, goal->leaving);
+
+    if (leaving == 0) {
+        return JOB_DONE;
+    }
+    const unsigned number = (unsigned)__builtin_ctzll(leaving);
+
+    job->emptied_ms = job->emptied_ms != 0 && shards_get(job->shards, number)->is_draining ? job->emptied_ms : now_ms;
+    const char *error = now_ms - job->emptied_ms >= notice_ms(job, number) ? shards_retire(job->shards, number) : NULL;
+    (void)snprintf(job->message, sizeof job->message, "shard %s is empty, and %s%s", name_of(job, number),
+                   error != NULL ? "can't be retired yet: " : "is being retired", error != NULL ? error : "");
+    return JOB_WORKING;
+}
+
+enum job_state job_step(struct job *job, const struct goal *goal, uint64_t now_ms)
+{
+    const uint64_t leaving = find_listed(job, goal->leaving);
+
+    job->message[0] = '\0';
+    job->is_paused = false;
+    if (!shards_are_on(node_shards(job->node)) || (goal->kind == GOAL_REMOVE && leaving == 0)) {
+        return JOB_DONE;
+    }
+    const bool has_ended_moves = job_has_ended_moves(job, now_ms);
+    if (!job->has_plan) {
+        const enum job_planning planning =
+            job_follows(job) ? copy_plan(job) : job_plan(job, goal, &job->plan, job->message);
+        if (planning != JOB_PLANNED) {
+            job->is_paused = planning == JOB_UNSURE;
+            return planning == JOB_UNSURE ? JOB_WORKING : JOB_FAILED;
+        }
+        job->has_plan = true;
+        job->planned_ms = now_ms;
+        job->whole = plan_rest(&job->survey->facts, &job->plan);
+    }
+    job->rest = plan_rest(&job->survey->facts, &job->plan);
+    if (job->rest.slots > 0 || !has_ended_moves || find_unmerged(job) != 0) {
+        return go_on(job, now_ms);
+    }
+    return JOB_DONE;
+}

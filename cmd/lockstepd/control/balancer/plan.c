@@ -1,0 +1,389 @@
+/* Every slot has a weight. A plan is made in three steps:
+ *
+ * 1. Heavy slots are placed one by one, the heaviest first. They stay unless their shard has too many of them.
+ * 2. The level is found up to which the light slots fill the shards. A shard whose heavy slots are above it gets none:
+ *    so a hot slot is isolated by moving its neighbours.
+ * 3. Shards above the level give runs of light slots to those below. */
+#include "cmd/lockstepd/control/balancer/plan.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define NO_SHARD STORE_SHARDS_MAX
+#define HEAVY_SHARE 8u /* a slot is heavy above this fraction of the mean of the shards */
+#define TOLERANCE_PERCENT 2u
+#define MOVES_PER_SOURCE 16u
+#define REST_MS ((uint64_t)60 * 60 * 1000)
+#define FAILURES_MAX 6u
+#define FAILING_MS_MAX ((uint64_t)10 * 60 * 1000)
+#define BACKOFF_MS 100u /* doubles with each failure, up to FAILURES_MAX */
+
+struct planner {
+    const struct plan_facts *facts;
+    struct plan *plan;
+    uint64_t weight_min; /* so that empty slots are spread, too */
+    uint64_t total, mean;
+    struct slot_set placed; /* their owners are final */
+    uint64_t weight[STORE_SHARDS_MAX], placed_weight[STORE_SHARDS_MAX];
+    /* What a shard gives away is not subtracted, since the order of the moves is open. */
+    uint64_t peak_bytes[STORE_SHARDS_MAX];
+};
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t distance(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : b - a;
+}
+
+static uint64_t sum(const uint64_t of_slot[KEY_SLOTS])
+{
+    uint64_t total = 0;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        total += of_slot[slot];
+    }
+    return total;
+}
+
+static uint64_t weight_of(const struct planner *p, unsigned slot)
+{
+    if (p->plan->measure == PLAN_BY_SLOTS) {
+        return 1;
+    }
+    /* Scaled, so that weight_min can be a small part of a small mean. */
+    return (p->plan->measure == PLAN_BY_LOAD ? p->facts->load[slot] * 256 : p->facts->bytes[slot]) + p->weight_min;
+}
+
+static bool stays(const struct planner *p, unsigned shard)
+{
+    return p->facts->shards[shard].is_present && !p->facts->shards[shard].is_draining;
+}
+
+static bool fits(const struct plan_shard *shard, uint64_t bytes)
+{
+    return shard->maxmemory == 0 || bytes <= shard->maxmemory - shard->maxmemory / 10;
+}
+
+static bool has_room(const struct planner *p, unsigned shard, unsigned slot)
+{
+    const struct plan_shard *to = &p->facts->shards[shard];
+
+    return p->facts->bytes[slot] == 0 || fits(to, p->peak_bytes[shard] + p->facts->bytes[slot]) ||
+           (to->evicts && !stays(p, p->facts->owner[slot]));
+}
+
+static void place(struct planner *p, unsigned slot, unsigned shard)
+{
+    const unsigned from = p->plan->owner[slot];
+    const uint64_t weight = weight_of(p, slot);
+
+    assert(!slot_set_has(&p->placed, slot));
+    assert(stays(p, shard));
+    slot_set_add(&p->placed, slot);
+    p->plan->owner[slot] = (uint8_t)shard;
+    p->weight[from] -= weight;
+    p->weight[shard] += weight;
+    p->placed_weight[shard] += weight;
+    p->peak_bytes[shard] += from != shard ? p->facts->bytes[slot] : 0;
+}
+
+/* Start with the owners as they are. */
+static void begin(struct planner *p, const struct plan_facts *facts, struct plan *plan)
+{
+    *p = (struct planner){.facts = facts, .plan = plan};
+    memcpy(plan->owner, facts->owner, sizeof plan->owner);
+    plan->imbalance_percent = 0;
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        assert(facts->shards[facts->owner[slot]].is_present);
+        p->peak_bytes[facts->owner[slot]] += facts->bytes[slot];
+    }
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        plan->move_bytes[shard] = larger(p->peak_bytes[shard] / MOVES_PER_SOURCE, PLAN_MOVE_BYTES_MIN);
+    }
+}
+
+static void weigh(struct planner *p, enum plan_measure measure)
+{
+    const uint64_t bytes = sum(p->facts->bytes), load = sum(p->facts->load);
+
+    if (measure == PLAN_BY_LOAD && load < PLAN_LITTLE_LOAD) {
+        measure = PLAN_BY_MEMORY;
+    }
+    if (measure == PLAN_BY_MEMORY && bytes < PLAN_LITTLE_BYTES) {
+        measure = PLAN_BY_SLOTS;
+    }
+    p->plan->measure = measure;
+    p->weight_min = (measure == PLAN_BY_LOAD ? load * 256 : bytes) / KEY_SLOTS / 64 + 1;
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        p->weight[p->facts->owner[slot]] += weight_of(p, slot);
+        p->total += weight_of(p, slot);
+    }
+}
+
+/* The shard with room for the slot that has the least `weight`; NO_SHARD: none has room. */
+static unsigned lightest(const struct planner *p, const uint64_t weight[STORE_SHARDS_MAX], unsigned slot)
+{
+    unsigned best = NO_SHARD;
+
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        if (stays(p, shard) && has_room(p, shard, slot) &&
+            (best == NO_SHARD || weight[shard] < weight[best] ||
+             (weight[shard] == weight[best] && p->weight[shard] < p->weight[best]))) {
+            best = shard;
+        }
+    }
+    return best;
+}
+
+/* False: there is no room for a slot that must move. */
+static bool place_heavy(struct planner *p, unsigned slot)
+{
+    const unsigned owner = p->plan->owner[slot], other = lightest(p, p->placed_weight, slot);
+    const uint64_t there = p->placed_weight[owner];
+
+    if (stays(p, owner) && (other == NO_SHARD || there + weight_of(p, slot) <= p->mean + p->mean / HEAVY_SHARE / 2 ||
+                            there <= p->placed_weight[other] + p->mean / HEAVY_SHARE / 2)) {
+        place(p, slot, owner);
+    } else if (other != NO_SHARD) {
+        place(p, slot, other);
+    }
+    return slot_set_has(&p->placed, slot);
+}
+
+static bool place_all_heavy(struct planner *p)
+{
+    uint16_t heavy[HEAVY_SHARE * STORE_SHARDS_MAX]; /* the heaviest first */
+    unsigned n = 0;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (!slot_set_has(&p->placed, slot) && weight_of(p, slot) > p->mean / HEAVY_SHARE + 1) {
+            unsigned at = n++;
+            assert(n <= sizeof heavy / sizeof *heavy);
+            for (; at > 0 && weight_of(p, heavy[at - 1]) < weight_of(p, slot); at--) {
+                heavy[at] = heavy[at - 1];
+            }
+            heavy[at] = (uint16_t)slot;
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (!place_heavy(p, heavy[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The lowest weight up to which the shards that stay must be filled, so that they hold everything. */
+static uint64_t find_level(const struct planner *p)
+{
+    uint64_t low = 0, high = p->total;
+
+    while (low < high) {
+        const uint64_t level = low + (high - low) / 2;
+        uint64_t held = 0;
+        for (unsigned shard = 0; shard < STORE_SHARDS_MAX && held < p->total; shard++) {
+            held += stays(p, shard) ? larger(level, p->placed_weight[shard]) : 0;
+        }
+        if (held >= p->total) {
+            high = level;
+        } else {
+            low = level + 1;
+        }
+    }
+    return low;
+}
+
+/* Where a run of slots for `to` begins, and its direction: next to a range of `to` if possible, else from the top. */
+static unsigned find_edge(const struct planner *p, unsigned from, unsigned to, unsigned *step)
+{
+    const uint8_t *owner = p->plan->owner;
+
+    *step = KEY_SLOTS - 1;
+    for (unsigned slot = 0; slot + 1 < KEY_SLOTS; slot++) {
+        if (owner[slot] == from && owner[slot + 1] == to) {
+            return slot;
+        }
+        if (owner[slot] == to && owner[slot + 1] == from) {
+            *step = 1;
+            return slot + 1;
+        }
+    }
+    return KEY_SLOTS - 1;
+}
+
+/* Give light slots until one of the two shards is at the level, or `to` is full. */
+static void give_run(struct planner *p, unsigned from, unsigned to, uint64_t level)
+{
+    const uint64_t kept = stays(p, from) ? level : 0;
+    unsigned step;
+
+    if (p->weight[from] <= kept || !stays(p, to) || p->weight[to] >= level) {
+        return;
+    }
+    for (unsigned n = 0, slot = find_edge(p, from, to, &step); n < KEY_SLOTS; n++, slot = (slot + step) % KEY_SLOTS) {
+        if (p->plan->owner[slot] != from || slot_set_has(&p->placed, slot)) {
+            continue;
+        }
+        const uint64_t half = (weight_of(p, slot) + 1) / 2;
+        if (p->weight[from] < kept + half || p->weight[to] + half > level || !has_room(p, to, slot)) {
+            return;
+        }
+        place(p, slot, to);
+    }
+}
+
+/* What rounding and full shards have left at draining shards. False: there is no room. */
+static bool place_remains(struct planner *p)
+{
+    unsigned to = NO_SHARD;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (stays(p, p->plan->owner[slot])) {
+            to = NO_SHARD;
+            continue;
+        }
+        if (to == NO_SHARD || !has_room(p, to, slot)) {
+            to = lightest(p, p->weight, slot);
+        }
+        if (to == NO_SHARD) {
+            return false;
+        }
+        place(p, slot, to);
+    }
+    return true;
+}
+
+static bool spread(struct planner *p)
+{
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (slot_set_has(&p->facts->pinned, slot) && stays(p, p->facts->owner[slot])) {
+            place(p, slot, p->facts->owner[slot]);
+        }
+    }
+    if (!place_all_heavy(p)) {
+        return false;
+    }
+    const uint64_t level = find_level(p);
+    for (unsigned from = STORE_SHARDS_MAX; from-- > 0;) {
+        for (unsigned to = STORE_SHARDS_MAX; to-- > 0;) {
+            give_run(p, from, to, level);
+        }
+    }
+    return place_remains(p);
+}
+
+bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, struct plan *plan)
+{
+    uint64_t before[STORE_SHARDS_MAX], change = 0;
+    unsigned n_staying = 0;
+    bool must_move = false;
+    struct planner p;
+
+    begin(&p, facts, plan);
+    weigh(&p, measure);
+    memcpy(before, p.weight, sizeof before);
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        n_staying += stays(&p, shard);
+        must_move |= !stays(&p, shard) && p.weight[shard] > 0;
+    }
+    if (n_staying == 0) {
+        return false;
+    }
+    p.mean = p.total / n_staying;
+    if (!spread(&p)) {
+        return false;
+    }
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        change = larger(change, distance(before[shard], p.weight[shard]));
+    }
+    plan->imbalance_percent = (unsigned)((double)change * 100 / (double)p.mean);
+    if (plan->imbalance_percent < TOLERANCE_PERCENT && !must_move) {
+        memcpy(plan->owner, facts->owner, sizeof plan->owner);
+    }
+    return true;
+}
+
+bool plan_give(const struct plan_facts *facts, const struct slot_set *slots, unsigned target, struct plan *plan)
+{
+    struct planner p;
+    uint64_t added = 0;
+
+    begin(&p, facts, plan);
+    plan->measure = PLAN_BY_SLOTS;
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (slot_set_has(slots, slot) && facts->owner[slot] != target) {
+            plan->owner[slot] = (uint8_t)target;
+            added += facts->bytes[slot];
+        }
+    }
+    return added == 0 || facts->shards[target].evicts || fits(&facts->shards[target], p.peak_bytes[target] + added);
+}
+
+bool plan_next_move(const struct plan_facts *facts, const struct plan *plan, uint64_t busy, struct plan_move *move)
+{
+    uint64_t bytes = 0;
+    bool is_found = false;
+
+    /* From the top, as runs are given: so the ranges of the source stay whole between the moves. */
+    for (unsigned slot = KEY_SLOTS; slot-- > 0;) {
+        const unsigned source = facts->owner[slot], target = plan->owner[slot];
+        if (!is_found && source != target && ((busy >> source | busy >> target) & 1) == 0) {
+            *move = (struct plan_move){.source = source, .target = target};
+            is_found = true;
+        }
+        if (is_found && source == move->source && target == move->target) {
+            if (bytes >= plan->move_bytes[source] && facts->bytes[slot] > 0) {
+                break;
+            }
+            slot_set_add(&move->slots, slot);
+            bytes += facts->bytes[slot];
+        }
+    }
+    return is_found;
+}
+
+struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan)
+{
+    struct plan_rest rest = {0};
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        if (facts->owner[slot] != plan->owner[slot]) {
+            rest.slots++;
+            rest.bytes += facts->bytes[slot];
+        }
+    }
+    return rest;
+}
+
+enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, enum plan_cause cause)
+{
+    if (failures < FAILURES_MAX) {
+        return PLAN_RETRY;
+    }
+    return cause == PLAN_NO_MEMORY || (cause == PLAN_OTHER_CAUSE && failing_ms >= FAILING_MS_MAX) ? PLAN_GIVE_UP
+                                                                                                  : PLAN_PAUSE;
+}
+
+uint64_t plan_backoff_ms(unsigned failures)
+{
+    return (uint64_t)BACKOFF_MS << (failures < FAILURES_MAX ? failures : FAILURES_MAX);
+}
+
+bool plan_is_due(const struct plan *plan, uint64_t now_ms, uint64_t *since_ms)
+{
+    if (plan->imbalance_percent < PLAN_AUTO_PERCENT) {
+        *since_ms = 0;
+    } else if (*since_ms == 0) {
+        *since_ms = now_ms;
+    }
+    return *since_ms != 0 && now_ms - *since_ms >= PLAN_AUTO_AFTER_MS;
+}
+
+bool plan_slot_rests(uint64_t epoch, uint64_t now_ms)
+{
+    return epoch > 1 && epoch + REST_MS > now_ms;
+}

@@ -1,0 +1,73 @@
+/* Which shard should own which slot, and the moves that lead there (docs/internals/SHARDS.md). Pure. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_PLAN_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_PLAN_H
+
+#include "store/slots.h"
+
+/* With less data than this in the cluster, the numbers of slots are made even. */
+#define PLAN_LITTLE_BYTES ((uint64_t)4 << 20)
+/* With less load than this in the cluster, memory is made even. */
+#define PLAN_LITTLE_LOAD 1000u
+/* A move covers a sixteenth of its source's data, or this much if that is more. */
+#define PLAN_MOVE_BYTES_MIN ((uint64_t)8 << 20)
+
+enum plan_measure { PLAN_BY_SLOTS, PLAN_BY_MEMORY, PLAN_BY_LOAD };
+
+struct plan_shard {
+    bool is_present;
+    bool is_draining;   /* all its slots must go */
+    bool evicts;        /* it may be given more than fits, if a draining shard has to be emptied */
+    uint64_t maxmemory; /* 0: no limit. A plan fills nine tenths of it at most */
+};
+
+/* Every owner is a shard that is present. Bytes and load of a slot are below 2^40. */
+struct plan_facts {
+    struct plan_shard shards[STORE_SHARDS_MAX];
+    uint8_t owner[KEY_SLOTS];
+    uint64_t bytes[KEY_SLOTS], load[KEY_SLOTS];
+    struct slot_set pinned; /* these slots stay where they are, unless their shard is draining */
+};
+
+struct plan {
+    uint8_t owner[KEY_SLOTS];
+    enum plan_measure measure;  /* that was used */
+    unsigned imbalance_percent; /* the largest change of a shard by this plan, relative to the mean of the shards */
+    uint64_t move_bytes[STORE_SHARDS_MAX]; /* for each source: the size of one move */
+};
+
+/* Make the shards even by `measure`, with few moved slots and few ranges. Differences below 2 % are left alone. False:
+ * the other shards have no room for the slots of those that drain. */
+bool plan_balance(const struct plan_facts *facts, enum plan_measure measure, struct plan *plan);
+/* Give these slots to `target`, and leave the others. False: it has no room for them. */
+bool plan_give(const struct plan_facts *facts, const struct slot_set *slots, unsigned target, struct plan *plan);
+
+struct plan_move {
+    unsigned source, target;
+    struct slot_set slots;
+};
+/* The next move towards the plan between two shards that are not in the mask `busy`. False: there is none. */
+bool plan_next_move(const struct plan_facts *facts, const struct plan *plan, uint64_t busy, struct plan_move *move);
+
+/* What is not yet where the plan wants it. */
+struct plan_rest {
+    unsigned slots;
+    uint64_t bytes;
+};
+struct plan_rest plan_rest(const struct plan_facts *facts, const struct plan *plan);
+
+/* What to do after `failures` moves of one source have failed in a row, the first one `failing_ms` ago. Most causes
+ * pass, such as elections. Clocks that are apart may take any time. A target that lacks memory needs the operator. */
+enum plan_cause { PLAN_OTHER_CAUSE, PLAN_CLOCKS_APART, PLAN_NO_MEMORY };
+enum plan_retry { PLAN_RETRY, PLAN_PAUSE /* retry too, but tell the operator */, PLAN_GIVE_UP };
+enum plan_retry plan_retry(unsigned failures, uint64_t failing_ms, enum plan_cause cause);
+uint64_t plan_backoff_ms(unsigned failures);
+
+/* `shard-balance auto` acts when the imbalance has been at least this for so long. */
+#define PLAN_AUTO_PERCENT 10u
+#define PLAN_AUTO_AFTER_MS ((uint64_t)5 * 60 * 1000)
+/* `*since_ms` is the caller's memory of when the imbalance began; 0: there is none. */
+bool plan_is_due(const struct plan *plan, uint64_t now_ms, uint64_t *since_ms);
+/* Was a slot of this epoch moved within the last hour? An epoch is at least the cluster time of its move. */
+bool plan_slot_rests(uint64_t epoch, uint64_t now_ms);
+
+#endif

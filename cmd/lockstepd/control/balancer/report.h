@@ -1,0 +1,62 @@
+/* What the leader of a shard reports to the balancer: totals, its move, and the bytes and load of each slot that it
+ * owns. Also the load that a node reports to the voters. Formats: docs/internals/FORMATS.md, section Shard reports.
+ * Pure. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_REPORT_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_REPORT_H
+
+#include "cmd/lockstepd/control/move/move.h"
+#include "net/resp.h"
+
+/* Load is the weighed number of requests (shards_load), fading so that it stands for this many seconds. */
+#define REPORT_LOAD_SECONDS 10u
+
+/* Part of the format. New numbers go to the end: readers pass over those that they don't know. */
+enum report_number {
+    REPORT_IS_JOINED, /* the store has a table of slots, and has counted its keys */
+    REPORT_MEMORY,
+    REPORT_MAXMEMORY,
+    REPORT_EVICTS,
+    REPORT_KEYS, /* in the slots that it owns */
+    REPORT_LEFTOVER_KEYS,
+    REPORT_SHARED_VERSION,
+    REPORT_MOVE_STAGE,
+    REPORT_MOVE_TARGET,
+    REPORT_MOVE_SLOTS,
+    REPORT_MOVE_BYTES,
+    REPORT_MOVE_BYTES_SENT,
+    REPORT_ABORTED_EPOCH,
+    REPORT_IS_RESYNCING, /* a merge group has yet to compare with other regions after a move */
+    REPORT_NUMBERS
+};
+
+struct shard_report {
+    uint64_t numbers[REPORT_NUMBERS];
+    char aborted_why[MOVE_REASON_BYTES];
+};
+
+struct report_row {
+    unsigned slot;
+    uint64_t bytes, load; /* larger values than 2^40 - 1 are read as that */
+};
+
+/* Rows in ascending order of their slots. Starts as zeros, besides its first member. */
+struct report_writer {
+    struct resp_buffer *out;
+    unsigned next_slot;
+};
+struct report_reader {
+    struct iovec rest;
+    unsigned next_slot;
+    bool is_malformed;
+};
+
+/* A report is its head, and then rows. A node's load is rows alone. */
+void report_write_head(struct report_writer *writer, const struct shard_report *report);
+void report_write_row(struct report_writer *writer, const struct report_row *row);
+/* False: malformed, or there is no further row. */
+bool report_read_head(struct report_reader *reader, struct shard_report *report);
+bool report_read_row(struct report_reader *reader, struct report_row *row);
+/* Is all that the reader has left whole rows? */
+bool report_check_rows(struct report_reader reader);
+
+#endif

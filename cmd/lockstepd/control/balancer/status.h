@@ -1,0 +1,23 @@
+/* The replies to LOCKSTEP SHARD STATUS and REBALANCE DRY-RUN: one JSON object in a bulk string. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_STATUS_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_BALANCER_STATUS_H
+
+#include "cmd/lockstepd/control/balancer/job.h"
+
+struct status_source {
+    struct node *node;
+    const struct goal *goal;
+    const struct job *job; /* of the first group, after a round. NULL: there is only this node's directory */
+    uint64_t now_ms;
+    bool is_unconfirmed; /* the directory may be stale */
+};
+
+void status_write(const struct status_source *source, struct store_reply *reply);
+/* `plans` has one for the job, and one for each that follows it. */
+void status_write_plan(const struct job *job, const struct plan *plans, struct store_reply *reply);
+/* Is this job paused, or one that follows it? `job` may be NULL. */
+bool status_is_paused(const struct job *job);
+/* A message of the job for operators: with regions, it begins with the group. */
+void status_name_group(const struct job *job, const char *message, char named[GOAL_MESSAGE_BYTES]);
+
+#endif

@@ -1,0 +1,177 @@
+#include "cmd/lockstepd/control/copies/service.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/errors/errors.h"
+#include "cmd/lockstepd/session/sessions.h"
+#include "cmd/lockstepd/control/copies/state.h"
+#include "store/libraries.h"
+#include "store/recovery.h"
+
+#define USER_WORDS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
+
+/* A command that the executor has. */
+struct execution {
+    struct list link;
+    struct shard_answer *answer; /* NULL: the node has stopped */
+    const struct store *store;
+    struct iovec *argv;
+    unsigned argc;
+    bool may_repeat;
+    char revisions[][24];
+};
+
+static void answer_with(struct shard_answer *answer, const struct store *store, const struct reply_element *element)
+{
+    struct store_reply *reply = shard_answer_reply(answer);
+
+    reply->ops->aggregate(reply, STORE_ARRAY, 2);
+    reply->ops->integer(reply, (int64_t)store_revision(store));
+    if (element->kind == REPLY_ERROR) {
+        reply->ops->error(reply, element->text.iov_base, element->text.iov_len);
+    } else if (element->kind == REPLY_BULK) {
+        reply->ops->bulk(reply, element->text.iov_base, element->text.iov_len);
+    } else {
+        reply->ops->status(reply, "OK");
+    }
+    shard_answer_end(answer);
+}
+
+static void refuse(struct shard_answer *answer, const struct store *store, const char *error)
+{
+    answer_with(answer, store, &(struct reply_element){.kind = REPLY_ERROR, .text = arg_of(error)});
+}
+
+/* Cluster clients send a change of functions to every shard. If the error only says that the change is made already,
+ * it becomes the reply to the first of them. */
+static void excuse_repeat(const struct execution *e, struct reply_element *reply)
+{
+    struct store_library library;
+
+    if (reply->kind != REPLY_ERROR || !arg_begins_with(reply->text, arg_of("ERR Library ")) || e->argc < 3) {
+        return;
+    }
+    if (arg_is(e->argv[1], "load")) {
+        for (unsigned cursor = 0; store_library_next(e->store, &cursor, &library);) {
+            if (arg_equal(library.text, e->argv[e->argc - 1])) {
+                *reply = (struct reply_element){.kind = REPLY_BULK, .text = library.name};
+            }
+        }
+    } else if (arg_is(e->argv[1], "delete") || store_has_libraries(e->store, e->argv[2])) {
+        reply->kind = REPLY_STATUS;
+    }
+}
+
+static void execution_free(struct execution *e)
+{
+    list_remove(&e->link);
+    free(e->argv);
+    free(e);
+}
+
+static void executed_cb(void *ctx, const struct reply_element *reply)
+{
+    struct execution *e = ctx;
+    struct reply_element element = *reply;
+
+    if (e->answer != NULL) {
+        if (e->may_repeat) {
+            excuse_repeat(e, &element);
+        }
+        answer_with(e->answer, e->store, &element);
+    }
+    execution_free(e);
+}
+
+/* Each shard has its own revisions, so the caller has sent the old rules in their place. False: a user has neither
+ * these nor the new ones. */
+static bool put_revisions(struct execution *e)
+{
+    struct store_setting known;
+
+    for (unsigned i = 1; i + USER_WORDS <= e->argc; i += USER_WORDS) {
+        char *revision = e->revisions[i / USER_WORDS];
+        (void)copies_find_user(e->store, e->argv[i], &known);
+        if (!arg_equal(known.value, e->argv[i + 1]) && !arg_equal(known.value, e->argv[i + 2])) {
+            return false;
+        }
+        (void)snprintf(revision, sizeof e->revisions[0], "%" PRIu64, known.revision);
+        e->argv[i + 1] = arg_of(revision);
+    }
+    return true;
+}
+
+static bool is_change(const struct iovec *argv, unsigned argc)
+{
+    static const char *const names[] = {STORE_USERS_COMMAND, STORE_SETTINGS_COMMAND, "function"};
+
+    return arg_is_one_of(argv[0], names, sizeof names / sizeof names[0]) &&
+           store_command_arity_ok(store_command_find(argv[0].iov_base, argv[0].iov_len), argc);
+}
+
+/* NULL, or why the call is not executed. */
+static const char *refusal(const struct sessions *owner, const struct iovec *argv, unsigned argc)
+{
+    struct store_setting user;
+
+    if (argc <= COPIES_CHANGE_WORDS || !is_change(argv + COPIES_CHANGE_WORDS, argc - COPIES_CHANGE_WORDS)) {
+        return "ERR syntax error";
+    }
+    if (shards_own(owner->shards) != 0 || shards_is_outside(owner->shards) ||
+        store_is_recovering(group_store(owner->first_group)) || !replica_is_leader(group_replica(owner->first_group))) {
+        return ERROR_TRYAGAIN;
+    }
+    (void)copies_find_user(group_store(owner->first_group), argv[1], &user);
+    return arg_equal(user.value, argv[2]) ? NULL : ERROR_STALE_USER;
+}
+
+static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    struct copies_service *service = ctx;
+    const struct store *store = group_store(service->sessions->first_group);
+    const char *error = refusal(service->sessions, argv, argc);
+    struct execution *e = error == NULL ? malloc(sizeof *e + argc / USER_WORDS * sizeof e->revisions[0]) : NULL;
+
+    if (e == NULL) {
+        refuse(answer, store, error != NULL ? error : ERROR_NO_MEMORY);
+        return;
+    }
+    *e = (struct execution){.answer = answer,
+                            .store = store,
+                            .argv = args_copy(argv + COPIES_CHANGE_WORDS, argc - COPIES_CHANGE_WORDS),
+                            .argc = argc - COPIES_CHANGE_WORDS,
+                            .may_repeat = arg_is(argv[3], "repeat")};
+    list_push(&service->executions, &e->link);
+    if (e->argv == NULL) {
+        error = ERROR_NO_MEMORY;
+    } else if (arg_is(e->argv[0], STORE_USERS_COMMAND) && !put_revisions(e)) {
+        error = ERROR_USER_CHANGED;
+    } else if (!executor_call(service->sessions->executor, e->argv, e->argc, executed_cb, e)) {
+        error = ERROR_TRYAGAIN;
+    }
+    if (error != NULL) {
+        refuse(answer, store, error);
+        execution_free(e);
+    }
+}
+
+void copies_service_init(struct copies_service *service, struct sessions *sessions)
+{
+    *service = (struct copies_service){.sessions = sessions,
+                                       .service = {.name = COPIES_CHANGE, .ctx = service, .serve = serve_cb}};
+    list_init(&service->executions);
+    shard_serve(sessions->shards, &service->service);
+}
+
+void copies_service_stop(struct copies_service *service)
+{
+    while (!list_empty(&service->executions)) {
+        struct execution *e = LIST_OWNER(service->executions.next, struct execution, link);
+        shard_answer_end(e->answer);
+        e->answer = NULL;
+        list_remove(&e->link);
+    }
+}

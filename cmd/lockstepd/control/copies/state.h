@@ -1,0 +1,54 @@
+/* What all shards have in common: users, options of the cluster, and libraries of functions. This file reads that state
+ * from a store, puts it into a reply, and finds the commands that bring another store to it. Knows nothing of nodes.
+ * Format: docs/internals/FORMATS.md, section Shared state. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_STATE_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_COPIES_STATE_H
+
+#include "store/reply_record.h"
+#include "store/settings.h"
+
+/* The setting in which a further shard keeps the version of its copy. */
+#define COPIES_VERSION_SETTING "shared-version"
+/* Users or options that one command changes. */
+#define COPIES_ITEMS_PER_COMMAND 128u
+
+/* Every change of the state raises `newest`, or lowers `n`. */
+struct copies_mark {
+    uint64_t newest, n;
+};
+struct copies_mark copies_state_mark(const struct store *store);
+/* The version of a further shard's copy; 0: it has none. */
+uint64_t copies_state_version(const struct store *store);
+void copies_state_write(const struct store *store, uint64_t version, struct store_reply *reply);
+
+/* The state of another shard. */
+struct copies_state {
+    /* public, read only */
+    uint64_t version;
+    /* private */
+    bool is_only_libraries;
+    struct copies_item *items; /* sorted */
+    size_t n;
+    uint8_t bytes[];
+};
+/* Reads what copies_state_write gave, and copies it. NULL: it is something else, or memory is exhausted. */
+struct copies_state *copies_state_new(const struct reply_reader *reply);
+/* Leave out users and options: only the first group of a shard has those of the cluster. */
+void copies_state_keep_libraries(struct copies_state *state);
+void copies_state_free(struct copies_state *state); /* NULL is fine */
+
+/* The words are borrowed from the struct itself, the state and the store. */
+struct copies_command {
+    struct iovec argv[2 + 3 * COPIES_ITEMS_PER_COMMAND];
+    unsigned argc;
+    /* private */
+    char numbers[COPIES_ITEMS_PER_COMMAND][24];
+    size_t bytes;
+};
+/* The next command that brings the store closer to the state: users first, the version last. False: there is none. */
+bool copies_state_next(const struct copies_state *state, const struct store *store, struct copies_command *command);
+
+/* The setting of a user. False: there is none, and `setting` has revision 0 and an empty value. */
+bool copies_find_user(const struct store *store, struct iovec name, struct store_setting *setting);
+
+#endif

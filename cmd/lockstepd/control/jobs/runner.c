@@ -1,0 +1,365 @@
+/* The stages of a round:
+ *
+ *   SURVEY --> RECORD --> CONFIRM --> ACT
+ *                ^           |         |
+ *                +-----------|---------+
+ *                            v
+ *                           end
+ *
+ * The planner's state is committed, and leadership is confirmed, before each action. A round ends at once if this node
+ * no longer leads, or if somebody else has changed the job. */
+#include "cmd/lockstepd/control/jobs/runner.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "cmd/topology/record.h"
+#include "consensus/plant.h"
+
+#define POLL_MS 5u
+/* Between the rounds of a job that has made no progress for IDLE_S. */
+#define IDLE_ROUND_MS 1000u
+#define IDLE_S 5u
+
+enum stage { SURVEY, RECORD, CONFIRM, ACT, END };
+
+struct job_round {
+    enum stage stage;
+    struct job job; /* as it is recorded, or is about to be */
+    unsigned group, shard;
+    uint64_t term;
+    /* The calls of this stage: to each node, or the one action */
+    uint64_t first_number, until_ms;
+    uint32_t unanswered; /* a bit for each */
+    char reply[ANSWER_TEXT_BYTES];
+    bool has_action;
+    struct read_barrier barrier;
+    char blocked[100], restart_blocked[100];
+    struct cluster_view view;
+    struct cluster_node nodes[REPLICA_SERVERS_MAX];
+    struct plan plan;
+};
+
+static uint64_t now_ms(const struct job_runner *j)
+{
+    return uv_now(j->calls.sessions->loop);
+}
+
+static void wake_at(struct job_runner *j, uint64_t at_ms)
+{
+    timeout_set(&j->calls.sessions->timeouts, &j->timeout, at_ms);
+}
+
+/* --- Calls -------------------------------------------------------------------------------------------------------- */
+
+static void call_nodes(struct job_runner *j, const struct cluster_node *nodes, unsigned n,
+                       const struct plan_action *action)
+{
+    struct job_round *r = j->round;
+
+    r->first_number = j->next_number;
+    r->until_ms = now_ms(j) + action->timeout_ms;
+    r->unanswered = (1u << n) - 1;
+    (void)snprintf(r->reply, sizeof r->reply, "!the node does not answer");
+    for (unsigned i = 0; i < n; i++) {
+        const struct job_call call = {{r->shard, nodes[i].member.id},
+                                      j->next_number++,
+                                      r->stage == ACT ? nodes[i].status.process : 0,
+                                      r->job.id,
+                                      action};
+        if (!job_calls_send(&j->calls, &call)) {
+            r->unanswered &= ~(1u << i);
+        }
+    }
+}
+
+static void answered_cb(void *ctx, uint64_t number, struct iovec reply)
+{
+    struct job_runner *j = ctx;
+    struct job_round *r = j->round;
+    const uint64_t i = r != NULL ? number - r->first_number : UINT64_MAX;
+    const char *text = reply.iov_base, *end = memchr(text, '\r', reply.iov_len);
+
+    if (i >= REPLICA_SERVERS_MAX || (r->unanswered >> i & 1) == 0 || end == NULL) {
+        return;
+    }
+    r->unanswered &= ~(1u << i);
+    (void)snprintf(r->reply, sizeof r->reply, "%.*s", (int)(end - text), text);
+    if (r->stage == SURVEY) {
+        struct cluster_node *node = &r->nodes[i];
+        node->up = text[0] == '$' &&
+                   node_status_parse(end, reply.iov_len - (size_t)(end - text), &node->status, node->error) &&
+                   node->status.id == node->member.id;
+    }
+    wake_at(j, now_ms(j));
+}
+
+/* --- The survey --------------------------------------------------------------------------------------------------- */
+
+static void survey_send(struct job_runner *j)
+{
+    const struct plan_action status = {.words = {"STATUS"}, .n_words = 1, .timeout_ms = j->round->job.timeout_ms};
+
+    call_nodes(j, j->round->nodes, j->round->view.n, &status);
+}
+
+/* The first shard from this number on; 0: there is none. */
+static unsigned shard_from(const struct job_runner *j, uint64_t number)
+{
+    while (number < STORE_SHARDS_MAX && shards_get(j->calls.sessions->shards, (unsigned)number) == NULL) {
+        number++;
+    }
+    return number < STORE_SHARDS_MAX ? (unsigned)number : 0;
+}
+
+/* In place of a shard that was removed, the job visits the first one once more. */
+static void survey_begin(struct job_runner *j)
+{
+    const struct shards *shards = j->calls.sessions->shards;
+    struct job_round *r = j->round;
+    struct replica_info info;
+
+    r->shard =
+        r->job.shard != 0 && shard_from(j, r->job.shard) == r->job.shard ? (unsigned)r->job.shard : shards_own(shards);
+    const struct shard *shard = shards_get(shards, r->shard);
+    const bool is_own = r->shard == shards_own(shards);
+    replica_info(group_replica(node_group(j->table.node, r->group)), &info);
+    r->view = (struct cluster_view){.nodes = r->nodes, .n = is_own ? info.n_servers : shard->n_members};
+    (void)snprintf(r->view.shard, sizeof r->view.shard, "%s", is_own ? "" : shard->name);
+    for (unsigned i = 0; i < r->view.n; i++) {
+        r->nodes[i].member.id = is_own ? info.servers[i].id : shard->members[i].id;
+    }
+    survey_send(j);
+}
+
+/* The first group's leader knows the members best. False: they are others, and are asked now. */
+static bool survey_end(struct job_runner *j)
+{
+    struct job_round *r = j->round;
+
+    for (unsigned i = 0; i < r->view.n; i++) {
+        if ((r->unanswered >> i & 1) != 0) {
+            job_calls_reroute(&j->calls, r->nodes[i].member.id);
+        }
+    }
+    cluster_view_settle(&r->view);
+    if (r->view.leader == NULL || r->view.leader->status.n_members > REPLICA_SERVERS_MAX) {
+        return true;
+    }
+    const struct node_status *leader = &r->view.leader->status;
+    bool is_same = leader->n_members == r->view.n;
+    for (r->view.n = 0; r->view.n < leader->n_members; r->view.n++) {
+        is_same = is_same && r->nodes[r->view.n].member.id == leader->members[r->view.n].id;
+        r->nodes[r->view.n].member = leader->members[r->view.n];
+    }
+    if (!is_same) {
+        for (unsigned i = 0; i < r->view.n; i++) {
+            r->nodes[i].up = false;
+        }
+        survey_send(j);
+    }
+    return is_same;
+}
+
+/* --- A round ------------------------------------------------------------------------------------------------------ */
+
+/* A recovery yields to nothing: the node that another job awaits may be among the lost ones. */
+static void begin_plan(struct job_runner *j)
+{
+    struct job_round *r = j->round;
+    struct plan_input input = {.view = &r->view, .next_shard = shard_from(j, r->job.shard + 1)};
+
+    for (struct job_cursor at = {0}; job_table_next(&j->table, &at) && !PLANT(PLANT_JOBS_OVERLAP);) {
+        const struct job *other = at.job;
+        if (other->id == r->job.id || other->state != JOB_RUNNING || r->job.request.kind == JOB_REGION_RECOVER) {
+            continue;
+        }
+        if (job_yields_to(&r->job, other)) {
+            (void)snprintf(r->blocked, sizeof r->blocked, "job %" PRIu64 " (%s) comes first", other->id,
+                           job_kinds[other->request.kind]);
+            input.blocked = r->blocked;
+        }
+        if (other->restarting != 0) {
+            (void)snprintf(r->restart_blocked, sizeof r->restart_blocked, "job %" PRIu64 " (%s) restarts a node",
+                           other->id, job_kinds[other->request.kind]);
+            input.restart_blocked = r->restart_blocked;
+        }
+    }
+    plan_begin(&r->plan, &r->job, &input);
+}
+
+/* Proposes the planner's state, if that has changed. */
+static enum stage record(struct job_runner *j)
+{
+    struct job_round *r = j->round;
+    struct job next = r->plan.job;
+    char before[JOB_RECORD_BYTES], after[JOB_RECORD_BYTES];
+
+    next.version = r->job.version;
+    next.progress_s = r->job.progress_s;
+    r->barrier = read_barrier_begin(node_group(j->table.node, r->group));
+    if (job_record_write(&r->job, before) && job_record_write(&next, after) && strcmp(before, after) == 0) {
+        return CONFIRM;
+    }
+    if (next.state != r->job.state || next.phase != r->job.phase || strcmp(next.text, r->job.text) != 0) {
+        next.progress_s = (uint64_t)time(NULL);
+        node_log(j->table.node, 2, "job %" PRIu64 " (%s): %s%s%s", next.id, job_kinds[next.request.kind],
+                 next.state == JOB_RUNNING ? plan_phase_name(&next) : job_states[next.state],
+                 job_public_text(&next)[0] != '\0' ? ": " : "", job_public_text(&next));
+    }
+    r->job = next;
+    return job_table_write(&j->table, r->group, &r->job) ? CONFIRM : END;
+}
+
+static bool is_recorded(const struct job_runner *j)
+{
+    const struct job_round *r = j->round;
+    struct job_cursor at = {0};
+
+    while (job_table_next(&j->table, &at) && (at.group != r->group || at.job->id != r->job.id)) {
+    }
+    return at.job != NULL && at.job->version == r->job.version;
+}
+
+/* False: the stage waits. */
+static bool step(struct job_runner *j)
+{
+    struct job_round *r = j->round;
+    struct group *group = node_group(j->table.node, r->group);
+
+    if (r->stage == SURVEY || r->stage == ACT) {
+        if ((r->unanswered != 0 && now_ms(j) < r->until_ms) || (r->stage == SURVEY && !survey_end(j))) {
+            return false;
+        }
+        if (r->stage == SURVEY) {
+            begin_plan(j);
+        } else {
+            plan_answer(&r->plan, r->reply);
+        }
+        r->unanswered = 0;
+        r->has_action = plan_continue(&r->plan);
+        r->stage = RECORD;
+        return true;
+    }
+    if (!job_table_may_write(&j->table, r->group)) {
+        return false;
+    }
+    if (!is_recorded(j) || (r->stage == CONFIRM && !r->has_action)) {
+        r->stage = END;
+    } else if (r->stage == RECORD) {
+        r->stage = record(j);
+    } else if (read_barrier_is_passed(&r->barrier, group)) {
+        r->stage = ACT;
+        call_nodes(j, r->plan.action.node, 1, &r->plan.action);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static void advance_cb(struct timeout *timeout)
+{
+    struct job_runner *j = LIST_OWNER(timeout, struct job_runner, timeout);
+    struct job_round *r = j->round;
+    struct group *group = node_group(j->table.node, r->group);
+
+    job_table_refresh(&j->table);
+    if (!replica_is_leader(group_replica(group)) || replica_term(group_replica(group)) != r->term ||
+        group_is_retired(group)) {
+        r->stage = END;
+    }
+    while (r->stage != END && step(j)) {
+    }
+    if (r->stage != END) {
+        wake_at(j, now_ms(j) + POLL_MS);
+        return;
+    }
+    timeout_clear(&j->calls.sessions->timeouts, &j->timeout);
+    j->round = NULL;
+    free(r);
+}
+
+/* Jobs take turns, by their ids. */
+static struct job_cursor next_due(struct job_runner *j)
+{
+    struct job_cursor due = {0};
+
+    for (struct job_cursor at = {0}; job_table_next(&j->table, &at);) {
+        if (at.job->state == JOB_RUNNING &&
+            (now_ms(j) >= j->next_round_ms || (uint64_t)time(NULL) < at.job->progress_s + IDLE_S) &&
+            (due.job == NULL || at.job->id - j->last_id - 1 < due.job->id - j->last_id - 1) &&
+            job_table_may_write(&j->table, at.group)) {
+            due = at;
+        }
+    }
+    return due;
+}
+
+static void tick_cb(void *ctx)
+{
+    struct job_runner *j = ctx;
+
+    job_table_refresh(&j->table);
+    if (j->round != NULL || j->calls.sessions->restarts || shards_are_behind(j->calls.sessions->shards)) {
+        return;
+    }
+    const struct job_cursor due = next_due(j);
+    if (due.job == NULL || (j->round = calloc(1, sizeof *j->round)) == NULL) {
+        return;
+    }
+    j->last_id = due.job->id;
+    if ((uint64_t)time(NULL) >= due.job->progress_s + IDLE_S) {
+        j->next_round_ms = now_ms(j) + IDLE_ROUND_MS;
+    }
+    j->round->job = *due.job;
+    j->round->group = due.group;
+    j->round->term = replica_term(group_replica(node_group(j->table.node, due.group)));
+    survey_begin(j);
+    wake_at(j, now_ms(j));
+}
+
+/* --- Life --------------------------------------------------------------------------------------------------------- */
+
+static void stop_cb(void *ctx)
+{
+    struct job_runner *j = ctx;
+
+    timeout_clear(&j->calls.sessions->timeouts, &j->timeout);
+    free(j->round);
+    j->round = NULL;
+    job_calls_stop(&j->calls);
+}
+
+static void free_cb(void *ctx)
+{
+    struct job_runner *j = ctx;
+
+    job_table_fini(&j->table);
+    free(j);
+}
+
+static bool frame_cb(void *ctx, struct shard_peer from, const uint8_t *frame, size_t len)
+{
+    return job_calls_receive(&((struct job_runner *)ctx)->calls, NULL, from,
+                             (struct iovec){(void *)(uintptr_t)frame, len});
+}
+
+struct job_runner *job_runner_attach(struct sessions *sessions)
+{
+    struct job_runner *j = calloc(1, sizeof *j);
+
+    if (j == NULL) {
+        return NULL;
+    }
+    j->table.node = sessions->node;
+    j->calls = (struct job_calls){.sessions = sessions, .answered = answered_cb, .ctx = j};
+    j->next_number = now_ms(j) << 20; /* replies to an earlier process may still arrive */
+    j->timeout.fired = advance_cb;
+    j->module = (struct shards_module){
+        .ctx = j, .channel = SHARD_CHANNEL_JOBS, .frame = frame_cb, .tick = tick_cb, .stop = stop_cb, .free = free_cb};
+    job_calls_init(&j->calls);
+    shards_attach(sessions->shards, &j->module);
+    return j;
+}

@@ -1,0 +1,25 @@
+/* Runs the jobs of the groups that this node leads, a round of one job at a time (docs/internals/JOBS.md). Loop thread
+ * only. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_JOBS_RUNNER_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_JOBS_RUNNER_H
+
+#include "cmd/lockstepd/control/jobs/calls.h"
+#include "cmd/lockstepd/control/jobs/table.h"
+
+struct job_runner {
+    /* public */
+    struct job_table table;
+    struct job_calls calls;
+    /* private */
+    struct job_round *round; /* NULL: none is under way */
+    uint64_t last_id;        /* of the job that had the last round */
+    uint64_t next_number;    /* of a call */
+    uint64_t next_round_ms;
+    struct timeout timeout;
+    struct shards_module module;
+};
+
+/* The node frees it. NULL: out of memory. */
+struct job_runner *job_runner_attach(struct sessions *sessions);
+
+#endif

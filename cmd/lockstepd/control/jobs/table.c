@@ -1,0 +1,170 @@
+#include "cmd/lockstepd/control/jobs/table.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/util/uuid.h"
+#include "cmd/topology/record.h"
+#include "store/settings.h"
+
+#define NAME_BYTES 16u
+/* A change that was refused, as on a full disk, is never applied. */
+#define WRITE_US_MAX 10000000u
+
+static_assert(JOB_RECORD_BYTES <= STORE_SETTING_VALUE_MAX, "a record is one setting");
+
+static void name_of(unsigned slot, char name[NAME_BYTES])
+{
+    (void)snprintf(name, NAME_BYTES, "job-%u", slot);
+}
+
+/* A restore or a recovery gives the group another uuid. Its old jobs keep only their ids. False: out of memory. */
+static bool read_slot(struct job_shelf *shelf, struct group *group, unsigned slot)
+{
+    char name[NAME_BYTES], uuid[UUID_TEXT_BYTES];
+    struct store_setting setting;
+
+    name_of(slot, name);
+    const uint64_t revision = store_setting_find(group_store(group), name, &setting) ? setting.revision : 0;
+    if (revision == shelf->revisions[slot]) {
+        return true;
+    }
+    struct job *job = shelf->jobs[slot] != NULL ? shelf->jobs[slot] : malloc(sizeof *job);
+    if (job == NULL) {
+        return false;
+    }
+    uuid_format(group_uuid(group), uuid);
+    if (revision == 0 || !job_record_read(job, setting.value.iov_base, setting.value.iov_len)) {
+        free(job);
+        job = NULL;
+    } else if (strcmp(job->cluster, uuid) != 0) {
+        job->version = 0;
+    }
+    shelf->jobs[slot] = job;
+    shelf->n_used = slot >= shelf->n_used ? slot + 1 : shelf->n_used;
+    shelf->revisions[slot] = revision;
+    shelf->writing_until_us = 0;
+    return true;
+}
+
+void job_table_refresh(struct job_table *t)
+{
+    for (unsigned g = 0; g < node_groups(t->node); g++) {
+        struct group *group = node_group(t->node, g);
+        const uint64_t digest = store_settings_digest(group_store(group));
+        bool is_read = digest != t->shelves[g].digest;
+        for (unsigned slot = 0; slot < JOB_SLOTS && is_read; slot++) {
+            is_read = read_slot(&t->shelves[g], group, slot);
+        }
+        t->shelves[g].digest = is_read ? digest : t->shelves[g].digest;
+    }
+}
+
+static const struct job *job_at(const struct job_table *t, unsigned place)
+{
+    return t->shelves[place / JOB_SLOTS].jobs[place % JOB_SLOTS];
+}
+
+static unsigned places(const struct job_table *t)
+{
+    return node_groups(t->node) * JOB_SLOTS;
+}
+
+static bool is_same(const struct job *a, const struct job *b)
+{
+    return a != NULL && a->id == b->id && a->request.kind == b->request.kind;
+}
+
+static bool counts(const struct job_table *t, const struct job *job)
+{
+    bool does = job != NULL && job->version > 0;
+
+    for (unsigned i = 0; does && job->request.kind == JOB_REGION_RECOVER && i < places(t); i++) {
+        does = !is_same(job_at(t, i), job) || job_at(t, i)->version <= job->version;
+    }
+    return does;
+}
+
+bool job_table_next(const struct job_table *t, struct job_cursor *at)
+{
+    while (at->next < places(t)) {
+        at->group = at->next / JOB_SLOTS;
+        at->job = job_at(t, at->next++);
+        if (at->next % JOB_SLOTS >= t->shelves[at->group].n_used) {
+            at->next = (at->group + 1) * JOB_SLOTS;
+        }
+        if (counts(t, at->job)) {
+            return true;
+        }
+    }
+    at->job = NULL;
+    return false;
+}
+
+bool job_table_may_write(struct job_table *t, unsigned g)
+{
+    struct group *group = node_group(t->node, g);
+    struct job_shelf *shelf = &t->shelves[g];
+
+    if (!replica_is_leader(group_replica(group)) || group_is_retired(group)) {
+        return false;
+    }
+    if (shelf->term != replica_term(group_replica(group))) {
+        shelf->term = replica_term(group_replica(group));
+        shelf->barrier = read_barrier_begin(group);
+        shelf->writing_until_us = 0;
+    }
+    return read_barrier_is_passed(&shelf->barrier, group) &&
+           shelf->digest == store_settings_digest(group_store(group)) && group_now_us(group) >= shelf->writing_until_us;
+}
+
+/* The job's own slot, a free one, or that of the oldest finished job. JOB_SLOTS: there is none. */
+static unsigned slot_for(const struct job_table *t, const struct job_shelf *shelf, const struct job *job)
+{
+    unsigned chosen = JOB_SLOTS;
+    uint64_t oldest = UINT64_MAX;
+
+    for (unsigned slot = 0; slot < JOB_SLOTS; slot++) {
+        const struct job *old = shelf->jobs[slot];
+        if (is_same(old, job)) {
+            return slot;
+        }
+        const uint64_t ended_s = !counts(t, old) ? 0 : old->state != JOB_RUNNING ? old->progress_s : UINT64_MAX;
+        chosen = ended_s < oldest ? slot : chosen;
+        oldest = ended_s < oldest ? ended_s : oldest;
+    }
+    return chosen;
+}
+
+bool job_table_write(struct job_table *t, unsigned g, struct job *job)
+{
+    struct group *group = node_group(t->node, g);
+    char name[NAME_BYTES], record[JOB_RECORD_BYTES], uuid[UUID_TEXT_BYTES];
+    uint64_t last_id = 0;
+
+    for (unsigned i = 0; i < places(t); i++) {
+        last_id = job_at(t, i) != NULL && job_at(t, i)->id > last_id ? job_at(t, i)->id : last_id;
+    }
+    uuid_format(group_uuid(group), uuid);
+    /* The group that had the job may have versions which this node has not seen. */
+    job->version += job->id != 0 && strcmp(job->cluster, uuid) != 0 ? UINT32_MAX : 1;
+    job->id = job->id != 0 ? job->id : last_id + 1;
+    memcpy(job->cluster, uuid, sizeof job->cluster);
+    const unsigned slot = slot_for(t, &t->shelves[g], job);
+    if (slot == JOB_SLOTS || !job_record_write(job, record)) {
+        return false;
+    }
+    name_of(slot, name);
+    const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
+                                 arg_of(record)};
+    t->shelves[g].writing_until_us = group_now_us(group) + WRITE_US_MAX;
+    return executor_command(group_executor(group), argv, 5, EXECUTOR_DROP);
+}
+
+void job_table_fini(struct job_table *t)
+{
+    for (unsigned i = 0; i < CONFIG_GROUPS_MAX * JOB_SLOTS; i++) {
+        free(t->shelves[i / JOB_SLOTS].jobs[i % JOB_SLOTS]);
+    }
+}

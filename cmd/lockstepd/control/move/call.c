@@ -1,0 +1,88 @@
+#include "cmd/lockstepd/control/move/call.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/errors/errors.h"
+
+void move_words_init(struct move_words *words, const char *command, const char *verb)
+{
+    words->argc = 0;
+    move_words_add(words, arg_of(command));
+    if (verb != NULL) {
+        move_words_add(words, arg_of(verb));
+    }
+}
+
+void move_words_add(struct move_words *words, struct iovec text)
+{
+    assert(words->argc < MOVE_WORDS_MAX);
+    words->argv[words->argc++] = text;
+}
+
+void move_words_add_number(struct move_words *words, uint64_t number)
+{
+    assert(words->argc < MOVE_WORDS_MAX);
+    (void)snprintf(words->numbers[words->argc], sizeof words->numbers[0], "%" PRIu64, number);
+    move_words_add(words, arg_of(words->numbers[words->argc]));
+}
+
+static void fail(const struct move_call *call, const char *why)
+{
+    call->done(call, &(struct reply_element){.kind = REPLY_ERROR, .text = arg_of(why)});
+}
+
+static struct move_call *call_copy(const struct move_call *call)
+{
+    struct move_call *copy = malloc(sizeof *copy);
+
+    if (copy != NULL) {
+        *copy = *call;
+    }
+    return copy;
+}
+
+static void own_replied_cb(void *ctx, const struct reply_element *reply)
+{
+    struct move_call *call = ctx;
+
+    call->done(call, reply);
+    free(call);
+}
+
+void move_call_own(struct shards *shards, const struct iovec *argv, unsigned argc, const struct move_call *call)
+{
+    struct move_call *copy = call_copy(call);
+
+    if (copy == NULL || !executor_call(group_executor(shards_group(shards)), argv, argc, own_replied_cb, copy)) {
+        free(copy);
+        fail(call, ERROR_STOPPING);
+    }
+}
+
+static void shard_replied_cb(void *ctx, struct reply_reader *reader)
+{
+    struct move_call *call = ctx;
+    struct reply_element reply;
+
+    if (reader != NULL) {
+        reply_next(reader, &reply);
+        call->done(call, &reply);
+    } else {
+        fail(call, "the target has no leader that answers");
+    }
+    free(call);
+}
+
+void move_call_shard(struct shards *shards, unsigned shard, const struct move_words *words,
+                     const struct move_call *call)
+{
+    struct move_call *copy = call_copy(call);
+
+    if (copy == NULL || !shard_call(shards, shard, words->argv, words->argc, shard_replied_cb, copy)) {
+        free(copy);
+        fail(call, ERROR_STOPPING);
+    }
+}

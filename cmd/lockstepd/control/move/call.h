@@ -1,0 +1,39 @@
+/* Inside the mover: the commands of a move, for this shard's log or the target's. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_CALL_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_CALL_H
+
+#include "cmd/lockstepd/node/shards/calls.h"
+
+#define MOVE_WORDS_MAX 8u
+
+/* A command that is being put together. Texts are borrowed. */
+struct move_words {
+    struct iovec argv[MOVE_WORDS_MAX];
+    unsigned argc;
+    char numbers[MOVE_WORDS_MAX][24];
+};
+
+/* `verb` may be NULL. */
+void move_words_init(struct move_words *words, const char *command, const char *verb);
+void move_words_add(struct move_words *words, struct iovec text);
+void move_words_add_number(struct move_words *words, uint64_t number);
+
+struct move_call;
+/* `reply` is the first element, borrowed until return. A reply that was lost is an error, too. */
+typedef void move_call_cb(const struct move_call *call, const struct reply_element *reply);
+
+/* Comes back with the reply, perhaps when its move has long ended. */
+struct move_call {
+    move_call_cb *done;
+    void *ctx;
+    uint64_t epoch;  /* of its move */
+    uint64_t number; /* for `done` */
+};
+
+/* Both copy `call`. Its `done` is called exactly once, and inside these calls only if memory is exhausted or the node
+ * stops. Own commands are executed only while this node leads. */
+void move_call_own(struct shards *shards, const struct iovec *argv, unsigned argc, const struct move_call *call);
+void move_call_shard(struct shards *shards, unsigned shard, const struct move_words *words,
+                     const struct move_call *call);
+
+#endif

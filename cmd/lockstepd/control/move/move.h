@@ -1,0 +1,34 @@
+/* Moves slots from this shard to another one, while this node leads (docs/internals/SHARDS.md). The source drives a
+ * move; the target only executes the commands of store/slots.h. Loop thread only.
+ *
+ * It offers a service (calls.h):
+ *
+ *   shard.move TARGET SLOTS    replies the epoch once the move has begun, or an error. It ends by itself */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_MOVE_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_MOVE_H
+
+#include "cmd/lockstepd/node/shards/shards.h"
+
+#define MOVE_SERVICE "shard.move"
+#define MOVE_REASON_BYTES 192u
+/* How the reason begins if a move was aborted for the clocks. */
+#define MOVE_CLOCKS_APART "the cluster times of the two shards differ"
+
+struct mover;
+
+/* What this node has done as a leader. store_move has the move that is under way. */
+struct move_stats {
+    uint64_t given, aborted, bytes_sent; /* since the start */
+    uint64_t pause_us;                   /* of the last move: from `freeze` to `open` */
+    /* Of the move that this node is sending; else 0 */
+    uint64_t move_bytes, move_bytes_sent, move_us;
+    /* Of the last move that was aborted */
+    uint64_t aborted_epoch;
+    char aborted_why[MOVE_REASON_BYTES];
+};
+
+/* For the group of `shards`, which free it. NULL: out of memory. */
+struct mover *mover_attach(struct shards *shards);
+const struct move_stats *mover_stats(const struct mover *mover);
+
+#endif

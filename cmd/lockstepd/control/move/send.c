@@ -1,0 +1,403 @@
+#include "cmd/lockstepd/control/move/send.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/lockstepd/control/move/call.h"
+#include "cmd/lockstepd/control/move/peers.h"
+#include "cmd/lockstepd/util/work_limits.h"
+#include "consensus/plant.h"
+#include "store/merge_slots.h"
+#include "store/prepared.h"
+
+/* Clients of the target wait while a batch is applied, and their writes for all batches in flight. So more is in flight
+ * only while there are more changes to catch up with. A batch is work_limits.move_bytes here. */
+#define IN_FLIGHT_BATCHES_MIN 4u
+#define IN_FLIGHT_BATCHES_MAX 32u
+/* Above this backlog `shard-move-rate` does not hold: the limit must never be why writers are slowed. */
+#define PACED_BACKLOG_BYTES_MAX ((uint64_t)4 * 1024 * 1024)
+/* What may be left to send, and to apply, when the slots are frozen. */
+#define FREEZE_BATCHES_MAX 4u
+/* Writers to the slots are slowed above this backlog, or when the changes after the walk take so long to send. Then
+ * they are held for most of each period. */
+#define BACKLOG_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
+#define CATCH_UP_US_MAX 500000u
+#define SLOW_PERIOD_US 12000u
+#define SLOW_HELD_US 10000u
+/* A target whose clock is ahead ends locks early by as much. */
+#define CLOCKS_APART_MS_MAX 100u
+/* A merge group checks the other regions so often while it waits for them, and aborts if it misses one for so long. */
+#define PEERS_CHECK_US 10000u
+#define PEERS_MISSED_US 3000000u
+
+static struct group *group_of(const struct move_sender *sender)
+{
+    return shards_group(sender->shards);
+}
+
+static const struct store_move *move_of(const struct move_sender *sender)
+{
+    return store_move(group_store(group_of(sender)));
+}
+
+static void hold_writers(struct move_sender *sender, bool holds)
+{
+    if (holds != sender->holds_writers) {
+        sender->holds_writers = holds;
+        executor_slow_slots(group_executor(group_of(sender)), holds ? &move_of(sender)->slots : NULL);
+    }
+}
+
+static void fail(struct move_sender *sender, struct iovec why)
+{
+    sender->step = MOVE_FAILED;
+    (void)snprintf(sender->why, sizeof sender->why, "%.*s", (int)why.iov_len, (const char *)why.iov_base);
+}
+
+static void enter(struct move_sender *sender, enum move_step step, unsigned replies_due)
+{
+    assert(step == sender->step + 1);
+    sender->step = step;
+    sender->replies_due = replies_due;
+}
+
+/* --- Replies ------------------------------------------------------------------------------------------------------ */
+
+/* The sender of a call that has succeeded, if its move goes on. */
+static struct move_sender *take_reply(const struct move_call *call, const struct reply_element *reply)
+{
+    struct move_sender *sender = call->ctx;
+
+    if (sender->step == MOVE_IDLE || sender->step == MOVE_FAILED || sender->epoch != call->epoch) {
+        return NULL;
+    }
+    executor_turn_again(group_executor(group_of(sender)));
+    if (reply->kind == REPLY_ERROR) {
+        fail(sender, reply->text);
+        return NULL;
+    }
+    return sender;
+}
+
+static void step_replied_cb(const struct move_call *call, const struct reply_element *reply)
+{
+    struct move_sender *sender = take_reply(call, reply);
+
+    if (sender != NULL) {
+        assert(sender->replies_due > 0);
+        sender->replies_due--;
+    }
+}
+
+/* The target has read its clock between the call and the reply. */
+static void time_replied_cb(const struct move_call *call, const struct reply_element *reply)
+{
+    struct move_sender *sender = take_reply(call, reply);
+
+    if (sender == NULL) {
+        return;
+    }
+    const uint64_t then_ms = call->number, now_ms = replica_cluster_time(group_replica(group_of(sender)));
+    const uint64_t target_ms = reply->kind == REPLY_INTEGER && reply->integer > 0 ? (uint64_t)reply->integer : 0;
+    const uint64_t apart_ms = target_ms > now_ms ? target_ms - now_ms : target_ms < then_ms ? then_ms - target_ms : 0;
+    if (apart_ms > CLOCKS_APART_MS_MAX && !PLANT(PLANT_MOVE_CLOCKS_UNCHECKED)) {
+        /* Cluster time gains up to 20 ms per second on the wall clocks, and loses up to 10 ms. */
+        const uint64_t wait_s = (apart_ms - CLOCKS_APART_MS_MAX) / 20 + 1;
+        char why[MOVE_REASON_BYTES];
+        (void)snprintf(why, sizeof why,
+                       MOVE_CLOCKS_APART " by %" PRIu64 " ms, the limit is %u. If the wall clocks agree (check NTP), "
+                                         "that passes in %" PRIu64 " to %" PRIu64 " s",
+                       apart_ms, CLOCKS_APART_MS_MAX, wait_s, 2 * wait_s);
+        fail(sender, arg_of(why));
+        return;
+    }
+    step_replied_cb(call, reply);
+}
+
+static void batch_replied_cb(const struct move_call *call, const struct reply_element *reply)
+{
+    struct move_sender *sender = take_reply(call, reply);
+
+    if (sender != NULL) {
+        assert(sender->bytes_in_flight >= call->number);
+        sender->bytes_in_flight -= call->number;
+        sender->batches_applied++;
+    }
+}
+
+/* --- Commands ----------------------------------------------------------------------------------------------------- */
+
+static void words_for_target(const struct move_sender *sender, struct move_words *words, const char *command,
+                             const char *verb)
+{
+    move_words_init(words, command, verb);
+    move_words_add_number(words, move_of(sender)->source);
+    move_words_add_number(words, sender->epoch);
+}
+
+static void call_target(struct move_sender *sender, const struct move_words *words, move_call_cb *done, uint64_t number)
+{
+    const struct move_call call = {.done = done, .ctx = sender, .epoch = sender->epoch, .number = number};
+
+    move_call_shard(sender->shards, move_of(sender)->target, words, &call);
+}
+
+/* A step at the target has two replies: it also compares the clocks. */
+static void step_at_target(struct move_sender *sender, enum move_step step, const struct move_words *words)
+{
+    struct move_words time;
+
+    enter(sender, step, 2);
+    move_words_init(&time, MOVE_TIME_SERVICE, NULL);
+    call_target(sender, &time, time_replied_cb, replica_cluster_time(group_replica(group_of(sender))));
+    call_target(sender, words, step_replied_cb, 0);
+}
+
+static void step_at_source(struct move_sender *sender, enum move_step step, const struct move_words *words)
+{
+    const struct move_call call = {.done = step_replied_cb, .ctx = sender, .epoch = sender->epoch};
+
+    enter(sender, step, 1);
+    move_call_own(sender->shards, words->argv, words->argc, &call);
+}
+
+static void expect(struct move_sender *sender)
+{
+    static char text[SLOT_SET_TEXT_MAX]; /* too large for the stack */
+    const struct slot_set *slots = &move_of(sender)->slots;
+    uint64_t keys = 0, bytes = 0;
+    struct move_words words;
+
+    for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
+        struct store_slot facts;
+        if (slot_set_has(slots, slot)) {
+            store_slot(group_store(group_of(sender)), slot, &facts);
+            keys += facts.keys;
+            bytes += facts.bytes;
+        }
+    }
+    sender->stats->move_bytes = bytes;
+    words_for_target(sender, &words, STORE_SLOTS_COMMAND, "expect");
+    move_words_add(&words, (struct iovec){.iov_base = text, .iov_len = slot_set_format(slots, text)});
+    move_words_add_number(&words, keys);
+    move_words_add_number(&words, bytes);
+    step_at_target(sender, MOVE_EXPECTING, &words);
+}
+
+static void freeze(struct move_sender *sender)
+{
+    struct replica *replica = group_replica(group_of(sender));
+    struct move_words words;
+
+    sender->frozen_us = group_now_us(group_of(sender));
+    move_words_init(&words, STORE_SLOTS_COMMAND, "freeze");
+    move_words_add_number(&words, sender->epoch);
+    move_words_add_number(&words, replica_cluster_time(replica) + (uint64_t)2 * replica_election_timeout_ms(replica));
+    step_at_source(sender, MOVE_FREEZING, &words);
+}
+
+static void check(struct move_sender *sender)
+{
+    const struct iovec merge_state = store_merge_state(group_store(group_of(sender)));
+    struct move_words words;
+
+    assert(move_of(sender)->stage == STORE_MOVE_FROZEN);
+    words_for_target(sender, &words, STORE_SLOTS_COMMAND, "ready");
+    move_words_add_number(&words, sender->batches);
+    move_words_add_number(&words, move_of(sender)->checksum);
+    if (merge_state.iov_len > 0) {
+        move_words_add(&words, merge_state);
+    }
+    step_at_target(sender, MOVE_CHECKING, &words);
+}
+
+static void give(struct move_sender *sender)
+{
+    struct move_words words;
+
+    move_words_init(&words, STORE_SLOTS_COMMAND, "give");
+    move_words_add_number(&words, sender->epoch);
+    step_at_source(sender, MOVE_GIVING, &words);
+}
+
+/* --- Batches ------------------------------------------------------------------------------------------------------ */
+
+static void send_batch(struct move_sender *sender, struct iovec batch)
+{
+    struct move_words words;
+
+    words_for_target(sender, &words, STORE_ARRIVE_COMMAND, NULL);
+    move_words_add_number(&words, ++sender->batches);
+    move_words_add(&words, batch);
+    sender->bytes_in_flight += batch.iov_len;
+    sender->last_batch_bytes = batch.iov_len;
+    sender->last_batch_us = group_now_us(group_of(sender));
+    sender->stats->bytes_sent += batch.iov_len;
+    sender->stats->move_bytes_sent += batch.iov_len;
+    call_target(sender, &words, batch_replied_cb, batch.iov_len);
+    store_migration_clear(sender->migration);
+}
+
+/* If not, the loop turns again when that may have changed. */
+static bool may_send(const struct move_sender *sender)
+{
+    const uint64_t rate = node_config(shards_node(sender->shards))->shard_move_rate;
+    struct store_migration_progress progress;
+
+    store_migration_progress(sender->migration, &progress);
+    if (rate != 0 && !progress.has_walked && progress.backlog_bytes <= PACED_BACKLOG_BYTES_MAX) {
+        const uint64_t due_us = sender->last_batch_us + sender->last_batch_bytes * 1000000 / rate;
+        if (group_now_us(group_of(sender)) < due_us) {
+            executor_turn_at(group_executor(group_of(sender)), due_us);
+            return false;
+        }
+    }
+    const uint64_t batches = sender->bytes_in_flight / work_limits()->move_bytes;
+    return batches < IN_FLIGHT_BATCHES_MIN ||
+           (sender->bytes_in_flight < progress.backlog_bytes && batches < IN_FLIGHT_BATCHES_MAX);
+}
+
+/* One step of the migration. True: all keys and changes so far have been sent. */
+static bool send_some(struct move_sender *sender, struct store_migration_progress *progress)
+{
+    struct executor *executor = group_executor(group_of(sender));
+    const bool has_room = may_send(sender);
+    const size_t half_entry = node_config(shards_node(sender->shards))->entry_bytes_max / 2;
+    const size_t batch_bytes = half_entry < work_limits()->move_bytes ? half_entry : work_limits()->move_bytes;
+
+    if (has_room && !executor_uses_store(executor)) {
+        store_migration_step(sender->migration, batch_bytes);
+    }
+    store_migration_progress(sender->migration, progress);
+    if (progress->is_broken) {
+        fail(sender, arg_of("the keys of the source were flushed or replaced, or its memory is exhausted"));
+        return false;
+    }
+    const struct iovec batch = store_migration_batch(sender->migration);
+    const bool is_all = progress->has_walked && progress->backlog_bytes == 0;
+    if (batch.iov_len >= batch_bytes || (is_all && batch.iov_len > 0)) {
+        send_batch(sender, batch);
+    }
+    if (has_room && !is_all) {
+        executor_turn_again(executor);
+    }
+    return is_all && sender->step != MOVE_FAILED;
+}
+
+/* True: so little is left that the slots may be frozen. */
+static bool walk(struct move_sender *sender)
+{
+    const uint64_t now_us = group_now_us(group_of(sender));
+    struct store_migration_progress progress;
+
+    (void)send_some(sender, &progress);
+    if (progress.has_walked && sender->walked_us == 0) {
+        sender->walked_us = now_us;
+        sender->walk_batches = sender->batches;
+    }
+    const bool lags = progress.backlog_bytes > BACKLOG_BYTES_MAX ||
+                      (progress.has_walked && now_us - sender->walked_us > CATCH_UP_US_MAX);
+    hold_writers(sender, lags && now_us % SLOW_PERIOD_US < SLOW_HELD_US);
+    return sender->step == MOVE_WALKING && progress.has_walked &&
+           progress.backlog_bytes + sender->bytes_in_flight <= FREEZE_BATCHES_MAX * work_limits()->move_bytes;
+}
+
+/* --- Other regions ------------------------------------------------------------------------------------------------ */
+
+static void log_walk(struct move_sender *sender)
+{
+    const struct move_call call = {.done = step_replied_cb, .ctx = sender, .epoch = sender->epoch};
+    struct move_words words;
+
+    move_words_init(&words, STORE_SLOTS_COMMAND, "walked");
+    move_words_add_number(&words, sender->epoch);
+    sender->has_logged_walk = true;
+    sender->replies_due++;
+    move_call_own(sender->shards, words.argv, words.argc, &call);
+}
+
+/* As walk, for all regions. The slots stay open meanwhile, so a cut blocks no client. */
+static bool walk_with_peers(struct move_sender *sender)
+{
+    const bool has_walked = walk(sender);
+    const struct move_peers peers = move_peers_check(sender->shards);
+    const uint64_t now_us = group_now_us(group_of(sender));
+    char why[MOVE_REASON_BYTES];
+
+    if (peers.missed == NULL) {
+        sender->peers_us = now_us;
+    } else if (now_us - sender->peers_us > PEERS_MISSED_US) {
+        (void)snprintf(why, sizeof why, "the merge group %s is out of reach, or its own move has failed",
+                       group_name(peers.missed));
+        fail(sender, arg_of(why));
+        return false;
+    }
+    if (has_walked && !sender->has_logged_walk && store_merge_origin(group_store(group_of(sender))) != 0) {
+        if (sender->batches_applied >= sender->walk_batches) { /* no region gives before all keys have found room */
+            log_walk(sender);
+        }
+        return false;
+    }
+    if (has_walked && !peers.may_freeze) {
+        sender->walked_us = now_us; /* waiting is no reason to slow writers */
+        executor_turn_at(group_executor(group_of(sender)), now_us + PEERS_CHECK_US);
+    }
+    return has_walked && peers.may_freeze;
+}
+
+/* --- The steps ---------------------------------------------------------------------------------------------------- */
+
+void move_sender_begin(struct move_sender *sender)
+{
+    assert(sender->step == MOVE_IDLE);
+    assert(move_of(sender)->stage == STORE_MOVE_SENDING);
+    *sender = (struct move_sender){.shards = sender->shards, .stats = sender->stats, .epoch = move_of(sender)->epoch};
+    sender->began_us = sender->peers_us = group_now_us(group_of(sender));
+    expect(sender);
+}
+
+void move_sender_advance(struct move_sender *sender)
+{
+    struct store_migration_progress progress;
+
+    sender->stats->move_us = group_now_us(group_of(sender)) - sender->began_us;
+    if (sender->step == MOVE_CHECKING && PLANT(PLANT_MOVE_GIVE_UNREADY)) {
+        const unsigned due = sender->replies_due;
+        give(sender);
+        sender->replies_due += due;
+    }
+    if (sender->replies_due > 0 || executor_uses_store(group_executor(group_of(sender)))) {
+        return;
+    }
+    if (sender->step == MOVE_EXPECTING) {
+        enter(sender, MOVE_WALKING, 0);
+        sender->migration = store_migration_begin(group_store(group_of(sender)));
+        if (sender->migration == NULL) {
+            fail(sender, arg_of("the leader of the source is out of memory"));
+        }
+    }
+    if (sender->step == MOVE_FREEZING) {
+        enter(sender, MOVE_FLUSHING, 0);
+        hold_writers(sender, false);
+    }
+    if (sender->step == MOVE_WALKING && walk_with_peers(sender)) {
+        freeze(sender);
+    } else if (sender->step == MOVE_FLUSHING && send_some(sender, &progress) &&
+               !store_move_meets_lock(group_store(group_of(sender)))) {
+        check(sender);
+    } else if (sender->step == MOVE_CHECKING) {
+        give(sender);
+    }
+}
+
+void move_sender_end(struct move_sender *sender)
+{
+    hold_writers(sender, false);
+    if (sender->migration != NULL) {
+        store_migration_end(sender->migration);
+        sender->migration = NULL;
+    }
+    sender->step = MOVE_IDLE;
+    sender->stats->move_bytes = sender->stats->move_bytes_sent = sender->stats->move_us = 0;
+}

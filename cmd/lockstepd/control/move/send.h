@@ -1,0 +1,56 @@
+/* Inside the mover: sends the slots of one move, from `expect` to `give`. It lasts only as long as the leadership in
+ * which the move began, since nobody else knows what it has sent.
+ *
+ *   EXPECTING -> WALKING -> FREEZING -> FLUSHING -> CHECKING -> GIVING
+ *       |           |           |           |           |          |
+ *       +-----------+-----------+-----------+-----------+----------+--> FAILED
+ *
+ * Nothing is retried: any error fails the move. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_SEND_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_MOVE_SEND_H
+
+#include "cmd/lockstepd/control/move/move.h"
+#include "store/migration.h"
+
+/* Replies the cluster time of the leader. */
+#define MOVE_TIME_SERVICE "shard.time"
+
+enum move_step {
+    MOVE_IDLE,
+    MOVE_EXPECTING, /* the target checks that it has room */
+    MOVE_WALKING,   /* keys and changes are sent */
+    MOVE_FREEZING,  /* `freeze` is on its way into the log */
+    MOVE_FLUSHING,  /* the last changes are sent */
+    MOVE_CHECKING,  /* the target compares checksums */
+    MOVE_GIVING,    /* `give` is on its way into the log */
+    MOVE_FAILED
+};
+
+/* Embedded by the mover. Starts as zeros, but for `shards` and `stats`. */
+struct move_sender {
+    struct shards *shards;
+    struct move_stats *stats;
+    /* public, read only */
+    enum move_step step;
+    uint64_t epoch;
+    uint64_t frozen_us;          /* when `freeze` was proposed; 0: it was not */
+    char why[MOVE_REASON_BYTES]; /* it has failed */
+    /* private */
+    struct store_migration *migration;
+    uint64_t batches, batches_applied, bytes_in_flight;
+    uint64_t walk_batches; /* that were sent when the walk ended */
+    uint64_t last_batch_bytes, last_batch_us;
+    unsigned replies_due; /* before the next step */
+    uint64_t began_us, walked_us;
+    uint64_t peers_us; /* when no region was missed last (peers.h) */
+    bool has_logged_walk, holds_writers;
+};
+
+/* For the move that the store has just begun. */
+void move_sender_begin(struct move_sender *sender);
+/* Call it in each loop iteration while the store is sending that move, or frozen. */
+void move_sender_advance(struct move_sender *sender);
+/* In any step. Replies that come later are ignored. */
+void move_sender_end(struct move_sender *sender);
+
+#endif

@@ -1,0 +1,390 @@
+/* A round has these steps. Each calls all its shards at once, and any failure begins another round, so a new leader
+ * needs nothing of its predecessor.
+ *
+ *   ROLL_CALL   all others have stored the same list, so none talks to lost nodes. It tells which of them recover.
+ *               Meanwhile the own members get their votes
+ *   SHARED      none has newer users, options or functions. control/copies/ fetches them meanwhile
+ *   FENCE_OWN   before the others: of two shards that fence each other, at most one then resumes
+ *   FENCE       their reports make the verdict
+ *   SETTLE
+ *   RESUME */
+#include "cmd/lockstepd/control/reconcile.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/lockstepd/node/shards/list_changes.h"
+#include "cmd/lockstepd/control/move/call.h"
+#include "cmd/lockstepd/node/shards/shards_private.h"
+#include "store/migration.h"
+#include "store/prefixes.h"
+#include "store/recovery.h"
+#include "store/settings.h"
+
+/* Replies whether the group recovers, the version of the stored list, the text of the newest one, and the version of
+ * users, options and functions. */
+#define ROLL_CALL_SERVICE "shard.roll-call"
+#define SHARED_SERVICE "shared.get"
+#define RETRY_TICKS 10u /* after a round that has written to logs */
+#define WARN_TICKS 50u
+
+enum step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, SETTLE, RESUME };
+
+struct callee {
+    struct reconciler *reconciler;
+    unsigned number;
+};
+
+struct reconciler {
+    struct shards *shards;
+    struct shards_module module;
+    struct shard_service service;
+    struct callee callees[STORE_SHARDS_MAX];
+    enum step step;
+    unsigned calls; /* in flight */
+    unsigned rest_ticks, ticks;
+    /* Of the round */
+    uint64_t list_version;
+    uint64_t shared_version; /* the highest of the other shards */
+    struct store_verdict_round round;
+    struct store_verdict *verdict;
+    struct store_verdict_summary summary;
+    char failure[200]; /* "": none so far */
+};
+
+static struct store *store_of(const struct reconciler *r)
+{
+    return group_store(shards_group(r->shards));
+}
+
+static uint64_t own_shared_version(const struct reconciler *r)
+{
+    uint64_t version;
+
+    return store_setting_number(store_of(r), STORE_SHARED_VERSION_SETTING, &version) ? version : 0;
+}
+
+/* Do users, options and functions change in this group? */
+static bool is_source(const struct reconciler *r)
+{
+    return r->round.shard == 0 && shards_has_list(r->shards);
+}
+
+static void serve_cb(void *ctx, struct shard_answer *answer, const struct iovec *argv, unsigned argc)
+{
+    const struct reconciler *r = ctx;
+    const struct shard_list *list = shards_list(r->shards);
+    struct store_reply *reply = shard_answer_reply(answer);
+    char *text = list != NULL && shards_are_on(r->shards) ? malloc(SHARD_LIST_BYTES) : NULL;
+
+    (void)argv, (void)argc;
+    if (text != NULL) {
+        reply->ops->aggregate(reply, STORE_ARRAY, 4);
+        reply->ops->integer(reply, store_is_recovering(store_of(r)));
+        reply->ops->integer(reply, (int64_t)shard_list_stored_version(group_store(shards_group(r->shards->first))));
+        reply->ops->bulk(reply, text, shard_list_format(list, text));
+        reply->ops->integer(reply, (int64_t)own_shared_version(r));
+    }
+    free(text);
+    shard_answer_end(answer);
+}
+
+/* --- Replies ------------------------------------------------------------------------------------------------------ */
+
+static void fail(struct reconciler *r, unsigned number, struct iovec why)
+{
+    const struct shard *shard = shards_get(r->shards, number);
+
+    (void)snprintf(r->failure, sizeof r->failure, "shard %s: %.*s", shard != NULL ? shard->name : "?", (int)why.iov_len,
+                   (const char *)why.iov_base);
+}
+
+/* The first shard takes no list by gossip, but its copy may have missed one. */
+static void adopt_list(struct shards *shards, struct iovec text)
+{
+    struct shard_list *list = calloc(1, sizeof *list);
+
+    if (list != NULL && shard_list_parse(list, text)) {
+        free(shards->log.plan);
+        shards->log.plan = NULL;
+        directory_take_list(shards, list);
+    }
+    free(list);
+}
+
+static bool take(struct reply_reader *reader, enum reply_kind kind, struct reply_element *element)
+{
+    reply_next(reader, element);
+    return element->kind == kind;
+}
+
+/* These return NULL, or why the round fails. */
+static const char *hear_roll_call(struct reconciler *r, unsigned number, struct reply_reader *reader)
+{
+    struct reply_element recovers, version, list, shared;
+
+    if (!take(reader, REPLY_INTEGER, &recovers) || !take(reader, REPLY_INTEGER, &version) ||
+        !take(reader, REPLY_BULK, &list) || !take(reader, REPLY_INTEGER, &shared)) {
+        return "its reply is malformed";
+    }
+    if (is_source(r) && (uint64_t)version.integer > r->shards->directory->list.version) {
+        adopt_list(r->shards, list.text);
+    }
+    r->shared_version = (uint64_t)shared.integer > r->shared_version ? (uint64_t)shared.integer : r->shared_version;
+    r->round.lost |= (uint64_t)(recovers.integer != 0) << number;
+    if (recovers.integer != 0 && number < r->round.shard) {
+        return "it recovers first";
+    }
+    return (uint64_t)version.integer == r->list_version ? NULL : "it has another list of shards";
+}
+
+static const char *hear(struct reconciler *r, unsigned number, const struct reply_element *reply,
+                        struct reply_reader *rest)
+{
+    switch (r->step) {
+    case ROLL_CALL:
+        return reply->kind == REPLY_ARRAY && reply->n >= 4 ? hear_roll_call(r, number, rest) : "its reply is malformed";
+    case SHARED:
+        return reply->kind != REPLY_ARRAY ? NULL : "its users, options and functions are being copied";
+    case FENCE_OWN:
+    case FENCE:
+        return reply->kind == REPLY_BULK && store_verdict_hear(r->verdict, number, reply->text)
+                   ? NULL
+                   : "it was lost or recovered meanwhile";
+    default:
+        return NULL;
+    }
+}
+
+static void replied_cb(void *ctx, struct reply_reader *reader)
+{
+    const struct callee *callee = ctx;
+    struct reconciler *r = callee->reconciler;
+    struct reply_element reply;
+
+    assert(r->calls > 0);
+    r->calls--;
+    if (reader == NULL) {
+        fail(r, callee->number, arg_of("it has no leader that answers. Start its nodes, or recover it, too"));
+        return;
+    }
+    reply_next(reader, &reply);
+    const char *why = reply.kind != REPLY_ERROR ? hear(r, callee->number, &reply, reader) : NULL;
+    if (reply.kind == REPLY_ERROR || why != NULL) {
+        fail(r, callee->number, why != NULL ? arg_of(why) : reply.text);
+    }
+}
+
+/* --- Steps -------------------------------------------------------------------------------------------------------- */
+
+static void format_lost(uint64_t lost, char text[3 * STORE_SHARDS_MAX])
+{
+    size_t len = 0;
+
+    text[0] = '\0';
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        if ((lost >> number & 1) != 0) {
+            len += (size_t)snprintf(text + len, 3 * STORE_SHARDS_MAX - len, "%s%u", len > 0 ? "," : "", number);
+        }
+    }
+}
+
+static void call(struct reconciler *r, unsigned number)
+{
+    static_assert(STORE_VERDICT_WORDS <= MOVE_WORDS_MAX, "the words fit");
+    char lost[3 * STORE_SHARDS_MAX];
+    struct move_words words;
+
+    if (r->step == ROLL_CALL) {
+        move_words_init(&words, ROLL_CALL_SERVICE, NULL);
+    } else if (r->step == SHARED) {
+        move_words_init(&words, SHARED_SERVICE, NULL);
+        move_words_add_number(&words, own_shared_version(r));
+        move_words_add_number(&words, 0);
+    } else if (r->step == FENCE_OWN || r->step == FENCE) {
+        format_lost(r->round.lost, lost);
+        move_words_init(&words, STORE_SLOTS_COMMAND, "fence");
+        move_words_add_number(&words, r->round.ballot);
+        move_words_add(&words, arg_of(lost));
+    } else {
+        words.argc = store_verdict_command(r->verdict, number, words.argv);
+    }
+    struct shards *via = r->step == SHARED ? r->shards->first : r->shards;
+    if (shard_call(via, number, words.argv, words.argc, replied_cb, &r->callees[number])) {
+        r->calls++;
+    } else {
+        fail(r, r->round.shard, arg_of("out of memory"));
+    }
+}
+
+/* Only the source of users, options and functions has to ask all their copies. */
+static uint64_t callees_of(const struct reconciler *r)
+{
+    const uint64_t own = UINT64_C(1) << r->round.shard;
+
+    if (r->step == SHARED && !is_source(r)) {
+        return 1;
+    }
+    return r->step == FENCE_OWN || r->step == RESUME ? own : r->round.listed & ~own;
+}
+
+/* A living shard has every confirmed change. The copy may only seem newer, by writes that were never committed. */
+static void yield_shared_state(struct reconciler *r)
+{
+    struct move_words words;
+
+    if (r->round.lost == r->round.listed || r->shared_version == 0 || own_shared_version(r) <= r->shared_version) {
+        return;
+    }
+    move_words_init(&words, STORE_SETTINGS_COMMAND, "always");
+    move_words_add(&words, arg_of(STORE_SHARED_VERSION_SETTING));
+    move_words_add(&words, arg_of("number"));
+    move_words_add_number(&words, r->shared_version - 1);
+    (void)executor_command(group_executor(shards_group(r->shards)), words.argv, words.argc, EXECUTOR_DROP);
+    fail(r, 0, arg_of("it takes the users, options and functions of the others"));
+}
+
+static void begin_step(struct reconciler *r, enum step step)
+{
+    r->step = step;
+    if (step == FENCE_OWN && (r->verdict = store_verdict_new(&r->round)) == NULL) {
+        fail(r, r->round.shard, arg_of("out of memory"));
+        return;
+    }
+    if (step == SHARED && is_source(r)) {
+        yield_shared_state(r);
+    }
+    if (step == SETTLE) {
+        r->summary = store_verdict_decide(r->verdict);
+    }
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        if ((callees_of(r) >> number & 1) != 0) {
+            call(r, number);
+        }
+    }
+}
+
+/* The group begins with one voter, and clients' writes must not depend on one disk. With regions, votes follow the
+ * group's home by themselves. */
+static void promote_members(struct reconciler *r)
+{
+    struct replica *replica = group_replica(shards_group(r->shards));
+    struct replica_info info;
+    const char *why = "";
+
+    replica_info(replica, &info);
+    for (unsigned i = 0; i < info.n_servers && info.placement.home[0] == '\0'; i++) {
+        if (!info.servers[i].voter) {
+            (void)snprintf(r->failure, sizeof r->failure,
+                           "node %" PRIu64 " of this shard to get the data. Start it with --join, or remove it",
+                           info.servers[i].id);
+            if (replica_change(replica, REPLICA_PROMOTE, info.servers[i].id, "", &why) == REPLICA_OK) {
+                return;
+            }
+        }
+    }
+}
+
+static void begin_round(struct reconciler *r)
+{
+    struct env *env = group_env(shards_group(r->shards));
+    const unsigned own = shards_own(r->shards);
+
+    r->failure[0] = '\0';
+    r->shared_version = 0;
+    r->list_version = r->shards->directory->list.version;
+    r->round = (struct store_verdict_round){.ballot = env->ops->random(env) >> 8 | 1, .shard = own};
+    r->round.listed = r->round.lost = UINT64_C(1) << own;
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        r->round.listed |= (uint64_t)(shards_get(r->shards, number) != NULL) << number;
+    }
+    promote_members(r);
+    begin_step(r, ROLL_CALL);
+}
+
+static void end_round(struct reconciler *r)
+{
+    const char *group = group_name(shards_group(r->shards)), *colon = group[0] != '\0' ? ": " : "";
+
+    if (r->failure[0] == '\0') {
+        node_log(r->shards->node, LOG_LEVEL_WARNING,
+                 "%s%sthis shard has recovered: it serves %u slots from its copy, and %u without keys; %u slots of its "
+                 "copy belong to other shards",
+                 group, colon, r->summary.kept, r->summary.empty, r->summary.left);
+    } else if (r->ticks >= WARN_TICKS) {
+        node_log(r->shards->node, LOG_LEVEL_WARNING, "%s%sthe recovery waits for %s", group, colon, r->failure);
+        r->ticks = 0;
+    }
+    r->rest_ticks = r->step >= FENCE_OWN ? RETRY_TICKS : 0;
+    r->step = IDLE;
+    free(r->verdict);
+    r->verdict = NULL;
+}
+
+static void advance_cb(void *ctx)
+{
+    struct reconciler *r = ctx;
+
+    while (r->step != IDLE && r->calls == 0) {
+        if (r->step != RESUME && r->shards->directory->list.version != r->list_version) {
+            fail(r, 0, arg_of("it has changed the list of shards"));
+        }
+        if (r->failure[0] != '\0' || r->step == RESUME) {
+            end_round(r);
+        } else {
+            begin_step(r, r->step + 1);
+        }
+    }
+}
+
+/* The mover drops the leftovers. A group without prefixes would take the keys of all groups. */
+static bool is_due(const struct reconciler *r)
+{
+    const struct shards *shards = r->shards;
+
+    return store_is_recovering(store_of(r)) && replica_is_leader(group_replica(shards_group(shards))) &&
+           shards_are_on(shards) && shards->directory != NULL && shards->directory->list.version != 0 &&
+           store_leftover_keys(store_of(r)) == 0 &&
+           (shards->first->next == NULL || store_prefixes_digest(store_of(r)) != 0);
+}
+
+static void tick_cb(void *ctx)
+{
+    struct reconciler *r = ctx;
+
+    r->ticks += is_due(r);
+    if (r->rest_ticks > 0) {
+        r->rest_ticks--;
+    } else if (r->step == IDLE && is_due(r)) {
+        begin_round(r);
+    }
+    advance_cb(r);
+}
+
+static void free_cb(void *ctx)
+{
+    struct reconciler *r = ctx;
+
+    free(r->verdict);
+    free(r);
+}
+
+bool reconcile_attach(struct shards *shards)
+{
+    struct reconciler *r = calloc(1, sizeof *r);
+
+    if (r == NULL) {
+        return false;
+    }
+    r->shards = shards;
+    r->module = (struct shards_module){.ctx = r, .turn_end = advance_cb, .tick = tick_cb, .free = free_cb};
+    r->service = (struct shard_service){.name = ROLL_CALL_SERVICE, .ctx = r, .serve = serve_cb};
+    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
+        r->callees[number] = (struct callee){r, number};
+    }
+    shards_attach(shards, &r->module);
+    shard_serve(shards, &r->service);
+    return true;
+}

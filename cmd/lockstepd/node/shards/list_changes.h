@@ -1,0 +1,19 @@
+/* Reads and changes the whole list of shards, beyond shards.h. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_LIST_CHANGES_H
+#define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_LIST_CHANGES_H
+
+#include "cmd/lockstepd/node/shards/shard_list.h"
+
+/* The list as this node knows it, borrowed until the loop iteration ends. NULL: its shard is not listed. */
+const struct shard_list *shards_list(const struct shards *shards);
+/* For the leader of the first shard: the uuid and the members of `shard` take the place of those of a lost further
+ * shard. Otherwise as shards_put. */
+const char *shards_replace(struct shards *shards, const uint8_t lost[16], const struct shard *shard);
+
+#define SHARD_TOGETHER_IS_FIXED                                                                                        \
+    "ERR --together can change only while there is one shard: leave it out, or first remove the other shards"
+/* As shards_put. The second shard fixes the prefixes that stay together. Later, `together` is equal to them, or empty.
+ */
+const char *shards_put_together(struct shards *shards, const struct shard *shard, const struct together *together);
+
+#endif
