@@ -249,7 +249,9 @@ class Pair:
             elif steps[at][0] == "gone":
                 self.wait_gone(steps, at)
             elif steps[at][0] == "alive":
-                end += 0 if self.both_alive(steps[at][1]) else steps[at][2]
+                if not self.both_alive(steps[at][1]):
+                    self.wait_gone([("gone", steps[at][1], "always")], 0)  # one server may still have it
+                    end += steps[at][2]
             else:
                 self.walk(steps, at)
             at = end

@@ -154,6 +154,7 @@ int main(void)
 {
     Suite *suite = suite_create("many_words");
     TCase *tests = tcase_create("many_words");
+    tcase_set_timeout(tests, 20); /* TSan needs that, times the multiplier */
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, there_is_a_bound);
     tcase_add_test(tests, a_client_is_listed_once);
