@@ -84,7 +84,8 @@ def the_console_plots_the_hit_ratio_of_other_nodes_too():
 @test
 def reads_of_few_volatile_keys_count_among_many_persistent_ones():
     with Cluster(1, flags=["--maxmemory-policy", "volatile-lru"]) as cluster, cluster.leader().client() as client:
-        client.call("EVAL", "for i = 1, 150000 do redis.call('SET', 'p' .. i, 1) end", 0)
+        for part in range(30):
+            client.call("EVAL", "for i = 1, 5000 do redis.call('SET', 'p' .. (5000 * ARGV[1] + i), 1) end", 0, part)
         client.write_all([("SET", i, "v" * 8000, "EX", 9999) for i in range(1000)])
         client.call("CONFIG", "SET", "maxmemory", int(cluster.leader().info()["mem_logical"]) + 300000)
         read = range(0, 1000, 5)

@@ -46,6 +46,8 @@ END_TEST
 /* While it is on its way, the receiver hears of it. */
 START_TEST(a_frame_of_many_megabytes)
 {
+    /* Both ends share one loop, which a checksum of this frame stalls for seconds under TSan. */
+    config.idle_ms = config.unacked_ms = 600000;
     connect_pair();
     const size_t len = 50u * 1024 * 1024;
     char *data = malloc(len);
