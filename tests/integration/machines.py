@@ -34,13 +34,16 @@ mkdir /mnt/backup
 mount --bind "%(shared)s" /mnt/backup
 mount -t tmpfs none /usr/local
 mkdir -p /usr/local/bin
-# Another preset's programs appear in build/, and stay where they are: the repository's links point there.
+# Another preset's programs appear in build/. The directories of presets and packages stay where they are.
 if [ "%(build)s" != "%(root)s/build" ]; then
-    mkdir /mnt/build
+    mkdir /mnt/build /mnt/builds
+    mount --bind "%(root)s/build" /mnt/builds
     mount --bind "%(build)s" /mnt/build
     mount -t tmpfs none "%(root)s/build"
     ln -s /mnt/build/* "%(root)s/build"
-    [ -e "%(build)s" ] || ln -s /mnt/build "%(build)s"
+    for dir in /mnt/builds/*/; do
+        [ -e "%(root)s/build/$(basename "$dir")" ] || ln -s "$dir" "%(root)s/build"
+    done
 fi
 hostname host%(number)d
 ip link set lo up
