@@ -701,6 +701,7 @@ void group_turn_end(struct group *group)
     }
     executor_turn_end(group->executor);
     replica_turn_end(group->replica);
+    look_at_settings(group); /* of entries applied just now: once answered, a new limit holds for the next request */
     executor_flush(group->executor);
     end_work(&piece);
 }
