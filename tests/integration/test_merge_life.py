@@ -349,7 +349,7 @@ def a_voter_that_has_missed_the_end_and_the_return_of_a_region():
         us.start()
         wait_for(lambda: "us+" not in merge_groups(us), what="the node that returns to drop its merge group")
         wait_for(lambda: "Clients in us can't" in cluster.run("region", "status", code=3), what="a warning")
-        cluster.run("prefix", "merge", "m:")
+        cluster.run("prefix", "merge", "m:", "--without", str(late.id))
         new = merge_groups(us)["us+"]
 
         late.start()

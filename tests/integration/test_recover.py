@@ -6,8 +6,9 @@ import json
 import os
 import re
 import shutil
+import subprocess
 
-from cluster import HOST, Cluster, free_ports, release_ports, wait_for
+from cluster import HOST, Cluster, free_ports, lockstep_path, release_ports, wait_for
 from harness import expect, expect_equal, test
 from test_cli import lockstep
 from test_groups import damage, refusal, start_without, voters
@@ -446,12 +447,14 @@ def the_new_group_is_lost_too():
         address = "%s:%d" % (HOST, last.port)
 
         def followed():
-            lockstep("region", "recover", "--yes", "--wait", "0", "--addr", address)
             successor = group(last, "us").get("successor", {})
             return successor.get("source") if successor.get("runs") else None
 
-        source = wait_for(followed, what="the new group to run")
-        cluster.node(source).kill()
+        argv = [lockstep_path(), "region", "recover", "--yes", "--addr", address]
+        with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as command:
+            source = wait_for(followed, what="the new group to run")  # shown until `last` restarts, after all others
+            cluster.node(source).kill()
+            command.kill()
         wait_for(lambda: all(group(node, "us")["leader"] != source for node in cluster.live()), what="it to be missed")
         region(cluster, "recover", "--yes", "--without", str(source))
         for node in cluster.live():

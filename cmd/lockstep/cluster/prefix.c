@@ -44,6 +44,8 @@ static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
                                  "  --json                  print the list as one JSON object, also after a change\n"
                                  "  --with-keys             give: move the keys that exist, while clients use them.\n"
                                  "                          Without it, the prefix must be empty\n"
+                                 "  --without NODE          merge: don't wait for this node, even if writes pause.\n"
+                                 "                          A new merge group that only it has begins again\n"
                                  "  --yes                   merge: don't ask at a terminal\n"
                                  "  --help                  show this help\n"
                                  "\n"
@@ -53,6 +55,7 @@ static const char usage_text[] = "Usage: lockstep prefix [OPTION]... ACTION\n"
 struct prefix_options {
     struct seeds seeds;
     uint32_t wait_s;
+    char *without;
     bool json, yes, with_keys;
 };
 
@@ -291,6 +294,10 @@ static int merge(const struct prefix_options *o, int n, char **operands)
 {
     struct pursuit p = pursuit_of(o, JOB_PREFIX_MERGE, operands[0]);
 
+    const int code = pursuit_leave_out(&p, "prefix", o->without);
+    if (code != EXIT_OK) {
+        return code;
+    }
     warn_of_pattern(operands[0]);
     if (!o->yes && terminal_can_ask() && !is_agreed(operands[0])) {
         fputs("lockstep prefix: nothing was changed. --yes skips this question\n", stderr);
@@ -320,10 +327,13 @@ static int changed(struct prefix_options *o, int code)
 int command_prefix(int argc, char **argv)
 {
     struct prefix_options o = {.wait_s = 30};
-    const struct option_rule rules[] = {
-        {.name = "addr", .seeds = &o.seeds},         {.name = "wait", .u32 = &o.wait_s, .min = 0, .max = 86400},
-        {.name = "json", .flag = &o.json},           {.name = "yes", .flag = &o.yes},
-        {.name = "with-keys", .flag = &o.with_keys}, {.name = NULL}};
+    const struct option_rule rules[] = {{.name = "addr", .seeds = &o.seeds},
+                                        {.name = "wait", .u32 = &o.wait_s, .min = 0, .max = 86400},
+                                        {.name = "json", .flag = &o.json},
+                                        {.name = "yes", .flag = &o.yes},
+                                        {.name = "with-keys", .flag = &o.with_keys},
+                                        {.name = "without", .text = &o.without},
+                                        {.name = NULL}};
     const struct command_line line = {
         .usage = usage_text, .rules = rules, .operands = "ACTION", .operands_min = 1, .operands_max = 4};
     const int code = options_read(&line, argc, argv);

@@ -15,7 +15,7 @@ static bool is_given_up(const struct plan *p, uint64_t id)
 
 static enum verdict await_node(struct plan *p, enum job_reason reason, uint64_t id, const char *why)
 {
-    const bool takes_option = p->job.request.kind == JOB_REGION_RECOVER || p->job.request.kind == JOB_GROUP_ADD;
+    const bool takes_option = p->job.request.kind != JOB_GROUP_REPAIR && p->job.request.kind != JOB_REGION_REMOVE;
 
     (void)plan_wait(p, reason, "node %s does not answer%s", NAMED(p, id), why);
     (void)snprintf(p->job.advice, sizeof p->job.advice, ". If node %s is lost for good, %s %s", NAMED(p, id),

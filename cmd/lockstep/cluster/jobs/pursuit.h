@@ -19,6 +19,8 @@ struct pursuit {
     uint64_t told_ms;
 };
 
+/* Reads the node of --without, unless it is NULL. A plain id is in the shard of the seeds. Returns an exit code. */
+int pursuit_leave_out(struct pursuit *pursuit, const char *command, const char *node);
 /* The three steps below. True: the job is done. */
 bool pursuit_run(struct pursuit *pursuit);
 /* Draws the token. */

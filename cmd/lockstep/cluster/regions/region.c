@@ -50,15 +50,15 @@ static const char region_usage[] =
     "                     or --write-off\n"
     "\n"
     "The cluster runs add, recover and remove as jobs, also after Ctrl-C: lockstep job.\n"
-    "With shards, each action covers one shard after the other; with --without only the\n"
-    "shard of those nodes.\n" NODE_NAME_TEXT "\n" COMMON_OPTIONS_TEXT
+    "With shards, each action covers one shard after the other; recover --without only\n"
+    "the shard of those nodes.\n" NODE_NAME_TEXT "\n" COMMON_OPTIONS_TEXT
     "  --watch                 status: show it again every second, until Ctrl-C\n"
     "  --json                  print one JSON object: the status, also after a\n"
     "                          change; thaw: the frozen shares\n"
     "  --home REGION           recover: home of the new groups (default: the region with\n"
     "                          the most nodes)\n"
     "  --without NODE[,...]    recover: these nodes are lost, too, or their copies\n"
-    "                          can't be read\n"
+    "                          can't be read; add: don't wait for this one node\n"
     "  --to REGION             thaw: this region gets the shares; units that the lost\n"
     "                          region sold last may be sold again\n"
     "  --write-off             thaw: subtract the shares from the counters\n"
@@ -414,6 +414,10 @@ static int region_add(const struct region_options *o, const char *region, uint64
     struct pursuit p = pursuit_of(o, JOB_REGION_ADD, "", region);
 
     p.job.request.number = nodes;
+    const int code = pursuit_leave_out(&p, "region", o->without);
+    if (code != EXIT_OK) {
+        return code;
+    }
     if (!run_job(&p)) {
         return EXIT_FAILED;
     }
@@ -435,26 +439,18 @@ static int region_remove(const struct region_options *o, const char *region)
     return EXIT_OK;
 }
 
-/* Ids repeat: a node without the name of its shard is in the one that --addr names. */
 static int group_add(const struct region_options *o, const char *group, const char *home)
 {
     struct pursuit p = pursuit_of(o, JOB_GROUP_ADD, group, home);
-    struct node_name lost;
 
     if (strchr(group, '+') != NULL) {
         fputs("lockstep group: only merge groups have a '+' in their names: `lockstep prefix merge` adds them\n",
               stderr);
         return EXIT_FAILED;
     }
-    if (o->without != NULL) {
-        if (!node_name_parse("--without", o->without, &lost)) {
-            return EXIT_USAGE;
-        }
-        if (lost.shard[0] == '\0' && !shard_of_seeds_name("group", &o->seeds, o->timeout_ms, lost.shard)) {
-            return EXIT_FAILED;
-        }
-        node_set_add(&p.job.without, lost.id);
-        memcpy(p.job.without_shard, lost.shard, sizeof lost.shard);
+    const int code = pursuit_leave_out(&p, "group", o->without);
+    if (code != EXIT_OK) {
+        return code;
     }
     if (!run_job(&p)) {
         return EXIT_FAILED;

@@ -53,7 +53,7 @@ static bool propose(struct change *c, struct call *call, struct job_table *table
     job->progress_s = (uint64_t)time(NULL);
     c->is_proposed = job_table_write(table, node_number_of(table->node, c->group), job);
     if (!c->is_proposed) {
-        call_error(call, "ERR the job can't be recorded: it is too large, or memory is short");
+        call_error(call, "ERR the job can't be recorded: it is too large, or too many jobs are running");
     }
     return !c->is_proposed;
 }

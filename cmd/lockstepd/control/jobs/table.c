@@ -159,7 +159,8 @@ bool job_table_write(struct job_table *t, unsigned g, struct job *job)
     const struct iovec argv[] = {arg_of(STORE_SETTINGS_COMMAND), arg_of("always"), arg_of(name), arg_of("text"),
                                  arg_of(record)};
     t->shelves[g].writing_until_us = group_now_us(group) + WRITE_US_MAX;
-    return executor_command(group_executor(group), argv, 5, EXECUTOR_DROP);
+    (void)executor_command(group_executor(group), argv, 5, EXECUTOR_DROP); /* a stopping node loses it */
+    return true;
 }
 
 void job_table_fini(struct job_table *t)

@@ -40,7 +40,7 @@ bool job_table_next(const struct job_table *table, struct job_cursor *cursor);
 /* True if this node leads the group, and has applied all changes of its records. */
 bool job_table_may_write(struct job_table *table, unsigned group);
 /* Proposes the next version of a job, and sets its `version`, its `cluster`, and the id of a new one. False: it is too
- * large, or out of memory. */
+ * large, or all slots hold running jobs. A proposal may be lost, so look for the version in the table. */
 bool job_table_write(struct job_table *table, unsigned group, struct job *job);
 void job_table_fini(struct job_table *table);
 
