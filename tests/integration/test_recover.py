@@ -14,6 +14,7 @@ from test_cli import lockstep
 from test_groups import damage, refusal, start_without, voters
 from test_hostile_server import HostileServer, bulk
 from test_members import Joiner, member
+from test_merge_life import run_in_pieces
 
 REGIONS = ("eu", "us", "asia")
 THREE_IN_EU = ("eu", "us", "asia", "eu", "eu")
@@ -153,8 +154,8 @@ def a_recovery_that_is_interrupted_goes_on():
         eu = cluster.nodes[0]
         eu.call("SET", "us:key", "value")
         lose(cluster, "us")
-        words = ("region", "recover", "--yes", "--wait", "0", "--addr", "%s:%d" % (HOST, eu.port))
-        wait_for(lambda: lockstep(*words).returncode == 0, what="the last step")
+        code, said = run_in_pieces(cluster, cluster.live(), "region", "recover", "--yes")
+        expect_equal(code, 0, said)
         cluster.wait_serving()  # an earlier run may have told the last node to restart
         for node in cluster.live():
             expect_equal(node.call("GET", "us:key"), b"value", "the key at %r" % node)
