@@ -1,0 +1,23 @@
+/* The option --without of the commands that add groups. */
+#include "cmd/lockstep/cluster/jobs/pursuit.h"
+#include "cmd/lockstep/cluster/view/node_name.h"
+#include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/lockstep/command.h"
+
+int pursuit_leave_out(struct pursuit *p, const char *command, const char *node)
+{
+    struct node_name lost;
+
+    if (node == NULL) {
+        return EXIT_OK;
+    }
+    if (!node_name_parse("--without", node, &lost)) {
+        return EXIT_USAGE;
+    }
+    if (lost.shard[0] == '\0' && !shard_of_seeds_name(command, &p->seeds, (unsigned)p->job.timeout_ms, lost.shard)) {
+        return EXIT_FAILED;
+    }
+    node_set_add(&p->job.without, lost.id);
+    memcpy(p->job.without_shard, lost.shard, sizeof lost.shard);
+    return EXIT_OK;
+}
