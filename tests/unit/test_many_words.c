@@ -154,7 +154,9 @@ int main(void)
 {
     Suite *suite = suite_create("many_words");
     TCase *tests = tcase_create("many_words");
-    tcase_set_timeout(tests, 20); /* TSan needs that, times the multiplier */
+#ifdef __SANITIZE_THREAD__
+    tcase_set_timeout(tests, 20);
+#endif
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, there_is_a_bound);
     tcase_add_test(tests, a_client_is_listed_once);

@@ -181,7 +181,7 @@ static bool has_level(const struct call *call, const struct job *job)
 
     for (unsigned i = 1; i < STORE_SHARDS_MAX && has && !job_is_in_one_shard(job); i++) {
         const struct shard *shard = shards_get(call->session->owner->shards, i);
-        has = shard == NULL || shard->level == 0 || shard->level >= JOB_LEVEL;
+        has = shard == NULL || shard->level >= JOB_LEVEL;
     }
     return has;
 }

@@ -213,6 +213,7 @@ static enum stage record(struct job_runner *j)
     return job_table_write(&j->table, r->group, &r->job) ? CONFIRM : END;
 }
 
+/* If the runner's proposal is lost, a cancellation or a repeated command may take its version. */
 static bool is_recorded(const struct job_runner *j)
 {
     const struct job_round *r = j->round;
@@ -220,7 +221,8 @@ static bool is_recorded(const struct job_runner *j)
 
     while (job_table_next(&j->table, &at) && (at.group != r->group || at.job->id != r->job.id)) {
     }
-    return at.job != NULL && at.job->version == r->job.version;
+    return at.job != NULL && at.job->version == r->job.version && at.job->state == r->job.state &&
+           strcmp(at.job->token, r->job.token) == 0;
 }
 
 /* False: the stage waits. */
