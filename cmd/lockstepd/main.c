@@ -21,7 +21,7 @@
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/descriptors.h"
 #include "cmd/lockstepd/node/groups/lost/failures.h"
-#include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/certificates.h"
 #include "cmd/lockstepd/node/founding/twin.h"
 #include "cmd/lockstepd/node/join.h"

@@ -9,39 +9,36 @@
 #include "cmd/lockstepd/console/document.h"
 #include "cmd/lockstepd/console/health_poll.h"
 #include "cmd/lockstepd/console/overview.h"
+#include "cmd/lockstepd/control/control.h"
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/node/backups/notices.h"
 #include "cmd/lockstepd/node/merge/list_snapshot.h"
-#include "cmd/lockstepd/control/balancer/balancer.h"
-#include "cmd/lockstepd/control/move/move.h"
-#include "cmd/lockstepd/control/reconcile.h"
 #include "cmd/lockstepd/node/shards/transaction_links.h"
-#include "cmd/lockstepd/control/copies/copies.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/session/shards/relay/relay.h"
-#include "cmd/lockstepd/control/balancer/reporter.h"
 
 static bool attach_cb(struct sessions *sessions)
 {
-    for (struct shards *at = sessions->shards; at != NULL; at = shards_next(at)) {
-        struct mover *mover = mover_attach(at);
-        if (mover == NULL || !reporter_attach(at, mover) || !reconcile_attach(at) || !transaction_links_attach(at)) {
-            return false;
-        }
-        sessions->movers[node_number_of(sessions->node, shards_group(at))] = mover;
+    bool is_attached = control_attach(sessions);
+
+    for (struct shards *at = sessions->shards; at != NULL && is_attached; at = shards_next(at)) {
+        is_attached = transaction_links_attach(at);
     }
-    sessions->balancer = balancer_attach(sessions->node);
     sessions->overview->poll = health_poll_attach(sessions->shards, sessions->loop, document_write_report, sessions);
     sessions->notices = notices_new(sessions->node, sessions->loop);
-    sessions->jobs = job_runner_attach(sessions);
-    return sessions->jobs != NULL && sessions->notices != NULL && sessions->balancer != NULL &&
-           sessions->overview->poll != NULL && redirects_attach(sessions) && copies_attach(sessions) &&
+    return is_attached && sessions->notices != NULL && sessions->overview->poll != NULL && redirects_attach(sessions) &&
            relay_attach(sessions) && forward_attach(sessions) && list_snapshot_attach(sessions->node);
+}
+
+static void turn_end_cb(void *sessions)
+{
+    control_turn_end(((struct sessions *)sessions)->control);
 }
 
 static void tick_cb(struct sessions *sessions)
 {
+    control_follow_new_groups(sessions);
     notices_tick(sessions->notices);
     overview_tick(sessions);
 }
@@ -63,6 +60,7 @@ struct sessions *wiring_new(void (*stop)(void *ctx), void *ctx)
     struct sessions *sessions = sessions_new(&(struct sessions_hooks){.commands = &own_commands,
                                                                       .attach = attach_cb,
                                                                       .tick = tick_cb,
+                                                                      .turn_end = turn_end_cb,
                                                                       .figures = figures_cb,
                                                                       .job_frame = job_frame_cb,
                                                                       .close_when_answered = acl_close_when_answered,

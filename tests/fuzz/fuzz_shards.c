@@ -5,6 +5,8 @@
  * This file stands for the node, its group and its links. */
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/prefixes/conversion.h"
+#include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/links/shard_hello.h"
@@ -231,6 +233,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     store = store != NULL ? store : store_new(&(struct store_config){0});
     check(shards != NULL && store != NULL);
+    check(conversion_attach(shards) && prefix_copy_attach(shards));
     check_hello(data, size);
     name_nodes();
     shards_attach(shards, &module);

@@ -13,7 +13,7 @@
 
 #include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
-#include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/limits/memory_budget.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/merge/merging.h"

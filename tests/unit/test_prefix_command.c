@@ -1,7 +1,7 @@
 /* LOCKSTEP PREFIX: what an operator is told while a prefix changes hands. All groups of the fake node share one store.
  */
-#include "cmd/lockstepd/node/groups/lost/inheritance.h"
-#include "cmd/lockstepd/node/groups/prefixes.h"
+#include "cmd/lockstepd/control/regions/inheritance.h"
+#include "cmd/lockstepd/control/prefixes/opening.h"
 #include "store/prefixes.h"
 #include "store/snapshot.h"
 #include "tests/unit/fake_node.h"
@@ -199,7 +199,7 @@ END_TEST
 
 #define UUID "00112233445566778899aabbccddeeff"
 
-static struct node_prefixes prefixes;
+static struct openings prefixes;
 
 static void setup_lone(void)
 {
@@ -207,7 +207,7 @@ static void setup_lone(void)
     fake_has_regions = true;
     fake_setup();
     client_open(&a, 1);
-    node_prefixes_init(&prefixes, NULL);
+    openings_init(&prefixes, NULL);
 }
 
 /* The group orders was added, and runs, while this node was down. */
@@ -221,10 +221,10 @@ static void add_orders(void)
 
 START_TEST(the_only_group_forgets_prefixes)
 {
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     ck_assert_str_eq(fake_change, "");
     apply((const char *[]){"lockstep.prefix", "first", "order:", "orders"}, 4);
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     fake_end_change("lockstep.prefix only", NULL, 0);
 }
 END_TEST
@@ -234,7 +234,7 @@ START_TEST(a_node_that_lacks_an_added_group_keeps_prefixes)
 {
     add_orders();
     apply((const char *[]){"lockstep.prefix", "first", "order:", "orders"}, 4);
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     ck_assert_str_eq(fake_change, "");
     assert_listed("$6\r\norders\r\n$7\r\nunknown\r\n");
     client_assert(&a, "LOCKSTEP PREFIX GIVE order: eu",
@@ -248,7 +248,7 @@ END_TEST
 START_TEST(a_node_that_lacks_an_added_group_prepares_the_first_one)
 {
     add_orders();
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     fake_end_change("lockstep.prefix first orders: orders", NULL, 0);
 }
 END_TEST
@@ -259,7 +259,7 @@ START_TEST(settings_of_another_cluster_keep_no_prefixes)
     fake_has_regions = false;
     add_orders();
     apply((const char *[]){"lockstep.prefix", "first", "order:", "orders"}, 4);
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     fake_end_change("lockstep.prefix only", NULL, 0);
 }
 END_TEST
@@ -284,19 +284,19 @@ START_TEST(a_prefix_is_not_opened_from_a_copy_that_has_dropped_its_receipts)
     fake_n_groups = 2;
     fake_groups[0].store = giver;
     apply((const char *[]){"lockstep.prefix", "first", "", "eu"}, 4);
-    node_prefixes_init(&prefixes, NULL);
+    openings_init(&prefixes, NULL);
     store_displace(giver, loaded);
     fake_groups[0].lacks_content = true;
-    node_prefixes_turn_end(&prefixes);
+    openings_turn_end(&prefixes);
     ck_assert_str_eq(fake_change, "");
     store_replace(giver, loaded);
     fake_groups[0].lacks_content = false;
-    node_prefixes_turn_end(&prefixes);
+    openings_turn_end(&prefixes);
     ck_assert_mem_eq(fake_change, "lockstep.receipts ", 18);
 
     prefixes.at[1].cursor = 7; /* as in a large table, while those receipts are on their way */
     fake_groups[0].lacks_content = true;
-    node_prefixes_turn_end(&prefixes);
+    openings_turn_end(&prefixes);
     ck_assert_uint_eq(prefixes.at[1].cursor, 0);
     fake_groups[0].lacks_content = false;
     fake_groups[0].store = NULL;
@@ -308,7 +308,7 @@ START_TEST(a_group_that_has_dropped_its_keys_is_not_new)
 {
     fake_groups[0].lacks_content = true;
     add_orders();
-    node_prefixes_tick(&prefixes);
+    openings_tick(&prefixes);
     ck_assert_str_eq(fake_change, "");
     fake_groups[0].lacks_content = false;
 }

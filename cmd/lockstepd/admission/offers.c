@@ -7,7 +7,7 @@
 #include "cmd/lockstepd/admission/gate.h"
 #include "cmd/lockstepd/admission/named.h"
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/node/groups/region_name.h"
 #include "cmd/lockstepd/node/spare/offer.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/sessions.h"

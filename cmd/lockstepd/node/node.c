@@ -23,12 +23,9 @@
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/groups.h"
 #include "cmd/lockstepd/node/members.h"
-#include "cmd/lockstepd/node/merge/heirs.h"
 #include "cmd/lockstepd/node/merge/merging.h"
-#include "cmd/lockstepd/node/naming/naming.h"
 #include "cmd/lockstepd/node/limits/cores.h"
 #include "cmd/lockstepd/node/limits/memory.h"
-#include "cmd/lockstepd/node/groups/prefixes.h"
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "cmd/lockstepd/node/links/shard_links.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
@@ -45,8 +42,6 @@ struct node {
     struct node_sessions sessions;
     struct log *log;
     struct groups *groups;
-    struct naming naming;
-    struct node_prefixes prefixes;
     struct merging *merging; /* NULL: there are no merge groups */
     struct shards *shards;
     struct shard_links *shard_links;
@@ -245,7 +240,7 @@ static void turn_end_cb(uv_prepare_t *handle)
     if (node_memory_inherit(&node->memory)) {
         node_config_changed(node);
     }
-    node_prefixes_turn_end(&node->prefixes);
+    node->sessions.turn_end(node->sessions.ctx);
     merging_turn_end(node->merging);
     shards_turn_end(node->shards);
     groups_turn_end(node->groups, node->watch.figures.last_cpu);
@@ -285,10 +280,7 @@ static void cron_cb(uv_timer_t *handle)
     struct node *node = handle->data;
 
     groups_tidy(node->groups);
-    naming_tick(&node->naming, node);
-    node_prefixes_tick(&node->prefixes);
     merging_tick(node->merging);
-    heirs_tick(node);
     shards_tick(node->shards);
     if (merge_group_own(node) != NULL) {
         settings_changed_cb(node);
@@ -589,7 +581,6 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
         error = listen_on_unixsocket(node);
     }
     if (error == START_OK) {
-        node_prefixes_init(&node->prefixes, node);
         open_handles(node);
         node_log(node, 2, "serving clients on %s:%u%s, data in %s", config->host, config_client_port(config),
                  config->port == 0 ? " with TLS" : "", config->dir);

@@ -54,6 +54,8 @@ struct node_sessions {
     size_t (*query)(void *ctx, const void *frame, size_t len, const struct tls *tls, void *answer);
     /* The leader or the term of some group may be another. */
     void (*leaders_changed)(void *ctx);
+    /* A loop iteration ends. The groups merge and propose afterwards. */
+    void (*turn_end)(void *ctx);
     void *ctx;
 };
 

@@ -197,7 +197,7 @@ void upstreams_tick(struct router_queue *q)
 
 static void send_head(struct upstream *u, struct forward_head head)
 {
-    /* The first group has no name here, since shards take its name one after the other (node/naming/naming.h). */
+    /* The first group has no name here, since shards take its name one after the other (control/regions/naming.h). */
     const char *name = u->group != node_first_group(u->queue->router->config.node) ? group_name(u->group) : "";
 
     head.protocol = u->protocol;

@@ -6,7 +6,6 @@
 
 #include "cmd/lockstepd/calls/table.h"
 #include "cmd/lockstepd/node/census.h"
-#include "cmd/lockstepd/node/groups/lost/renewal.h"
 #include "cmd/lockstepd/node/links/deliver.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/waiting/block.h"
@@ -122,17 +121,6 @@ static void close_gone(struct sessions *owner)
     }
 }
 
-/* A region that was lost has returned: its nodes take copies of the new groups by themselves. */
-static void follow_new_groups(struct sessions *owner)
-{
-    const char *waits;
-
-    if (!owner->restarts && renewal_needs_nobody(owner->node) &&
-        renewal_begin(owner->node, &waits) == RENEWAL_RESTART) {
-        sessions_restart(owner);
-    }
-}
-
 static void cron_cb(uv_timer_t *timer)
 {
     struct sessions *owner = timer->data;
@@ -149,7 +137,6 @@ static void cron_cb(uv_timer_t *timer)
     cut_off_tick(owner);
     subscriptions_tick(owner->subscriptions);
     trackings_trim(owner->trackings);
-    follow_new_groups(owner);
     rights_tick(owner->rights);
     audit_tick(owner);
     owner->hooks.tick(owner);
@@ -247,6 +234,7 @@ void sessions_callbacks(struct sessions *sessions, struct node_sessions *callbac
         .figures = figures_cb,
         .waiter = waiter_cb,
         .linked = linked_cb,
+        .turn_end = sessions->hooks.turn_end,
         .leaders_changed = leaders_changed_cb,
         .ctx = sessions,
     };

@@ -20,6 +20,7 @@
 
 struct client_request;
 struct collection;
+struct control;
 struct job_runner;
 struct notices;
 struct overview;
@@ -34,6 +35,7 @@ struct sessions_hooks {
     const struct own_commands *commands;       /* borrowed */
     bool (*attach)(struct sessions *sessions); /* to a node. False: out of memory */
     void (*tick)(struct sessions *sessions);   /* every second */
+    void (*turn_end)(void *sessions);          /* as in node_sessions */
     bool (*figures)(struct sessions *sessions, uint64_t peer, const void *frame, size_t len); /* as in node_sessions */
     /* A frame of JOBS_CHANNEL. False: it is malformed. */
     bool (*job_frame)(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame);
@@ -95,6 +97,7 @@ struct sessions {
     bool restarts; /* the node stops in order to start again */
     /* State of the layers above, which create and free it. */
     struct snapshot_holds *snapshot_holds; /* snapshots that clients are reading */
+    struct control *control;
     struct job_runner *jobs;
     struct notices *notices;       /* of backup services: node/backups/notices.h */
     struct overview *overview;     /* of all nodes: console/overview.h */

@@ -12,7 +12,7 @@ void uuid_format(const uint8_t uuid[16], char text[UUID_TEXT_BYTES]);
 bool uuid_parse(const char *text, uint8_t uuid[16]);
 
 /* The file `uuid` of a group's folder: the group's uuid, and the number of this copy. It is there if the copy was made
- * while the cluster ran (node/groups/lost/renewal.h). Both functions block. False: there is no such file, or errno says
+ * while the cluster ran (control/regions/renewal.h). Both functions block. False: there is no such file, or errno says
  * why.
  */
 bool uuid_file_read(const char *folder, uint8_t uuid[16], unsigned *copy);

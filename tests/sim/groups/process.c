@@ -6,7 +6,7 @@
 
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/node/address.h"
-#include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/control/regions/renewal.h"
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "cmd/lockstepd/session/shards/redirect.h"
 #include "cmd/lockstepd/wiring.h"

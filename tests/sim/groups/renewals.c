@@ -1,4 +1,4 @@
-/* Scenarios in which nodes restart to get new copies of groups (cmd/lockstepd/node/groups/lost/renewal.h). They send
+/* Scenarios in which nodes restart to get new copies of groups (cmd/lockstepd/control/regions/renewal.h). They send
  * the commands that the command line sends. Most of these starts crash before one of their changes to the folders. */
 #include <stdio.h>
 #include <string.h>

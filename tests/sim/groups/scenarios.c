@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/lockstepd/node/groups/giving.h"
+#include "cmd/lockstepd/control/prefixes/giving.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/prefixes.h"
 #include "tests/sim/groups/steps.h"

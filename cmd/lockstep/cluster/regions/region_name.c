@@ -1,4 +1,4 @@
-/* The leader of each shard records the name, and does the rest by itself (cmd/lockstepd/node/naming/naming.h). */
+/* The leader of each shard records the name, and does the rest by itself (cmd/lockstepd/control/regions/naming.h). */
 #include <stdio.h>
 
 #include "cmd/lockstep/cluster/regions/region_name.h"

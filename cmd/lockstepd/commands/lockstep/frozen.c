@@ -1,4 +1,5 @@
-/* LOCKSTEP FROZEN: the shares of bounded counters that retired origins hold, and who gets them (node/merge/heirs.h).
+/* LOCKSTEP FROZEN: the shares of bounded counters that retired origins hold, and who gets them
+ * (control/regions/heirs.h).
  *
  *   LIST                  a line "ORIGIN REGION UNITS STATE" for each origin that holds units. REGION is "-" if it is
  *                         not known. STATE is `frozen`, or `thawing` once it is decided who gets them
@@ -10,7 +11,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
-#include "cmd/lockstepd/node/merge/heirs.h"
+#include "cmd/lockstepd/control/regions/heirs.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/members/region.h"

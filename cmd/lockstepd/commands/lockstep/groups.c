@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/session/session.h"
 #include "consensus/members/replacement.h"
 

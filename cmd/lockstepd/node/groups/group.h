@@ -149,7 +149,7 @@ const struct group_history *group_history(const struct group *group);
 bool group_is_joined(const struct group *group);
 /* 0 until the replica is open, and for NULL. */
 uint64_t group_term(const struct group *group);
-/* The cluster gets its first region (node/naming/naming.h). */
+/* The cluster gets its first region (control/regions/naming.h). */
 void group_take_name(struct group *group, const char *name);
 
 /* True if the log has unapplied entries that are committed, or that this node may have applied before it restarted. */

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "cmd/lockstepd/node/merge/conversion/conversion.h"
 #include "store/recovery.h"
 
 /* As on a link: a single frame may be larger. */
@@ -45,8 +44,7 @@ struct shards *shards_new(struct node *node)
     shards->has_changed = true; /* the modules learn whether this node begins outside */
     list_init(&shards->loopback);
     shards->calls = shard_calls_attach(shards);
-    shards->conversion = shards->calls != NULL ? conversion_attach(shards) : NULL;
-    if (shards->conversion == NULL || !prefix_copy_attach(shards)) {
+    if (shards->calls == NULL) {
         shards_free(shards);
         return NULL;
     }
@@ -101,11 +99,26 @@ const uint8_t *shards_uuid(const struct shards *shards)
     return shards->first->has_lost_uuid ? shards->first->lost_uuid : group_uuid(shards_group(shards->first));
 }
 
+bool shards_is_further(const struct shards *shards)
+{
+    return shard_uuid_is_further(shards_uuid(shards));
+}
+
 void shards_attach(struct shards *shards, struct shards_module *module)
 {
     assert(module->channel < SHARD_CHANNELS);
     module->next = shards->modules;
     shards->modules = module;
+}
+
+void *shards_find(const struct shards *shards, void (*tick)(void *ctx))
+{
+    const struct shards_module *module = shards->modules;
+
+    while (module->tick != tick) {
+        module = module->next;
+    }
+    return module->ctx;
 }
 
 void shards_attach_all(struct shards *shards, struct shards_module modules[CONFIG_GROUPS_MAX])
@@ -412,7 +425,7 @@ static void end_turn(struct shards *shards)
     if (shards->own != SHARD_UNLISTED || shards_are_on(shards)) {
         EACH_MODULE(shards, turn_end)
     }
-    conversion_turn_end(shards->conversion);
+    EACH_MODULE(shards, any_turn_end)
     if (shards->log.is_due) {
         directory_log_write(shards);
     }

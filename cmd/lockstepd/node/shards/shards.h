@@ -24,6 +24,8 @@ struct shards *shards_next(const struct shards *shards);
 struct shards *shards_of(const struct shards *shards, const struct group *group);
 struct group *shards_group(const struct shards *shards);
 struct node *shards_node(const struct shards *shards);
+/* False in the first shard, and without shards. */
+bool shards_is_further(const struct shards *shards);
 /* Names this node's shard: the uuid of its first group, or of the lost one that this has replaced. 16 bytes. */
 const uint8_t *shards_uuid(const struct shards *shards);
 
@@ -128,15 +130,18 @@ struct shards_module {
     void (*linked)(void *ctx, struct shard_peer peer, bool connected);
     /* Shards were turned on or off, or the list, a leader, an owner, an own slot or a prefix has changed. */
     void (*changed)(void *ctx);
-    void (*turn_end)(void *ctx); /* before the group proposes; only while shards are on, or this one is listed */
-    void (*tick)(void *ctx);     /* every 100 ms or so, also while shards are off */
-    bool (*is_busy)(void *ctx);  /* the node is about to stop: should it wait for this module? */
-    void (*stop)(void *ctx);     /* the node stops, and the group is still there. Only `free` follows */
+    void (*turn_end)(void *ctx);     /* before the group proposes; only while shards are on, or this one is listed */
+    void (*any_turn_end)(void *ctx); /* after that, also while shards are off */
+    void (*tick)(void *ctx);         /* every 100 ms or so, also while shards are off */
+    bool (*is_busy)(void *ctx);      /* the node is about to stop: should it wait for this module? */
+    void (*stop)(void *ctx);         /* the node stops, and the group is still there. Only `free` follows */
     void (*free)(void *ctx);
     /* private */
     struct shards_module *next;
 };
 void shards_attach(struct shards *shards, struct shards_module *module);
+/* The context of the module with this callback, which must be attached. */
+void *shards_find(const struct shards *shards, void (*tick)(void *ctx));
 /* Attach modules[0] for the first group. The others are filled in, so that it is told of changes in all groups. */
 void shards_attach_all(struct shards *shards, struct shards_module modules[CONFIG_GROUPS_MAX]);
 

@@ -6,7 +6,6 @@
  *   directory_log.c   what leaders write to their logs
  *   list_check.c      whether the list is current
  *   seed.c            how shards find each other at new addresses
- *   prefix_copy.c     how further shards get the prefixes
  *   calls.c           calls to leaders */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
 #define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_SHARDS_PRIVATE_H
@@ -102,8 +101,6 @@ struct shards {
     struct shard_confirmation confirmation; /* only in `first` */
     struct list_check list_check;
     struct shard_calls *calls;
-    struct prefix_copy *prefix_copy;
-    struct conversion *conversion;
     struct list loopback; /* frames to this node itself */
     uint64_t loopback_bytes;
     bool is_stopped;
@@ -112,11 +109,6 @@ struct shards {
 static inline bool shards_has_list(const struct shards *shards)
 {
     return shards == shards->first;
-}
-
-static inline bool shards_is_further(const struct shards *shards)
-{
-    return shard_uuid_is_further(shards_uuid(shards));
 }
 
 static inline bool shards_is_self(const struct shards *shards, struct shard_peer peer)
@@ -178,11 +170,6 @@ void gossip_tick(struct shards *shards);
 /* If this node leads, propose what its store lacks. */
 void directory_log_write(struct shards *shards);
 void directory_log_tick(struct shards *shards);
-
-/* --- prefix_copy.c ------------------------------------------------------------------------------------------------ */
-
-/* Attaches itself. False: out of memory. */
-bool prefix_copy_attach(struct shards *shards);
 
 /* --- calls.c ------------------------------------------------------------------------------------------------------ */
 

@@ -6,7 +6,6 @@
 
 #include "cmd/files/merge_uuid.h"
 #include "cmd/lockstepd/node/groups/additions.h"
-#include "cmd/lockstepd/node/merge/endings.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
 
@@ -240,5 +239,4 @@ void successors_tick(struct node *node)
         }
         group_retire_for_good(group); /* until now it may have been retired until the next start */
     }
-    endings_tick(node);
 }

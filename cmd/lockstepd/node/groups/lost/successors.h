@@ -8,7 +8,7 @@
  *   followers-of-NEWUUID  "yes"           the new group runs: all other nodes follow it
  *
  * A merge group whose region is gone *ends*: its successor is a tombstone (cmd/files/merge_uuid.h), which never runs.
- * Nodes drop their copies (node/merge/endings.h). A group that is added under the same name follows the tombstone.
+ * Nodes drop their copies (control/regions/endings.h). A group that is added under the same name follows the tombstone.
  *
  * Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_SUCCESSORS_H
@@ -41,7 +41,7 @@ void successor_follow(struct group *group, uint8_t uuid[16], char home[CONFIG_RE
 bool successor_is_followed(struct group *group, const uint8_t uuid[16]);
 /* Are both the same group, or has the group `late` taken the place of the group `early`, directly or after others? */
 bool successor_comes_after(struct node *node, const uint8_t early[16], const uint8_t late[16]);
-/* Now and then, and before a group opens a prefix: retire the copies of groups that were lost, and their origins. */
+/* Now and then, and before a group opens a prefix: retire the copies of groups that were lost. */
 void successors_tick(struct node *node);
 
 enum successor_step { SUCCESSOR_CLOSE, SUCCESSOR_SOURCE, SUCCESSOR_FOLLOW };

@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/control/regions/naming.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
  *                       +-- the prefix is away --------------------+
  *
  * An error ends the attempt in any phase. Its marker then causes another one, for which nobody asks. */
-#include "cmd/lockstepd/node/merge/conversion/conversion.h"
+#include "cmd/lockstepd/control/prefixes/conversion.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -14,11 +14,10 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/node/groups/giving.h"
-#include "cmd/lockstepd/node/merge/conversion/worker.h"
+#include "cmd/lockstepd/control/prefixes/giving.h"
+#include "cmd/lockstepd/control/prefixes/worker.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/calls.h"
-#include "cmd/lockstepd/node/shards/shards_private.h"
 
 /* The freeze covers two commits of the giver, one in each merge group, and a round trip between regions. */
 #define FREEZE_TIMEOUTS 8u
@@ -282,8 +281,10 @@ static void run_giving(struct conversion *c)
     }
 }
 
-void conversion_turn_end(struct conversion *c)
+static void turn_end_cb(void *ctx)
 {
+    struct conversion *c = ctx;
+
     worker_turn_end(c->worker);
     if (c->phase == PHASE_IDLE) {
         return;
@@ -445,7 +446,7 @@ static void stop_cb(void *ctx)
     fail(ctx, arg_of(ERROR_STOPPING));
 }
 
-struct conversion *conversion_attach(struct shards *shards)
+bool conversion_attach(struct shards *shards)
 {
     struct worker *worker = worker_attach(shards);
     struct conversion *c = worker != NULL ? calloc(1, sizeof *c) : NULL;
@@ -453,13 +454,14 @@ struct conversion *conversion_attach(struct shards *shards)
     if (c != NULL) {
         c->shards = shards;
         c->worker = worker;
-        c->module = (struct shards_module){.ctx = c, .tick = tick_cb, .stop = stop_cb, .free = free};
+        c->module = (struct shards_module){
+            .ctx = c, .any_turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free};
         shards_attach(shards, &c->module);
     }
-    return c;
+    return c != NULL;
 }
 
 struct conversion *conversion_of(const struct shards *shards)
 {
-    return shards->conversion;
+    return shards_find(shards, tick_cb);
 }

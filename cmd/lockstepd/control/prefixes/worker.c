@@ -1,6 +1,6 @@
 /* Nothing is retried: a command whose outcome is unknown fails the attempt. A batch is sent only when the one before it
  * has been applied, so the changes of a key keep their order. */
-#include "cmd/lockstepd/node/merge/conversion/worker.h"
+#include "cmd/lockstepd/control/prefixes/worker.h"
 
 #include <inttypes.h>
 #include <stdio.h>

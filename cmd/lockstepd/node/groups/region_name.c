@@ -1,7 +1,7 @@
 /* The setting that records the name (naming.h). */
 #include <stdio.h>
 
-#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/node/groups/region_name.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "store/settings.h"
 

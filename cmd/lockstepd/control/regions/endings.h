@@ -1,7 +1,7 @@
 /* What a node does about merge groups that were lost or have ended (successors.h; docs/internals/MERGE.md, Lost
  * regions). Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_ENDINGS_H
-#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_ENDINGS_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_ENDINGS_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_ENDINGS_H
 
 #include "cmd/lockstepd/node/node.h"
 

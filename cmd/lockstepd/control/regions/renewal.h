@@ -6,8 +6,8 @@
  * One node, the source, makes the new group's first snapshot of its old copy. The other nodes begin with empty folders,
  * and get the content from the source. Format of the file `renewal`: docs/internals/FORMATS.md, section Data directory.
  */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_RENEWAL_H
-#define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_RENEWAL_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_RENEWAL_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_RENEWAL_H
 
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/node_dir.h"

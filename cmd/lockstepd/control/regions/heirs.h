@@ -4,8 +4,8 @@
  *   heir-of-ORIGIN   the heir's origin; 0: the shares are written off
  *
  * Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_HEIRS_H
-#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_HEIRS_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_HEIRS_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_HEIRS_H
 
 #include "cmd/lockstepd/node/node.h"
 

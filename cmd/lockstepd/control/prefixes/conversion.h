@@ -2,17 +2,15 @@
  * (docs/internals/CONVERSION.md). The leader of the group that owns the prefix, the *giver*, coordinates that in the
  * first shard. An attempt lives in its process. What a failed one leaves behind is cleaned up by whoever leads then.
  * Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_CONVERSION_H
-#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_CONVERSION_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_CONVERSION_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_CONVERSION_H
 
 #include "cmd/lockstepd/node/shards/shards.h"
 #include "store/conversion.h"
 
-/* For the group of `shards`, which frees it. NULL: out of memory. */
-struct conversion *conversion_attach(struct shards *shards);
+/* For the group of `shards`, which frees it. False: out of memory. */
+bool conversion_attach(struct shards *shards);
 struct conversion *conversion_of(const struct shards *shards);
-/* Before the group proposes, also while shards are off. */
-void conversion_turn_end(struct conversion *conversion);
 
 /* Borrowed until return. */
 struct conversion_request {

@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/merge/heirs.h"
+#include "cmd/lockstepd/control/regions/heirs.h"
 
 #include <inttypes.h>
 #include <stdio.h>

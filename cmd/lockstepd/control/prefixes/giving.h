@@ -2,8 +2,8 @@
  * gives it away, once all further shards have frozen it, too; if there are keys, it opens the prefix again. If this
  * node fails half-way, the freeze ends by itself (store/prefixes.h). Goes on also if the operator's connection closes.
  * Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_GIVING_H
-#define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_GIVING_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_GIVING_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_GIVING_H
 
 #include "cmd/lockstepd/node/groups/group.h"
 #include "store/prefixes.h"

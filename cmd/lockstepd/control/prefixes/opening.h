@@ -11,13 +11,13 @@
  *
  * Each step is one entry, and is found from the content alone. So whoever leads goes on where the last leader ended.
  * Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_PREFIXES_H
-#define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_PREFIXES_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_OPENING_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_OPENING_H
 
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/node.h"
 
-struct group_prefixes {
+struct opening {
     struct node *node;
     unsigned group;
     bool changing; /* a change has been submitted */
@@ -28,16 +28,16 @@ struct group_prefixes {
     bool again;      /* go on in the next turn */
 };
 
-struct node_prefixes {
+struct openings {
     /* private */
-    struct group_prefixes at[GROUPS_MAX];
+    struct opening at[GROUPS_MAX];
     uint64_t seen; /* of what the next step depends on */
 };
 
-void node_prefixes_init(struct node_prefixes *prefixes, struct node *node);
+void openings_init(struct openings *prefixes, struct node *node);
 /* At the end of each loop turn. */
-void node_prefixes_turn_end(struct node_prefixes *prefixes);
+void openings_turn_end(struct openings *prefixes);
 /* Now and then: look again, should a step have failed. */
-void node_prefixes_tick(struct node_prefixes *prefixes);
+void openings_tick(struct openings *prefixes);
 
 #endif

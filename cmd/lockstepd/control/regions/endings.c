@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/merge/endings.h"
+#include "cmd/lockstepd/control/regions/endings.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -8,7 +8,7 @@
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
-#include "cmd/lockstepd/node/merge/heirs.h"
+#include "cmd/lockstepd/control/regions/heirs.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "store/arg.h"
 #include "store/merge_slots.h"

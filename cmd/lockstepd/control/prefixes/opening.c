@@ -1,13 +1,14 @@
-#include "cmd/lockstepd/node/groups/prefixes.h"
+#include "cmd/lockstepd/control/prefixes/opening.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/control/regions/endings.h"
 #include "cmd/lockstepd/node/cluster_options.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/lost/successors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/naming/naming.h"
+#include "cmd/lockstepd/node/groups/region_name.h"
 #include "store/arg.h"
 #include "store/libraries.h"
 #include "store/prefixes.h"
@@ -16,7 +17,7 @@
 
 static void changed_cb(void *ctx, const struct reply_element *reply)
 {
-    struct group_prefixes *p = ctx;
+    struct opening *p = ctx;
 
     (void)reply; /* whatever became of it, the content says what is next */
     p->changing = false;
@@ -32,7 +33,7 @@ static unsigned all_keys_words(struct iovec *argv)
 }
 
 /* The first prefixes of group `p->group`. Gives the number of words; `names` holds the prefixes. */
-static unsigned first_words(const struct group_prefixes *p, struct iovec *argv, char names[GROUPS_MAX][32])
+static unsigned first_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     const unsigned n = node_groups(p->node);
     unsigned argc = 2;
@@ -58,7 +59,7 @@ static unsigned first_words(const struct group_prefixes *p, struct iovec *argv, 
  * they say which keys those groups own. A group without prefixes gets its first one, since nodes with all groups wait
  * for it. Only a cluster with regions has groups that were added. The content may also come from a backup of such a
  * cluster. */
-static unsigned lone_words(const struct group_prefixes *p, struct iovec *argv, char names[GROUPS_MAX][32])
+static unsigned lone_words(const struct opening *p, struct iovec *argv, char names[GROUPS_MAX][32])
 {
     struct group *group = node_group(p->node, 0);
     const bool is_empty = store_prefixes_digest(group_store(group)) == 0;
@@ -85,7 +86,7 @@ static unsigned lone_words(const struct group_prefixes *p, struct iovec *argv, c
 
 /* Before the prefix is opened: takes some of the receipts that go with it. True: there are none any more. `gift` is a
  * number of its own for each gift of each group. */
-static bool has_receipts(struct group_prefixes *p, const struct store_prefix_opening *opening, struct iovec prefix,
+static bool has_receipts(struct opening *p, const struct store_prefix_opening *opening, struct iovec prefix,
                          uint64_t gift)
 {
     static struct store_prefix_receipts found; /* too large for the stack */
@@ -108,7 +109,7 @@ static bool has_receipts(struct group_prefixes *p, const struct store_prefix_ope
 }
 
 /* Opens what group `giver` has given to this one. */
-static unsigned open_words(struct group_prefixes *p, unsigned giver, struct iovec *argv,
+static unsigned open_words(struct opening *p, unsigned giver, struct iovec *argv,
                            char numbers[2][STORE_PREFIX_NUMBER_BYTES])
 {
     struct group *from = node_group(p->node, giver), *to = node_group(p->node, p->group);
@@ -141,7 +142,7 @@ static bool has_open_prefix(const struct store *store)
 
 /* An added group needs the cluster's options and functions before its first prefix, which the `argc` words open. From
  * then on FUNCTION LOAD reaches it like any group. Gives the number of words to propose now. */
-static unsigned prepare_words(const struct group_prefixes *p, struct iovec *argv, unsigned argc)
+static unsigned prepare_words(const struct opening *p, struct iovec *argv, unsigned argc)
 {
     struct group *group = node_group(p->node, p->group);
     const struct store *store = group_store(group);
@@ -166,7 +167,7 @@ static unsigned prepare_words(const struct group_prefixes *p, struct iovec *argv
 }
 
 /* The copy of this group may be replaced: searches in it begin again. */
-static void forget_searches(struct node_prefixes *prefixes, unsigned giver)
+static void forget_searches(struct openings *prefixes, unsigned giver)
 {
     for (unsigned i = 0; i < GROUPS_MAX; i++) {
         if (prefixes->at[i].receipts_of % GROUPS_MAX == giver) {
@@ -175,7 +176,7 @@ static void forget_searches(struct node_prefixes *prefixes, unsigned giver)
     }
 }
 
-static void look(struct group_prefixes *p)
+static void look(struct opening *p)
 {
     static struct iovec argv[STORE_PREFIX_OPENING_MAX]; /* too large for the stack */
     struct group *group = node_group(p->node, p->group);
@@ -189,7 +190,7 @@ static void look(struct group_prefixes *p)
     if (node_groups(p->node) == 1) {
         argc = lone_words(p, argv, names);
     } else if (node_is_in_further_shard(p->node)) {
-        return; /* it follows the first shard (node/shards/prefix_copy.h) */
+        return; /* it follows the first shard (control/prefixes/prefix_copy.h) */
     } else if (store_prefixes_digest(store) == 0 && store_keys(store) == 0 && !store_is_sharded(store)) {
         argc = first_words(p, argv, names);
     } else if (store_prefixes_digest(store) == 0 && p->group == 0 &&
@@ -211,15 +212,15 @@ static void look(struct group_prefixes *p)
     }
 }
 
-void node_prefixes_init(struct node_prefixes *prefixes, struct node *node)
+void openings_init(struct openings *prefixes, struct node *node)
 {
-    *prefixes = (struct node_prefixes){.seen = 0};
+    *prefixes = (struct openings){.seen = 0};
     for (unsigned i = 0; i < node_groups(node); i++) {
-        prefixes->at[i] = (struct group_prefixes){.node = node, .group = i};
+        prefixes->at[i] = (struct opening){.node = node, .group = i};
     }
 }
 
-void node_prefixes_turn_end(struct node_prefixes *prefixes)
+void openings_turn_end(struct openings *prefixes)
 {
     struct node *node = prefixes->at[0].node;
     const unsigned n = node_groups(node);
@@ -244,12 +245,13 @@ void node_prefixes_turn_end(struct node_prefixes *prefixes)
     }
     prefixes->seen = seen;
     successors_tick(node);
+    endings_tick(node);
     for (unsigned i = 0; i < n; i++) {
         look(&prefixes->at[i]);
     }
 }
 
-void node_prefixes_tick(struct node_prefixes *prefixes)
+void openings_tick(struct openings *prefixes)
 {
     prefixes->seen = 0;
     if (node_groups(prefixes->at[0].node) == 1) {

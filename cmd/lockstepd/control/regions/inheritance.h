@@ -5,8 +5,8 @@
  *   away GROUP HEX    another group has opened the prefix: its keys are not the new group's, whatever the copy says
  *   owner GROUP HEX   the living groups say that this living group has the keys of the prefix, or else the new
  *                     one may have them */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_INHERITANCE_H
-#define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_INHERITANCE_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_INHERITANCE_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_REGIONS_INHERITANCE_H
 
 #include <stdio.h>
 

@@ -1,13 +1,15 @@
 /* Keeps the prefixes of all shards equal (docs/internals/SHARDS.md, section Prefixes). The leader of each group of the
  * first shard sends its whole table to the groups of that name in the further shards, until each has confirmed it. Loop
  * thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_SHARDS_PREFIX_COPY_H
-#define LOCKSTEP_LOCKSTEPD_NODE_SHARDS_PREFIX_COPY_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_PREFIX_COPY_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_PREFIX_COPY_H
 
 #include "cmd/lockstepd/node/shards/shards.h"
 
 #define PREFIX_COPY_ERROR_MAX 200u
 
+/* For the group of `shards`, which frees it. False: out of memory. */
+bool prefix_copy_attach(struct shards *shards);
 /* Has a shard that seems to own slots of this group no leader? Then `error` says so. */
 bool prefix_copy_lacks_shard(const struct shards *shards, char error[PREFIX_COPY_ERROR_MAX]);
 

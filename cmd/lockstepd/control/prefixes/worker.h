@@ -6,10 +6,10 @@
  *
  * with the fields of struct conversion_job. The reply is an error or the numbers of enum worker_fact, and
  * comes when the phase is done, or with the next tick. Loop thread only. */
-#ifndef LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
-#define LOCKSTEP_LOCKSTEPD_NODE_MERGE_CONVERSION_WORKER_H
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_WORKER_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_PREFIXES_WORKER_H
 
-#include "cmd/lockstepd/node/merge/conversion/conversion.h"
+#include "cmd/lockstepd/control/prefixes/conversion.h"
 #include "store/arg.h"
 #include "store/merge.h"
 

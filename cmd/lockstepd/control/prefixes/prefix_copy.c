@@ -1,6 +1,6 @@
 /* Nothing is queued: the leader compares what each shard has confirmed with its table, and sends the table again. A
  * shard refuses one that is older than its own, so calls may repeat, or come late. */
-#include "cmd/lockstepd/node/shards/prefix_copy.h"
+#include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,7 +9,6 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/calls.h"
-#include "cmd/lockstepd/node/shards/shards_private.h"
 #include "consensus/plant.h"
 #include "store/prefixes.h"
 
@@ -284,25 +283,10 @@ static void turn_end_cb(void *ctx)
     if (copy->done != NULL) {
         check_wait(copy);
     }
-    if (leads_first(copy) && node_groups(copy->shards->node) > 1 && shards_are_on(copy->shards) &&
+    if (leads_first(copy) && node_groups(shards_node(copy->shards)) > 1 && shards_are_on(copy->shards) &&
         store_prefixes_digest(group_store(group_of(copy))) != 0) {
         send_tables(copy);
     }
-}
-
-void prefix_copy_await(struct shards *shards, uint64_t freeze, prefix_copy_cb *done, void *ctx)
-{
-    struct prefix_copy *copy = shards->prefix_copy;
-
-    end_wait(copy, ERROR_GIVE_LATE, NULL); /* an earlier freeze has ended */
-    if (copy->is_stopped) {
-        done(ctx, ERROR_STOPPING, 0, 0);
-        return;
-    }
-    copy->done = done;
-    copy->ctx = ctx;
-    copy->freeze = freeze;
-    wake(copy);
 }
 
 static void changed_cb(void *ctx)
@@ -340,6 +324,21 @@ static void tick_cb(void *ctx)
     turn_end_cb(copy); /* shards may have been turned off during a wait */
 }
 
+void prefix_copy_await(struct shards *shards, uint64_t freeze, prefix_copy_cb *done, void *ctx)
+{
+    struct prefix_copy *copy = shards_find(shards, tick_cb);
+
+    end_wait(copy, ERROR_GIVE_LATE, NULL); /* an earlier freeze has ended */
+    if (copy->is_stopped) {
+        done(ctx, ERROR_STOPPING, 0, 0);
+        return;
+    }
+    copy->done = done;
+    copy->ctx = ctx;
+    copy->freeze = freeze;
+    wake(copy);
+}
+
 static void stop_cb(void *ctx)
 {
     struct prefix_copy *copy = ctx;
@@ -370,7 +369,6 @@ bool prefix_copy_attach(struct shards *shards)
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
         copy->followers[i].copy = copy;
     }
-    shards->prefix_copy = copy;
     shards_attach(shards, &copy->module);
     shard_serve(shards, &copy->service);
     return true;

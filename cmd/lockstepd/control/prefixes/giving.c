@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/groups/giving.h"
+#include "cmd/lockstepd/control/prefixes/giving.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/errors/errors.h"
-#include "cmd/lockstepd/node/shards/prefix_copy.h"
+#include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "store/arg.h"
 #include "store/reply_record.h"
 

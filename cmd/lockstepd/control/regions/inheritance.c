@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/groups/lost/inheritance.h"
+#include "cmd/lockstepd/control/regions/inheritance.h"
 
 #include <string.h>
 

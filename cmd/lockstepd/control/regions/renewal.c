@@ -1,4 +1,4 @@
-#include "cmd/lockstepd/node/groups/lost/renewal.h"
+#include "cmd/lockstepd/control/regions/renewal.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,9 +12,9 @@
 #include "cmd/files/shard_succession.h"
 #include "cmd/lockstepd/node/groups/additions.h"
 #include "cmd/lockstepd/node/groups/group_list.h"
-#include "cmd/lockstepd/node/groups/lost/inheritance.h"
+#include "cmd/lockstepd/control/regions/inheritance.h"
 #include "cmd/lockstepd/node/groups/lost/stand_in.h"
-#include "cmd/lockstepd/node/merge/endings.h"
+#include "cmd/lockstepd/control/regions/endings.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "cmd/lockstepd/util/wall_clock.h"

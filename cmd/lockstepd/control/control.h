@@ -1,0 +1,15 @@
+/* The control plane of a node: attaches its parts, and drives those that belong to no single group. The layers below
+ * know none of them. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_CONTROL_H
+
+#include "cmd/lockstepd/session/sessions.h"
+
+/* The node's shards stop and free all parts. False: out of memory. */
+bool control_attach(struct sessions *sessions);
+/* At the end of each loop iteration, before the groups merge and propose. */
+void control_turn_end(struct control *control);
+/* Every second. A node of a region that was lost restarts, to take copies of the new groups. */
+void control_follow_new_groups(struct sessions *sessions);
+
+#endif

@@ -1,0 +1,15 @@
+/* The name that a cluster without regions was given later: the setting `name-of-UUID` of its only group. A cluster that
+ * is restored from its backup has another uuid. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_REGION_NAME_H
+#define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_REGION_NAME_H
+
+#include "cmd/lockstepd/node/node.h"
+
+#define NAMING_LEVEL 9u
+
+/* This node leads the group. An earlier name stays. False: this node is stopping, or out of memory. */
+bool naming_record(struct group *first, const char *region);
+/* False: the cluster has no regions, or began with them. */
+bool naming_find(struct group *first, char region[REGION_NAME_MAX + 1]);
+
+#endif
