@@ -75,6 +75,10 @@ WORDS = [
 WORDS_EXEMPT = {"scripts/lint.py", "LICENSE"}
 # Codes of errors whose texts all stand in one table, from which docs/reference/errors.md is made.
 ERROR_CODES = re.compile(r'"(UNKNOWN|CLUSTERDOWN|TRYAGAIN|MOVED|LOADING|NOSPACE|NOTLEADER|LOGGONE|PASSED|NOSNAPSHOT) \w')
+# Code that must not search replies for words: cmd/topology/answer.c gives them types.
+DECIDERS = ("cmd/topology/planners/", "cmd/lockstep/cluster/", "cmd/lockstepd/control/", "cmd/lockstepd/session/",
+            "cmd/lockstepd/commands/")
+REPLY_WORDS = re.compile(r'(strstr|memmem)\((reply|answer|asker|error|why)|(cmp|begins_with)\(.*"[-+]?(ERR|OK) \w')
 
 findings = []
 
@@ -220,6 +224,8 @@ def check_text(path, lines):
             report(path, number, "%d columns, at most %d" % (len(line), COLUMNS_MAX))
         if path.startswith("cmd/lockstepd/") and path.endswith(".c") and ERROR_CODES.search(line):
             report(path, number, "errors for clients belong into cmd/lockstepd/errors/errors.def")
+        if path.startswith(DECIDERS) and REPLY_WORDS.search(line):
+            report(path, number, "the words of replies belong into cmd/topology/answer.c")
         if path not in WORDS_EXEMPT:
             for pattern, what in WORDS:
                 if pattern.search(line):

@@ -84,6 +84,8 @@ unsigned store_merge_rules(const struct store *store, struct iovec key);
 /* NULL, or the error that applying the request would give, whatever its keys hold. What scripts call is refused when
  * they call it. */
 const char *store_merge_refusal(const struct store *store, const struct store_request *request);
+/* The same for one command, whose keys the caller knows to have the rule `regional`. */
+const char *store_merge_regional_refusal(const struct store *store, const struct store_request *command);
 
 /* --- State -------------------------------------------------------------------------------------------------------- */
 

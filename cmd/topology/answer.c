@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The first row that matches counts. A reply begins with `skipped` and `shown`, and has `part` after the former. */
+/* The first row that matches counts. A reply begins with `skipped` and `shown`, and has `part` after the former.
+ * Replies may repeat the words of users, so each row should have a beginning. */
 static const struct row {
     const char *skipped, *shown, *part;
     enum answer_kind kind;
@@ -15,32 +16,58 @@ static const struct row {
     {"+OK nothing to do", "", "", ANSWER_NOT_YET},
     {"+OK not yet", "", "", ANSWER_NOT_YET},
     {"+OK other slots", "", "", ANSWER_OTHER_SLOTS},
+    {"+OK node ", "", " leads term ", ANSWER_OK},
     {"+OK ", "group ", " opens the prefix", ANSWER_UNOPENED},
     {"!", "", "", ANSWER_UNKNOWN},
     {"-", "UNKNOWN", "", ANSWER_UNKNOWN},
     {"-TRYAGAIN the conversion goes on: ", "", "", ANSWER_CONVERTING},
     {"-", "TRYAGAIN another change of prefixes", "", ANSWER_NOT_YET},
+    {"-", "TRYAGAIN the slot of the keys is being moved", "", ANSWER_SLOT_MOVES},
+    {"-", "TRYAGAIN the user was changed, and this node lags", "", ANSWER_STALE_USER},
     {"-", "TRYAGAIN", "", ANSWER_RETRY},
-    {"-", "CLUSTERDOWN", "", ANSWER_RETRY},
+    {"-", "CLUSTERDOWN no other shard has confirmed", "", ANSWER_UNCONFIRMED},
+    {"-", "CLUSTERDOWN", "", ANSWER_NO_LEADER},
     {"-", "LOADING", "", ANSWER_RETRY},
     {"-", "NOTLEADER", ": ask ", ANSWER_ELSEWHERE},
     {"-", "NOTLEADER", "", ANSWER_RETRY},
     {"-", "NOPERM", "", ANSWER_FORBIDDEN},
     {"-", "OOM", "", ANSWER_NO_MEMORY},
+    {"-", "MOVED ", "", ANSWER_MOVED},
+    {"-", "CROSSSLOT Keys in request", "", ANSWER_SEVERAL_SLOTS},
+    {"-", "the cluster times of the two shards differ", "", ANSWER_CLOCKS_APART},
+    {"-ERR ", "LOCKSTEP MEMBER", "", ANSWER_TOO_OLD},
     {"-ERR ", "wrong number of arguments", "", ANSWER_TOO_OLD},
     {"-ERR ", "unknown subcommand", "", ANSWER_TOO_OLD},
-    {"-ERR ", "", "the prefix is being given away", ANSWER_RETRY}, /* the freeze of an earlier attempt ends by itself */
-    {"-ERR ", "the prefix is not frozen any more", "", ANSWER_RETRY},
+    {"-ERR ", "the prefix is being given away", "", ANSWER_RETRY}, /* the freeze of an earlier attempt ends by itself */
+    {"-ERR ", "a part of the prefix is being given away", "", ANSWER_RETRY},
+    {"-ERR ", "the prefix is not frozen any more", "", ANSWER_THAWED},
     {"-ERR ", "the time has passed until which the prefix", "", ANSWER_RETRY},
     {"-ERR ", "the id", "never used again: give ", ANSWER_ID_USED},
     {"-ERR ", "it leads", "", ANSWER_LEADS},
     {"-ERR ", "it is not a member", "", ANSWER_NO_MEMBER},
     {"-ERR ", "a merge group is missing", "", ANSWER_LACKS_MERGE_GROUP},
-    {"-ERR ", "", "lockstep group add", ANSWER_LACKS_GROUP},
-    {"-ERR ", "", "keys with this prefix", ANSWER_HAS_KEYS},
+    {"-ERR ", "a shard is down, or lacks the group", "", ANSWER_LACKS_GROUP},
+    {"-ERR ", "this node does not have the group", "lockstep group add", ANSWER_LACKS_GROUP},
+    {"-ERR ", "there are keys with this prefix", "", ANSWER_HAS_KEYS},
+    {"-ERR ", "keys with this prefix were used", "", ANSWER_HAS_KEYS},
+    {"-ERR ", "it has not caught up", "", ANSWER_MEMBER_LAGS},
+    {"-ERR ", "it is not connected", "", ANSWER_MEMBER_LAGS},
+    {"-ERR ", "this node has data", "", ANSWER_HAS_DATA},
+    {"-ERR ", "this shard was removed", "", ANSWER_SHARD_REMOVED},
+    {"-ERR ", "this shard is not part", "still holds slots", ANSWER_SHARD_HOLDS_SLOTS},
+    {"-ERR ", "this node keeps no changes", "", ANSWER_FEED_OFF},
+    {"-ERR ", "each shard has a change feed", "", ANSWER_FEED_PER_SHARD},
+    {"-ERR ", "Library not found", "", ANSWER_NO_LIBRARY},
+    {"-ERR ", "Library name was not given", "", ANSWER_REFUSED},
+    {"-ERR ", "Library names can", "", ANSWER_REFUSED},
+    {"-ERR ", "Library ", "", ANSWER_LIBRARY_EXISTS},
     {"-ERR ", "", "", ANSWER_REFUSED},
     {"-", "", "", ANSWER_REFUSED},
-    {"", "", "", ANSWER_OK},
+    {"+", "OK ", "", ANSWER_UNKNOWN},
+    {"+OK", "", "", ANSWER_OK},
+    {"$", "", "", ANSWER_OK},
+    {":", "", "", ANSWER_OK},
+    {"", "", "", ANSWER_UNKNOWN},
 };
 
 static bool matches(const struct row *row, const char *reply)
@@ -51,17 +78,36 @@ static bool matches(const struct row *row, const char *reply)
            strncmp(reply + skipped, row->shown, strlen(row->shown)) == 0 && strstr(reply + skipped, row->part) != NULL;
 }
 
-struct answer answer_of(const char *reply)
+static const struct row *row_of(const char *reply)
 {
     const struct row *row = rows;
 
     while (!matches(row, reply)) {
         row++;
     }
+    return row;
+}
+
+enum answer_kind answer_of_error(const char *text, size_t len)
+{
+    char reply[ANSWER_TEXT_BYTES];
+
+    (void)snprintf(reply, sizeof reply, "-%.*s", (int)(len < sizeof reply ? len : sizeof reply), text);
+    return row_of(reply)->kind;
+}
+
+struct answer answer_of(const char *reply)
+{
+    const struct row *row = row_of(reply);
     struct answer answer = {.kind = row->kind};
     const char *rest = strstr(reply, row->part) + strlen(row->part);
     (void)snprintf(answer.text, sizeof answer.text, "%s", row->kind != ANSWER_OK ? reply + strlen(row->skipped) : "");
-    answer.next_id = row->kind == ANSWER_ID_USED ? strtoull(rest, NULL, 10) : 0;
+    if (row->kind == ANSWER_ID_USED) {
+        answer.node = strtoull(rest, NULL, 10);
+    } else if (row->kind == ANSWER_OK && row->part[0] != '\0') {
+        answer.node = strtoull(reply + strlen(row->skipped), NULL, 10);
+        answer.term = strtoull(rest, NULL, 10);
+    }
     if (row->kind == ANSWER_ELSEWHERE && !option_address_of_reply(rest, &answer.address)) {
         answer.kind = ANSWER_RETRY;
     }

@@ -1,8 +1,10 @@
-/* The typed result of an administrative command. Released nodes and command lines fix the words of these replies, and
- * answer.c is the one place that knows them. Pure. */
+/* The typed meaning of a node's reply. In the released protocols, only the words of a reply give its exact reason, so
+ * older nodes and command lines fix these words. answer.c is the one adapter that knows them: all other code of the
+ * server and of the cluster's commands decides by the kinds below. Not for scripts, which can reply any error. Pure. */
 #ifndef LOCKSTEP_TOPOLOGY_ANSWER_H
 #define LOCKSTEP_TOPOLOGY_ANSWER_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include "cmd/topology/report/address.h"
@@ -15,35 +17,59 @@ enum answer_kind {
     ANSWER_RESTARTS,
     ANSWER_UNOPENED, /* the prefix was given, but a group has not opened it yet */
     ANSWER_CONVERTING,
-    ANSWER_UNKNOWN, /* also if there was no reply */
+    ANSWER_UNKNOWN, /* also if there was no reply, or one that this version does not know */
     /* Nothing has changed */
     ANSWER_RESTARTS_ALREADY,
     ANSWER_NOT_YET,     /* `text` may say what the node waits for */
     ANSWER_OTHER_SLOTS, /* two merge groups serve different slots */
+    ANSWER_ELSEWHERE,   /* ask `address` */
+    /* The same, after a failed attempt */
     ANSWER_RETRY,
-    ANSWER_ELSEWHERE, /* ask `address` */
+    ANSWER_NO_LEADER,
+    ANSWER_UNCONFIRMED, /* no other shard has confirmed the node's since it started */
+    ANSWER_SLOT_MOVES,
+    ANSWER_STALE_USER,
+    ANSWER_THAWED, /* the freeze of a prefix has ended too early */
     /* Refusals */
     ANSWER_REFUSED,
     ANSWER_FORBIDDEN,
     ANSWER_TOO_OLD, /* the node's version lacks the command, or this form of it */
     ANSWER_NO_MEMORY,
-    ANSWER_ID_USED, /* `next_id` is free */
+    ANSWER_ID_USED, /* the id `node` is free */
     ANSWER_LEADS,
     ANSWER_NO_MEMBER,
     ANSWER_HAS_KEYS,
     ANSWER_LACKS_GROUP,
-    ANSWER_LACKS_MERGE_GROUP
+    ANSWER_LACKS_MERGE_GROUP,
+    ANSWER_MEMBER_LAGS, /* or is not connected */
+    ANSWER_HAS_DATA,
+    ANSWER_SHARD_REMOVED,
+    ANSWER_SHARD_HOLDS_SLOTS, /* but is not part of its cluster */
+    ANSWER_CLOCKS_APART,
+    ANSWER_MOVED,
+    ANSWER_SEVERAL_SLOTS,
+    ANSWER_FEED_OFF,
+    ANSWER_FEED_PER_SHARD,
+    ANSWER_NO_LIBRARY,
+    ANSWER_LIBRARY_EXISTS
 };
 
 struct answer {
     enum answer_kind kind;
     char text[ANSWER_TEXT_BYTES]; /* for the operator */
     struct address address;
-    uint64_t next_id;
+    uint64_t node, term; /* after a transfer of leadership, those of the leader; 0: not said */
 };
 
 /* `reply` is the RESP type and the text, or '!' and why there was none. */
 struct answer answer_of(const char *reply);
+/* For the text of an error reply, without the '-'. */
+enum answer_kind answer_of_error(const char *text, size_t len);
+
+static inline bool answer_is_setback(enum answer_kind kind)
+{
+    return kind >= ANSWER_RETRY && kind < ANSWER_REFUSED;
+}
 
 static inline bool answer_may_have_changed(const struct answer *answer)
 {

@@ -8,6 +8,8 @@
 #include "consensus/members/change.h"
 #include "consensus/replica/internal.h"
 
+const char replacement_no_spare[] = "no spare waits in the node's shard and region: start one with --join and --spare";
+
 static_assert(sizeof((struct replacement *)0)->address == REPLICA_ADDRESS_MAX + 1, "any member's address fits");
 
 static enum replica_status record(struct replica *r, const struct replacement *replacement, const char **why)
@@ -232,7 +234,7 @@ enum replica_status replacement_begin(struct replica *r, uint64_t id, const char
     }
     address = address != NULL ? address : replica_spares_find(r, region_of(old->address));
     if (address == NULL) {
-        return later(why, "no spare waits in the node's shard and region: start one with --join and --spare");
+        return later(why, replacement_no_spare);
     }
     struct replacement next = {.stage = REPLACEMENT_RUNNING, .votes = runs ? last.votes : old->voter, .old_id = id};
     (void)snprintf(next.address, sizeof next.address, "%s", address);

@@ -17,6 +17,8 @@
 #define REPLACEMENT_SPARES_MAX 16u
 /* The one step that may take long: replacement_status.waits. */
 #define REPLACEMENT_CATCHES_UP "the new node catches up"
+/* A reason of replacement_begin, which callers recognise by its address. */
+extern const char replacement_no_spare[];
 
 struct replica_replacement {
     /* private */

@@ -280,7 +280,8 @@ static bool is_guard(const struct store_request *one)
            (one->command->flags & (COMMAND_GUARD | COMMAND_WRITE)) == (COMMAND_GUARD | COMMAND_WRITE);
 }
 
-static const char *command_refusal(const struct merge *merge, struct store_request one)
+/* `waived` are flags of its rule. */
+static const char *command_refusal(const struct merge *merge, struct store_request one, unsigned waived)
 {
     if (one.command != NULL) {
         one.command = store_command_guarded(one.command, &one.argv, &one.argc);
@@ -289,7 +290,8 @@ static const char *command_refusal(const struct merge *merge, struct store_reque
         !store_command_arity_ok(one.command, one.argc)) {
         return NULL; /* it gets another error, or is the guard of a transaction */
     }
-    const struct rule rule = rule_of(merge, &one);
+    struct rule rule = rule_of(merge, &one);
+    rule.flags &= ~waived;
     return rule_refusal(merge, &rule, &one, &(struct written){0});
 }
 
@@ -325,7 +327,7 @@ const char *rules_refusal(const struct merge *merge, const struct store_request 
         const struct store_request one = store_request_at(request, i);
         is_guarded =
             is_guarded || (is_guard(&one) && (request->command == NULL || !store_guard_reads(one.argv, one.argc)));
-        check.error = command_refusal(merge, one);
+        check.error = command_refusal(merge, one, 0);
     }
     if (is_guarded && check.error == NULL) {
         check.error = guards_refusal(merge, request);
@@ -339,6 +341,11 @@ const char *rules_refusal(const struct merge *merge, const struct store_request 
 const char *store_merge_refusal(const struct store *store, const struct store_request *request)
 {
     return store->merge != NULL ? rules_refusal(store->merge, request) : NULL;
+}
+
+const char *store_merge_regional_refusal(const struct store *store, const struct store_request *command)
+{
+    return store->merge != NULL ? command_refusal(store->merge, *command, RULE_REGIONAL) : NULL;
 }
 
 /* --- Growth ------------------------------------------------------------------------------------------------------- */

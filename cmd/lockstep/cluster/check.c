@@ -138,9 +138,9 @@ static void hear(struct replica_check *r)
             r->formula = reply_read(&cursor, &item) && item.type == ':' ? item.integer : 1;
             r->error[0] = '\0';
         } else if (ok && item.type == '-') {
-            r->outcome = strncmp(item.text, "PASSED", 6) == 0     ? OUTCOME_PASSED
-                         : strncmp(item.text, "TRYAGAIN", 8) == 0 ? OUTCOME_BEHIND
-                                                                  : OUTCOME_DOWN;
+            r->outcome = reply_has_code(&item, "PASSED")     ? OUTCOME_PASSED
+                         : reply_has_code(&item, "TRYAGAIN") ? OUTCOME_BEHIND
+                                                             : OUTCOME_DOWN;
             snprintf(r->error, sizeof r->error, "%.*s", item.len < 250 ? (int)item.len : 250, item.text);
         }
     }

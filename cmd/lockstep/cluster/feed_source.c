@@ -7,9 +7,9 @@
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
+#include "cmd/topology/answer.h"
 #include "consensus/members/region.h"
 
-#define NO_ARGUMENTS "wrong number of arguments"
 #define BLOCK_MS 1000u
 #define PATIENCE_MS 30000u
 #define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024)
@@ -222,7 +222,7 @@ bool feed_source_confirm(struct feed_source *s)
 
     if (!connection_call(s->connection, group_words(argv, 3, s->group), argv, &reply)) {
         (void)fail_text(s, connection_error(s->connection));
-    } else if (reply_is_error(&reply) && memmem(reply.text, reply.len, NO_ARGUMENTS, strlen(NO_ARGUMENTS)) == NULL) {
+    } else if (reply_is_error(&reply) && answer_of_error(reply.text, reply.len) != ANSWER_TOO_OLD) {
         (void)fail(s, reply.text, reply.len);
     } else {
         return true;
@@ -253,28 +253,24 @@ bool feed_source_is_due(struct feed_source *s)
     return connection_has_answer(s->connection, 0) || is_overdue(s);
 }
 
-static bool begins(const struct reply_item *error, const char *word)
-{
-    return error->len >= strlen(word) && memcmp(error->text, word, strlen(word)) == 0;
-}
-
 static enum feed_outcome refused(struct feed_source *s, const struct reply_item *error)
 {
+    const enum answer_kind kind = answer_of_error(error->text, error->len);
+
     (void)fail(s, error->text, error->len);
-    if (begins(error, "COMPACTED ")) {
+    if (reply_has_code(error, "COMPACTED")) {
         s->compacted = true;
         memcpy(s->gone_error, s->error, sizeof s->gone_error);
         return FEED_GONE;
     }
-    if (begins(error, "ERR this node keeps no changes")) {
+    if (kind == ANSWER_FEED_OFF) {
         if (!s->compacted) {
             memcpy(s->gone_error, s->error, sizeof s->gone_error);
         }
         return FEED_GONE;
     }
     /* A retired shard answers MOVED. The next connection finds out that it was removed. */
-    const bool passes = begins(error, "LOADING ") || begins(error, "TRYAGAIN ") || begins(error, "CLUSTERDOWN ") ||
-                        begins(error, "MOVED ") || begins(error, "ERR each shard has a change feed");
+    const bool passes = answer_is_setback(kind) || kind == ANSWER_MOVED || kind == ANSWER_FEED_PER_SHARD;
     return passes ? FEED_LOST : FEED_FAILED;
 }
 

@@ -108,7 +108,7 @@ static bool permit(const struct init *init)
 
     for (unsigned i = 0; i < init->plan.n_founders; i++) {
         const struct node_founder *founder = &init->plan.founders[i];
-        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && strstr(reply, "has data") == NULL) {
+        if (!leader_ask(&founder->address, TIMEOUT_MS, 2, words, reply) && answer_of(reply).kind != ANSWER_HAS_DATA) {
             fprintf(stderr, "lockstep init: node %" PRIu64 ": %s\nRun the command again.\n", founder->id,
                     leader_reason(reply));
             return false;

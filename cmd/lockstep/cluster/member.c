@@ -114,7 +114,7 @@ static bool is_done(const struct member_options *o, const struct node_status *st
 
 static bool may_succeed_later(const char *reply)
 {
-    return leader_ask_again(reply) || strstr(reply, "not caught up") != NULL || strstr(reply, "not connected") != NULL;
+    return leader_ask_again(reply) || answer_of(reply).kind == ANSWER_MEMBER_LAGS;
 }
 
 /* Checks that the node with this id answers at its new address. Returns false, and prints why, if another node answers.
@@ -209,7 +209,7 @@ static int change(struct member_options *o)
         }
         if (leader_ask(&address, TIMEOUT_MS, o->n_words, o->words, text) || text[0] == '!') {
             proposed = true; /* without an answer, the change may have been proposed all the same */
-        } else if (leaves && strncmp(text, "-ERR it leads", 13) == 0) {
+        } else if (leaves && answer_of(text).kind == ANSWER_LEADS) {
             fprintf(o->json ? stderr : stdout, "node %s leads: handing over\n", NODE_NAME(o->name.id, o->name.shard));
             (void)leader_ask(&address, TIMEOUT_MS, 2, transfer, text);
         } else if (!may_succeed_later(text)) {

@@ -29,7 +29,7 @@ static bool ask(const struct access_request *r, int argc, const char *const *wor
             snprintf(reply, sizeof reply, "!%.280s", error);
         } else if (leader_ask(&leader, TIMEOUT_MS, argc, words, reply)) {
             return true;
-        } else if (strncmp(reply, "-ERR LOCKSTEP MEMBER", strlen("-ERR LOCKSTEP MEMBER")) == 0) {
+        } else if (answer_of(reply).kind == ANSWER_TOO_OLD) {
             snprintf(reply, sizeof reply, "-ERR the leader runs a version before 0.5.0: upgrade the nodes");
         }
         if (!leader_ask_again(reply) || now_ms() >= until_ms) {

@@ -123,7 +123,7 @@ json_t *shard_ask_status(struct shard_asker *asker)
 {
     json_t *status = shard_ask(asker, (const char *[]){"STATUS"}, 1);
 
-    if (status == NULL && strncmp(asker->error, "-NOPERM", 7) == 0) {
+    if (status == NULL && answer_of(asker->error).kind == ANSWER_FORBIDDEN) {
         struct shard_asker again = *asker; /* if it fails too, the first error says what to do */
         status = ask_seeds(&again, "STATUS", (const char *[]){"SHARDS"}, 1);
     }

@@ -21,10 +21,11 @@ static enum verdict ask_node(const struct address *node)
     char error[CONNECTION_ERROR_MAX];
 
     if (self == NULL) {
-        return strstr(asker.error, "this shard was removed") != NULL ? EMPTY
-               : strstr(asker.error, "still holds slots") != NULL    ? IN_USE
-               : asker.error[0] == '!'                               ? UNREACHED
-                                                                     : UNSURE;
+        const enum answer_kind kind = answer_of(asker.error).kind;
+        return kind == ANSWER_SHARD_REMOVED       ? EMPTY
+               : kind == ANSWER_SHARD_HOLDS_SLOTS ? IN_USE
+               : asker.error[0] == '!'            ? UNREACHED
+                                                  : UNSURE;
     }
     json_decref(self);
     /* Without a name it has never joined, or has just heard of its retirement. */

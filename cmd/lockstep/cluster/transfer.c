@@ -1,6 +1,7 @@
 /* `lockstep transfer [NODE]`: finds the leader and has it hand leadership over. */
 #include <getopt.h>
 #include <inttypes.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,24 +34,20 @@ struct transfer_options {
     bool json;
 };
 
-/* `reply` is "OK node 2 leads term 5". */
 static void result_print(const struct transfer_options *options, const char *reply)
 {
-    static const char before[] = "OK node ";
-    const char *term = strstr(reply, " term ");
-    char *rest = NULL;
-    const uint64_t id =
-        strncmp(reply, before, sizeof before - 1) == 0 ? strtoull(reply + sizeof before - 1, &rest, 10) : 0;
+    const struct answer answer = answer_of(reply);
+    const uint64_t id = answer.node;
     const struct node_name_text name = node_name_format(id, options->node.shard);
 
     if (options->json) {
         json_print(json_pack("{s:o?, s:s?, s:o?}", "leader", id != 0 ? json_integer((json_int_t)id) : NULL, "name",
                              id != 0 ? name.text : NULL, "term",
-                             term != NULL ? json_integer(strtoll(term + strlen(" term "), NULL, 10)) : NULL));
+                             id != 0 ? json_integer((json_int_t)answer.term) : NULL));
     } else if (id != 0) {
-        printf("%s%s%s\n", before, name.text, rest + strcspn(rest, " "));
+        printf("OK node %s leads term %" PRIu64 "\n", name.text, answer.term);
     } else {
-        puts(reply);
+        puts(reply + 1);
     }
 }
 
@@ -70,7 +67,7 @@ static int transfer_run(const struct transfer_options *options)
         fprintf(stderr, "lockstep: %s\n", reply + 1);
         return EXIT_FAILED;
     }
-    result_print(options, reply + 1);
+    result_print(options, reply);
     return EXIT_OK;
 }
 

@@ -4,7 +4,6 @@
 #include <stddef.h>
 
 #include "cmd/lockstepd/errors/errors.h"
-#include "store/arg.h"
 
 /* Where a request waits for the reason to pass. A leader never passes a request on to a third node: it declines the
  * request, and the node of the client parks it. */
@@ -73,25 +72,4 @@ enum exec_patience exec_outcome_patience(enum exec_outcome outcome)
 const char *exec_outcome_error(enum exec_outcome outcome)
 {
     return rule_of(outcome)->error;
-}
-
-enum exec_outcome exec_outcome_refine(enum exec_outcome outcome, struct iovec error)
-{
-    static const struct {
-        const char *start;
-        enum exec_outcome outcome;
-    } reasons[] = {
-        {ERROR_SLOT_MOVING, EXEC_SLOT_MOVES},    {ERROR_STALE_USER, EXEC_STALE_USER},
-        {ERROR_CROSS_SLOTS, EXEC_SEVERAL_SLOTS}, {"MOVED ", EXEC_OTHER_SHARD},
-        {"TRYAGAIN ", EXEC_NOT_READY},           {"LOADING ", EXEC_NOT_READY},
-        {"CLUSTERDOWN ", EXEC_NO_LEADER},        {"UNKNOWN ", EXEC_NOT_KNOWN},
-    };
-    const bool is_coarse = outcome == EXEC_EXECUTED || outcome == EXEC_REFUSED;
-
-    for (size_t i = 0; is_coarse && i < sizeof reasons / sizeof reasons[0]; i++) {
-        if (arg_begins_with(error, arg_of(reasons[i].start))) {
-            return reasons[i].outcome;
-        }
-    }
-    return outcome;
 }

@@ -3,7 +3,6 @@
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_OUTCOME_H
 
 #include <stdbool.h>
-#include <sys/uio.h>
 
 enum exec_outcome {
     EXEC_UNDECIDED, /* nothing stands in the way so far */
@@ -63,9 +62,5 @@ bool exec_outcome_declines(enum exec_outcome outcome);
 enum exec_patience exec_outcome_patience(enum exec_outcome outcome);
 /* The error reply of a request that fails. */
 const char *exec_outcome_error(enum exec_outcome outcome);
-/* The precise outcome of a request that has ended with this error reply. Frames between nodes carry most refusals as
- * EXEC_REFUSED, or below feature level 8 as EXEC_EXECUTED, and the reason only in the reply; so does queue_refuse.
- * Afterwards EXEC_REFUSED means that a retry is useless. Not for scripts, which can reply any error. */
-enum exec_outcome exec_outcome_refine(enum exec_outcome outcome, struct iovec error);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/router/destination.h"
+#include "cmd/topology/answer.h"
 
 enum { POSITION, LAST_POSITION }; /* in forward_head.legacy */
 
@@ -34,6 +35,27 @@ static bool is_error(struct iovec resp, const char *beginning)
 enum exec_outcome legacy_refusal_outcome(struct iovec resp)
 {
     return is_error(resp, exec_outcome_error(EXEC_FENCED)) ? EXEC_FENCED : EXEC_REFUSED;
+}
+
+enum exec_outcome legacy_error_outcome(enum exec_outcome outcome, struct iovec error)
+{
+    static const struct {
+        enum answer_kind kind;
+        enum exec_outcome outcome;
+    } rows[] = {{ANSWER_SLOT_MOVES, EXEC_SLOT_MOVES},
+                {ANSWER_STALE_USER, EXEC_STALE_USER},
+                {ANSWER_SEVERAL_SLOTS, EXEC_SEVERAL_SLOTS},
+                {ANSWER_MOVED, EXEC_OTHER_SHARD},
+                {ANSWER_RETRY, EXEC_NOT_READY},
+                {ANSWER_NO_LEADER, EXEC_NO_LEADER},
+                {ANSWER_UNCONFIRMED, EXEC_NO_LEADER},
+                {ANSWER_UNKNOWN, EXEC_NOT_KNOWN}};
+    const enum answer_kind kind = answer_of_error(error.iov_base, error.iov_len);
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows && (outcome == EXEC_EXECUTED || outcome == EXEC_REFUSED); i++) {
+        outcome = rows[i].kind == kind ? rows[i].outcome : outcome;
+    }
+    return outcome;
 }
 
 enum forward_parsed legacy_reply_read(struct resp_bounds *reader, struct iovec input, struct forward_reply *reply,

@@ -21,5 +21,8 @@ void legacy_reply_write(struct resp_buffer *out, struct resp_buffer *held, const
 /* Frames between a leader and its followers keep the format of 0.3.0, in which a fenced write is EXEC_REFUSED. Returns
  * the exact outcome of such a refusal. */
 enum exec_outcome legacy_refusal_outcome(struct iovec resp);
+/* The same for any error that is not a script's. These frames carry most refusals as EXEC_REFUSED, or below feature
+ * level 8 as EXEC_EXECUTED; so does queue_refuse. Afterwards EXEC_REFUSED means that a retry is useless. */
+enum exec_outcome legacy_error_outcome(enum exec_outcome outcome, struct iovec error);
 
 #endif

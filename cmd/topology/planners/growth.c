@@ -86,7 +86,7 @@ static enum verdict admit(struct plan *p, const struct node_spare *spare)
     const struct answer *answer = plan_ask(p, p->view->leader->member.id,
                                            WORDS("MEMBER", "ADD", DIGITS(id), spare->address, p->job.request.region));
     if (answer->kind == ANSWER_ID_USED) {
-        p->job.visit.next_id = answer->next_id;
+        p->job.visit.next_id = answer->node;
         return WAITS;
     }
     return plan_await(p, answer);

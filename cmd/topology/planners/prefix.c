@@ -26,7 +26,7 @@ static enum verdict judge(struct plan *p, const struct answer *answer)
         (void)plan_wait(p, JOB_NO_REASON, "%s", answer->text);
         return DONE;
     }
-    const bool is_setback = answer->kind == ANSWER_RETRY && strcmp(answer->text, p->at_begin.text) != 0;
+    const bool is_setback = answer_is_setback(answer->kind) && strcmp(answer->text, p->at_begin.text) != 0;
     p->job.visit.attempts.n += is_setback;
     if (!answer_is_refusal(answer) && !(is_setback && p->job.visit.attempts.n > SETBACKS_MAX)) {
         return plan_wait(p, answer->kind == ANSWER_CONVERTING ? JOB_AWAITS_KEYS : JOB_AWAITS_LEADER, "%s",

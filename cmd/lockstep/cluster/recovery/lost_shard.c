@@ -66,7 +66,7 @@ static uint64_t ask_list(struct lost_shard *lost, const struct address *node)
                *level = json_string_value(json_array_get(reply, 1));
     const uint64_t found = list != NULL && level != NULL ? strtoull(level, NULL, 10) : 0;
 
-    if (reply == NULL && strstr(asker.error, "has confirmed this one") != NULL) {
+    if (reply == NULL && answer_of(asker.error).kind == ANSWER_UNCONFIRMED) {
         (void)lost_shard_fail(lost,
                               "the shard of %s:%u has restarted, and no other one has confirmed it. If these are its "
                               "newest nodes, run `lockstep shard confirm` with this --addr, then this command again",

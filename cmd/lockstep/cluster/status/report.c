@@ -14,7 +14,7 @@ static void outside_check(const struct status_report *report, unsigned timeout_m
     if (report->census->list == NULL && warnings_have(report->warnings, "shard-outside")) {
         cluster_view_seeds(&report->census->own->view, &asker.seeds);
         json_decref(shard_ask(&asker, (const char *[]){"SELF"}, 1));
-        if (strstr(asker.error, "still holds slots") != NULL) {
+        if (answer_of(asker.error).kind == ANSWER_SHARD_HOLDS_SLOTS) {
             (void)json_array_append_new(report->problems, json_string(leader_reason(asker.error)));
         }
     }

@@ -8,6 +8,7 @@
 #include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
+#include "cmd/topology/answer.h"
 
 #define KEPT_S 900u
 
@@ -57,8 +58,8 @@ static json_t *ask_cb(const struct census_cursor *at, unsigned timeout_ms)
     json_t *reply = query_run(&at->node->member.address, timeout_ms, "LOCKSTEP TRACE", error);
 
     if (reply == NULL) {
-        return text_json(strstr(error, "ERR unknown subcommand") == error ? "its version does not trace requests"
-                                                                          : error);
+        return text_json(answer_of_error(error, strlen(error)) == ANSWER_TOO_OLD ? "its version does not trace requests"
+                                                                                 : error);
     }
     json_t *requests = json_is_string(reply) ? json_loads(json_string_value(reply), 0, NULL) : NULL;
     json_decref(reply);

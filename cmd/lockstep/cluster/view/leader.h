@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/cluster/view/node_status.h"
+#include "cmd/topology/answer.h"
 
 #define LEADER_REPLY_MAX 300
 
@@ -34,9 +35,12 @@ static inline const char *leader_reason(const char *reply)
 /* The node that a reply such as "-NOTLEADER node 2 leads: ask HOST:PORT" names. */
 static inline bool leader_named(const char *reply, struct address *leader)
 {
-    const char *at = strncmp(reply, "-NOTLEADER", 10) == 0 ? strstr(reply, ": ask ") : NULL;
+    const struct answer answer = answer_of(reply);
 
-    return at != NULL && option_address_of_reply(at + 6, leader);
+    if (answer.kind == ANSWER_ELSEWHERE) {
+        *leader = answer.address;
+    }
+    return answer.kind == ANSWER_ELSEWHERE;
 }
 /* True if the same command may succeed later: there was no answer, or the leader is changing or busy. */
 bool leader_ask_again(const char *reply);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cmd/topology/answer.h"
+
 /* `group` NULL: the reply need not be current. */
 static bool fetch(const struct address *address, const char *group, unsigned timeout_ms, struct node_status *status,
                   char error[CONNECTION_ERROR_MAX])
@@ -37,7 +39,7 @@ bool node_status_confirm(const struct address *address, const char *group, unsig
                          struct node_status *status, char error[CONNECTION_ERROR_MAX])
 {
     return fetch(address, group, timeout_ms, status, error) ||
-           (strstr(error, "wrong number of arguments") != NULL && fetch(address, NULL, timeout_ms, status, error));
+           (answer_of_error(error, strlen(error)) == ANSWER_TOO_OLD && fetch(address, NULL, timeout_ms, status, error));
 }
 
 bool node_status_first(const struct seeds *seeds, unsigned timeout_ms, struct node_status *status, unsigned *at,

@@ -53,7 +53,7 @@ static void reply_replacement(struct call *call, uint64_t id, const char *addres
     } else if (status == REPLICA_OK && is_new && owner->gate != NULL) {
         offers_report_choice(owner->gate, call->session, replacement_newest(replica)->address);
     }
-    if (strncmp(why, "no spare waits", strlen("no spare waits")) == 0 && offers_refused(owner->gate, refused) > 0) {
+    if (why == replacement_no_spare && offers_refused(owner->gate, refused) > 0) {
         (void)snprintf(text, sizeof text, "no spare waits but the one at %s:%u, which is not admitted: %s",
                        refused->node.host, refused->node.port, refused->why);
         why = text;

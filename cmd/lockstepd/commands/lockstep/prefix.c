@@ -15,6 +15,7 @@
 #include "cmd/lockstepd/control/prefixes/prefix_copy.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/outside.h"
+#include "cmd/topology/answer.h"
 #include "store/search_shared.h"
 
 /* While the prefix is given away its keys can't be used: so it stays if two entries are not committed in this time. */
@@ -196,8 +197,7 @@ static bool answer_cb(struct wait *wait, bool late)
     const char *error = "";
 
     if (w->may_convert && w->giving != NULL && giving_is_done(w->giving, &error) &&
-        (arg_begins_with(arg_of(error), arg_of(STORE_PREFIX_HAS_KEYS)) ||
-         arg_begins_with(arg_of(error), arg_of(STORE_CONVERSION_HAS_RECORDS)))) {
+        answer_of_error(error, strlen(error)) == ANSWER_HAS_KEYS) {
         w->converts = true;
         error = "";
     }

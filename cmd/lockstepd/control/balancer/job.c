@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/util/wall_clock.h"
+#include "cmd/topology/answer.h"
 
 /* An empty shard stays for so many election timeouts, so that the requests that it has taken can end. */
 #define RETIRE_TIMEOUTS 4u
@@ -292,9 +293,11 @@ void job_align(struct job *job, const struct plan *plan, uint64_t now_ms)
 
 static enum plan_cause cause_of(const char *why)
 {
-    return strstr(why, "OOM ") != NULL              ? PLAN_NO_MEMORY
-           : strstr(why, MOVE_CLOCKS_APART) != NULL ? PLAN_CLOCKS_APART
-                                                    : PLAN_OTHER_CAUSE;
+    const enum answer_kind kind = answer_of_error(why, strlen(why));
+
+    return kind == ANSWER_NO_MEMORY      ? PLAN_NO_MEMORY
+           : kind == ANSWER_CLOCKS_APART ? PLAN_CLOCKS_APART
+                                         : PLAN_OTHER_CAUSE;
 }
 
 unsigned job_memory_failures(const struct job *job, unsigned source)

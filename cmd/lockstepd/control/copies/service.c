@@ -8,6 +8,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/sessions.h"
 #include "cmd/lockstepd/control/copies/state.h"
+#include "cmd/topology/answer.h"
 #include "store/libraries.h"
 #include "store/recovery.h"
 
@@ -49,9 +50,11 @@ static void refuse(struct shard_answer *answer, const struct store *store, const
  * it becomes the reply to the first of them. */
 static void excuse_repeat(const struct execution *e, struct reply_element *reply)
 {
+    const enum answer_kind kind =
+        reply->kind == REPLY_ERROR ? answer_of_error(reply->text.iov_base, reply->text.iov_len) : ANSWER_OK;
     struct store_library library;
 
-    if (reply->kind != REPLY_ERROR || !arg_begins_with(reply->text, arg_of("ERR Library ")) || e->argc < 3) {
+    if ((kind != ANSWER_NO_LIBRARY && kind != ANSWER_LIBRARY_EXISTS) || e->argc < 3) {
         return;
     }
     if (arg_is(e->argv[1], "load")) {

@@ -18,6 +18,7 @@
 #include "cmd/lockstepd/control/prefixes/worker.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/calls.h"
+#include "cmd/topology/answer.h"
 
 /* The freeze covers two commits of the giver, one in each merge group, and a round trip between regions. */
 #define FREEZE_TIMEOUTS 8u
@@ -273,7 +274,7 @@ static void run_giving(struct conversion *c)
                                       FREEZE_TIMEOUTS * replica_election_timeout_ms(group_replica(giver_of(c))));
     }
     if (c->giving == NULL || (giving_is_done(c->giving, &error) && error[0] != '\0')) {
-        fail(c, arg_of(strcmp(error, STORE_PREFIX_THAWED) == 0 ? ERROR_GIVE_LATE : error));
+        fail(c, arg_of(answer_of_error(error, strlen(error)) == ANSWER_THAWED ? ERROR_GIVE_LATE : error));
     } else if (giving_is_held(c->giving) && c->phase == PHASE_GIVE) {
         giving_resume(c->giving);
     } else if (giving_is_held(c->giving) || giving_is_done(c->giving, &error)) {

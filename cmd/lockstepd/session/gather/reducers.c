@@ -7,6 +7,7 @@
 #include "cmd/lockstepd/node/merge/autonomy.h"
 #include "cmd/lockstepd/router/destination.h"
 #include "cmd/lockstepd/session/gather/gifts.h"
+#include "cmd/topology/answer.h"
 #include "store/scan_position.h"
 
 #define GIFTS_LAG_MAX 32u
@@ -242,10 +243,10 @@ static bool excuse_script(struct reduction *r, struct iovec error)
 {
     const struct iovec sub = r->wait->argv[1], last = r->wait->argv[r->wait->argc - 1];
     const bool kills = arg_is(sub, "kill");
-    const bool is_excused = kills ||
-                            (arg_is(sub, "delete") && arg_begins_with(error, arg_of("ERR Library not found"))) ||
-                            (arg_is(sub, "load") && arg_begins_with(error, arg_of("ERR Library '")) &&
-                             store_has_library(store_at(r, r->position), last));
+    const enum answer_kind kind = answer_of_error(error.iov_base, error.iov_len);
+    const bool is_excused =
+        kills || (arg_is(sub, "delete") && kind == ANSWER_NO_LIBRARY) ||
+        (arg_is(sub, "load") && kind == ANSWER_LIBRARY_EXISTS && store_has_library(store_at(r, r->position), last));
 
     if (is_excused && (r->excuse.len == 0 || (kills && !arg_begins_with(error, arg_of("NOTBUSY "))))) {
         resp_buffer_clear(&r->excuse);

@@ -41,9 +41,9 @@ static const char *merge_refusal(const struct session *s, const struct client_re
         return follow_is_wanted(r->entry, r->argv, r->argc) ? NULL : ERROR_NOMERGE; /* for a stream that can't come */
     }
     const struct store_request request = {.command = command, .argv = r->argv, .argc = r->argc};
-    const char *refusal = store_merge_refusal(group_store(keys->group), &request);
+    const struct store *store = group_store(keys->group);
     /* Until the merge group has opened a prefix, only its former group knows the rules. */
-    return refusal != NULL && !keys->lack_regional && strcmp(refusal, ERROR_REGIONAL) == 0 ? NULL : refusal;
+    return keys->lack_regional ? store_merge_refusal(store, &request) : store_merge_regional_refusal(store, &request);
 }
 
 const char *keys_check(struct session *s, const struct client_request *r, struct group **group)

@@ -5,16 +5,17 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
+#include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
 #include "cmd/lockstepd/session/submit.h"
 #include "consensus/plant.h"
 #include "store/search_shared.h"
 
-static void fail(struct search_round *round, struct iovec error, bool is_refused)
+static void fail(struct search_round *round, struct iovec error, enum exec_outcome outcome)
 {
     if (round->error[0] == '\0') {
         (void)snprintf(round->error, sizeof round->error, "%.*s", (int)error.iov_len, (const char *)error.iov_base);
-        round->is_refused = is_refused;
+        round->outcome = outcome;
     }
 }
 
@@ -36,11 +37,11 @@ static void keep(struct search_round *round, struct iovec resp)
     if (resp.iov_len > 0 && render_read(&record, resp.iov_base, resp.iov_len)) {
         resp_buffer_append(&round->recorded, record.data, record.len);
     } else {
-        fail(round, arg_of(ERROR_UNKNOWN), false);
+        fail(round, arg_of(ERROR_UNKNOWN), EXEC_NOT_KNOWN);
     }
     if (round->recorded.failed) {
         fail(round, arg_of("OOM the results of all shards exceed client-output-limit: lower LIMIT, or use RETURN"),
-             false);
+             EXEC_REFUSED);
     }
     reply_record_fini(&record);
 }
@@ -51,7 +52,8 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
 
     round->replies[round->n_taken++].at = round->recorded.len;
     if (resp.iov_len > 3 && *(const char *)resp.iov_base == '-') {
-        fail(round, (struct iovec){(char *)resp.iov_base + 1, resp.iov_len - 3}, outcome == EXEC_EXECUTED);
+        const struct iovec error = {(char *)resp.iov_base + 1, resp.iov_len - 3};
+        fail(round, error, legacy_error_outcome(outcome, error));
     } else {
         keep(round, resp);
     }
@@ -98,11 +100,11 @@ static void ask(struct search_round *round, const struct store_request *in, stru
     input.head.read_mode = EXEC_LINEARIZABLE;
     input.head.flags = (uint8_t)((input.head.flags & ~FORWARD_TRACKS) | FORWARD_MODE_CHOSEN);
     if (!s->owner->is_sharded && replica_is_loading(group_replica(group))) {
-        fail(round, arg_of(ERROR_LOADING), false);
+        fail(round, arg_of(ERROR_LOADING), EXEC_REFUSED);
     } else if (router_operation_add(&round->operation, &input, false)) {
         round->replies[round->n_replies++].group = node_number_of(s->owner->node, group);
     } else {
-        fail(round, arg_of(ERROR_NO_MEMORY), false);
+        fail(round, arg_of(ERROR_NO_MEMORY), EXEC_REFUSED);
     }
 }
 
@@ -117,10 +119,10 @@ void search_round_begin(struct search_round *round, struct wait *wait, enum sear
                                      .database = database};
 
     round->error[0] = '\0';
-    round->is_refused = false;
+    round->outcome = EXEC_UNDECIDED;
     round->n_replies = round->n_taken = 0;
     if (round->replies == NULL && !open_operation(round, wait->session)) {
-        fail(round, arg_of(ERROR_NO_MEMORY), false);
+        fail(round, arg_of(ERROR_NO_MEMORY), EXEC_REFUSED);
     }
     round->wait = wait;
     for (unsigned i = 0; i < node_groups(owner->node) && round->replies != NULL; i++) {

@@ -20,8 +20,8 @@ struct search_round {
     /* public, read only, until the next round */
     struct search_reply *replies; /* group by group, the catalog's first */
     unsigned n_replies;
-    char error[512]; /* the first one; "": none */
-    bool is_refused; /* that error comes from a group, which has executed the command */
+    char error[512];           /* the first one; "": none */
+    enum exec_outcome outcome; /* of the request with that error */
     /* private */
     struct wait *wait;
     struct router_operation operation;

@@ -71,7 +71,8 @@ static void end(struct search *x, const char *error)
         wait_end(&x->wait);
         return;
     }
-    wait_fail(&x->wait, x->progress == DOCUMENTS_PURGED && !x->round.is_refused ? ERROR_DROP_PARTIAL : error);
+    wait_fail(&x->wait,
+              x->progress == DOCUMENTS_PURGED && x->round.outcome != EXEC_EXECUTED ? ERROR_DROP_PARTIAL : error);
 }
 
 static void retry(struct search *x, const char *error)
@@ -399,8 +400,7 @@ static void run_cb(struct wait *wait)
     if (x->round.error[0] == '\0') {
         stages[x->stage](x);
     } else { /* the client of a query has written nothing, whatever became of a copy */
-        end(x, x->stage == COPYING && arg_begins_with(arg_of(x->round.error), arg_of("UNKNOWN")) ? ERROR_TRYAGAIN
-                                                                                                 : x->round.error);
+        end(x, x->stage == COPYING && x->round.outcome == EXEC_NOT_KNOWN ? ERROR_TRYAGAIN : x->round.error);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/executor/is_write.h"
+#include "cmd/lockstepd/router/legacy.h"
 #include "cmd/lockstepd/session/dispatch.h"
 #include "cmd/lockstepd/session/groups/keys.h"
 #include "cmd/lockstepd/session/rights.h"
@@ -321,7 +322,7 @@ static void read_reply(struct session *s, struct reply_view *reply, void *reques
         wait_fail(s->wait, s->wait->no_memory);
     } else {
         s->wait->outcome =
-            reply->first.kind == REPLY_ERROR ? exec_outcome_refine(outcome, reply->first.text) : EXEC_EXECUTED;
+            reply->first.kind == REPLY_ERROR ? legacy_error_outcome(outcome, reply->first.text) : EXEC_EXECUTED;
         if (outcome == EXEC_OTHER_SHARD && (!s->is_routed || s->remote != NULL)) {
             s->wait->outcome = EXEC_SLOT_MOVES; /* this client takes no -MOVED */
         }
