@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/node/shards/list_changes.h"
 #include "cmd/lockstepd/control/move/call.h"
 #include "cmd/lockstepd/node/shards/shards_private.h"
@@ -32,18 +33,12 @@
 
 enum step { IDLE, ROLL_CALL, SHARED, FENCE_OWN, FENCE, SETTLE, RESUME };
 
-struct callee {
-    struct reconciler *reconciler;
-    unsigned number;
-};
-
 struct reconciler {
     struct shards *shards;
     struct shards_module module;
     struct shard_service service;
-    struct callee callees[STORE_SHARDS_MAX];
+    struct fanout calls;
     enum step step;
-    unsigned calls; /* in flight */
     unsigned rest_ticks, ticks;
     /* Of the round */
     uint64_t list_version;
@@ -158,22 +153,14 @@ static const char *hear(struct reconciler *r, unsigned number, const struct repl
     }
 }
 
-static void replied_cb(void *ctx, struct reply_reader *reader)
+static void replied_cb(void *ctx, const struct fanout_result *result)
 {
-    const struct callee *callee = ctx;
-    struct reconciler *r = callee->reconciler;
-    struct reply_element reply;
+    const char *why = result->outcome == FANOUT_REPLIED
+                          ? hear(ctx, result->shard, &result->first, result->rest)
+                          : "it has no leader that answers. Start its nodes, or recover it, too";
 
-    assert(r->calls > 0);
-    r->calls--;
-    if (reader == NULL) {
-        fail(r, callee->number, arg_of("it has no leader that answers. Start its nodes, or recover it, too"));
-        return;
-    }
-    reply_next(reader, &reply);
-    const char *why = reply.kind != REPLY_ERROR ? hear(r, callee->number, &reply, reader) : NULL;
-    if (reply.kind == REPLY_ERROR || why != NULL) {
-        fail(r, callee->number, why != NULL ? arg_of(why) : reply.text);
+    if (why != NULL) {
+        fail(ctx, result->shard, result->outcome == FANOUT_FAILED ? result->first.text : arg_of(why));
     }
 }
 
@@ -212,9 +199,7 @@ static void call(struct reconciler *r, unsigned number)
         words.argc = store_verdict_command(r->verdict, number, words.argv);
     }
     struct shards *via = r->step == SHARED ? r->shards->first : r->shards;
-    if (shard_call(via, number, words.argv, words.argc, replied_cb, &r->callees[number])) {
-        r->calls++;
-    } else {
+    if (fanout_send(&r->calls, via, fanout_bit(number), words.argv, words.argc) == 0) {
         fail(r, r->round.shard, arg_of("out of memory"));
     }
 }
@@ -296,10 +281,8 @@ static void begin_round(struct reconciler *r)
     r->shared_version = 0;
     r->list_version = r->shards->directory->list.version;
     r->round = (struct store_verdict_round){.ballot = env->ops->random(env) >> 8 | 1, .shard = own};
-    r->round.listed = r->round.lost = UINT64_C(1) << own;
-    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        r->round.listed |= (uint64_t)(shards_get(r->shards, number) != NULL) << number;
-    }
+    r->round.lost = fanout_bit(own);
+    r->round.listed = fanout_bit(own) | fanout_listed(r->shards);
     promote_members(r);
     begin_step(r, ROLL_CALL);
 }
@@ -327,7 +310,7 @@ static void advance_cb(void *ctx)
 {
     struct reconciler *r = ctx;
 
-    while (r->step != IDLE && r->calls == 0) {
+    while (r->step != IDLE && fanout_is_done(&r->calls)) {
         if (r->step != RESUME && r->shards->directory->list.version != r->list_version) {
             fail(r, 0, arg_of("it has changed the list of shards"));
         }
@@ -381,9 +364,7 @@ bool reconcile_attach(struct shards *shards)
     r->shards = shards;
     r->module = (struct shards_module){.ctx = r, .turn_end = advance_cb, .tick = tick_cb, .free = free_cb};
     r->service = (struct shard_service){.name = ROLL_CALL_SERVICE, .ctx = r, .serve = serve_cb};
-    for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        r->callees[number] = (struct callee){r, number};
-    }
+    r->calls = (struct fanout){.ended = replied_cb, .ctx = r};
     shards_attach(shards, &r->module);
     shard_serve(shards, &r->service);
     return true;

@@ -3,26 +3,18 @@
 #include <assert.h>
 
 #include "cmd/lockstepd/control/balancer/reporter.h"
-#include "cmd/lockstepd/node/shards/calls.h"
 
-void survey_init(struct survey *survey, struct shards *shards, void (*heard)(void *ctx), void *ctx)
+static void take_report(struct survey *survey, unsigned number, struct iovec bytes)
 {
-    survey->directory = shards;
-    survey->heard = heard;
-    survey->ctx = ctx;
-}
-
-static void take_report(struct surveyed *s, struct iovec bytes)
-{
-    struct plan_facts *facts = &s->survey->facts;
-    const unsigned number = (unsigned)(s - s->survey->shards);
+    struct plan_facts *facts = &survey->facts;
+    struct surveyed *s = &survey->shards[number];
     struct report_reader reader = {.rest = bytes};
     struct report_row row;
 
     if (!report_read_head(&reader, &s->report) || !report_check_rows(reader)) {
         return;
     }
-    s->answered_in = s->survey->round;
+    s->answered_in = survey->round;
     s->slots = (struct slot_set){0};
     s->bytes = s->load = 0;
     while (report_read_row(&reader, &row)) {
@@ -37,51 +29,44 @@ static void take_report(struct surveyed *s, struct iovec bytes)
     facts->shards[number].evicts = s->report.numbers[REPORT_EVICTS] != 0;
 }
 
-static void report_cb(void *ctx, struct reply_reader *reply)
+static void report_cb(void *ctx, const struct fanout_result *result)
 {
-    struct surveyed *s = ctx;
-    struct reply_element element;
+    struct survey *survey = ctx;
 
-    if (reply != NULL && s->survey->is_open && s->asked_in == s->survey->round) {
-        reply_next(reply, &element);
-        if (element.kind == REPLY_BULK) {
-            take_report(s, element.text);
-        }
+    if (survey->is_open && result->first.kind == REPLY_BULK) {
+        take_report(survey, result->shard, result->first.text);
     }
-    s->asked_in = 0;
-    s->survey->heard(s->survey->ctx);
+    survey->heard(survey->ctx);
+}
+
+void survey_init(struct survey *survey, struct shards *shards, void (*heard)(void *ctx), void *ctx)
+{
+    survey->directory = shards;
+    survey->calls = (struct fanout){.ended = report_cb, .ctx = survey};
+    survey->heard = heard;
+    survey->ctx = ctx;
 }
 
 void survey_begin(struct survey *survey, uint64_t now_ms)
 {
     const struct iovec word = arg_of(REPORT_SERVICE);
+    struct shards *via = survey->directory;
 
     assert(!survey->is_open);
-    survey->round++;
+    survey->calls.round = ++survey->round;
     survey->is_open = true;
     survey->begun_ms = now_ms;
     for (unsigned number = 0; number < STORE_SHARDS_MAX; number++) {
-        const struct shard *shard = shards_get(survey->directory, number);
-        struct surveyed *s = &survey->shards[number];
-        s->survey = survey;
-        survey->facts.shards[number].is_present = shard != NULL;
-        if (shard != NULL && shard->is_led && s->asked_in == 0 &&
-            shard_call(survey->directory, number, &word, 1, report_cb, s)) {
-            s->asked_in = survey->round;
-        }
+        survey->facts.shards[number].is_present = shards_get(via, number) != NULL;
     }
+    (void)fanout_send(&survey->calls, via, fanout_led(via) & ~fanout_busy(&survey->calls, via), &word, 1);
 }
 
 bool survey_end(struct survey *survey, bool is_late)
 {
     assert(survey->is_open);
-    for (unsigned number = 0; number < STORE_SHARDS_MAX && !is_late; number++) {
-        if (survey->shards[number].asked_in == survey->round) {
-            return false;
-        }
-    }
-    survey->is_open = false;
-    return true;
+    survey->is_open = !is_late && !fanout_is_done(&survey->calls);
+    return !survey->is_open;
 }
 
 const struct surveyed *survey_of(const struct survey *survey, unsigned shard)

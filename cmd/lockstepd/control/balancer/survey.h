@@ -5,8 +5,7 @@
 
 #include "cmd/lockstepd/control/balancer/plan.h"
 #include "cmd/lockstepd/control/balancer/report.h"
-
-struct survey;
+#include "cmd/lockstepd/control/fanout.h"
 
 struct surveyed {
     /* public, read only */
@@ -14,8 +13,7 @@ struct surveyed {
     struct slot_set slots; /* that it owns */
     uint64_t bytes, load;  /* of these */
     /* private */
-    struct survey *survey;
-    uint64_t asked_in, answered_in; /* rounds; `asked_in` is 0 unless a call is outstanding */
+    uint64_t answered_in; /* a round */
 };
 
 struct survey {
@@ -28,6 +26,7 @@ struct survey {
     struct plan_facts facts;
     /* private */
     struct shards *directory;
+    struct fanout calls;
     void (*heard)(void *ctx);
     void *ctx;
 };

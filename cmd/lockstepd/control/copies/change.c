@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
@@ -18,30 +19,22 @@
 #define TIMEOUT_ELECTIONS 10u
 #define USER_WORDS 3u /* of STORE_USERS_COMMAND: name, revision, rules */
 
-static_assert(STORE_SHARDS_MAX <= 64, "a bit for each shard");
-
 /* In this order. An error ends the change in any stage. */
 enum stage { SEEKING_FIRST, EXECUTING, SPREADING, ENDED };
 
-/* One group of one shard. */
-struct leg {
-    struct copies_change *change;
-    bool is_calling, is_confirmed;
-};
-
 struct copies_change {
-    struct sessions *sessions; /* NULL: freed by its owner; the memory goes with the last call */
+    struct sessions *sessions;
     enum stage stage;
     uint64_t deadline_ms, retry_ms; /* of the stage; scale of uv_now */
     struct iovec *argv;             /* of COPIES_CHANGE */
     unsigned argc;
     uint64_t version;
     uint8_t first_uuid[16]; /* of the first shard that was called */
-    unsigned n_calls;
+    struct fanout calls;
     unsigned n_groups; /* that need the change, from the first on */
     struct copies_outcome outcome;
     struct resp_buffer error, name;
-    struct leg legs[]; /* [group * STORE_SHARDS_MAX + shard] */
+    uint64_t confirmed[CONFIG_GROUPS_MAX]; /* the shards in which this group has the change */
 };
 
 static uint64_t timeout_ms(const struct sessions *sessions)
@@ -51,18 +44,13 @@ static uint64_t timeout_ms(const struct sessions *sessions)
     return ms > TIMEOUT_MS_MIN ? ms : TIMEOUT_MS_MIN;
 }
 
-static uint64_t bit_of(unsigned shard)
-{
-    return (uint64_t)1 << shard;
-}
-
 void copies_name_shards(struct resp_buffer *to, const char *format, const struct shards *shards, uint64_t bits)
 {
     const char *separator = "";
 
     resp_buffer_append(to, format, strcspn(format, "%"));
     for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        const struct shard *shard = (bits & bit_of(i)) != 0 ? shards_get(shards, i) : NULL;
+        const struct shard *shard = (bits & fanout_bit(i)) != 0 ? shards_get(shards, i) : NULL;
         if (shard != NULL) {
             buffer_printf(to, "%s%s", separator, shard->name);
             separator = ", ";
@@ -92,30 +80,17 @@ static const char *keep(struct resp_buffer *buffer, struct iovec text, const cha
     return buffer->failed ? otherwise : buffer->data;
 }
 
-static void free_if_unused(struct copies_change *c)
-{
-    if (c->sessions == NULL && c->n_calls == 0) {
-        resp_buffer_fini(&c->error);
-        resp_buffer_fini(&c->name);
-        free(c->argv);
-        free(c);
-    }
-}
-
 /* --- In the first shard ------------------------------------------------------------------------------------------- */
 
-static void take_result(struct copies_change *c, struct reply_reader *reply)
+static void take_result(struct copies_change *c, const struct reply_element *both, struct reply_reader *reply)
 {
-    struct reply_element both = {.kind = REPLY_NULL}, revision = {.kind = REPLY_NULL}, result;
+    struct reply_element revision = {.kind = REPLY_NULL}, result;
 
-    if (reply != NULL) {
-        reply_next(reply, &both);
-    }
-    if (both.kind == REPLY_ARRAY && both.n == 2) {
+    if (both->kind == REPLY_ARRAY && both->n == 2) {
         reply_next(reply, &revision);
     }
     if (revision.kind != REPLY_INTEGER) {
-        fail(c, both.kind == REPLY_ERROR ? keep(&c->error, both.text, ERROR_UNKNOWN) : ERROR_UNKNOWN);
+        fail(c, both->kind == REPLY_ERROR ? keep(&c->error, both->text, ERROR_UNKNOWN) : ERROR_UNKNOWN);
         return;
     }
     reply_next(reply, &result);
@@ -126,45 +101,20 @@ static void take_result(struct copies_change *c, struct reply_reader *reply)
     c->outcome.is_made = true;
     c->outcome.name = result.kind == REPLY_BULK ? keep(&c->name, result.text, "") : NULL;
     c->version = (uint64_t)revision.integer;
-    c->legs[0].is_confirmed = true;
+    c->confirmed[0] = fanout_bit(0);
     enter(c, SPREADING, timeout_ms(c->sessions));
 }
 
-static void called_cb(void *ctx, struct reply_reader *reply)
+static void called_cb(void *ctx, const struct fanout_result *result)
 {
-    struct leg *leg = ctx;
-    struct copies_change *c = leg->change;
+    struct copies_change *c = ctx;
 
-    struct reply_element element;
-
-    leg->is_calling = false;
-    c->n_calls--;
-    if (c->sessions == NULL) {
-        free_if_unused(c);
-        return;
-    }
-    if (leg == c->legs) {
-        take_result(c, reply);
-    } else if (reply != NULL) {
-        reply_next(reply, &element);
-        leg->is_confirmed = element.kind == REPLY_STATUS;
+    if (c->stage == EXECUTING) {
+        take_result(c, &result->first, result->rest);
+    } else if (result->first.kind == REPLY_STATUS) {
+        c->confirmed[node_number_of(c->sessions->node, shards_group(result->via))] |= fanout_bit(result->shard);
     }
     watchers_again(&c->sessions->watchers);
-}
-
-static struct shards *shards_at(const struct copies_change *c, unsigned leg)
-{
-    return shards_of(c->sessions->shards, node_group(c->sessions->node, leg / STORE_SHARDS_MAX));
-}
-
-static bool call_shard(struct copies_change *c, unsigned i, const struct iovec *argv, unsigned argc)
-{
-    struct leg *leg = &c->legs[i];
-
-    leg->change = c;
-    leg->is_calling = shard_call(shards_at(c, i), i % STORE_SHARDS_MAX, argv, argc, called_cb, leg);
-    c->n_calls += leg->is_calling;
-    return leg->is_calling;
 }
 
 static void seek_first(struct copies_change *c, bool is_late)
@@ -175,7 +125,7 @@ static void seek_first(struct copies_change *c, bool is_late)
         if (is_late) {
             fail(c, ERROR_FIRST_DOWN);
         }
-    } else if (call_shard(c, 0, c->argv, c->argc)) {
+    } else if (fanout_send(&c->calls, c->sessions->shards, fanout_bit(0), c->argv, c->argc) != 0) {
         memcpy(c->first_uuid, first->uuid, sizeof c->first_uuid);
         enter(c, EXECUTING, 0); /* a call always ends */
     } else {
@@ -205,15 +155,16 @@ static void spread(struct copies_change *c, bool is_late)
     const uint64_t now_ms = uv_now(c->sessions->loop);
     const bool may_call = now_ms >= c->retry_ms && !is_late;
     const bool is_current = is_applied(c) && !shards_are_behind(c->sessions->shards);
-    uint64_t missing = is_current ? 0 : bit_of(shards_own(c->sessions->shards));
+    uint64_t missing = is_current ? 0 : fanout_bit(shards_own(c->sessions->shards));
     char version[24];
 
     (void)snprintf(version, sizeof version, "%" PRIu64, c->version);
     const struct iovec argv[] = {arg_of(COPIES_AWAIT), arg_of(version)};
-    for (unsigned i = 0; i < c->n_groups * STORE_SHARDS_MAX; i++) {
-        const struct shard *shard = !c->legs[i].is_confirmed ? shards_get(shards_at(c, i), i % STORE_SHARDS_MAX) : NULL;
-        missing |= shard != NULL ? bit_of(shard->number) : 0;
-        if (shard != NULL && shard->is_led && may_call && !c->legs[i].is_calling && call_shard(c, i, argv, 2)) {
+    for (unsigned i = 0; i < c->n_groups; i++) {
+        struct shards *via = shards_of(c->sessions->shards, node_group(c->sessions->node, i));
+        const uint64_t due = fanout_led(via) & ~c->confirmed[i] & ~fanout_busy(&c->calls, via);
+        missing |= fanout_listed(via) & ~c->confirmed[i];
+        if (may_call && fanout_send(&c->calls, via, due, argv, 2) != 0) {
             c->retry_ms = now_ms + RETRY_MS;
         }
     }
@@ -298,13 +249,14 @@ static const char *prepare(struct copies_change *c, const struct session *s, con
 struct copies_change *copies_change_new(struct session *s, const struct iovec *argv, unsigned argc)
 {
     const unsigned n_groups = arg_is(argv[0], "function") ? node_groups(s->owner->node) : 1;
-    struct copies_change *c = calloc(1, sizeof *c + (size_t)n_groups * STORE_SHARDS_MAX * sizeof c->legs[0]);
+    struct copies_change *c = calloc(1, sizeof *c);
 
     if (c == NULL) {
         return NULL;
     }
     c->sessions = s->owner;
     c->n_groups = n_groups;
+    c->calls = (struct fanout){.ended = called_cb, .ctx = c};
     c->deadline_ms = uv_now(s->owner->loop) + timeout_ms(s->owner);
     resp_buffer_init(&c->error);
     resp_buffer_init(&c->name);
@@ -320,7 +272,10 @@ void copies_change_free(struct copies_change *c)
 {
     if (c != NULL) {
         executor_await_changes(c->sessions->executor, false);
-        c->sessions = NULL;
-        free_if_unused(c);
+        fanout_fini(&c->calls);
+        resp_buffer_fini(&c->error);
+        resp_buffer_fini(&c->name);
+        free(c->argv);
+        free(c);
     }
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/shards/list_check.h"
 #include "cmd/lockstepd/session/multi.h"
@@ -11,6 +12,7 @@
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/control/copies/copies.h"
 #include "cmd/lockstepd/control/copies/change.h"
+#include "cmd/topology/answer.h"
 #include "store/libraries.h"
 
 #define SHA_BYTES 40u
@@ -102,78 +104,58 @@ static struct wait *function_change_new(struct session *s, const struct client_r
 
 /* --- SCRIPT ------------------------------------------------------------------------------------------------------- */
 
-/* Names a shard in the callback of a call. */
-struct leg {
-    struct script_round *round;
-};
-
 enum { SOMEWHERE_PRESENT = 1, SOMEWHERE_ABSENT = 2 };
 
 /* One command, sent to the leaders of all groups of all shards. */
 struct script_round {
     struct wait wait; /* first */
-    bool is_released; /* the memory goes with the last call */
+    struct fanout calls;
     bool is_sent, has_spread;
     uint64_t begun_us;
-    unsigned n_calls, n_replies;
+    unsigned n_replies;
     uint64_t missing;         /* a bit for each shard in which a group has not executed the command */
     struct resp_buffer error; /* of a shard that has refused the command for good */
     char sha[SHA_BYTES];      /* of SCRIPT LOAD */
-    struct leg legs[STORE_SHARDS_MAX];
-    uint8_t found[]; /* of SCRIPT EXISTS: SOMEWHERE_ bits */
+    uint8_t found[];          /* of SCRIPT EXISTS: SOMEWHERE_ bits */
 };
 
-/* False: the shard may not have executed the command. */
-static bool take_reply(struct script_round *round, struct reply_reader *reader)
+static void take_reply(struct script_round *round, const struct reply_element *first, struct reply_reader *rest)
 {
-    struct reply_view reply;
     struct reply_element element;
 
-    reply_next(reader, &reply.first);
-    if (reply.first.kind == REPLY_ERROR) {
-        if (exec_outcome_refine(EXEC_REFUSED, reply.first.text) == EXEC_REFUSED && round->error.len == 0) {
-            resp_write_error(&round->error, reply.first.text.iov_base, reply.first.text.iov_len);
-        }
-        return false;
+    round->n_replies++;
+    if (first->kind == REPLY_BULK && first->text.iov_len == SHA_BYTES) {
+        memcpy(round->sha, first->text.iov_base, SHA_BYTES);
     }
-    if (reply.first.kind == REPLY_BULK && reply.first.text.iov_len == SHA_BYTES) {
-        memcpy(round->sha, reply.first.text.iov_base, SHA_BYTES);
-    }
-    for (size_t i = 0; reply.first.kind == REPLY_ARRAY && i < reply.first.n && i + 2 < round->wait.argc; i++) {
-        reply_next(reader, &element);
+    for (size_t i = 0; first->kind == REPLY_ARRAY && i < first->n && i + 2 < round->wait.argc; i++) {
+        reply_next(rest, &element);
         round->found[i] |= element.kind == REPLY_INTEGER && element.integer != 0 ? SOMEWHERE_PRESENT : SOMEWHERE_ABSENT;
     }
-    return true;
 }
 
-static void free_if_unused(struct script_round *round)
+static void called_cb(void *ctx, const struct fanout_result *result)
 {
-    if (round->is_released && round->n_calls == 0) {
-        resp_buffer_fini(&round->error);
-        wait_free(&round->wait);
-    }
-}
+    struct script_round *round = ctx;
+    const struct iovec text = result->first.text;
 
-static void called_cb(void *ctx, struct reply_reader *reply)
-{
-    struct leg *leg = ctx;
-    struct script_round *round = leg->round;
-
-    round->n_calls--;
-    if (reply != NULL && take_reply(round, reply)) {
-        round->n_replies++;
+    if (result->outcome == FANOUT_REPLIED) {
+        take_reply(round, &result->first, result->rest);
     } else {
-        round->missing |= (uint64_t)1 << (leg - round->legs);
+        round->missing |= fanout_bit(result->shard);
     }
-    if (!round->is_released) {
-        watchers_again(&round->wait.session->owner->watchers);
+    if (result->outcome == FANOUT_FAILED && round->error.len == 0 &&
+        answer_of_error(text.iov_base, text.iov_len) >= ANSWER_REFUSED) {
+        resp_write_error(&round->error, text.iov_base, text.iov_len);
     }
-    free_if_unused(round);
+    watchers_again(&round->wait.session->owner->watchers);
 }
 
 static void script_begin_cb(struct wait *wait)
 {
-    ((struct script_round *)wait)->begun_us = group_now_us(wait->session->owner->first_group);
+    struct script_round *round = (struct script_round *)wait;
+
+    round->calls = (struct fanout){.ended = called_cb, .ctx = round};
+    round->begun_us = group_now_us(wait->session->owner->first_group);
     (void)is_forbidden_now(wait);
 }
 
@@ -199,14 +181,7 @@ static void call_all(struct script_round *round, const struct iovec *argv, unsig
     const struct wait *wait = &round->wait;
 
     for (struct shards *at = wait->session->owner->shards; at != NULL; at = shards_next(at)) {
-        for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-            const struct shard *shard = shards_get(at, i);
-            round->legs[i].round = round;
-            const bool is_called =
-                shard != NULL && shard->is_led && shard_call(at, i, argv, argc, called_cb, &round->legs[i]);
-            round->missing |= shard != NULL && !is_called ? (uint64_t)1 << i : 0;
-            round->n_calls += is_called;
-        }
+        round->missing |= fanout_listed(at) & ~fanout_send(&round->calls, at, fanout_led(at), argv, argc);
     }
 }
 
@@ -231,7 +206,7 @@ static bool spread_scripts(struct script_round *round)
             n++;
         }
     }
-    return round->n_calls > 0;
+    return !fanout_is_done(&round->calls);
 }
 
 static void send_round(struct script_round *round)
@@ -267,10 +242,10 @@ static bool script_answer_cb(struct wait *wait, bool late)
     struct script_round *round = (struct script_round *)wait;
 
     (void)late;
-    if (!round->is_sent && round->n_calls == 0 && !awaits_list(round)) {
+    if (!round->is_sent && fanout_is_done(&round->calls) && !awaits_list(round)) {
         send_round(round);
     }
-    if (!round->is_sent || round->n_calls > 0) {
+    if (!round->is_sent || !fanout_is_done(&round->calls)) {
         return false;
     }
     if (!round->has_spread && spread_scripts(round)) {
@@ -303,8 +278,9 @@ static void script_release_cb(struct wait *wait)
 {
     struct script_round *round = (struct script_round *)wait;
 
-    round->is_released = true;
-    free_if_unused(round);
+    fanout_fini(&round->calls);
+    resp_buffer_fini(&round->error);
+    wait_free(wait);
 }
 
 static struct wait *script_round_new(struct session *s, const struct client_request *r)

@@ -13,25 +13,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/control/prefixes/giving.h"
 #include "cmd/lockstepd/control/prefixes/worker.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/shards/calls.h"
 #include "cmd/topology/answer.h"
 
 /* The freeze covers two commits of the giver, one in each merge group, and a round trip between regions. */
 #define FREEZE_TIMEOUTS 8u
 #define REST_US 1000000u    /* between two clean-ups */
 #define OUTCOME_US 2000000u /* for so long an outcome waits for the operator's next poll */
-
-/* What a worker has replied. */
-struct report {
-    struct conversion *conversion;
-    bool is_called;
-    uint64_t step; /* of that call, or of `facts` */
-    uint64_t facts[WORKER_FACTS];
-};
 
 /* What an operator has asked for. */
 struct order {
@@ -50,9 +42,9 @@ struct conversion {
     struct conversion_job job;
     enum conversion_phase phase;
     uint64_t term;
-    uint64_t step;         /* rises with each phase, so that late replies are recognised */
-    uint64_t command_step; /* of the giver's command that is on its way; 0: none is */
-    struct report reports[STORE_SHARDS_MAX];
+    struct fanout workers;                          /* each phase is a round */
+    uint64_t command_round;                         /* of the giver's command that is on its way; 0: none is */
+    uint64_t facts[STORE_SHARDS_MAX][WORKER_FACTS]; /* what they have replied in this phase */
     struct giving *giving;
     uint64_t rests_until_us;
 };
@@ -92,7 +84,8 @@ static void enter(struct conversion *c, enum conversion_phase phase)
 {
     assert(phase == PHASE_IDLE || phase > c->phase);
     c->phase = phase;
-    c->step++;
+    c->workers.round++;
+    memset(c->facts, 0, sizeof c->facts);
     if (phase == PHASE_IDLE && c->giving != NULL) {
         giving_release(c->giving);
         c->giving = NULL;
@@ -129,36 +122,24 @@ static void advance(struct conversion *c)
 
 /* --- Phases of the workers ---------------------------------------------------------------------------------------- */
 
-static void replied_cb(void *ctx, struct reply_reader *reply)
+static void replied_cb(void *ctx, const struct fanout_result *result)
 {
-    struct report *r = ctx;
-    struct conversion *c = r->conversion;
-    struct reply_element element = {.kind = REPLY_NULL};
+    struct conversion *c = ctx;
+    uint64_t *facts = c->facts[result->shard];
 
-    r->is_called = false;
     executor_turn_again(group_executor(giver_of(c)));
-    if (r->step != c->step) {
+    if (result->outcome == FANOUT_STALE) {
         return;
     }
-    if (reply != NULL) {
-        reply_next(reply, &element);
-    }
-    bool is_valid = element.kind == REPLY_ARRAY && element.n == WORKER_FACTS;
-    for (unsigned i = 0; i < WORKER_FACTS && is_valid; i++) {
-        reply_next(reply, &element);
-        is_valid = element.kind == REPLY_INTEGER;
-        r->facts[i] = is_valid ? (uint64_t)element.integer : 0;
-    }
-    if (!is_valid) {
-        fail(c, element.kind == REPLY_ERROR ? element.text : arg_of(ERROR_CONVERSION_LEADER));
-    } else if (c->phase == PHASE_DRAIN && r->facts[WORKER_TIME_MS] > c->job.frozen_ms) {
-        c->job.frozen_ms = r->facts[WORKER_TIME_MS];
+    if (!fanout_read_numbers(result, facts, WORKER_FACTS)) {
+        fail(c, result->outcome == FANOUT_FAILED ? result->first.text : arg_of(ERROR_CONVERSION_LEADER));
+    } else if (c->phase == PHASE_DRAIN && facts[WORKER_TIME_MS] > c->job.frozen_ms) {
+        c->job.frozen_ms = facts[WORKER_TIME_MS];
     }
 }
 
-static void call_worker(struct conversion *c, unsigned shard)
+static void call_workers(struct conversion *c, uint64_t shards)
 {
-    struct report *r = &c->reports[shard];
     char attempt[STORE_PREFIX_NUMBER_BYTES], phase[STORE_PREFIX_NUMBER_BYTES], frozen[STORE_PREFIX_NUMBER_BYTES];
 
     (void)snprintf(frozen, sizeof frozen, "%" PRIu64, c->job.frozen_ms);
@@ -166,18 +147,15 @@ static void call_worker(struct conversion *c, unsigned shard)
     (void)snprintf(phase, sizeof phase, "%u", (unsigned)c->phase);
     const struct iovec argv[] = {arg_of(WORKER_SERVICE), arg_of(attempt),       arg_of(phase), job_prefix(&c->job),
                                  arg_of(c->job.to),      arg_of(c->job.target), arg_of(frozen)};
-    if (r->step != c->step) {
-        *r = (struct report){.conversion = c, .step = c->step};
-    }
-    r->is_called = shard_call(c->shards, shard, argv, sizeof argv / sizeof *argv, replied_cb, r);
+    (void)fanout_send(&c->workers, c->shards, shards, argv, sizeof argv / sizeof *argv);
 }
 
 static uint64_t sum_of(const struct conversion *c, enum worker_fact fact)
 {
     uint64_t sum = 0;
 
-    for (const struct report *r = c->reports; r < c->reports + STORE_SHARDS_MAX; r++) {
-        sum += r->step == c->step ? r->facts[fact] : 0;
+    for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
+        sum += c->facts[shard][fact];
     }
     return sum;
 }
@@ -185,24 +163,18 @@ static uint64_t sum_of(const struct conversion *c, enum worker_fact fact)
 /* The slots of the workers add up only if none is missing, and if all regions divide them alike. */
 static void run_workers(struct conversion *c)
 {
-    bool is_done = true;
+    uint64_t working = fanout_listed(c->shards) | fanout_bit(0);
 
     for (unsigned shard = 0; shard < STORE_SHARDS_MAX; shard++) {
-        const struct report *r = &c->reports[shard];
-        if ((shard > 0 && shards_get(c->shards, shard) == NULL) ||
-            (r->step == c->step && r->facts[WORKER_IS_DONE] != 0)) {
-            continue;
-        }
-        is_done = false;
-        if (!r->is_called) {
-            call_worker(c, shard);
-        }
+        working &= c->facts[shard][WORKER_IS_DONE] != 0 ? ~fanout_bit(shard) : UINT64_MAX;
     }
-    if (is_done && c->phase > PHASE_MARK && c->phase < PHASE_UNMARK &&
-        (sum_of(c, WORKER_GIVER_SLOTS) != KEY_SLOTS ||
-         (target_of(c, c->job.to) != NULL && sum_of(c, WORKER_RECEIVER_SLOTS) != KEY_SLOTS))) {
+    if (working != 0) {
+        call_workers(c, working & ~fanout_busy(&c->workers, c->shards));
+    } else if (c->phase > PHASE_MARK && c->phase < PHASE_UNMARK &&
+               (sum_of(c, WORKER_GIVER_SLOTS) != KEY_SLOTS ||
+                (target_of(c, c->job.to) != NULL && sum_of(c, WORKER_RECEIVER_SLOTS) != KEY_SLOTS))) {
         fail(c, arg_of(STORE_PREFIX_SLOTS_MOVE));
-    } else if (is_done) {
+    } else {
         advance(c);
     }
 }
@@ -212,9 +184,9 @@ static void run_workers(struct conversion *c)
 static void commanded_cb(void *ctx, const struct reply_element *reply)
 {
     struct conversion *c = ctx;
-    const bool is_current = c->command_step == c->step;
+    const bool is_current = c->command_round == c->workers.round;
 
-    c->command_step = 0;
+    c->command_round = 0;
     if (is_current && reply->kind != REPLY_INTEGER) {
         fail(c, reply->kind == REPLY_ERROR ? reply->text : arg_of(ERROR_CONVERSION_LEADER));
     } else if (is_current) {
@@ -227,15 +199,15 @@ static void run_command(struct conversion *c, const char *action, uint64_t numbe
 {
     char text[STORE_PREFIX_NUMBER_BYTES];
 
-    if (c->command_step != 0) {
+    if (c->command_round != 0) {
         return;
     }
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
     const struct iovec argv[] = {arg_of(STORE_CONVERT_COMMAND), arg_of(action), job_prefix(&c->job), arg_of(text),
                                  job_receiver(&c->job)};
-    c->command_step = c->step;
+    c->command_round = c->workers.round;
     if (!executor_call(group_executor(giver_of(c)), argv, 5, commanded_cb, c)) {
-        c->command_step = 0;
+        c->command_round = 0;
         fail(c, arg_of(ERROR_STOPPING));
     }
 }
@@ -455,6 +427,7 @@ bool conversion_attach(struct shards *shards)
     if (c != NULL) {
         c->shards = shards;
         c->worker = worker;
+        c->workers = (struct fanout){.ended = replied_cb, .ctx = c};
         c->module = (struct shards_module){
             .ctx = c, .any_turn_end = turn_end_cb, .tick = tick_cb, .stop = stop_cb, .free = free};
         shards_attach(shards, &c->module);

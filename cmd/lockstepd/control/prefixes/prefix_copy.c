@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstepd/control/fanout.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/node/merge/merge_groups.h"
-#include "cmd/lockstepd/node/shards/calls.h"
 #include "consensus/plant.h"
 #include "store/prefixes.h"
 
@@ -20,8 +20,6 @@ enum fact { FACT_SLOTS, FACT_REVISION, FACT_TOKEN, FACTS };
 
 /* A further shard, as the first one's leader sees it. */
 struct follower {
-    struct prefix_copy *copy;
-    bool is_called;
     bool rests;              /* a call has failed: until the next tick */
     bool has_confirmed;      /* the last call, and `facts` is its reply */
     uint64_t digest;         /* of the table in that call ... */
@@ -34,6 +32,7 @@ struct prefix_copy {
     struct shards *shards;
     struct shards_module module;
     struct shard_service service;
+    struct fanout calls;
     struct follower followers[STORE_SHARDS_MAX];
     bool is_due, is_stopped;
     /* Of prefix_copy_await */
@@ -121,9 +120,9 @@ static bool leads_first(const struct prefix_copy *copy)
 }
 
 /* Was its last call about the present table? Another leader may have sent it a newer one that has the same digest. */
-static bool is_current(const struct follower *f)
+static bool is_current(const struct prefix_copy *copy, const struct follower *f)
 {
-    struct group *group = group_of(f->copy);
+    struct group *group = group_of(copy);
 
     return f->digest == store_prefixes_digest(group_store(group)) && f->term == group_term(group);
 }
@@ -166,7 +165,7 @@ static void check_wait(struct prefix_copy *copy)
         return;
     }
     for (const struct follower *f = copy->followers; f < copy->followers + STORE_SHARDS_MAX; f++) {
-        if (f->has_confirmed && is_current(f)) {
+        if (f->has_confirmed && is_current(copy, f)) {
             all[FACT_SLOTS] += f->facts[FACT_SLOTS];
             for (unsigned i = FACT_REVISION; i < FACTS; i++) {
                 all[i] = f->facts[i] > all[i] ? f->facts[i] : all[i];
@@ -188,48 +187,30 @@ static void wake(struct prefix_copy *copy)
     executor_turn_again(group_executor(group_of(copy)));
 }
 
-static bool read_facts(struct reply_reader *reply, uint64_t facts[FACTS])
+static void replied_cb(void *ctx, const struct fanout_result *result)
 {
-    for (unsigned i = 0; i < FACTS; i++) {
-        struct reply_element fact;
-        reply_next(reply, &fact);
-        if (fact.kind != REPLY_INTEGER || fact.integer < 0) {
-            return false;
-        }
-        facts[i] = (uint64_t)fact.integer;
-    }
-    return true;
-}
-
-static void replied_cb(void *ctx, struct reply_reader *reply)
-{
-    struct follower *f = ctx;
-    struct prefix_copy *copy = f->copy;
-    struct reply_element first = {.kind = REPLY_NULL};
+    struct prefix_copy *copy = ctx;
+    struct follower *f = &copy->followers[result->shard];
     char error[PREFIX_COPY_ERROR_MAX];
 
-    f->is_called = false;
     if (copy->is_stopped) {
         return;
     }
-    if (reply != NULL) {
-        reply_next(reply, &first);
-    }
-    f->has_confirmed = first.kind == REPLY_ARRAY && first.n == FACTS && read_facts(reply, f->facts);
+    f->has_confirmed = fanout_read_numbers(result, f->facts, FACTS);
     f->rests = !f->has_confirmed;
-    const struct shard *shard = shards_get(copy->shards, (unsigned)(f - copy->followers));
-    if (first.kind == REPLY_ERROR && is_current(f) && shard != NULL) {
-        (void)snprintf(error, sizeof error, "%.*s (shard %s)", (int)first.text.iov_len,
-                       (const char *)first.text.iov_base, shard->name);
+    const struct shard *shard = shards_get(copy->shards, result->shard);
+    if (result->outcome == FANOUT_FAILED && is_current(copy, f) && shard != NULL) {
+        (void)snprintf(error, sizeof error, "%.*s (shard %s)", (int)result->first.text.iov_len,
+                       (const char *)result->first.text.iov_base, shard->name);
         end_wait(copy, error, NULL);
     }
     wake(copy);
 }
 
-static void send_table(struct follower *f, const struct shard *shard)
+static void send_table(struct prefix_copy *copy, const struct shard *shard)
 {
     static struct iovec argv[WORDS_MAX]; /* too large for the stack */
-    struct group *group = group_of(f->copy);
+    struct group *group = group_of(copy);
     const struct store *store = group_store(group);
     char revision[STORE_PREFIX_NUMBER_BYTES], token[STORE_PREFIX_NUMBER_BYTES];
     struct store_prefix row;
@@ -247,25 +228,27 @@ static void send_table(struct follower *f, const struct shard *shard)
             argv[argc++] = row.group;
         }
     }
-    *f = (struct follower){.copy = f->copy,
-                           .digest = store_prefixes_digest(store),
-                           .term = group_term(group),
-                           .its_term = shard->term,
-                           .its_leader = shard->leader};
-    f->is_called = shard_call(f->copy->shards, shard->number, argv, argc, replied_cb, f);
+    copy->followers[shard->number] = (struct follower){.digest = store_prefixes_digest(store),
+                                                       .term = group_term(group),
+                                                       .its_term = shard->term,
+                                                       .its_leader = shard->leader};
+    (void)fanout_send(&copy->calls, copy->shards, fanout_bit(shard->number), argv, argc);
 }
 
 /* A shard that had no leader may have been replaced, or recovered without the end of its log. */
 static void send_tables(struct prefix_copy *copy)
 {
+    const uint64_t busy = fanout_busy(&copy->calls, copy->shards);
+
     for (unsigned number = 1; number < STORE_SHARDS_MAX; number++) {
         const struct shard *shard = shards_get(copy->shards, number);
         struct follower *f = &copy->followers[number];
         if (shard == NULL || !shard->is_led) {
             f->has_confirmed = false;
-        } else if (!f->is_called && (!is_current(f) || f->its_term != shard->term || f->its_leader != shard->leader ||
-                                     !(f->has_confirmed || f->rests))) {
-            send_table(f, shard);
+        } else if ((busy & fanout_bit(number)) == 0 &&
+                   (!is_current(copy, f) || f->its_term != shard->term || f->its_leader != shard->leader ||
+                    !(f->has_confirmed || f->rests))) {
+            send_table(copy, shard);
         }
     }
 }
@@ -365,10 +348,8 @@ bool prefix_copy_attach(struct shards *shards)
                                             .tick = tick_cb,
                                             .stop = stop_cb,
                                             .free = free},
+                                 .calls = {.ended = replied_cb, .ctx = copy},
                                  .service = {.name = SERVICE, .ctx = copy, .serve = serve_cb}};
-    for (unsigned i = 0; i < STORE_SHARDS_MAX; i++) {
-        copy->followers[i].copy = copy;
-    }
     shards_attach(shards, &copy->module);
     shard_serve(shards, &copy->service);
     return true;

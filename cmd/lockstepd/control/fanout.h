@@ -1,0 +1,55 @@
+/* Calls to the leaders of several shards (node/shards/calls.h), with typed results. It tracks which calls are in
+ * flight, and which of them belong to an earlier round. Nothing is retried. Sets of shards have a bit for each number.
+ * Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_CONTROL_FANOUT_H
+#define LOCKSTEP_LOCKSTEPD_CONTROL_FANOUT_H
+
+#include "cmd/lockstepd/node/shards/calls.h"
+
+enum fanout_outcome {
+    FANOUT_REPLIED,
+    FANOUT_FAILED, /* with an error reply */
+    FANOUT_LOST,   /* there is no reply, and the call may have been executed */
+    FANOUT_STALE   /* the call is of an earlier round */
+};
+
+/* Borrowed until the callback returns. */
+struct fanout_result {
+    struct shards *via;
+    unsigned shard;
+    enum fanout_outcome outcome;
+    struct reply_element first; /* REPLY_NULL if it is lost or stale */
+    struct reply_reader *rest;
+};
+
+/* Embedded by its owner. Starts as zeros, with the callback set. */
+struct fanout {
+    /* public */
+    void (*ended)(void *ctx, const struct fanout_result *result); /* as shard_call_cb */
+    void *ctx;
+    uint64_t round; /* changing it makes the calls in flight stale */
+    /* private */
+    struct fanout_call *calls;
+};
+
+static inline uint64_t fanout_bit(unsigned shard)
+{
+    return UINT64_C(1) << shard;
+}
+/* The shards that are listed, and those of them that have a leader. */
+uint64_t fanout_listed(const struct shards *via);
+uint64_t fanout_led(const struct shards *via);
+
+/* Returns the shards that were called: all of `to`, unless memory is exhausted or the node stops. */
+uint64_t fanout_send(struct fanout *fanout, struct shards *via, uint64_t to, const struct iovec *argv, unsigned argc);
+/* The shards with a call in flight, stale ones included. */
+uint64_t fanout_busy(const struct fanout *fanout, const struct shards *via);
+/* True if all calls of this round have ended. */
+bool fanout_is_done(const struct fanout *fanout);
+/* No callback follows. Modules need not call this: all calls end before they stop. */
+void fanout_fini(struct fanout *fanout);
+
+/* False: the reply is no array of `n` integers that are not negative. */
+bool fanout_read_numbers(const struct fanout_result *result, uint64_t *numbers, unsigned n);
+
+#endif
