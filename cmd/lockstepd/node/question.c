@@ -24,38 +24,42 @@ static uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-static int dial(const struct question *q, char *error)
+/* Gives the addresses of the name (freeaddrinfo), or NULL. */
+static struct addrinfo *resolve(const struct question *q, char *error)
 {
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
-    const struct timeval patience = {2, 0};
     char host[128], port[8];
 
     if (sscanf(q->address, "[%127[^]]]:%7[0-9]", host, port) != 2 &&
         sscanf(q->address, "%127[^:]:%7[0-9]", host, port) != 2) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "%s: '%.200s' is not HOST:PORT", q->option, q->address);
-        return -1;
+        return NULL;
     }
     const int rv = getaddrinfo(host, port, &hints, &found);
     if (rv != 0) {
         (void)snprintf(error, CONFIG_ERROR_MAX, "%s: %s: %s", q->option, host, gai_strerror(rv));
-        return -1;
+        return NULL;
     }
-    int fd = -1;
-    for (const struct addrinfo *a = found; a != NULL && fd < 0; a = a->ai_next) {
-        fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
-        if (fd < 0) {
-            continue;
-        }
-        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-        if (connect(fd, a->ai_addr, a->ai_addrlen) != 0) {
-            (void)snprintf(error, CONFIG_ERROR_MAX, "%s: %s: %s", q->option, q->address, strerror(errno));
-            (void)close(fd);
-            fd = -1;
-        }
+    return found;
+}
+
+static int dial(const struct question *q, const struct addrinfo *a, char *error)
+{
+    const struct timeval timeout = {2, 0};
+    const int fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
+
+    if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) == 0 &&
+        connect(fd, a->ai_addr, a->ai_addrlen) == 0) {
+        return fd;
     }
-    freeaddrinfo(found);
-    return fd;
+    if (error[0] == '\0') { /* the failure of an address that has accepted says more */
+        (void)snprintf(error, CONFIG_ERROR_MAX, "%s: %s: %s", q->option, q->address, strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return -1;
 }
 
 /* Reads until the reply is complete, for at most ANSWER_MS, in however many pieces it comes. `tls` is NULL without TLS.
@@ -88,10 +92,11 @@ static size_t read_reply(const struct question *q, int fd, struct tls_client *tl
     }
 }
 
-static size_t ask(const struct question *q, struct tls_keys *keys, char *reply, size_t capacity, char *error)
+static size_t ask(const struct question *q, const struct addrinfo *a, char *reply, size_t capacity, char *error)
 {
+    struct tls_keys *keys = q->keys;
     char why[TLS_ERROR_MAX];
-    const int fd = dial(q, error);
+    const int fd = dial(q, a, error);
 
     if (fd < 0) {
         return 0;
@@ -117,12 +122,23 @@ static size_t ask(const struct question *q, struct tls_keys *keys, char *reply, 
     return len;
 }
 
+/* A name may also stand for nodes that accept a connection but can't answer, such as spares, this one included. */
 size_t question_ask(const struct question *q, char *reply, size_t capacity, char *error)
 {
-    const size_t len = ask(q, q->keys, reply, capacity, error);
+    struct question plain = *q;
+    size_t len = 0;
 
-    if (len == 0 && q->keys != NULL && q->plain_too && strstr(error, "does not speak TLS") != NULL) {
-        return ask(q, NULL, reply, capacity, error);
+    plain.keys = NULL;
+    error[0] = '\0';
+    struct addrinfo *found = resolve(q, error);
+    for (const struct addrinfo *a = found; a != NULL && len == 0; a = a->ai_next) {
+        len = ask(q, a, reply, capacity, error);
+        if (len == 0 && q->keys != NULL && q->plain_too && strstr(error, "does not speak TLS") != NULL) {
+            len = ask(&plain, a, reply, capacity, error);
+        }
+    }
+    if (found != NULL) {
+        freeaddrinfo(found);
     }
     return len;
 }

@@ -1,5 +1,5 @@
-/* One request to another node and its reply, on a connection of their own. Blocks for a few seconds at most. Used
- * before the loop runs. */
+/* One request to another node and its reply, on a connection of their own. Tries each address of a name, and blocks for
+ * a few seconds at most with each. Used before the loop runs. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_QUESTION_H
 #define LOCKSTEP_LOCKSTEPD_NODE_QUESTION_H
 
