@@ -46,7 +46,8 @@ void sim_regions_draw(struct sim_cluster *cluster)
 
     if (options->layout != NULL) {
         snprintf(cluster->regions.of, sizeof cluster->regions.of, "%s", options->layout);
-        cluster->n_nodes = cluster->n_members = (unsigned)strlen(options->layout);
+        cluster->n_nodes = (unsigned)strlen(options->layout);
+        cluster->n_members = options->n_members != 0 ? options->n_members : cluster->n_nodes;
         return;
     }
     if (options->plain || options->wild_clocks || options->n_nodes != 0 ||

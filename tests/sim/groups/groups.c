@@ -24,13 +24,15 @@ struct groups *groups_of(struct sim_cluster *first)
 
 /* --- Life --------------------------------------------------------------------------------------------------------- */
 
+/* Nodes after `options->n_members` are of a region that is added later, and have no clients. */
 static void init(struct groups *g, const struct sim_options *options, const char *layout)
 {
     struct sim_options own = *options;
 
     sim_world_init(&g->world, options->seed, options->verbose);
     g->n_nodes = (unsigned)strlen(layout);
-    g->n_groups = (unsigned)(layout[g->n_nodes - 1] - 'a') + 1;
+    const unsigned n_members = options->n_members != 0 ? options->n_members : g->n_nodes;
+    g->n_groups = (unsigned)(layout[n_members - 1] - 'a') + 1;
     own.world = &g->world;
     own.layout = layout;
     for (unsigned i = 0; i < g->n_groups; i++) {
@@ -43,32 +45,32 @@ static void init(struct groups *g, const struct sim_options *options, const char
             nodes[k] = &g->clusters[k].nodes[i];
         }
         process_init(&g->processes[i], nodes, g->n_groups);
+        g->processes[i].is_lost = i >= n_members;
     }
-    clients_init(&g->clients, g->processes, g->n_nodes, CLIENTS);
+    clients_init(&g->clients, g->processes, n_members, CLIENTS);
     caller_init(&g->caller, sim_random_fork(&g->world.random, 399));
     for (unsigned i = 0; i < GIVERS; i++) {
         giver_init(&g->givers[i], g->processes, g->n_nodes, sim_random_fork(&g->world.random, 400 + i));
     }
 }
 
-void groups_prepare_next(struct groups *g)
+static unsigned n_clusters(const struct groups *g)
+{
+    return g->next != NULL ? (unsigned)(g->next - g->clusters) + 1 : g->n_groups;
+}
+
+void groups_prepare_next(struct groups *g, const char *name)
 {
     struct sim_options options = g->clusters[0].options;
 
-    assert(g->next == NULL);
-    assert(g->n_groups < PROCESS_GROUPS_MAX);
-    options.group = g->n_groups;
-    g->next = &g->clusters[g->n_groups];
+    options.group = n_clusters(g);
+    assert(options.group < PROCESS_GROUPS_MAX);
+    g->next = &g->clusters[options.group];
     sim_cluster_init(g->next, &options);
     for (unsigned i = 0; i < g->n_nodes; i++) {
         g->next->nodes[i].witness = NULL;
-        g->processes[i].next_node = &g->next->nodes[i];
+        g->processes[i].spares[options.group] = (struct process_spare){&g->next->nodes[i], name};
     }
-}
-
-static unsigned n_clusters(const struct groups *g)
-{
-    return g->n_groups + (g->next != NULL);
 }
 
 static void fini(struct groups *g)
@@ -122,7 +124,9 @@ static void expect_converged(struct groups *g)
 {
     for (unsigned i = 0; i < n_clusters(g); i++) {
         const bool is_replaced = i < g->n_groups && g->processes[0].groups[i].node != g->clusters[i].nodes;
-        if (is_lost(g, i) || is_replaced) {
+        const bool has_ended = i >= g->n_groups && g->clusters[i].nodes->lives > 0 &&
+                               g->clusters[i].nodes->state != SIM_NODE_UP && g->processes[0].is_up;
+        if (is_lost(g, i) || is_replaced || has_ended) {
             continue;
         }
         sim_cluster_expect(&g->clusters[i], sim_cluster_is_converged, NULL, CONVERGE_US, "convergence",
@@ -293,7 +297,10 @@ void groups_run(const struct sim_options *options, const struct sim_scenario *sc
     *result = (struct sim_run_result){.violated = false};
     sim_random_init(&random, options->seed);
     own.plain = scenario != NULL;
-    if (scenario != NULL) {
+    own.n_members = scenario != NULL && scenario->n_spare > 0 ? scenario->n_members : 0;
+    if (own.n_members != 0) {
+        init(g, &own, "aaabbb");
+    } else if (scenario != NULL) {
         init(g, &own, scenario->n_members == 3 ? "aaa" : "aaabbbccc");
     } else {
         init(g, &own, layouts[sim_random_below(&random, 4)]);

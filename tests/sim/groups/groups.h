@@ -15,7 +15,7 @@ struct groups {
     struct sim_cluster clusters[PROCESS_GROUPS_MAX];
     struct process processes[SIM_NODES_MAX];
     unsigned n_groups, n_nodes;
-    struct sim_cluster *next; /* of groups_prepare_next, after the other clusters; NULL: there is none */
+    struct sim_cluster *next; /* the last of groups_prepare_next, after the other clusters; NULL: there is none */
     struct clients clients;
     struct apps apps;
     struct giver givers[GIVERS];
@@ -24,9 +24,9 @@ struct groups {
 
 /* The whole cluster, for a scenario that got the cluster of its first group. */
 struct groups *groups_of(struct sim_cluster *first);
-/* Once in a run: a cluster for the next group that nodes get by a renewal, an added one or a lost one's successor. Its
- * replicas are compared with each other, but not with a witness. */
-void groups_prepare_next(struct groups *g);
+/* A cluster for a group with this name (NULL: any) that nodes get by a renewal, an added one or a lost one's successor.
+ * Its replicas are compared with each other, but not with a witness. */
+void groups_prepare_next(struct groups *g, const char *name);
 /* Runs the scenario, or random faults if it is NULL, as sim_run does. */
 void groups_run(const struct sim_options *options, const struct sim_scenario *scenario, bool explain,
                 struct sim_run_result *result);

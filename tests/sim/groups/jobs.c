@@ -4,6 +4,7 @@
 
 #include "cmd/lockstepd/control/jobs/runner.h"
 #include "cmd/lockstepd/util/uuid.h"
+#include "consensus/members/replacement.h"
 #include "tests/sim/groups/steps.h"
 #include "tests/sim/sim_regions.h"
 
@@ -11,22 +12,30 @@
 #define ADD "\"kind\":\"group\\u0020add\",\"group\":\"orders\",\"region\":\"a\""
 #define REPAIR(group, id) "\"kind\":\"group\\u0020repair\",\"group\":\"" group "\",\"number\":" #id
 #define GIVE "\"kind\":\"prefix\\u0020give\",\"prefix\":\"moved:\",\"group\":\"b\""
+#define MERGE "\"kind\":\"prefix\\u0020merge\",\"prefix\":\"cart:\""
+#define GROW "\"kind\":\"region\\u0020add\",\"region\":\"b\",\"number\":3"
+#define SHRINK "\"kind\":\"region\\u0020remove\",\"region\":\"b\""
+#define OFFER_US (200 * MS)
 /* A runner may not have heard yet of a more recent crash. */
 #define NEWS_US (1500 * MS)
 
 struct watch {
     struct groups *g;
     struct sim_random random;
-    unsigned n_jobs, crashes_left;
+    unsigned n_jobs;
+    bool has_crashes;
+    unsigned crashes_left; /* at random */
     uint64_t seen_up_us[SIM_NODES_MAX];
     bool restarts[SIM_NODES_MAX];
-    struct job jobs[2]; /* the newest versions that any node has applied */
-    int hanging;        /* this node stays down when it restarts; -1: none */
+    uint64_t offer_us;          /* when the spares offer themselves next */
+    unsigned crashed_phases[3]; /* of each job, a bit for each */
+    struct job jobs[3];         /* the newest versions that any node has applied */
+    int hanging;                /* this node stays down when it restarts; -1: none */
 };
 
 static struct watch watch_of(struct sim_cluster *first, unsigned crashes)
 {
-    struct watch w = {.g = groups_of(first), .crashes_left = crashes, .hanging = -1};
+    struct watch w = {.g = groups_of(first), .has_crashes = crashes > 0, .crashes_left = crashes, .hanging = -1};
 
     sim_random_init(&w.random, w.g->world.seed);
     return w;
@@ -67,17 +76,20 @@ static void check_restart(const struct watch *w, const struct process *p)
 /* The node that applies a version first is its runner. That crashes in each phase, and at random. */
 static void follow_jobs(struct watch *w, const struct process *p)
 {
-    bool crashes = false;
+    bool crashes = false, must_crash = false;
 
     for (struct job_cursor at = {0}; job_table_next(&p->sessions->jobs->table, &at);) {
         struct job *known = &w->jobs[at.job->id - 1];
         if (at.job->version > known->version) {
-            crashes = known->version == 0 || at.job->phase != known->phase || sim_random_below(&w->random, 4) == 0;
+            unsigned *crashed = &w->crashed_phases[at.job->id - 1];
+            crashes = sim_random_below(&w->random, 4) == 0;
+            must_crash = must_crash || (w->has_crashes && (*crashed >> at.job->phase & 1) == 0);
+            *crashed |= 1u << at.job->phase;
             *known = *at.job;
         }
     }
-    if (crashes && w->crashes_left > 0) {
-        w->crashes_left--;
+    if (must_crash || (crashes && w->crashes_left > 0)) {
+        w->crashes_left -= !must_crash;
         groups_crash(w->g, p->position);
     }
 }
@@ -102,6 +114,31 @@ static void check(struct watch *w)
     }
 }
 
+/* Stands in for node/spare/: a spare offers itself to the leader, and starts with that node's groups once it is a
+ * member. */
+static void offer_spares(struct watch *w)
+{
+    struct sim_cluster *first = w->g->clusters;
+    const int leader = sim_cluster_leader(first);
+
+    w->offer_us = w->g->world.now_us + OFFER_US;
+    for (unsigned i = first->n_members; i < first->n_nodes && leader >= 0; i++) {
+        const struct process *from = &w->g->processes[leader];
+        struct process *spare = &w->g->processes[i];
+        char address[REPLICA_ADDRESS_MAX + 1];
+        const char *why;
+        sim_regions_address(first, i, false, address);
+        if (spare->is_lost && replacement_offer(first->nodes[leader].replica,
+                                                &(struct spare_offer){address, 3600 * SECOND, false}, &why) == i + 1) {
+            for (unsigned k = 1; k < from->n_groups; k++) {
+                (void)process_renew_group(spare, from->groups[k].name, from->groups[k].uuid);
+            }
+            spare->is_lost = false;
+            process_start(spare);
+        }
+    }
+}
+
 static bool have_ended(const struct watch *w)
 {
     return w->jobs[0].state != JOB_RUNNING && w->jobs[w->n_jobs - 1].state != JOB_RUNNING;
@@ -119,6 +156,9 @@ static void run(struct watch *w, uint64_t duration_us)
     for (const uint64_t until_us = world->now_us + duration_us;
          !world->violated && !have_ended(w) && sim_world_step(world, until_us);) {
         check(w);
+        if (world->now_us >= w->offer_us) {
+            offer_spares(w);
+        }
         if (repairs(&w->jobs[0]) && repairs(&w->jobs[1]) &&
             strcmp(w->jobs[0].request.group, w->jobs[1].request.group) == 0) {
             sim_world_violation(world, "job", "two copies of one group are replaced at once");
@@ -157,7 +197,7 @@ static void job_add(struct sim_cluster *first)
 {
     struct watch w = watch_of(first, 6);
 
-    groups_prepare_next(w.g);
+    groups_prepare_next(w.g, NULL);
     submit(&w, ADD, 'a');
     finish(&w);
 }
@@ -166,7 +206,7 @@ static void job_add(struct sim_cluster *first)
 static void await_node(struct watch *w, unsigned node, enum job_reason reason)
 {
     groups_stop_clients(w->g);
-    groups_prepare_next(w->g);
+    groups_prepare_next(w->g, NULL);
     submit(w, ADD, 'a');
     run(w, (reason == JOB_AWAITS_RESTART ? 70 : 15) * SECOND);
     expect_job(w, w->jobs, w->jobs->state == JOB_RUNNING && w->jobs->reason == reason);
@@ -209,7 +249,7 @@ static void job_pairs(struct sim_cluster *first)
     const uint64_t one = sim_random_below(&w.random, n), other = (one + sim_random_range(&w.random, 1, n - 1)) % n;
 
     if (one == 0 || other == 0) {
-        groups_prepare_next(w.g);
+        groups_prepare_next(w.g, NULL);
     }
     groups_expect(w.g, "SET moved:key 1", "OK");
     submit(&w, kinds[one], 'a');
@@ -238,7 +278,7 @@ static void job_recover(struct sim_cluster *first)
     sim_cluster_expect(&g->clusters[2], sim_cluster_is_converged, NULL, 5 * SECOND, "liveness", "copies are equal");
     sim_regions_crash(first, 'c');
     sim_cluster_run(first, 3 * SECOND); /* the nodes forget its leader */
-    groups_prepare_next(g);
+    groups_prepare_next(g, NULL);
     g->next->check.highest_applied = g->clusters[2].check.highest_applied; /* the successor continues the indexes */
     uuid_format(g->processes[0].groups[2].uuid, uuid);
     (void)snprintf(fields, sizeof fields,
@@ -254,9 +294,42 @@ static void job_recover(struct sim_cluster *first)
     sim_cluster_expect(first, have_returned, NULL, 60 * SECOND, "liveness", "returned nodes renew by themselves");
 }
 
+static void run_job(struct watch *w, const char *fields)
+{
+    w->crashes_left = 2;
+    submit(w, fields, 'a');
+    finish(w);
+    const struct job *job = &w->jobs[w->n_jobs - 1];
+    expect_job(w, job, job->state == JOB_DONE && w->crashed_phases[w->n_jobs - 1] == (2u << job->phase) - 1);
+}
+
+static void job_regions(struct sim_cluster *first)
+{
+    struct watch w = watch_of(first, 2);
+    struct groups *g = w.g;
+
+    groups_prepare_next(g, "a+");
+    groups_prepare_next(g, "b");
+    groups_prepare_next(g, "b+");
+    groups_expect(g, "SET cart:old 1", "OK");
+    run_job(&w, g->world.seed % 2 == 0 ? GROW : MERGE);
+    run_job(&w, g->world.seed % 2 == 0 ? MERGE : GROW);
+    step_require(first, strcmp(groups_get(g, 3, "cart:old"), "1") == 0, "the new region has the old key");
+    groups_expect(g, "LOCKSTEP GROUP b HOME a", "OK");
+    sim_cluster_run(first, 5 * SECOND);
+    step_require(first, strcmp(groups_ask(g, 3, "SET cart:new 2"), "OK") == 0, "the new region takes a write");
+    run_job(&w, SHRINK);
+    for (unsigned i = 0; i < 3 && !g->world.violated; i++) {
+        step_require(first, !sim_cluster_is_member(first, 3 + i), "the region's nodes are removed");
+        step_require(first, g->processes[i].n_groups == 3, "each node has dropped the region's merge group");
+        step_require(first, strcmp(groups_get(g, i, "cart:new"), "2") == 0, "the region's last write is kept");
+    }
+}
+
 const struct sim_scenario sim_scenarios_jobs[] = {
     {"job-add", "a job adds a group, while its runners crash", 9, 0, job_add},
     {"job-recover", "a job replaces a lost group, while its runners crash", 9, 0, job_recover},
+    {"job-regions", "jobs merge a prefix, add a region and remove it, while their runners crash", 3, 3, job_regions},
     {"job-pairs", "two random jobs run together, while their runners crash", 9, 0, job_pairs},
     {"job-queue", "the second repair of a group waits for the first", 9, 0, job_queue},
     {"job-quorum", "a job restarts no voter while another one is down", 9, 0, job_quorum},

@@ -39,22 +39,14 @@ static struct sim_node *node_for(const struct group_config *config)
     const uint8_t *uuid = config->identity.joined;
     struct process_group *group = p->groups;
 
-    while (group < p->groups + p->n_groups && strcmp(group->name, config->name) != 0) {
-        group++;
+    for (; group < p->groups + p->n_groups; group++) {
+        if (strcmp(group->name, config->name) == 0 &&
+            (uuid == NULL || memcmp(uuid, group->uuid, sizeof group->uuid) == 0)) {
+            return group->node;
+        }
     }
-    if (group < p->groups + p->n_groups && (uuid == NULL || memcmp(uuid, group->uuid, sizeof group->uuid) == 0)) {
-        return group->node;
-    }
-    assert(p->next_node != NULL);
     assert(uuid != NULL);
-    assert(group < p->groups + PROCESS_GROUPS_MAX);
-    p->n_groups += group == p->groups + p->n_groups;
-    *group = (struct process_group){.process = p, .number = (unsigned)(group - p->groups), .node = p->next_node};
-    (void)snprintf(group->name, sizeof group->name, "%s", config->name);
-    memcpy(group->uuid, uuid, sizeof group->uuid);
-    group->node->group = group;
-    p->next_node = NULL;
-    return group->node;
+    return process_renew_group(p, config->name, uuid);
 }
 
 enum start_error tap_group_open(const struct group_config *config, struct group **group)
@@ -125,7 +117,9 @@ void tap_replica_set_backlog_memory(struct replica *replica, uint64_t bytes)
 
 struct merging_limits tap_merging_limits_of(const struct config *config)
 {
-    return system_process_at(config->dir)->merging_limits;
+    const struct merging_limits *set = &system_process_at(config->dir)->merging_limits;
+
+    return set->command_bytes_max != 0 ? *set : real_merging_limits_of(config);
 }
 
 void knob_pin_merge_memory(struct process *process, const struct merge_memory *memory)

@@ -292,6 +292,22 @@ static void halt_nodes(struct process *p)
     }
 }
 
+/* The node may have dropped a group that has ended. */
+static void forget_unopened_groups(struct process *p)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < p->n_groups; i++) {
+        if (p->groups[i].real != NULL) {
+            p->groups[n] = p->groups[i];
+            p->groups[n].number = n;
+            p->groups[n].node->group = &p->groups[n];
+            n++;
+        }
+    }
+    p->n_groups = n;
+}
+
 void process_start(struct process *p)
 {
     if (p->is_lost || p->is_up) {
@@ -311,6 +327,7 @@ void process_start(struct process *p)
         close_all(p, p->folders.has_burned ? SIM_NODE_DOWN : SIM_NODE_STOPPED);
         return;
     }
+    forget_unopened_groups(p);
     assert(node_groups(p->real) == p->n_groups);
     p->shards = node_shards(p->real);
     const bool is_attached = sessions_attach(p->sessions, p->real, &p->loop.loop);
@@ -364,6 +381,28 @@ void process_init(struct process *p, struct sim_node *const *nodes, unsigned n)
         nodes[i]->group = group;
         assert(nodes[i]->config.group == i);
     }
+}
+
+struct sim_node *process_renew_group(struct process *p, const char *name, const uint8_t uuid[16])
+{
+    struct process_group *group = p->groups;
+    struct process_spare *spare = p->spares;
+
+    while (group < p->groups + p->n_groups && strcmp(group->name, name) != 0) {
+        group++;
+    }
+    assert(group < p->groups + PROCESS_GROUPS_MAX);
+    while (spare->node == NULL || (spare->name != NULL && strcmp(spare->name, name) != 0)) {
+        spare++;
+        assert(spare < p->spares + PROCESS_GROUPS_MAX);
+    }
+    p->n_groups += group == p->groups + p->n_groups;
+    *group = (struct process_group){.process = p, .number = (unsigned)(group - p->groups), .node = spare->node};
+    (void)snprintf(group->name, sizeof group->name, "%s", name);
+    memcpy(group->uuid, uuid, sizeof group->uuid);
+    group->node->group = group;
+    spare->node = NULL;
+    return group->node;
 }
 
 void process_fini(struct process *p)

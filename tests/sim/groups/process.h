@@ -52,8 +52,11 @@ struct process {
     uint64_t memory_bytes;
     uint64_t core_wait_us; /* how long the process says that it waits for a CPU */
     bool is_lost;          /* it is gone: the process does not start */
-    /* Runs the next group with a new uuid, which the node gets by a renewal. NULL: there must be none. */
-    struct sim_node *next_node;
+    /* For groups with new uuids, which the node gets by renewals. Each is used once. */
+    struct process_spare {
+        struct sim_node *node;
+        const char *name; /* NULL: any */
+    } spares[PROCESS_GROUPS_MAX];
     struct folders folders;
     /* public, of a cluster with shards */
     struct network *network;  /* shards/network.h; NULL: there are none */
@@ -80,6 +83,8 @@ struct process {
 
 /* `nodes` has the sim_node of each group. They start as this process from now on. */
 void process_init(struct process *process, struct sim_node *const *nodes, unsigned n);
+/* The group of this name has this uuid from now on, and one of the spares as its node. */
+struct sim_node *process_renew_group(struct process *process, const char *name, const uint8_t uuid[16]);
 void process_fini(struct process *process);
 struct process *process_of(struct node *real);
 bool process_is_paused(const struct process *process);

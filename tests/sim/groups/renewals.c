@@ -97,7 +97,7 @@ static void renew_lost(struct sim_cluster *first)
     groups_expect(g, "SET c:kept 1", "OK");
     sim_cluster_expect(&g->clusters[LOST], sim_cluster_is_converged, NULL, 5 * SECOND, "liveness", "copies are equal");
     sim_regions_crash(first, 'c');
-    groups_prepare_next(g);
+    groups_prepare_next(g, NULL);
     g->next->check.highest_applied = g->clusters[LOST].check.highest_applied; /* the successor continues the indexes */
     uuid_format(g->processes[0].groups[LOST].uuid, uuid);
     (void)snprintf(step, sizeof step, "CLOSE %s " NEW_UUID " a", uuid);
@@ -123,7 +123,7 @@ static void renew_added(struct sim_cluster *first)
 {
     struct groups *g = groups_of(first);
 
-    groups_prepare_next(g);
+    groups_prepare_next(g, NULL);
     groups_expect(g, "LOCKSTEP RECOVER ADD orders " NEW_UUID " a " SOURCE_ID, "OK");
     renew(g, SOURCE);
     record_in(g, 1, "FOLLOW " NEW_UUID);
