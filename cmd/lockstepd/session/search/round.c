@@ -53,7 +53,7 @@ static void take_cb(struct router_operation *operation, enum exec_outcome outcom
     round->replies[round->n_taken++].at = round->recorded.len;
     if (resp.iov_len > 3 && *(const char *)resp.iov_base == '-') {
         const struct iovec error = {(char *)resp.iov_base + 1, resp.iov_len - 3};
-        fail(round, error, legacy_error_outcome(outcome, error));
+        fail(round, error, outcome == EXEC_EXECUTED ? outcome : legacy_error_outcome(outcome, error));
     } else {
         keep(round, resp);
     }
