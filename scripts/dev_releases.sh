@@ -6,6 +6,7 @@
 #        ./dev releases repository [--programs DIR]
 #        ./dev releases ledger [--programs DIR]
 #        ./dev releases log [--programs DIR]
+#        ./dev releases topology [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -29,6 +30,9 @@
 #
 # log lets 0.4.0 open logs with padded, overlapping writes of today's program, whole and torn by
 # power cuts. It needs a file system with O_DIRECT.
+#
+# topology changes regions and groups with the command line of 0.4.0 on today's nodes, and the reverse,
+# and compares the output. It also interrupts changes of 0.4.0, and finishes them after an upgrade.
 #
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test

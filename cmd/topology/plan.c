@@ -37,6 +37,16 @@ const char *plan_phase_name(const struct job *job)
     return job->phase < PHASES_MAX ? phases[job->request.kind][job->phase].name : NULL;
 }
 
+bool plan_has_begun_adding(const struct job *job, uint64_t shard)
+{
+    for (uint64_t i = 0; i <= job->phase && i < PHASES_MAX; i++) {
+        if (phases[job->request.kind][i].plan == addition_plan) {
+            return i < job->phase || shard <= job->shard;
+        }
+    }
+    return false;
+}
+
 /* --- For planners ------------------------------------------------------------------------------------------------- */
 
 enum verdict plan_wait(struct plan *p, enum job_reason reason, const char *format, ...)

@@ -57,5 +57,7 @@ bool plan_continue(struct plan *plan);
 void plan_answer(struct plan *plan, const char *reply);
 /* NULL: the job's kind has no such phase. */
 const char *plan_phase_name(const struct job *job);
+/* True if the job adds groups in this shard, or is past that. */
+bool plan_has_begun_adding(const struct job *job, uint64_t shard);
 
 #endif

@@ -128,6 +128,7 @@ CHECKS = [
     release_run("secured", "secured"),
     release_run("repository", "repository"),
     release_run("ledger", "ledger"),
+    release_run("topology", "topology"),
     release_run("log", "log"),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),

@@ -21,6 +21,7 @@ import secured_upgrade  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
 import stored_histories  # noqa: E402
+import topology  # noqa: E402
 import walk  # noqa: E402
 from cluster import ROOT  # noqa: E402
 
@@ -105,7 +106,8 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
-    for action in (recording, upgrading, *map(actions.add_parser, ("walk", "secured", "repository", "ledger", "log"))):
+    others = ("walk", "secured", "repository", "ledger", "log", "topology")
+    for action in (recording, upgrading, *map(actions.add_parser, others)):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
@@ -120,6 +122,8 @@ def main():
         print(f"ok   from {ledger_upgrade.RELEASE}: {ledger_upgrade.upgrade(programs_of(prebuilt, ledger_upgrade.RELEASE))}")
     elif args.action == "log":
         print(f"ok   back to {padded_log.RELEASE}: {padded_log.downgrade(programs_of(prebuilt, padded_log.RELEASE))}")
+    elif args.action == "topology":
+        print(f"ok   with {topology.RELEASE}: {topology.operate(programs_of(prebuilt, topology.RELEASE))}")
     elif args.action == "secured":
         print(f"ok   from {WITHOUT_ADMISSION}: {secured_upgrade.upgrade(programs_of(prebuilt, WITHOUT_ADMISSION))}")
     else:

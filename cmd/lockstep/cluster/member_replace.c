@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -15,10 +16,10 @@
 #define TIMEOUT_MS 2000
 #define REPORT_MS 5000
 
-enum outcome { WAITS, CATCHES_UP, REPLACED, FAILED };
-
 struct replacing {
     const struct replace_request *request;
+    struct seeds seeds;
+    uint64_t reported_ms;
     bool has_begun;  /* the leader has shown it as running */
     uint64_t old_id; /* the requested node, or a successor that has failed in turn */
     uint64_t new_id;
@@ -35,7 +36,7 @@ static const struct node_member *find(const struct node_status *status, uint64_t
     return NULL;
 }
 
-static enum outcome because(struct replacing *r, enum outcome outcome, const char *why)
+static enum follow_state because(struct replacing *r, enum follow_state outcome, const char *why)
 {
     snprintf(r->why, sizeof r->why, "%s", why);
     return outcome;
@@ -51,7 +52,7 @@ static bool ask(struct replacing *r, const struct address *leader, char reply[LE
     return leader_ask(leader, TIMEOUT_MS, r->request->address != NULL ? 5 : 4, words, reply);
 }
 
-static enum outcome follow(struct replacing *r, const struct node_status *status)
+static enum follow_state follow(struct replacing *r, const struct node_status *status)
 {
     const struct node_replacement *last = &status->spares.replacement;
     const struct node_member *added = find(status, last->new_id);
@@ -63,38 +64,39 @@ static enum outcome follow(struct replacing *r, const struct node_status *status
         address_format(address, &added->address);
         fprintf(stderr, "lockstep member: added node %s at %s\n", NODE_NAME(added->id, status->shard), address);
     }
-    return because(r, strcmp(last->waits, REPLACEMENT_CATCHES_UP) == 0 ? CATCHES_UP : WAITS,
+    return because(r, strcmp(last->waits, REPLACEMENT_CATCHES_UP) == 0 ? FOLLOW_ADVANCES : FOLLOW_WAITS,
                    last->waits[0] != '\0' ? last->waits : "the leader changes the members");
 }
 
-static enum outcome poll_leader(struct replacing *r, struct node_status *status)
+static enum follow_state poll_leader(struct replacing *r, struct node_status *status)
 {
-    const struct leader_search search = {r->request->seeds, r->request->node.shard, TIMEOUT_MS};
+    const struct leader_search search = {&r->seeds, r->request->node.shard, TIMEOUT_MS};
     const struct node_replacement *last = &status->spares.replacement;
     char reply[LEADER_REPLY_MAX];
     struct address leader;
 
     if (!leader_find_current(&search, status, &leader, r->why)) {
-        return WAITS;
+        return FOLLOW_WAITS;
     }
     if (status->feature_level_max < REPLACEMENT_FEATURE_LEVEL) {
-        return because(r, FAILED, "the leader runs a version before 0.4.0: use remove, add and promote");
+        return because(r, FOLLOW_FAILED, "the leader runs a version before 0.4.0: use remove, add and promote");
     }
     r->old_id = r->new_id != 0 && last->old_id == r->new_id ? r->new_id : r->old_id;
     const bool is_ours = last->old_id == r->old_id, runs = is_ours && strcmp(last->state, "running") == 0;
     if (is_ours && strcmp(last->state, "done") == 0) {
         r->new_id = last->new_id;
-        return REPLACED;
+        return FOLLOW_DONE;
     }
     if (r->has_begun && !runs) { /* the next replacement may have begun since the last poll */
-        return because(r, find(status, r->old_id) == NULL && find(status, r->new_id) != NULL ? REPLACED : FAILED,
+        return because(r,
+                       find(status, r->old_id) == NULL && find(status, r->new_id) != NULL ? FOLLOW_DONE : FOLLOW_FAILED,
                        "the replacement was cancelled: the leader's log says why");
     }
     if (!r->has_begun && (!runs || find(status, r->old_id) != NULL) && !ask(r, &leader, reply)) {
         const char *reason = strncmp(reply, "-TRYAGAIN ", 10) == 0 ? reply + 10 : leader_reason(reply);
-        return because(r, leader_ask_again(reply) ? WAITS : FAILED, reason);
+        return because(r, leader_ask_again(reply) ? FOLLOW_WAITS : FOLLOW_FAILED, reason);
     }
-    return runs ? follow(r, status) : because(r, WAITS, "the request is not committed yet");
+    return runs ? follow(r, status) : because(r, FOLLOW_WAITS, "the request is not committed yet");
 }
 
 static void report_lag(const struct replacing *r, const struct node_status *leader)
@@ -140,39 +142,40 @@ static void take_seeds(struct seeds *seeds, const struct node_status *status, ui
     *seeds = others;
 }
 
-int member_replace(const struct replace_request *given)
+static enum follow_state poll_cb(void *ctx)
 {
-    struct replace_request request = *given;
-    struct seeds seeds = *given->seeds;
-    struct replacing r = {.request = &request, .old_id = request.node.id};
-    uint64_t since_ms = now_ms(), reported_ms = since_ms;
+    struct replacing *r = ctx;
+    const uint64_t known_id = r->new_id;
     struct node_status status;
-    enum outcome outcome;
+    const enum follow_state outcome = poll_leader(r, &status);
 
-    request.seeds = &seeds;
-    for (;; pause_ms(100)) {
-        const uint64_t known_id = r.new_id;
-        outcome = poll_leader(&r, &status);
-        if (outcome == REPLACED) {
-            print_done(&request, r.new_id);
-            return EXIT_OK;
-        }
-        since_ms = outcome == CATCHES_UP ? now_ms() : since_ms;
-        if (outcome == FAILED || now_ms() >= since_ms + request.wait_s * UINT64_C(1000)) {
-            break;
-        }
-        if (r.new_id != known_id) {
-            take_seeds(&seeds, &status, r.old_id);
-        }
-        progress_wait("member", r.why);
-        if (outcome == CATCHES_UP && now_ms() >= reported_ms + REPORT_MS) {
-            reported_ms = now_ms();
-            report_lag(&r, &status);
-        }
+    if (outcome == FOLLOW_DONE || outcome == FOLLOW_FAILED) {
+        return outcome;
     }
-    fprintf(stderr, "lockstep member: node %s is not replaced: %s\n", NODE_NAME(request.node.id, request.node.shard),
+    if (r->new_id != known_id) {
+        take_seeds(&r->seeds, &status, r->old_id);
+    }
+    progress_wait("member", r->why);
+    if (outcome == FOLLOW_ADVANCES && now_ms() >= r->reported_ms + REPORT_MS) {
+        r->reported_ms = now_ms();
+        report_lag(r, &status);
+    }
+    return r->request->wait_s > 0 ? outcome : FOLLOW_WAITS;
+}
+
+int member_replace(const struct replace_request *request)
+{
+    struct replacing r = {
+        .request = request, .seeds = *request->seeds, .reported_ms = now_ms(), .old_id = request->node.id};
+    const enum follow_state outcome = follow_run(poll_cb, &r, request->wait_s);
+
+    if (outcome == FOLLOW_DONE) {
+        print_done(request, r.new_id);
+        return EXIT_OK;
+    }
+    fprintf(stderr, "lockstep member: node %s is not replaced: %s\n", NODE_NAME(request->node.id, request->node.shard),
             r.why);
-    if (r.has_begun && outcome != FAILED) {
+    if (r.has_begun && outcome != FOLLOW_FAILED) {
         fprintf(
             stderr,
             "The cluster goes on by itself. Run the command again to follow it, or remove the new node to cancel.\n");

@@ -5,17 +5,18 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/shard_print.h"
 #include "cmd/lockstep/command.h"
 
-#define POLL_MS_MIN 50u
-#define POLL_MS_MAX 500u
 #define LINE_MS 10000u /* between lines of progress, if they go to no terminal */
 #define GOES_ON "`lockstep shard status` shows the progress, and `lockstep shard stop` ends the work.\n"
 
 struct follower {
+    struct shard_asker *asker;
+    json_t *status;             /* the last one */
     bool is_terminal, has_line; /* a line of progress that will be overwritten */
-    uint64_t line_ms, working_ms;
+    uint64_t line_ms;
     char message[512]; /* that was printed last */
 };
 
@@ -79,28 +80,31 @@ static int conclude(json_t *status, json_t **done)
     return EXIT_FAILED;
 }
 
+static enum follow_state poll_cb(void *ctx)
+{
+    struct follower *f = ctx;
+
+    json_decref(f->status);
+    f->status = shard_ask_current(f->asker);
+    if (f->status == NULL || shard_is(f->status, "state", "idle")) {
+        return f->status != NULL ? FOLLOW_DONE : FOLLOW_FAILED;
+    }
+    show(f, f->status);
+    return shard_is(f->status, "state", "working") ? FOLLOW_ADVANCES : FOLLOW_WAITS;
+}
+
 static int follow(struct shard_asker *asker, json_t **done)
 {
-    struct follower f = {.is_terminal = isatty(STDERR_FILENO) == 1, .line_ms = now_ms(), .working_ms = now_ms()};
-    int code = -1;
+    struct follower f = {.asker = asker, .is_terminal = isatty(STDERR_FILENO) == 1, .line_ms = now_ms()};
+    const bool has_ended = follow_run(poll_cb, &f, asker->wait_s) == FOLLOW_DONE;
 
-    for (unsigned poll_ms = POLL_MS_MIN; code < 0; poll_ms += poll_ms < POLL_MS_MAX ? 10 : 0) {
-        json_t *status = shard_ask_current(asker);
-        f.working_ms = shard_is(status, "state", "working") ? now_ms() : f.working_ms;
-        if (shard_is(status, "state", "idle")) {
-            clear_line(&f);
-            code = conclude(status, done);
-        } else if (status == NULL || now_ms() - f.working_ms > (uint64_t)asker->wait_s * 1000) {
-            clear_line(&f);
-            fprintf(stderr, "lockstep shard: %s. The cluster goes on as soon as it can.\n" GOES_ON,
-                    status != NULL ? shard_text(status, "message") : leader_reason(asker->error));
-            code = EXIT_FAILED;
-        } else {
-            show(&f, status);
-            pause_ms(poll_ms);
-        }
-        json_decref(status);
+    clear_line(&f);
+    if (!has_ended) {
+        fprintf(stderr, "lockstep shard: %s. The cluster goes on as soon as it can.\n" GOES_ON,
+                f.status != NULL ? shard_text(f.status, "message") : leader_reason(asker->error));
     }
+    const int code = has_ended ? conclude(f.status, done) : EXIT_FAILED;
+    json_decref(f.status);
     return code;
 }
 

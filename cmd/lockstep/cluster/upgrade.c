@@ -106,17 +106,31 @@ static bool step(struct upgrade *u, const struct cluster_view *view, int *code)
     return !leader->change_pending && !ask(u, &view->leader->member.address) && !leader_ask_again(u->text);
 }
 
+/* A node that answers, but lacks the group; 0: none. The leader takes it for one that is down. */
+static uint64_t find_lacking(const struct cluster_view *view, const char *group)
+{
+    for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
+        if (node->up && node->status.n_groups > 0 && node_status_group(&node->status, group) == NULL) {
+            return node->member.id;
+        }
+    }
+    return 0;
+}
+
 /* Looks at the cluster and asks for the change, until it is done or `until`. */
 static int group_run(struct upgrade *u, time_t until)
 {
     char error[CONNECTION_ERROR_MAX] = "";
     int code = EXIT_FAILED;
     bool done = false;
+    uint64_t lacking;
 
     u->from = 0;
     do {
         struct cluster_view view;
-        if (cluster_view_get(&view, &u->seeds, u->timeout_ms, error) && cluster_view_choose(&view, u->group, error)) {
+        const bool is_seen = cluster_view_get(&view, &u->seeds, u->timeout_ms, error);
+        lacking = is_seen ? find_lacking(&view, u->group) : 0;
+        if (is_seen && cluster_view_choose(&view, u->group, error)) {
             done = step(u, &view, &code);
         } else {
             snprintf(u->text, LEADER_REPLY_MAX, "!%.280s", error);
@@ -129,6 +143,10 @@ static int group_run(struct upgrade *u, time_t until)
         }
     } while (!done && time(NULL) <= until);
     if (!done || code != EXIT_OK) {
+        if (lacking != 0) {
+            snprintf(u->text, LEADER_REPLY_MAX,
+                     "!node %" PRIu64 " lacks this group: first repeat the command that adds or removes it", lacking);
+        }
         fprintf(stderr, "lockstep upgrade: %s%s\n", u->label,
                 u->text[0] == '+' ? "the change was sent, but is not confirmed yet: run the command again"
                                   : u->text + 1);

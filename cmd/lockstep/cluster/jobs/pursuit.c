@@ -6,16 +6,19 @@
 
 #include "cmd/files/new_group.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/jobs/records.h"
+#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/losses.h"
 #include "cmd/topology/record.h"
 
-#define POLL_MS 100u
 /* A node answers SUBMIT and CANCEL when they are committed. */
 #define COMMIT_MS 10000u
+/* The timeouts of its actions bound a round. */
+#define ROUND_MS 30000u
 
 static struct plan plan; /* too large for the stack */
 
@@ -49,30 +52,53 @@ static void note_no_runner(struct pursuit *p, const struct cluster_view *view, c
     p->job.reason = JOB_AWAITS_LEADER;
 }
 
-/* Prints what has changed, and pauses. False: there is nothing more to wait for, or the time is over. */
-static bool keeps_waiting(struct pursuit *p)
+void pursuit_print_heading(const struct pursuit *p, unsigned i)
 {
-    const struct job *job = &p->job;
-    const bool is_new = job->text[0] != '\0' && strcmp(job->text, p->told) != 0;
+    if (i < p->n_shards) {
+        printf("%sshard %s:\n", i > 0 ? "\n" : "", p->shards[i].name);
+        (void)fflush(stdout);
+    }
+}
 
-    if (job->state != JOB_RUNNING || job->reason == JOB_REFUSED) {
-        return false;
+/* While groups are added, each shard gets a heading. */
+static void print_headings(struct pursuit *p)
+{
+    for (; p->n_headings < p->n_shards && plan_has_begun_adding(&p->job, p->shards[p->n_headings].number);
+         p->n_headings++) {
+        pursuit_print_heading(p, p->n_headings);
     }
-    if (is_new) {
-        fprintf(stderr, "%s\n", job->text);
-        memcpy(p->told, job->text, sizeof p->told);
+}
+
+struct polling {
+    struct pursuit *pursuit;
+    bool (*step)(struct pursuit *p, void *arg); /* false: it was the last one */
+    void *arg;
+    uint64_t round_end_ms; /* a job has no reason during the first round of a phase */
+};
+
+static enum follow_state poll_cb(void *ctx)
+{
+    struct polling *polling = ctx;
+    struct pursuit *p = polling->pursuit;
+    const bool goes_on = polling->step(p, polling->arg);
+
+    print_headings(p);
+    if (!goes_on || p->job.state != JOB_RUNNING || p->job.reason == JOB_REFUSED) {
+        return FOLLOW_DONE;
     }
-    if (is_new || p->told_ms == 0 || job->reason == JOB_AWAITS_KEYS) {
-        p->told_ms = now_ms();
+    const enum follow_state state = follow_print(p->job.text, p->told, sizeof p->told);
+    polling->round_end_ms = p->job.text[0] != '\0' ? now_ms() + ROUND_MS : polling->round_end_ms;
+    return p->job.reason == JOB_AWAITS_KEYS || (p->job.text[0] == '\0' && now_ms() < polling->round_end_ms)
+               ? FOLLOW_ADVANCES
+               : state;
+}
+
+static void repeat(struct pursuit *p, bool (*step)(struct pursuit *p, void *arg), void *arg)
+{
+    if (follow_run(poll_cb, &(struct polling){p, step, arg, now_ms() + ROUND_MS}, p->wait_s + 1) == FOLLOW_WAITS) {
+        (void)snprintf(p->job.text, sizeof p->job.text, "%.800s%s",
+                       p->job.text[0] != '\0' ? p->told : "the job does not run", p->job.advice);
     }
-    pause_ms(POLL_MS);
-    /* A job without a reason is in its first round, which the timeouts of its actions bound. */
-    if (now_ms() - p->told_ms <= 1000 * ((uint64_t)p->wait_s + 1) + (job->text[0] == '\0' ? 3 * COMMIT_MS : 0)) {
-        return true;
-    }
-    (void)snprintf(p->job.text, sizeof p->job.text, "%.800s%s", job->text[0] != '\0' ? p->told : "the job does not run",
-                   job->advice);
-    return false;
 }
 
 /* The given nodes may restart, or be removed. So the leader's members take their place. */
@@ -108,17 +134,21 @@ static void run_round(struct pursuit *p, const struct plan_input *input)
     p->job = plan.job;
 }
 
-static void run_here(struct pursuit *p, struct census *census)
+static bool run_here_cb(struct pursuit *p, void *arg)
 {
-    p->job.id = 0;
-    do {
-        struct census_shard *shard = &census->shards[p->job.shard];
-        if (look(p, &shard->seeds, &shard->view)) {
-            run_round(p, &(struct plan_input){.view = &shard->view,
-                                              .next_shard = (p->job.shard + 1) % census->n,
-                                              .is_unrecorded = true});
-        }
-    } while (keeps_waiting(p));
+    const struct census *census = arg;
+    unsigned at = 0;
+
+    while (at + 1 < p->n_shards && p->shards[at].number != p->job.shard) {
+        at++;
+    }
+    struct census_shard *shard = &census->shards[at];
+    if (look(p, &shard->seeds, &shard->view)) {
+        run_round(p, &(struct plan_input){.view = &shard->view,
+                                          .next_shard = at + 1 < p->n_shards ? p->shards[at + 1].number : 0,
+                                          .is_unrecorded = true});
+    }
+    return true;
 }
 
 /* --- Submitting --------------------------------------------------------------------------------------------------- */
@@ -217,6 +247,16 @@ static enum attempt attempt_without_leader(struct pursuit *p, const struct job *
     return AGAIN;
 }
 
+static void note_shards(struct pursuit *p, const struct census *census)
+{
+    for (p->n_shards = 0; census->list != NULL && p->n_shards < census->n && p->n_shards < STORE_SHARDS_MAX;
+         p->n_shards++) {
+        const struct census_shard *shard = &census->shards[p->n_shards];
+        p->shards[p->n_shards].number = shard_number(shard->row, "number");
+        memcpy(p->shards[p->n_shards].name, shard->view.shard, NODE_SHARD_BYTES);
+    }
+}
+
 static enum attempt attempt(struct pursuit *p, struct census *census)
 {
     const bool is_alone = job_is_in_one_shard(&p->job);
@@ -224,7 +264,7 @@ static enum attempt attempt(struct pursuit *p, struct census *census)
 
     if (!(is_alone ? census_take_own : census_take)(census, &p->seeds, timeout_of(p))) {
         note(p, census->error);
-        p->job.reason = p->job.request.kind == JOB_REGION_REMOVE && p->told_ms == 0 ? JOB_REFUSED : JOB_AWAITS_NODE;
+        p->job.reason = p->job.request.kind == JOB_REGION_REMOVE && p->told[0] == '\0' ? JOB_REFUSED : JOB_AWAITS_NODE;
         return AGAIN;
     }
     if (!is_alone &&
@@ -234,6 +274,7 @@ static enum attempt attempt(struct pursuit *p, struct census *census)
     }
     const struct cluster_view *view = &census->shards[0].view;
     const struct job *running = job_records_find(view, &p->job, &found) ? &found : NULL;
+    note_shards(p, census);
     cluster_view_seeds(view, &p->seeds);
     memcpy(p->shard, view->shard, sizeof p->shard);
     if (running != NULL && running->state != JOB_RUNNING) {
@@ -249,34 +290,45 @@ static enum attempt attempt(struct pursuit *p, struct census *census)
     return group != NULL ? send_to(p, group) : attempt_without_leader(p, running);
 }
 
+static bool attempt_cb(struct pursuit *p, void *arg)
+{
+    enum attempt *result = arg;
+    struct census census = {0};
+
+    *result = attempt(p, &census);
+    if (*result == HERE) {
+        p->job.id = 0;
+        repeat(p, run_here_cb, &census);
+    }
+    census_free(&census);
+    return *result == AGAIN;
+}
+
 bool pursuit_submit(struct pursuit *p)
 {
-    enum attempt result;
+    enum attempt result = AGAIN;
 
-    do {
-        struct census census = {0};
-        result = attempt(p, &census);
-        if (result == HERE) {
-            run_here(p, &census);
-        }
-        census_free(&census);
-    } while (result == AGAIN && keeps_waiting(p));
+    repeat(p, attempt_cb, &result);
     return result == SETTLED || p->job.state == JOB_DONE;
 }
 
 /* --- Following ---------------------------------------------------------------------------------------------------- */
 
-static void update(struct pursuit *p, const struct cluster_view *view)
+static bool update_cb(struct pursuit *p, void *view)
 {
     struct job found;
-    const bool is_found = job_records_find(view, &p->job, &found);
 
+    if (p->job.state != JOB_RUNNING || !look(p, &p->seeds, view)) {
+        return true;
+    }
+    const bool is_found = job_records_find(view, &p->job, &found);
     if (is_found && found.version >= p->job.version) {
         p->job = found;
     }
     if (p->job.state == JOB_RUNNING && (!is_found || job_records_runner(view, &p->job) == NULL)) {
         note_no_runner(p, view, &p->job);
     }
+    return true;
 }
 
 /* Otherwise a command that has failed might restart nodes much later. */
@@ -296,12 +348,7 @@ bool pursuit_follow(struct pursuit *p)
     struct cluster_view view = {0};
 
     (void)sigaction(SIGINT, &(struct sigaction){.sa_handler = interrupted_cb, .sa_flags = (int)SA_RESETHAND}, NULL);
-    p->told_ms = 0;
-    do {
-        if (p->job.state == JOB_RUNNING && look(p, &p->seeds, &view)) {
-            update(p, &view);
-        }
-    } while (keeps_waiting(p));
+    repeat(p, update_cb, &view);
     if (p->job.state == JOB_RUNNING && p->is_own && !p->job.is_committed) {
         withdraw(p, &view);
     }

@@ -5,6 +5,7 @@
 
 #include "cmd/lockstep/options.h"
 #include "cmd/topology/job.h"
+#include "store/slots.h"
 
 struct pursuit {
     /* public */
@@ -13,10 +14,15 @@ struct pursuit {
     struct job job;     /* the request, `without` and the timeout; later its state, and why a function has failed */
     /* public, read only */
     char shard[NODE_SHARD_BYTES]; /* that runs it */
+    struct {
+        uint64_t number;
+        char name[NODE_SHARD_BYTES];
+    } shards[STORE_SHARDS_MAX]; /* of a job in all shards, if the cluster has any */
+    unsigned n_shards;
     /* private */
     bool is_own; /* this process has made the job, and withdraws it if it has not begun in time */
     char told[JOB_TEXT_BYTES];
-    uint64_t told_ms;
+    unsigned n_headings;
 };
 
 /* Reads the node of --without, unless it is NULL. A plain id is in the shard of the seeds. Returns an exit code. */
@@ -30,6 +36,8 @@ bool pursuit_submit(struct pursuit *pursuit);
 /* For a job with an id, or one that is done. False: it has failed, was refused an action, or makes no progress. */
 bool pursuit_follow(struct pursuit *pursuit);
 
+/* Names `shards[i]` on standard output, if there is one. */
+void pursuit_print_heading(const struct pursuit *pursuit, unsigned i);
 /* Does the cluster still run the job? */
 bool pursuit_goes_on(const struct pursuit *pursuit);
 /* After the caller's message: says so if it does. Returns the exit code. */

@@ -435,7 +435,13 @@ static int region_remove(const struct region_options *o, const char *region)
     if (!run_job(&p)) {
         return EXIT_FAILED;
     }
-    printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", region);
+    for (unsigned i = 0; i < p.n_shards && p.job.visit.n_lost > 0; i++) { /* a merge group takes two passes */
+        pursuit_print_heading(&p, i);
+    }
+    for (unsigned i = 0; i == 0 || i < p.n_shards; i++) {
+        pursuit_print_heading(&p, i);
+        printf("done: the nodes of %s don't belong to the cluster any more. Stop those that still run\n", region);
+    }
     return EXIT_OK;
 }
 

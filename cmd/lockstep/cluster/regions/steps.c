@@ -2,11 +2,8 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
-#include "cmd/lockstep/clock.h"
-
-#define POLL_MS 100
+#include "cmd/lockstep/cluster/jobs/follow.h"
 
 bool steps_look(const struct seeds *seeds, unsigned timeout_ms, struct cluster_view *view, struct regions *regions,
                 char text[LEADER_REPLY_MAX])
@@ -22,19 +19,26 @@ bool steps_look(const struct seeds *seeds, unsigned timeout_ms, struct cluster_v
     return true;
 }
 
+struct steps {
+    enum verdict (*step)(void *ctx);
+    void *ctx;
+    const char *text;
+    enum verdict verdict;
+    char told[JOB_TEXT_BYTES];
+};
+
+static enum follow_state step_cb(void *ctx)
+{
+    struct steps *s = ctx;
+
+    s->verdict = s->step(s->ctx);
+    return s->verdict != WAITS ? FOLLOW_DONE : follow_print(s->text, s->told, sizeof s->told);
+}
+
 enum verdict steps_run(enum verdict (*step)(void *ctx), void *ctx, const char *text, unsigned wait_s)
 {
-    char told[JOB_TEXT_BYTES] = "";
-    time_t until = time(NULL) + (time_t)wait_s;
-    enum verdict result;
+    struct steps s = {.step = step, .ctx = ctx, .text = text};
 
-    while ((result = step(ctx)) == WAITS && time(NULL) <= until) {
-        if (strcmp(text, told) != 0) {
-            fprintf(stderr, "%s\n", text);
-            snprintf(told, sizeof told, "%s", text);
-            until = time(NULL) + (time_t)wait_s;
-        }
-        pause_ms(POLL_MS);
-    }
-    return result;
+    (void)follow_run(step_cb, &s, wait_s + 1);
+    return s.verdict;
 }
