@@ -12,6 +12,7 @@ from faults import ONLY_SNAPSHOTS, FaultyDisks
 from growing import Growing
 from harness import Skip, expect, expect_equal, expect_error, test
 from merge import Merged
+from shards import ShardedCluster
 from test_cli import lockstep
 from test_console import photograph
 from test_health import HealthCluster
@@ -133,6 +134,38 @@ def a_recovery_spares_a_region_that_returns_before_the_confirmation():
         expect_equal(command.wait(), 0, command.log_text())
         expect_equal([lost["group"] for lost in records(eu)[0]["lost"]], ["us"], "recovered groups")
         expect_equal(wait_for(lambda: eu.group("asia"))["cluster"], uuid, "the group asia")
+
+
+@test
+def a_recovery_begins_in_no_shard_before_all_are_confirmed():
+    with ShardedCluster([2, 2], regions=("eu", "us")) as cluster:
+        left = [shard.nodes[0] for shard in cluster.shards]
+        keys = [cluster.key_in(shard, "us:") for shard in cluster.shards]
+        for shard in cluster.shards:
+            shard.nodes[1].kill()
+        command = Process([lockstep_path(), "region", "recover", "--addr", f"{HOST}:{left[0].port}"],
+                          os.path.join(cluster.dir, "command.log"), stdin=subprocess.PIPE)
+        for n in 1, 2:
+            wait_for(lambda n=n: command.log_text().count("Type yes") == n, what="the question")
+            expect_equal([records(node) for node in left], [[], []], "jobs")
+            command.popen.stdin.write(b"yes\n")
+            command.popen.stdin.flush()
+        wait_for(lambda: all(map(records, left)), what="both jobs")
+        command.kill()
+        wait_for(lambda: [job["state"] for node in left for job in records(node)] == ["done"] * 2, what="their end")
+        expect_equal([left[0].call("INCR", key) for key in keys], [1, 1], "writes")
+
+
+@test
+def a_region_is_added_without_a_lost_node():
+    with Growing(("eu", "eu", "eu", "us"), 3) as cluster:
+        cluster.run("region", "name", "eu")
+        cluster.nodes[2].kill()
+        cluster.nodes[3].start()
+        cluster.run("region", "add", "us", 1, "--without", 3)
+        expect_equal(groups_of(cluster.nodes[3]), ["eu", "us"], "groups")
+        for action in "wait", "cancel":
+            expect("has no job" in cluster.run("job", action, "balancer", code=1), "%s has found a job", action)
 
 
 @test

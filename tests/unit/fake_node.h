@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/lockstepd/control/regions/naming.h"
 #include "cmd/lockstepd/executor/reads/lock_age.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/control/regions/renewal.h"
@@ -425,6 +426,11 @@ void group_retire_for_good(struct group *group)
 {
     (void)group;
 }
+/* The fake node has no folder and no members to name. */
+void naming_tick(struct naming *naming, struct node *node)
+{
+    (void)naming, (void)node;
+}
 /* No group was lost. */
 enum renewal_begun renewal_begin(struct node *node, const char **waits)
 {
@@ -771,6 +777,7 @@ enum replica_status replica_change(struct replica *replica, enum replica_change_
     return REPLICA_NOT_LEADER;
 }
 
+const char replacement_no_spare[] = "no spare waits";
 enum replica_status replacement_begin(struct replica *replica, uint64_t id, const char *address, const char **why)
 {
     return replica_change(replica, REPLICA_REMOVE, id, address, why);

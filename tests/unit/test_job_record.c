@@ -52,8 +52,7 @@ START_TEST(released_replies_have_their_types)
     ck_assert_int_eq(answer_of("!timed out").kind, ANSWER_UNKNOWN);
     ck_assert_uint_eq(answer_of("-NOTLEADER node 2 leads: ask ::1:7380").address.port, 7380);
     ck_assert_uint_eq(
-        answer_of("-ERR the id, or a larger one, is or was in use, and an id is never used again: give 12").next_id,
-        12);
+        answer_of("-ERR the id, or a larger one, is or was in use, and an id is never used again: give 12").node, 12);
 }
 END_TEST
 

@@ -105,7 +105,7 @@ enum verdict growth_join(struct plan *p)
         return spare != NULL ? admit(p, spare) : WAITS;
     }
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
-        if (!node->up || node->status.n_groups == 0) {
+        if (node->up ? node->status.n_groups == 0 : !plan_is_without(p, node->member.id)) {
             return plan_wait(p, JOB_AWAITS_NODE, "node %s does not answer yet", NAMED(p, node->member.id));
         }
     }
@@ -134,7 +134,7 @@ enum verdict growth_merge(struct plan *p)
     }
     for (const struct cluster_node *node = p->view->nodes; node < p->view->nodes + p->view->n; node++) {
         if (strcmp(cluster_view_region(p->view, node->member.id), p->job.request.region) == 0 &&
-            (!node->up || !has_merged(&node->status))) {
+            (node->up ? !has_merged(&node->status) : !plan_is_without(p, node->member.id))) {
             return plan_wait(
                 p, JOB_AWAITS_CATCH_UP, "node %s merges the keys of the other regions: %" PRIu64 " MB of cells",
                 NAMED(p, node->member.id), node->up ? node->status.merge.counts[NODE_MERGE_CELL_BYTES] / 1000000 : 0);

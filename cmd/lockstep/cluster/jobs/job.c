@@ -189,7 +189,14 @@ static int control(const struct job_options *o, const struct census *census, con
 static int control_balancer(const struct job_options *o, bool cancels)
 {
     struct shard_asker asker = {.seeds = o->seeds, .wait_s = o->wait_s};
+    json_t *status = shard_ask_current(&asker);
+    const bool is_idle = shard_is(status, "state", "idle") && (cancels || shard_is(status, "outcome", ""));
 
+    json_decref(status);
+    if (status == NULL || is_idle) {
+        return fail(is_idle ? "the balancer has no job: lockstep job list shows those that run"
+                            : leader_reason(asker.error));
+    }
     if (!cancels) {
         return shard_pursue(&asker, WORDS("STATUS"), 1, false, NULL);
     }

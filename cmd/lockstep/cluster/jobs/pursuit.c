@@ -8,7 +8,6 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/jobs/follow.h"
 #include "cmd/lockstep/cluster/jobs/records.h"
-#include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/cluster/view/census.h"
 #include "cmd/lockstep/cluster/view/leader.h"
 #include "cmd/lockstep/command.h"
@@ -252,7 +251,7 @@ static void note_shards(struct pursuit *p, const struct census *census)
     for (p->n_shards = 0; census->list != NULL && p->n_shards < census->n && p->n_shards < STORE_SHARDS_MAX;
          p->n_shards++) {
         const struct census_shard *shard = &census->shards[p->n_shards];
-        p->shards[p->n_shards].number = shard_number(shard->row, "number");
+        p->shards[p->n_shards].number = (uint64_t)json_integer_value(json_object_get(shard->row, "number"));
         memcpy(p->shards[p->n_shards].name, shard->view.shard, NODE_SHARD_BYTES);
     }
 }

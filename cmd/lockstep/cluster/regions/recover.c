@@ -182,32 +182,38 @@ static int not_done(const struct pursuit *pursuit)
     return pursuit_fail(pursuit);
 }
 
-static bool has_work(const struct job *job)
+bool recover_has_work(const struct job *job)
 {
     return job->id != 0 || job->visit.n_lost > 0;
 }
 
-int recover_begin(struct recover_options *o)
+int recover_choose(struct recover_options *o)
 {
     struct cluster_view view = {0};
     const int code = pursuit_init(&o->pursuit) ? choose(o, &view) : fail(o->pursuit.job.text);
 
     cluster_view_free(&view);
-    if (code != EXIT_OK) {
-        return code;
-    }
-    if (!has_work(&o->pursuit.job)) {
+    if (code == EXIT_OK && !recover_has_work(&o->pursuit.job)) {
         puts("Nothing to recover: every group has a leader, or will have one soon.");
-        return EXIT_OK;
     }
-    return pursuit_submit(&o->pursuit) ? EXIT_OK : not_done(&o->pursuit);
+    return code;
+}
+
+int recover_submit(struct pursuit *pursuit)
+{
+    return !recover_has_work(&pursuit->job) || pursuit_submit(pursuit) ? EXIT_OK : not_done(pursuit);
+}
+
+int recover_begin(struct recover_options *o)
+{
+    return recover_choose(o) == EXIT_OK ? recover_submit(&o->pursuit) : EXIT_FAILED;
 }
 
 int recover_finish(struct pursuit *pursuit)
 {
     const struct job_visit *v = &pursuit->job.visit;
 
-    if (has_work(&pursuit->job) && !pursuit_follow(pursuit)) {
+    if (recover_has_work(&pursuit->job) && !pursuit_follow(pursuit)) {
         return not_done(pursuit);
     }
     if (pursuit->job.state == JOB_DONE && v->n_lost == 0) {

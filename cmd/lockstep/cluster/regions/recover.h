@@ -14,6 +14,10 @@ struct recover_options {
 
 /* In the shard of the seeds. If that has nothing to recover, the job has no lost groups afterwards. */
 int recover_begin(struct recover_options *options);
+/* The two halves of that. The first changes nothing. */
+int recover_choose(struct recover_options *options);
+int recover_submit(struct pursuit *pursuit);
+bool recover_has_work(const struct job *job);
 int recover_finish(struct pursuit *pursuit);
 /* In all shards, whose merge groups then have equal origins. */
 int region_recover_shards(const struct recover_options *options);

@@ -8,7 +8,8 @@
 #include "cmd/lockstep/command.h"
 #include "store/slots.h"
 
-/* All shards have their jobs before the command waits for any. */
+/* The jobs are submitted together, once all shards are surveyed and confirmed. So an interruption leaves all or none,
+ * unless it comes within those few commits. */
 struct pass {
     struct recover_options options;
     struct origins *found; /* after the recovery of each shard */
@@ -40,8 +41,8 @@ static int begin_cb(const void *ctx, const struct seeds *seeds, const char *shar
 
     options.pursuit.seeds = *seeds;
     (void)snprintf(options.pursuit.shard, sizeof options.pursuit.shard, "%s", shard != NULL ? shard : "");
-    int code = recover_begin(&options);
-    if (code == EXIT_OK && shard != NULL && pursuit_goes_on(&options.pursuit)) {
+    int code = shard != NULL ? recover_choose(&options) : recover_begin(&options);
+    if (code == EXIT_OK && shard != NULL && recover_has_work(&options.pursuit.job)) {
         pass->begun[pass->n_begun++] = options.pursuit;
         return EXIT_OK;
     }
@@ -60,7 +61,15 @@ static int run_pass(struct pass *pass, bool goes_on)
                                                       .goes_on = goes_on,
                                                       .run = begin_cb,
                                                       .ctx = (const void *)&pass});
-    for (struct pursuit *one = pass->begun; one < pass->begun + pass->n_begun; one++) {
+    unsigned n_submitted = 0;
+    for (unsigned i = 0; i < pass->n_begun; i++) {
+        if (recover_submit(&pass->begun[i]) == EXIT_OK) {
+            pass->begun[n_submitted++] = pass->begun[i];
+        } else {
+            code = EXIT_FAILED;
+        }
+    }
+    for (struct pursuit *one = pass->begun; one < pass->begun + n_submitted; one++) {
         printf("\nshard %s:\n", one->shard);
         (void)fflush(stdout);
         if (recover_finish(one) != EXIT_OK || note_origins(pass, &one->seeds, one->shard) != EXIT_OK) {
