@@ -7,7 +7,7 @@
 # image   build/package/lockstep_VERSION_ARCHITECTURE.oci.tar, an OCI image of Debian 13 with both
 #         packages. It needs no container runtime, but root or user namespaces. On another system
 #         than Debian 13 it needs root or sudo, and builds the programs again (./dev bare dockerfile).
-# test    makes all, runs clusters from them, installs the Helm chart in a Kubernetes without machines,
+# test    makes all, runs clusters from them, runs the image on the test bed of ./dev kubernetes,
 #         and checks the alerts and the dashboard in deploy/. It takes many minutes. ./dev test --preset
 #         pgo runs the process tests on their build, and ./dev check runs both.
 #
@@ -18,6 +18,8 @@
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
+# shellcheck source=scripts/dev_kubernetes.sh
+. "$ROOT/scripts/dev_kubernetes.sh"
 
 PACKAGES=$BUILD/package
 IMAGE=$PACKAGES/image # what the image is made of
@@ -57,37 +59,10 @@ package_image() { # NAME SYNC-DEB
     say "made ${1#"$ROOT"/}.oci.tar"
 }
 
-# helm is in no package of Debian 12.
-package_helm() {
-    HELM=$(command -v helm || echo "$PACKAGES/helm/bin/helm")
-    export HELM
-    [ -x "$HELM" ] && return
-    command -v micromamba >/dev/null || die "the test of the chart needs helm: install it"
-    say "installing helm in ${PACKAGES#"$ROOT"/}/helm"
-    micromamba create --yes --quiet --prefix "$PACKAGES/helm" --channel conda-forge kubernetes-helm=3
-}
-
-# Kubernetes' API server, scheduler and controllers are in no package of Debian. Without them, one test is left out.
-package_kubernetes() {
-    KUBERNETES=${KUBERNETES:-$PACKAGES/kubernetes/bin}
-    export KUBERNETES
-    [ -x "$KUBERNETES/kube-apiserver" ] || command -v kube-apiserver >/dev/null && return
-    command -v micromamba >/dev/null || return 0
-    say "installing Kubernetes in ${PACKAGES#"$ROOT"/}/kubernetes"
-    micromamba create --yes --quiet --prefix "$PACKAGES/kubernetes" --channel conda-forge kubernetes-server=1.34 ||
-        warn "Kubernetes can't be installed: its test is left out"
-}
-
 package_test() { # NAME
-    local venv=$PACKAGES/venv
     run_command deps test package-test
-    package_helm
-    package_kubernetes
-    if ! [ -x "$venv/bin/kubernetes-validate" ]; then
-        python3 -m venv "$venv"
-        "$venv/bin/pip" install --quiet kubernetes-validate==1.37.0
-    fi
-    LOCKSTEPD=$BUILD/pgo/lockstepd exec "$venv/bin/python" "$ROOT/tests/package/run.py" "$1"
+    kubernetes_tools
+    LOCKSTEPD=$BUILD/pgo/lockstepd exec "$KUBERNETES_PYTHON" "$ROOT/tests/package/run.py" "$1"
 }
 
 dev_package() {

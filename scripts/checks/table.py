@@ -11,7 +11,7 @@ RELEASES = sorted((path.parent.name for path in ROOT.glob("tests/releases/*/comm
 
 NAMESPACES = Need("root that may mount and make namespaces", '[ "$(id -u)" = 0 ] && unshare --mount --net true')
 TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
-HELM = Need("helm, or micromamba to install it", "command -v helm || command -v micromamba")
+KUBERNETES = Need("Kubernetes and Helm, or micromamba to install them", '[ -n "$KUBERNETES" ] || command -v micromamba')
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
 
 # Inputs begin with all files and leave out what is known not to matter, so that a new folder counts.
@@ -141,7 +141,7 @@ CHECKS = [
     bare_run("dockerfile", "dockerfile"),
     Check("build/pgo", f"{WITHOUT_CCACHE} ./dev build --programs pgo lockstepd lockstep manual manual_sync", CLUSTERS),
     Check("pgo", f"{WITHOUT_CCACHE} ./dev test --preset pgo", CLUSTERS, after="build/pgo"),
-    Check("package", f"{WITHOUT_CCACHE} ./dev package test", CLUSTERS, after="build/pgo", needs=(NAMESPACES, HELM)),
+    Check("package", f"{WITHOUT_CCACHE} ./dev package test", CLUSTERS, after="build/pgo", needs=(NAMESPACES, KUBERNETES)),
 
     Check("tsan/unit", "./dev test --preset tsan unit conformance", TESTS, after="build/tsan"),
     *clusters("tsan/quick", "--preset tsan", "tsan", parts=4),

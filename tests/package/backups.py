@@ -7,7 +7,7 @@ import subprocess
 from cluster import HOST, Cluster, Process, lockstep_path, wait_for
 from connectors import CHART, HELM, of_kind
 from harness import expect, expect_equal, test
-from pods import render
+from rendering import render
 
 BACKUP = "backup=" + json.dumps({"repository": "s3://backups/a b/", "secretName": "aws", "options": {"keep": 30}})
 

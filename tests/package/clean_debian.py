@@ -10,7 +10,7 @@ from cluster import ROOT, wait_for
 from harness import expect, expect_equal
 from machines import SHIMS, Machines
 from pages import run_page
-from pods import ROOT_OF_POD, prepare
+from roots import ROOT_OF_POD, prepare
 
 COMMANDS_MAX = 10
 SETTINGS = "export ID=%d LOCKSTEP_CACERT=%s/ca.crt LOCKSTEP_PASSWORD=choose-a-password\n"

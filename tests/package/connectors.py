@@ -11,7 +11,7 @@ import yaml
 from cluster import ROOT, wait_for
 from harness import expect, expect_equal, test
 from machines import Machines
-from pods import render
+from rendering import render
 
 HELM = os.environ.get("HELM", "helm")
 CHART = os.path.join(ROOT, "deploy", "helm", "lockstep")

@@ -1,40 +1,26 @@
-"""A real Kubernetes without machines: etcd, the API server, the scheduler and the controllers, all on 127.0.0.1.
-
-What a kubelet does is left to kubelet.py. The programs of Kubernetes are in the directory that KUBERNETES names, or in the
-PATH. conda-forge's package kubernetes-server has them. etcd is Debian's."""
+"""A real Kubernetes without machines: etcd, the API server, the scheduler and the controllers. RBAC is on, and all
+namespaces enforce the restricted Pod Security Standard. It needs the network of pod_network.py, and its programs in PATH."""
 
 import http.client
 import json
-import os
-import shutil
+import secrets
 import ssl
-import subprocess
+import threading
 
-from cluster import HOST, Process, free_ports, release_ports, wait_for
-from harness import Skip
+from cluster import Process, wait_for
+from harness import expect
+from isolation import shell
+from pod_network import API_SERVICE, GATEWAY, SERVICES
 
 PATIENCE = 300  # these programs take their time on a busy machine
-TOKEN = "administrator"
-MERGE = "application/merge-patch+json"  # the kind of a PATCH that replaces the given fields
+PORT = 6443
 # No controller for nodes: nobody renews their leases, and it would take the pods away.
-CONTROLLERS = ("statefulset-controller disruption-controller endpointslice-controller persistentvolume-binder-controller "
-               "persistentvolumeclaim-protection-controller serviceaccount-controller garbage-collector-controller "
-               "namespace-controller").split()
-KUBECONFIG = {
-    "apiVersion": "v1", "kind": "Config", "current-context": "test",
-    "users": [{"name": "test", "user": {"token": TOKEN}}],
-    "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
-}
-
-
-def program(name):
-    """Its path. The test is left out without it."""
-    places = [os.environ.get("KUBERNETES", ""), os.environ["PATH"]]
-    path = shutil.which(name, path=os.pathsep.join(place for place in places if place))
-    if path is None:
-        raise Skip("LEFT OUT: this machine has no %s. Install Debian's package etcd-server and conda-forge's package "
-                   "kubernetes-server, and let KUBERNETES name the directory of the latter's programs" % name)
-    return path
+CONTROLLERS = ("statefulset deployment replicaset job cronjob ttl-after-finished disruption endpointslice namespace "
+               "persistentvolume-binder persistentvolumeclaim-protection serviceaccount garbage-collector "
+               "root-ca-certificate-publisher clusterrole-aggregation").split()
+ADMISSION = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": [{
+    "name": "PodSecurity", "configuration": {"apiVersion": "pod-security.admission.config.k8s.io/v1",
+                                             "kind": "PodSecurityConfiguration", "defaults": {"enforce": "restricted"}}}]}
 
 
 class ApiError(Exception):
@@ -45,92 +31,131 @@ class ApiError(Exception):
         self.code = code
 
 
+def path_of(plural, item):
+    """Of an object of the core API that has a namespace."""
+    return "/api/v1/namespaces/%s/%s/%s" % (item["metadata"]["namespace"], plural, item["metadata"]["name"])
+
+
 class ControlPlane:
-    """A context manager. call() talks to the API server."""
+    """call() talks to the API server, as its administrator."""
 
-    def __init__(self, directory):
-        self.dir = directory
-        self.processes = []
-        programs = [program(name) for name in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")]
-        self.ports = free_ports(5)
-        self.port = self.ports[0]
-        self.context = ssl._create_unverified_context()  # the API server makes a certificate for itself
-        self.kubeconfig = self._write("kubeconfig", json.dumps(dict(KUBECONFIG, clusters=[{"name": "test", "cluster": {
-            "server": "https://%s:%d" % (HOST, self.port), "insecure-skip-tls-verify": True}}])))
-        try:
-            self._start(*programs)
-        except BaseException:
-            self.close()
-            raise
+    def __init__(self, directory, logs):
+        self.dir, self.logs, self.processes, self.failures = directory, logs, [], []
+        self.token, self.kubeconfig = secrets.token_hex(16), directory / "kubeconfig"
+        directory.mkdir(mode=0o700)
+        self._configure()
+        self.context = ssl.create_default_context(cafile=directory / "server.crt")
+        self._start()
 
-    def _write(self, name, text):
-        path = os.path.join(self.dir, name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-        return path
+    def _configure(self):
+        shell('cd "$1"; openssl ecparam -name prime256v1 -genkey -noout -out server.key\n'
+              'openssl req -x509 -key server.key -out server.crt -subj /CN=kubernetes -addext "subjectAltName=$2"',
+              self.dir, f"IP:{GATEWAY},IP:{API_SERVICE},DNS:kubernetes.default.svc")
+        (self.dir / "tokens.csv").write_text(f'{self.token},test,1,"system:masters"\n')
+        (self.dir / "admission.json").write_text(json.dumps(ADMISSION))
+        self.kubeconfig.touch(mode=0o600)
+        self.kubeconfig.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "users": [{"name": "test", "user": {"token": self.token}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+            "clusters": [{"name": "test", "cluster": {"server": f"https://{GATEWAY}:{PORT}",
+                                                      "certificate-authority": str(self.dir / "server.crt")}}]}))
 
-    def _run(self, path, *flags):
-        log = os.path.join(self.dir, os.path.basename(path) + ".log")
-        self.processes.append(Process([path, *flags], log, cwd=self.dir))
+    def _run(self, program, *flags):
+        self.processes.append(Process([program, *flags], self.logs / (program + ".log"), cwd=self.dir))
 
-    def _start(self, etcd, server, controllers, scheduler):
-        clients, peers = ("http://%s:%d" % (HOST, port) for port in self.ports[1:3])
-        self._run(etcd, "--data-dir=etcd", "--listen-client-urls=" + clients, "--advertise-client-urls=" + clients,
-                  "--listen-peer-urls=" + peers, "--initial-advertise-peer-urls=" + peers,
-                  "--initial-cluster=default=" + peers, "--unsafe-no-fsync")
-        subprocess.run(["openssl", "genrsa", "-out", os.path.join(self.dir, "accounts.key"), "2048"], check=True,
-                       capture_output=True)
-        tokens = self._write("tokens.csv", '%s,test,1,"system:masters"\n' % TOKEN)
-        self._run(server, "--etcd-servers=" + clients, "--bind-address=" + HOST, "--secure-port=%d" % self.port,
-                  "--cert-dir=certificates", "--token-auth-file=" + tokens, "--authorization-mode=RBAC",
-                  "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/24",
-                  "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=accounts.key",
-                  "--service-account-signing-key-file=accounts.key")
+    def _start(self):
+        self._run("etcd", "--data-dir=etcd")
+        self._run("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=" + GATEWAY,
+                  "--advertise-address=" + GATEWAY, f"--secure-port={PORT}", "--tls-cert-file=server.crt",
+                  "--tls-private-key-file=server.key", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
+                  "--admission-control-config-file=admission.json", "--service-cluster-ip-range=" + SERVICES,
+                  "--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file=server.key",
+                  "--service-account-signing-key-file=server.key")
         self.wait(lambda: self.call("GET", "/readyz", parse=False) == b"ok", "the API server")
-        common = ["--kubeconfig=" + self.kubeconfig, "--leader-elect=false", "--bind-address=" + HOST]
-        self._run(controllers, "--secure-port=%d" % self.ports[3], "--controllers=" + ",".join(CONTROLLERS), *common)
-        self._run(scheduler, "--secure-port=%d" % self.ports[4], *common)
+        common = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
+        self._run("kube-controller-manager", "--root-ca-file=server.crt", "--pvclaimbinder-sync-period=2s", *common,
+                  "--controllers=" + ",".join(name + "-controller" for name in CONTROLLERS))
+        self._run("kube-scheduler", *common)
         self.wait(lambda: self.call("GET", "/api/v1/namespaces/default/serviceaccounts/default"), "the controllers")
 
-    def wait(self, condition, what):
+    def in_background(self, function):
+        """Runs a part of the test bed in a thread. If that fails, so does check()."""
+
+        def run():
+            try:
+                function()
+            except Exception as error:
+                self.failures.append(error)
+
+        threading.Thread(target=run, daemon=True).start()
+
+    def check(self):
+        for process in self.processes:
+            expect(process.alive(), "%s has ended: see %s", process.argv[0], process.log_path)
+        if self.failures:
+            raise AssertionError("the test bed has failed") from self.failures[0]
+
+    def wait(self, condition, what, timeout=PATIENCE):
         """Until it is true. As long as the API refuses a call, it is not."""
 
         def true_now():
-            ended = [process for process in self.processes if not process.alive()]
-            assert not ended, "%s has ended: see its log" % ended[0].argv[0]
             try:
                 return condition()
-            except (ApiError, OSError, http.client.HTTPException):
-                return False
+            except (ApiError, http.client.HTTPException) as error:
+                raise OSError(error) from error
 
-        return wait_for(true_now, timeout=PATIENCE, what=what, interval=0.2)
+        return wait_for(true_now, timeout=timeout, what=what, interval=0.3, check=self.check)
 
-    def call(self, method, path, body=None, kind="application/json", parse=True):
-        """What the API server answers."""
-        connection = http.client.HTTPSConnection(HOST, self.port, context=self.context, timeout=30)
-        try:
-            connection.request(method, path, None if body is None else json.dumps(body),
-                               {"Authorization": "Bearer " + TOKEN, "Content-Type": kind})
-            response = connection.getresponse()
-            answer = response.read()
-        finally:
-            connection.close()
+    def request(self, method, path, body=None, timeout=60):
+        """The open response. A PATCH replaces the given fields."""
+        connection = http.client.HTTPSConnection(GATEWAY, PORT, context=self.context, timeout=timeout)
+        connection.request(method, path, None if body is None else json.dumps(body), {
+            "Authorization": "Bearer " + self.token, "Connection": "close",
+            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"})
+        response = connection.getresponse()
         if response.status >= 300:
-            raise ApiError(response.status, answer.decode("utf-8", "replace"))
-        return json.loads(answer) if parse else answer
+            raise ApiError(response.status, response.read().decode("utf-8", "replace"))
+        return response
 
-    def create(self, path, kind, name, version="v1", **fields):
-        """An object in the collection `path`."""
-        return self.call("POST", path, dict(fields, apiVersion=version, kind=kind, metadata=dict(
-            fields.get("metadata", {}), name=name)))
+    def call(self, method, path, body=None, parse=True):
+        with self.request(method, path, body) as response:
+            return json.load(response) if parse else response.read()
 
-    def __enter__(self):
-        return self
+    def call_unless_gone(self, method, path, body):
+        """For an object that may be deleted, or replaced by one with another uid, at any moment. Then it returns None."""
+        try:
+            return self.call(method, path, body)
+        except ApiError as error:
+            if error.code in (404, 409) or "metadata.uid" in str(error):
+                return None
+            raise
 
-    def __exit__(self, *unused):
-        self.close()
 
-    def close(self):
-        for process in reversed(self.processes):
-            process.kill()
-        release_ports(self.ports)
+class Mirror:
+    """A copy of a collection of the API, which a watch keeps current."""
+
+    def __init__(self, api, path):
+        self.api, self.path, self.objects = api, path, {}
+        api.in_background(self._follow)
+
+    def _follow(self):
+        def key(item):
+            return item["metadata"].get("namespace"), item["metadata"]["name"]
+
+        while True:  # the server may end a watch at any time
+            listed = self.api.call("GET", self.path)
+            self.objects = {key(item): item for item in listed["items"]}
+            query = "?watch=true&resourceVersion=" + listed["metadata"]["resourceVersion"]
+            with self.api.request("GET", self.path + query, timeout=None) as events:
+                for event in map(json.loads, events):
+                    if event["type"] == "DELETED":
+                        del self.objects[key(event["object"])]
+                    elif event["type"] != "ERROR":
+                        self.objects[key(event["object"])] = event["object"]
+
+    def get(self, namespace, name):
+        return self.objects.get((namespace, name))
+
+    def all(self):
+        return list(self.objects.values())

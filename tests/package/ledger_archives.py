@@ -10,7 +10,7 @@ from pathlib import Path
 from cluster import HOST, ROOT, Cluster, Process, lockstep_path, wait_for
 from connectors import CHART, HELM, of_kind
 from harness import expect, expect_equal, test
-from pods import render
+from rendering import render
 
 KEY = "-my books:{eu} $$ $(TMPDIR)"
 ON_VOLUME = {"name": "books", "key": KEY, "db": 2, "claimName": "nfs",

@@ -1,142 +1,149 @@
-"""Runs the pods of the Helm chart without Kubernetes: each on a machine of its own (tests/integration/machines.py), with the
-files of the container image, and with the user, environment and command that the chart asks for."""
+"""The life of one pod, as a kubelet leads it: volumes, init containers, restarts, status and graceful deletion."""
 
-import json
 import os
-import shlex
+import signal
 import subprocess
+import time
 
-import yaml
+from containers import Container, timestamp
+from control_plane import path_of
+from pod_inputs import Inputs, Missing, publish
+from pod_network import DOMAIN
 
-SECRETS = {("password", "password"): "s3cret \"\\ #"}  # (secret, key) -> value
-ROOT_OF_POD = "/mnt/pod"
-PREPARE = """
-mkdir -p /mnt/new /mnt/work %(root)s
-mount -t overlay none -o "lowerdir=%(lower)s,upperdir=/mnt/new,workdir=/mnt/work" %(root)s
-mount --bind /dev %(root)s/dev
-mount -t proc none %(root)s/proc
-mkdir -p %(root)s/etc
-cat >%(root)s/etc/hosts <<'END'
-127.0.0.1 localhost
-%(hosts)s
-END
-"""
-
-
-class Image:
-    """The container image, unpacked. Each digest is checked."""
-
-    def __init__(self, archive, directory):
-        blobs = os.path.join(directory, "blobs")
-        self.root = os.path.join(directory, "root")
-        os.makedirs(self.root)
-        subprocess.run(["skopeo", "copy", "--quiet", "--insecure-policy", "oci-archive:" + archive, "dir:" + blobs],
-                       check=True)
-        with open(os.path.join(blobs, "manifest.json"), encoding="utf-8") as file:
-            manifest = json.load(file)
-        with open(os.path.join(blobs, manifest["config"]["digest"].partition(":")[2]), encoding="utf-8") as file:
-            self.config = json.load(file)["config"]
-        for layer in manifest["layers"]:
-            blob = os.path.join(blobs, layer["digest"].partition(":")[2])
-            subprocess.run(["tar", "-xf", blob, "-C", self.root], check=True)
-
-
-def prepare(machine, lower, hosts=""):
-    """A root directory of its own for the machine, which begins with the files of `lower`."""
-    machine.run("umask 022\n")
-    printed, status = machine.run(PREPARE % {"root": ROOT_OF_POD, "lower": lower, "hosts": hosts})
-    assert (printed, status) == ("", 0), printed
+PERIOD_S = 0.2
 
 
 class Pod:
-    """One pod: a container with this specification, on a machine. look_up(kind, name, key) finds the values that the
-    specification refers to: of a "field" of the pod, a "configMap" or a "secret"."""
+    """.object is what the API server last said. run(), .running and .restarts are about the first container."""
 
-    def __init__(self, machine, image, name, spec, look_up):
-        self.machine, self.name = machine, name
-        self.container = spec["containers"][0]
-        self.user = "%d:%d" % (spec["securityContext"]["runAsUser"], spec["securityContext"]["runAsGroup"])
-        self.environment = image.config["Env"] + [self._variable(entry, look_up) for entry in self.container.get("env", [])]
+    def __init__(self, kubelet, wanted):
+        self.kubelet, self.object, self.host = kubelet, wanted, wanted["spec"]["nodeName"]
+        self.name, self.namespace, self.uid = (wanted["metadata"][field] for field in ("name", "namespace", "uid"))
+        self.address, self.dir = kubelet.network.new_address(), kubelet.dir / self.uid
+        self.log_path = kubelet.api.logs / f"{self.namespace}.{self.name}.{self.address}.log"
+        self.log_path.touch()
+        self.inputs, self.volumes, self.files = Inputs(kubelet, self), {}, {}
+        self.initializers = [Container(self, spec) for spec in wanted["spec"].get("initContainers", [])]
+        self.containers = [Container(self, spec) for spec in wanted["spec"]["containers"]]
+        self.exists, self.ready, self.deleted_at, self.reported, self.conditions = True, False, None, None, {}
 
-    def _variable(self, entry, look_up):
-        source = entry.get("valueFrom", {})
-        if "fieldRef" in source:
-            value = look_up("field", self.name, source["fieldRef"]["fieldPath"])
-        elif source:
-            kind = "secret" if "secretKeyRef" in source else "configMap"
-            place = source[kind + "KeyRef"]
-            value = look_up(kind, place["name"], place["key"])
-        else:
-            value = entry["value"].replace("$(POD_NAME)", self.name)
-        return "%s=%s" % (entry["name"], value)
+    @property
+    def running(self):
+        return self.containers[0].running
 
-    def _command(self, words):
-        return shlex.join(["chroot", "--userspec=" + self.user, ROOT_OF_POD, "env", "-i"] + self.environment + words)
+    @property
+    def restarts(self):
+        return self.containers[0].status()["restartCount"]
 
-    def mount(self, place, files):
-        """A volume with a secret: {name: path}"""
-        for name, path in files.items():
-            self.machine.run("install -D -g 7379 -m 440 '%s' %s%s/%s\n" % (path, ROOT_OF_POD, place, name))
-
-    def start(self):
-        self.machine.run("setsid %s >/var/log/pod.log 2>&1 & pod=$!\n" % self._command(self.container["command"]))
-
-    def begin_pre_stop(self):
-        words = self.container.get("lifecycle", {}).get("preStop", {}).get("exec", {}).get("command", ["true"])
-        self.machine.run("setsid %s >/var/log/hook.log 2>&1 & hook=$!\n" % self._command(words))
-
-    def pre_stop_runs(self):
-        return self.machine.run("kill -0 $hook 2>/dev/null\n")[1] == 0
-
-    def lose_volume(self):
-        """The node is killed, and begins again with an empty volume."""
-        self.machine.run("kill -9 $pod; wait $pod; rm -rf %s/data/*\n" % ROOT_OF_POD)
-        self.start()
-
-    def run(self, *words):
+    def run(self, *words, timeout=120):
         """As `kubectl exec POD -- WORDS`. Returns what it prints, and the exit status."""
-        return self.machine.run(self._command(list(words)) + "\n")
-
-    def probes(self):
-        """The HTTP status that the liveness probe gets, and that of the readiness probe."""
-        ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
-        asked = [self.container[name]["httpGet"] for name in ("livenessProbe", "readinessProbe")]
-        return tuple(self.machine.run("curl -s -m 5 -o /dev/null -w '%%{http_code}' http://127.0.0.1:%d%s\n" %
-                                      (ports[probe["port"]], probe["path"]))[0] for probe in asked)
+        return self.containers[0].run(*words, timeout=timeout) if self.running else (self.name + " is not running", 1)
 
     def log(self):
-        return self.machine.run("cat /var/log/pod.log\n")[0]
+        return self.log_path.read_text(errors="replace")
 
+    def kill(self):
+        for container in self.initializers + self.containers:
+            container.send(signal.SIGKILL)
 
-def pod_of(machine, image, documents, hosts):
-    """The pod of a StatefulSet that this machine runs: the first one is pod 0."""
-    stateful_set = next(d for d in documents if d["kind"] == "StatefulSet")
-    name = "%s-%d" % (stateful_set["metadata"]["name"], machine.number - 1)
+    def is_deleted(self):
+        return not self.exists or "deletionTimestamp" in self.object["metadata"]
 
-    def look_up(kind, place, key):
-        if kind == "field":
-            return name
-        if kind == "secret":
-            return SECRETS[place, key]
-        return next(d for d in documents if d["kind"] == "ConfigMap" and d["metadata"]["name"] == place)["data"][key]
+    def hosts_file(self):
+        subdomain = self.object["spec"].get("subdomain")
+        full_name = f"{self.name}.{subdomain}.{self.namespace}.{DOMAIN}" if subdomain else ""
+        return f"127.0.0.1 localhost\n{self.address} {full_name} {self.name}\n"
 
-    prepare(machine, image.root, hosts)
-    return Pod(machine, image, name, stateful_set["spec"]["template"]["spec"], look_up)
+    def live(self):
+        """Returns when the pod is gone."""
+        self.dir.mkdir()
+        # This process holds the pod's namespaces until its input is closed.
+        holder = ["unshare", "--net", "--uts", "sh", "-c", 'hostname "$0"; echo; read -r _', self.name[:63].rstrip("-")]
+        with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as self.sandbox:
+            self.sandbox.stdout.readline()
+            self.kubelet.network.connect(self.sandbox.pid, self.address)
+            while (phase := self._step()) in ("Pending", "Running"):
+                self._report(phase)
+                time.sleep(PERIOD_S)
+        self._report(phase)
+        while not self.is_deleted():
+            time.sleep(PERIOD_S)
+        self.kubelet.api.call_unless_gone("DELETE", path_of("pods", self.object),
+                                          {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}})
 
+    def _update_volume(self, volume):
+        name, group = volume["name"], self.object["spec"].get("securityContext", {}).get("fsGroup", 0)
+        (kind,) = set(volume) - {"name"}
+        if name not in self.volumes:
+            directory = self.dir / ("volume-" + name)
+            if kind == "persistentVolumeClaim":
+                claim = self.kubelet.volumes.claims.get(self.namespace, volume[kind]["claimName"])
+                if not claim:
+                    raise Missing(name)
+                directory = self.kubelet.volumes.directory(claim)
+            directory.mkdir(exist_ok=True)
+            if group:
+                os.chown(directory, 0, group)
+            directory.chmod({"emptyDir": 0o2777, "persistentVolumeClaim": 0o2775}.get(kind, 0o755))
+            self.volumes[name] = directory
+        if kind not in ("emptyDir", "persistentVolumeClaim"):
+            files = self.inputs.files(kind, volume[kind])
+            if files != self.files.get(name):
+                publish(self.volumes[name], files, group)
+                self.files[name] = files
 
-def names_of(documents, count):
-    """The lines of /etc/hosts that stand for the cluster's name service: pod N has the address 10.0.0.N + 1."""
-    services = {d["metadata"]["name"]: d for d in documents if d["kind"] == "Service"}
-    stateful_set = next(d for d in documents if d["kind"] == "StatefulSet")
-    nodes = stateful_set["spec"]["serviceName"]
-    lines = ["10.0.0.%d %s-%d.%s.default.svc" % (i + 1, stateful_set["metadata"]["name"], i, nodes) for i in range(count)]
-    return "\n".join(lines + ["10.0.0.1 %s.default.svc" % name for name in services])
+    def _has_volumes(self):
+        """Updates them. One whose source was deleted keeps its files."""
+        for volume in self.object["spec"].get("volumes", []):
+            try:
+                self._update_volume(volume)
+            except Missing:
+                if volume["name"] not in self.files:
+                    return False
+        return True
 
+    def _has_finished(self, container):
+        policy = self.object["spec"]["restartPolicy"]
+        if container.exit_code == 0:
+            return policy != "Always" or container in self.initializers
+        return container.exit_code is not None and policy == "Never"
 
-def render(helm, chart, *settings, options=None, values=()):
-    """The objects that the chart makes, as text and as values. `options` are those of lockstepd; `values` are NAME=JSON."""
-    words = [word for setting in settings for word in ("--set", setting)]
-    words += [word for value in ("options=" + json.dumps(options or {}), *values) for word in ("--set-json", value)]
-    command = [helm, "template", "lockstep", chart] + words
-    text = subprocess.run(command, stdout=subprocess.PIPE, check=True, text=True).stdout
-    return text, [document for document in yaml.safe_load_all(text) if document]
+    def _step(self):
+        """Returns the phase."""
+        is_held = (self.namespace, self.name) in self.kubelet.held
+        if is_held or not self.exists:
+            self.kill()
+        for container in self.initializers + self.containers:
+            if container.running:
+                container.observe()
+        due = [container for container in self.initializers if container.exit_code != 0][:1] or self.containers
+        may_start = self._has_volumes() and not is_held
+        if self.is_deleted():
+            self.deleted_at = self.deleted_at or time.monotonic()
+            left = [container for container in due if container.running]
+            for container in left:
+                grace_s = self.object["metadata"].get("deletionGracePeriodSeconds", 0)
+                container.stop(self.deleted_at + grace_s - time.monotonic())
+        else:
+            left = [container for container in due if not self._has_finished(container)]
+            for container in left:
+                if may_start and not container.running and time.monotonic() >= container.restart_at:
+                    container.start()
+        if not left:
+            return "Succeeded" if all(container.exit_code == 0 for container in self.containers) else "Failed"
+        return "Running" if all(container.starts for container in self.containers) else "Pending"
+
+    def _report(self, phase):
+        ready = all(container.ready for container in self.containers)
+        for kind, value in (("PodScheduled", True), ("Initialized", all(c.exit_code == 0 for c in self.initializers)),
+                            ("ContainersReady", ready), ("Ready", ready)):
+            if self.conditions.get(kind, {}).get("status") != str(value):
+                self.conditions[kind] = {"type": kind, "status": str(value), "lastTransitionTime": timestamp()}
+        status = {"phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}],
+                  "conditions": list(self.conditions.values()),
+                  "initContainerStatuses": [container.status() for container in self.initializers],
+                  "containerStatuses": [container.status() for container in self.containers]}
+        if status != self.reported:
+            self.kubelet.api.call_unless_gone("PATCH", path_of("pods", self.object) + "/status",
+                                              {"metadata": {"uid": self.uid}, "status": status})
+        self.reported, self.ready = status, ready

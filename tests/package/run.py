@@ -18,23 +18,23 @@ sys.path.append(HERE)
 
 import backups  # noqa: E402
 import chart_shards  # noqa: E402, F401
+import chart_updates  # noqa: E402
 import connectors  # noqa: E402
 import ledger_archives  # noqa: E402
 import yaml  # noqa: E402
 from clean_debian import install_and_upgrade  # noqa: E402
-from cluster import ROOT, wait_for  # noqa: E402
+from cluster import ROOT, Process, wait_for  # noqa: E402
 from harness import TESTS, Options, expect, expect_equal, test  # noqa: E402
+from helm_release import Release  # noqa: E402
 from machines import Machines  # noqa: E402
-from on_kubernetes import chart_on_kubernetes  # noqa: E402
-from pods import ROOT_OF_POD, Image, names_of, pod_of, prepare, render  # noqa: E402
+from on_kubernetes import CHART, HELM, NODES, kubernetes_test  # noqa: E402
+from rendering import render  # noqa: E402
+from roots import ROOT_OF_POD, prepare  # noqa: E402
 from run import print_summary, run_one  # noqa: E402
 
 NAME = os.path.abspath(sys.argv[1])
 SYNC = "lockstep-sync_".join(NAME.rsplit("lockstep_", 1)) + ".deb"
-HELM = os.environ.get("HELM", "helm")
-CHART = os.path.join(ROOT, "deploy", "helm", "lockstep")
 PROMETHEUS = "http://127.0.0.1:9090"
-NODES = "lockstep-nodes.default.svc"
 OPTIONAL = ["password.secretName=password", "tls.enabled=true", "antiAffinity=preferred", "networkPolicy=false",
             "storage.className=fast"]
 
@@ -186,126 +186,43 @@ def queries():
             + [expression.replace("$job", "lockstep").replace("$__rate_interval", "1m") for expression in shown])
 
 
-def start_prometheus(machine, directory):
-    targets = ", ".join("'10.0.0.%d:8379'" % i for i in (1, 2, 3, 4))
+def start_prometheus(directory):
+    targets = ", ".join("'lockstep-%d.%s:8379'" % (i, NODES) for i in range(4))
     with open(os.path.join(directory, "prometheus.yml"), "w", encoding="utf-8") as file:
         file.write("global: {scrape_interval: 1s}\nrule_files: ['%s/deploy/prometheus/alerts.yml']\nscrape_configs:\n"
                    "  - job_name: lockstep\n    static_configs: [{targets: [%s]}]\n" % (ROOT, targets))
-    with open(os.path.join(directory, "queries"), "w", encoding="utf-8") as file:
-        file.write("".join(query + "\n" for query in queries()))
-    machine.run("prometheus --config.file=%s/prometheus.yml --storage.tsdb.path=%s/data --web.listen-address=127.0.0.1:9090"
-                " >%s/log 2>&1 &\n" % (directory, directory, directory))
+    Process(["prometheus", "--web.listen-address=127.0.0.1:9090"], directory + "/prometheus.log", cwd=directory)
 
 
-def expect_data(machine, directory):
+def expect_data(kube):
     """Each query finds something. Returns how many there are."""
-    subprocess.run(["promtool", "check", "rules", os.path.join(ROOT, "deploy/prometheus/alerts.yml")], check=True,
-                   stdout=subprocess.DEVNULL)
-    subprocess.run(["promtool", "test", "rules", os.path.join(ROOT, "tests/package/alerts_test.yml")], check=True)
-    ask = ("while read -r query; do [ -n \"$(promtool query instant %s \"$query\" 2>&1 | grep '=>')\" ] || echo \"$query\";"
-           " done <%s/queries\n" % (PROMETHEUS, directory))
-    answers = []
-
-    def all_answered():
-        answers.append(machine.run(ask)[0])
-        return answers[-1] == ""
-
-    try:
-        wait_for(all_answered, what="data for all queries", interval=1)
-    except AssertionError as error:
-        raise AssertionError("no data for:\n%s" % answers[-1]) from error
+    kube.run("promtool", "check", "rules", os.path.join(ROOT, "deploy/prometheus/alerts.yml"))
+    kube.run("promtool", "test", "rules", os.path.join(ROOT, "tests/package/alerts_test.yml"))
+    for query in queries():
+        wait_for(lambda: "=>" in kube.run("promtool", "query", "instant", PROMETHEUS, query, check=False).stdout,
+                 what="data for " + query, interval=1)
     return len(queries())
 
 
-def wait_for_nodes(pods, count):
-    try:
-        wait_for(lambda: has_nodes(lambda: pods[0].run("lockstep", "status"), count), what="%d nodes" % count)
-    except AssertionError as error:
-        raise AssertionError("%s; the first pod's log:\n%s" % (error, pods[0].log())) from error
-
-
-def found(pods, documents):
-    """Runs the script of the chart's Job in the first pod."""
-    job = next(d for d in documents if d["kind"] == "Job" and d["metadata"]["name"] == "lockstep-init-1")
-    printed, status = pods[0].run(*job["spec"]["template"]["spec"]["containers"][0]["command"])
-    expect(status == 0 and "Founded" in printed, "the Job: %s", printed)
-    wait_for_nodes(pods, 3)
-
-
-def change_members(pod, *actions):
-    for action in actions:
-        printed, status = pod.run("lockstep", "member", *action.split())
-        expect(status == 0, "member %s: %s", action, printed)
-
-
-def add_node(pods, new, node_id):
-    """As docs/guides/kubernetes.md does it."""
-    wait_for(lambda: "not a member yet" in new.log(), what="the new node to wait")
-    change_members(pods[0], "add %d %s.%s:7379" % (node_id, new.name, NODES), "promote %d" % node_id)
-    wait_for_nodes(pods, 4)
-
-
-def expect_rejoin(pods, pod, old_id):
-    pod.lose_volume()
-    wait_for(lambda: "has replaced node %d" % old_id in pods[0].run("lockstep", "status")[0], what=pod.name + " to rejoin")
-    wait_for_nodes(pods, len(pods))
-    wait_for(lambda: pod.probes() == ("200", "200"), what="the probes to succeed")
-
-
-@test
-def chart_with_certificates():
-    """With tls.enabled, nodes and clients need a certificate."""
-    _, documents = render(HELM, CHART, "tls.enabled=true")
-    with scratch() as directory, Machines(3) as machines:
-        image = Image(NAME + ".oci.tar", directory)
-        pods = [pod_of(machine, image, documents, names_of(documents, 3)) for machine in machines]
-        names = " ".join("%s.%s" % (pod.name, NODES) for pod in pods)
-        succeed(machines[0], "cd %s; build=%s/build/pgo; $build/lockstep cert init ca; $build/lockstep cert add ca 1 %s"
-                % (directory, ROOT, names))
-        for pod in pods:
-            pod.mount("/tls", {"ca.crt": directory + "/ca/ca.crt", "tls.crt": directory + "/ca/node-1.crt",
-                               "tls.key": directory + "/ca/node-1.key"})
-            pod.start()
-        found(pods, documents)
-        wait_for(lambda: all(pod.probes() == ("200", "200") for pod in pods), what="the probes to succeed")
-        printed, status = pods[0].run("env", "-u", "LOCKSTEP_CACERT", "-u", "LOCKSTEP_CERT", "-u", "LOCKSTEP_KEY",
-                                      "lockstep", "cli", "GET", "k")
-        expect(status != 0, "a client without TLS gets: %s", printed)
-        expect_rejoin(pods, pods[1], 2)
-
-
-@test
-def chart_and_image_run():
+@kubernetes_test()
+def chart_and_image_run(kube):
     """The chart's pods become a cluster, a fourth one joins, two lose volumes, and all alerts and graphs have data."""
-    _, documents = render(HELM, CHART, "password.secretName=password")
-    with scratch() as directory, Machines(4) as machines:
-        image = Image(NAME + ".oci.tar", directory)
-        pods = [pod_of(machine, image, documents, names_of(documents, 4)) for machine in machines]
-        for pod in pods[:3]:
-            pod.start()
-        found(pods, documents)
-        wait_for(lambda: all(pod.probes() == ("200", "200") for pod in pods[:3]), what="the probes to succeed")
-        expect_equal(pods[0].run(*image.config["Healthcheck"]["Test"][1:]), ("", 0), "the image's health check")
-        expect_equal(pods[0].run("lockstep-sync", "--version")[1], 0, "the image's connector")
-        expect_equal(pods[1].run("env", "-u", "LOCKSTEP_PASSWORD", "lockstep", "cli", "GET", "k")[1], 3, "no password")
-        start_prometheus(machines[0], directory)
-        pods[3].start()
-        add_node(pods, pods[3], 4)
-        expect_rejoin(pods, pods[1], 2)
-        expect_rejoin(pods, pods[3], 4)
-        expect_equal(pods[3].run("lockstep", "cli", "SET", "k", "v"), ("OK\n", 0), "a write on the new node")
-        return "%d queries" % expect_data(machines[0], directory)
-
-
-@test
-def kubernetes_runs_the_chart():
-    """Three pods are updated with one down or lagging; then a fourth joins, one is evicted, and all are replaced."""
-    with scratch() as directory:
-        return chart_on_kubernetes(HELM, NAME + ".oci.tar", directory)
+    release = Release(kube)
+    pod = release.pod(0)
+    expect_equal(pod.run(*kube.registry.new.config["Healthcheck"]["Test"][1:]), ("", 0), "the image's health check")
+    expect_equal(pod.run("lockstep-sync", "--version")[1], 0, "the image's connector")
+    expect_equal(pod.run("env", "-u", "LOCKSTEP_PASSWORD", "lockstep", "cli", "GET", "k")[1], 3, "no password")
+    start_prometheus(kube.dir)
+    chart_updates.grow(release)
+    release.expect_rejoin(1)
+    release.expect_rejoin(3)
+    expect_equal(release.lockstep("cli", "SET", "k", "v", pod=3), "OK\n", "a write on the new node")
+    return "%d queries" % expect_data(kube)
 
 
 def main():
     words = sys.argv[2:]
+    os.environ["LOCKSTEP_IMAGE"] = NAME + ".oci.tar"
     start = time.monotonic()
     results = [run_one(name, function, Options()) for name, function in TESTS
                if not words or any(word in name for word in words)]
