@@ -8,7 +8,7 @@
 # clang-tidy every C file, which takes many minutes the first time. Later it checks only the files
 # that a change affects; scripts/tidy.py FILE... checks single ones. --built: ./dev build has just run.
 # With COMMIT, clang-tidy checks only the C files that have changed since the merge base with it, and
-# for each changed header one file that includes it.
+# for each changed header one file that includes it. The operator gets its go vet in ./dev kubernetes.
 
 # Also the files that are not committed. All of them, if the commit is empty or unknown, or the checks have changed.
 sources_changed_since() ( # COMMIT

@@ -63,8 +63,9 @@ def quick_checks() -> bool:
 
 
 def go_vet() -> bool:
-    """True if the packages with new files are clean."""
-    packages = sorted({(ROOT / path).parent for path in new_files() if path.endswith(".go")})
+    """True if the packages with new files are clean. The operator takes minutes to compile, so its tests vet it."""
+    files = [path for path in new_files() if path.endswith(".go") and not path.startswith("deploy/operator/")]
+    packages = sorted({(ROOT / path).parent for path in files})
     return all([run(["go", "vet"], ["."], package) for package in packages])
 
 

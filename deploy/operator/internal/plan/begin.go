@@ -1,0 +1,148 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"lockstep/operator/internal/state"
+)
+
+// Release has the objects that exist under the names of a resource without a record.
+type Release struct {
+	Sets      []*appsv1.StatefulSet // by shard
+	Options   map[string]string     // variables, if the operator has run these pods before
+	HasBackup bool
+}
+
+// The operator sets these itself. The resource refuses the same names.
+var ownOptions = strings.Fields(`id dir include bind port peer-port health-port health-tls member join spare spare-after
+	shard-of wait-for-init requirepass tls-port tls-cert-file tls-key-file tls-ca-cert-file`)
+
+// Begin fills in the first record of a resource, which is founded, restored or adopted.
+func Begin(w *state.World, release Release) error {
+	w.Record = state.Record{Instance: w.Name, ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom,
+		Password: w.Password, TLS: w.TLS, LoadedTLS: state.Hash(w.TLS), TrustedCA: w.TLS.CA}
+	switch {
+	case w.Spec.Adopt && len(release.Sets) > 0:
+		return adopt(w, release)
+	case w.Spec.Adopt:
+		return fmt.Errorf("there is no StatefulSet %s to adopt", w.Name)
+	case len(release.Sets) > 0:
+		return fmt.Errorf("the StatefulSet %s exists: set adopt to take it over", w.Name)
+	case len(w.Claims) > 0:
+		return fmt.Errorf("claims data-%s-* exist, but not the Secret %s: put it back, or delete them", w.Name, w.RecordName())
+	}
+	w.Record.BaseOptions = map[string]string{"standalone": "yes", "sentinel-port": "26379"}
+	w.Record.Options = w.WantedOptions()
+	w.Record.Shards = []state.ShardRecord{{Stage: state.Founding, Pods: w.Spec.Voters}}
+	if w.Spec.RestoreFrom != nil {
+		w.Record.Shards = slices.Repeat([]state.ShardRecord{{Stage: state.Restoring, Pods: w.Spec.Voters}}, w.Spec.Shards)
+	}
+	return nil
+}
+
+// CheckRecord refuses a spec that contradicts the record, which may be left from a deleted resource.
+func CheckRecord(w *state.World) error {
+	spec, r := w.Spec, w.Record
+	for _, field := range []struct {
+		name    string
+		differs bool
+	}{
+		{"password", (spec.Password != nil) != (r.Password != "")},
+		{"tls", (spec.TLS != nil) != (r.TLS.Cert != "")},
+		{"restoreFrom", spec.RestoreFrom != nil && !ptr.Equal(spec.RestoreFrom, r.Restore)},
+		{"storage.className", spec.Storage.ClassName != "" && spec.Storage.ClassName != r.ClassName},
+		{"cluster-name", w.WantedOptions()["cluster-name"] != r.Options["cluster-name"]},
+	} {
+		if field.differs {
+			return fmt.Errorf("%s differs from the cluster that the Secret %s records", field.name, w.RecordName())
+		}
+	}
+	return nil
+}
+
+// adopt demands a spec that describes the release, so that an omitted field removes nothing.
+func adopt(w *state.World, release Release) error {
+	if len(release.Sets) != w.Spec.Shards {
+		return fmt.Errorf("the release has %d shards: adopt it with that number", len(release.Sets))
+	}
+	if release.HasBackup && w.Spec.Backup == nil {
+		return errors.New("the release has backups: adopt it with backup")
+	}
+	for number, set := range release.Sets {
+		if err := checkSet(w, number, set); err != nil {
+			return fmt.Errorf("the StatefulSet %s %w", set.Name, err)
+		}
+		w.Record.Shards = append(w.Record.Shards, state.ShardRecord{Stage: state.Serving, Pods: w.Spec.Voters})
+	}
+	first, variables, options := release.Sets[0].Spec, map[string]string{}, map[string]string{}
+	maps.Copy(variables, release.Options)
+	for _, v := range first.Template.Spec.Containers[0].Env {
+		variables[v.Name] = v.Value
+	}
+	for name, value := range variables {
+		name, isOption := strings.CutPrefix(name, "LOCKSTEPD_")
+		if name = strings.ToLower(strings.ReplaceAll(name, "_", "-")); isOption && !slices.Contains(ownOptions, name) {
+			options[name] = value
+		}
+	}
+	w.Record.BaseOptions, w.Record.Options = options, options
+	w.Record.Instance = first.Selector.MatchLabels["app.kubernetes.io/instance"]
+	w.Record.ClassName = cmp.Or(ptr.Deref(first.VolumeClaimTemplates[0].Spec.StorageClassName, ""), w.Record.ClassName)
+	return nil
+}
+
+func checkSet(w *state.World, number int, set *appsv1.StatefulSet) error {
+	pod, env := set.Spec.Template.Spec, map[string]corev1.EnvVar{}
+	for _, v := range pod.Containers[0].Env {
+		env[v.Name] = v
+	}
+	memory, wanted := pod.Containers[0].Resources.Limits.Memory(), w.Spec.Resources.Limits.Memory()
+	switch {
+	case set.Spec.Selector.MatchLabels["app.kubernetes.io/name"] != "lockstep"+state.Suffix(number),
+		len(set.Spec.VolumeClaimTemplates) != 1, env["SPARE"].Value == "", env["LOCKSTEPD_DIR"].Value != "/data/node":
+		return errors.New("is not from Lockstep's chart 0.4.0 or later")
+	case strings.Contains(env["SPARE"].Value, " "):
+		return errors.New("has a region, which the operator does not support")
+	case int(*set.Spec.Replicas) != w.Spec.Voters:
+		return fmt.Errorf("has %d replicas: adopt it with as many voters", *set.Spec.Replicas)
+	case set.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage().Cmp(w.Spec.Storage.Quantity()) > 0:
+		return errors.New("has larger volumes than storage.size")
+	case !wanted.IsZero() && (memory.IsZero() || wanted.Cmp(*memory) < 0):
+		return errors.New("has more memory than resources gives")
+	case !hasSamePassword(w, env["LOCKSTEPD_REQUIREPASS"]):
+		return errors.New("differs in password: name the same Secret and key")
+	case !hasSameTLS(w, pod.Volumes):
+		return errors.New("differs in tls: name the same Secret")
+	}
+	return nil
+}
+
+func hasSamePassword(w *state.World, v corev1.EnvVar) bool {
+	wanted := w.Spec.Password
+	if wanted == nil {
+		return v.Name == ""
+	}
+	if v.ValueFrom == nil || v.ValueFrom.SecretKeyRef == nil {
+		return v.Value == w.Password
+	}
+	ref := v.ValueFrom.SecretKeyRef
+	return ref.Name == w.RecordName() || ref.Name == wanted.SecretName && ref.Key == wanted.Key
+}
+
+func hasSameTLS(w *state.World, volumes []corev1.Volume) bool {
+	for _, v := range volumes {
+		if v.Name == "tls" && v.Secret != nil {
+			return w.Spec.TLS != nil && (v.Secret.SecretName == w.Spec.TLS.SecretName || v.Secret.SecretName == w.TLSName())
+		}
+	}
+	return w.Spec.TLS == nil
+}

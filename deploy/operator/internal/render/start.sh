@@ -1,0 +1,15 @@
+#!/bin/sh
+set -eu
+# The id with which a volume begins. One that the cluster gives later is in /data/node/spare-id, and overrides it.
+if [ ! -s /data/id ]; then echo $((${POD_NAME##*-} + 1)) >/data/id; fi
+read -r LOCKSTEPD_ID </data/id
+export LOCKSTEPD_ID LOCKSTEPD_SPARE="$SPARE"
+# Once a shard serves, it has no founders any more: an empty volume can only join.
+if [ -n "$FOUNDERS" ]; then
+    export LOCKSTEPD_MEMBER="$FOUNDERS" LOCKSTEPD_SHARD_OF="${SHARD_OF-}"
+else
+    export LOCKSTEPD_JOIN="$JOIN"
+fi
+# Images before 0.5.0 lack this option.
+if lockstepd --help | grep -q -e --wait-for-init; then export LOCKSTEPD_WAIT_FOR_INIT=yes; fi
+exec lockstep-start
