@@ -13,6 +13,23 @@ groups:
           summary: "{{ $labels.instance }} is down"
           description: "Read the node's log. The cluster serves clients while more than half of its nodes are up."
 
+      # A pod that is deleted or not scheduled is no target, so it has no series `up` that could be 0.
+      - alert: LockstepAllNodesGone
+        expr: absent(up{job="lockstep"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node of Lockstep"
+          description: "Check that the pods exist and are scheduled, and that the scrape job selects them."
+
+      - alert: LockstepShardGone
+        expr: count by (job, namespace, shard) (last_over_time(up{job="lockstep"}[1h])) unless on (job, namespace, shard) up
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "all nodes of a shard or a release have disappeared within the last hour"
+          description: "Check that its pods exist and are scheduled. If you have removed it, silence this alert for an hour."
+
       - alert: LockstepNoSpareNode
         expr: sum by (job, shard) (up{job="lockstep"}) - floor(count by (job, shard) (up{job="lockstep"}) / 2) < 2
         for: 1m

@@ -1,6 +1,28 @@
-# For `promtool test rules`: the alerts about invariants, merge prefixes, ledgers and connectors fire when they should, and only then.
+# For `promtool test rules`: the alerts about missing pods, invariants, merge prefixes, ledgers and connectors fire when they should, and only then.
 rule_files: [../../deploy/prometheus/alerts.yml]
 tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="lockstep", shard="first", instance="a"}', values: 1 stale}
+      - {series: 'up{job="lockstep", shard="first", instance="b"}', values: 1x9 stale}
+      - {series: 'up{job="lockstep", shard="shard-1", instance="c"}', values: 1x4 stale}
+    alert_rule_test:
+      - {alertname: LockstepShardGone, eval_time: 4m}
+      - alertname: LockstepShardGone
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lockstep, shard: shard-1}
+            exp_annotations:
+              summary: all nodes of a shard or a release have disappeared within the last hour
+              description: Check that its pods exist and are scheduled. If you have removed it, silence this alert for an hour.
+      - {alertname: LockstepAllNodesGone, eval_time: 8m}
+      - alertname: LockstepAllNodesGone
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lockstep}
+            exp_annotations:
+              summary: Prometheus finds no node of Lockstep
+              description: Check that the pods exist and are scheduled, and that the scrape job selects them.
   - interval: 1m
     input_series:
       - {series: 'lockstep_merge_lag_seconds{instance="a", group="us+"}', values: 1 60 120 180 1}
@@ -35,6 +57,9 @@ tests:
   # users: its standby takes over. carts: its only copy exits. orders: it retries. stock: its initial copy runs.
   - interval: 1m
     input_series:
+      - {series: 'up{job="lockstep", instance="node1"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node2"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node3"}', values: 1x70}
       - {series: 'up{job="lockstep-sync", instance="c"}', values: 1 0x5}
       - {series: 'up{job="lockstep-sync", instance="b"}', values: 1x6}
       - {series: 'lockstep_sync_active{job="s", name="users", instance="a"}', values: 1 stale}
@@ -102,6 +127,9 @@ tests:
   # a and b: an election in shard first. c and d: both go on leading shard blue.
   - interval: 1m
     input_series:
+      - {series: 'up{job="lockstep", instance="node1"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node2"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node3"}', values: 1x70}
       - {series: 'lockstep_is_leader{job="l", shard="first", instance="a"}', values: 1 1 0x70}
       - {series: 'lockstep_is_leader{job="l", shard="first", instance="b"}', values: 0 1 1x70}
       - {series: 'lockstep_is_leader{job="l", shard="blue", instance="c"}', values: 1x72}
@@ -142,6 +170,9 @@ tests:
           - {labels: '{alertname="LockstepJobWaits"}', value: 1}
   - interval: 1m
     input_series:
+      - {series: 'up{job="lockstep", instance="node1"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node2"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node3"}', values: 1x70}
       - {series: 'lockstep_warnings_by_code{job="dead", instance="a", code="restore-point"}', values: 0 1x9 0x9}
       - {series: 'lockstep_warnings_by_code{job="dead", instance="b", code="restore-point"}', values: 0x20}
       - {series: 'lockstep_warnings_by_code{job="late", instance="c", code="restore-point"}', values: 0x4 1 0x14}

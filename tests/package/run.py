@@ -36,7 +36,7 @@ NAME = os.path.abspath(sys.argv[1])
 SYNC = "lockstep-sync_".join(NAME.rsplit("lockstep_", 1)) + ".deb"
 PROMETHEUS = "http://127.0.0.1:9090"
 OPTIONAL = ["password.secretName=password", "tls.enabled=true", "antiAffinity=preferred", "networkPolicy=false",
-            "storage.className=fast"]
+            "storage.className=fast", "zoneSpread=required", "podLabels.team=a", "serviceAccount.create=true"]
 
 
 def scratch():
@@ -153,7 +153,7 @@ def chart_is_valid():
     """helm accepts the chart, and Kubernetes' schemas what it makes, with and without all that is optional."""
     subprocess.run([HELM, "lint", "--strict", "--quiet", CHART], check=True)
     validate = os.path.join(os.path.dirname(sys.executable), "kubernetes-validate")
-    for settings in ([], OPTIONAL, ["shards=3"], OPTIONAL + ["shards=2"]):
+    for settings in ([], OPTIONAL, ["shards=3"], OPTIONAL + ["shards=2"], ["replicas=0", "restore.from=s3://a/b/"]):
         for version in ("1.25", "1.37"):
             text, _ = render(HELM, CHART, *settings,
                              values=[connectors.CONNECTORS, backups.BACKUP, ledger_archives.ARCHIVES])
@@ -178,7 +178,8 @@ def queries():
     regions: tests/integration/test_merge_operate.py looks for their metrics. Nor those of connectors: guide_sync does."""
     with open(os.path.join(ROOT, "deploy/prometheus/alerts.yml"), encoding="utf-8") as file:
         alerts = [rule["expr"] for group in yaml.safe_load(file)["groups"] for rule in group["rules"]
-                  if "lockstep_merge_" not in rule["expr"] and group["name"] != "lockstep-sync"]
+                  if "lockstep_merge_" not in rule["expr"] and group["name"] != "lockstep-sync"
+                  and not rule["alert"].endswith("Gone")]  # these have data only while they fire: alerts_test.yml
     with open(os.path.join(ROOT, "deploy/grafana/lockstep.json"), encoding="utf-8") as file:
         panels = json.load(file)["panels"]
     shown = [target["expr"] for panel in panels if panel["type"] != "row" for target in panel["targets"]]
