@@ -45,8 +45,8 @@ type LockstepClusterList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.password) == has(oldSelf.password)",message="password can be changed, but not added or removed"
 // +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(oldSelf.restoreFrom) && self.restoreFrom == oldSelf.restoreFrom",message="restoreFrom can't be added or changed: restore into a new cluster"
 // +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || !self.adopt",message="adopt and restoreFrom exclude each other"
-// +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || !has(self.backup) || self.backup.?repository != self.restoreFrom.?repository || self.backup.?claimName != self.restoreFrom.?claimName",message="a restored cluster needs a backup repository of its own"
-// +kubebuilder:validation:XValidation:rule="oldSelf.shards == 1 || self.?together == oldSelf.?together",message="together is fixed while there are several shards"
+// +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || !has(self.backup) || (has(self.backup.claimName) ? self.backup.claimName : self.backup.repository) != (has(self.restoreFrom.claimName) ? self.restoreFrom.claimName : self.restoreFrom.repository)",message="a restored cluster needs a backup repository of its own"
+// +kubebuilder:validation:XValidation:rule="oldSelf.shards == 1 || has(self.together) == has(oldSelf.together) && (!has(self.together) || self.together == oldSelf.together)",message="together is fixed while there are several shards"
 type Spec struct {
 	// Image of Lockstep, from version 0.4.0 up to the operator's.
 	// +kubebuilder:validation:Pattern=`^\S+$`
@@ -74,7 +74,7 @@ type Spec struct {
 	// Options of lockstepd.
 	// +kubebuilder:validation:MaxProperties=128
 	// +kubebuilder:validation:XValidation:rule="['id','dir','include','bind','port','peer-port','health-port','health-tls','member','join','spare','spare-after','shard-of','wait-for-init','requirepass','tls-port','tls-cert-file','tls-key-file','tls-ca-cert-file'].all(name, !(name in self))",message="the operator sets the options for addresses, membership, the password and certificates"
-	// +kubebuilder:validation:XValidation:rule="self[?'cluster-name'] == oldSelf[?'cluster-name']",message="cluster-name can't be changed"
+	// +kubebuilder:validation:XValidation:rule="('cluster-name' in self ? self['cluster-name'] : '') == ('cluster-name' in oldSelf ? oldSelf['cluster-name'] : '')",message="cluster-name can't be changed"
 	// +kubebuilder:default={}
 	Options  map[string]OptionValue `json:"options,omitempty"`
 	Password *Password              `json:"password,omitempty"`
@@ -106,7 +106,7 @@ type OptionValue string
 
 // Storage is the volume of each node.
 //
-// +kubebuilder:validation:XValidation:rule="self.?className == oldSelf.?className",message="className can't be changed"
+// +kubebuilder:validation:XValidation:rule="has(self.className) == has(oldSelf.className) && (!has(self.className) || self.className == oldSelf.className)",message="className can't be changed"
 type Storage struct {
 	// It can grow if the storage class allows volume expansion.
 	// +kubebuilder:default="10Gi"
@@ -200,7 +200,7 @@ type PodTemplate struct {
 // Status is what the operator has last observed.
 type Status struct {
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// Healthy, Degraded or Unavailable.
+	// Healthy, Degraded, Unavailable or Unknown.
 	Health string `json:"health,omitempty"`
 	// What the operator does or awaits. Empty if the cluster matches the spec.
 	Step string `json:"step,omitempty"`

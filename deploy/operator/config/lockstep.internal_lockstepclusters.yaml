@@ -129,7 +129,9 @@ spec:
                   rule: '[''id'',''dir'',''include'',''bind'',''port'',''peer-port'',''health-port'',''health-tls'',''member'',''join'',''spare'',''spare-after'',''shard-of'',''wait-for-init'',''requirepass'',''tls-port'',''tls-cert-file'',''tls-key-file'',''tls-ca-cert-file''].all(name,
                     !(name in self))'
                 - message: cluster-name can't be changed
-                  rule: self[?'cluster-name'] == oldSelf[?'cluster-name']
+                  rule: '(''cluster-name'' in self ? self[''cluster-name''] : '''')
+                    == (''cluster-name'' in oldSelf ? oldSelf[''cluster-name''] :
+                    '''')'
               password:
                 description: Password is that of the user default.
                 properties:
@@ -370,7 +372,8 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: className can't be changed
-                  rule: self.?className == oldSelf.?className
+                  rule: has(self.className) == has(oldSelf.className) && (!has(self.className)
+                    || self.className == oldSelf.className)
               tls:
                 description: TLS encrypts the connections of clients and nodes.
                 properties:
@@ -422,10 +425,12 @@ spec:
             - message: adopt and restoreFrom exclude each other
               rule: '!has(self.restoreFrom) || !self.adopt'
             - message: a restored cluster needs a backup repository of its own
-              rule: '!has(self.restoreFrom) || !has(self.backup) || self.backup.?repository
-                != self.restoreFrom.?repository || self.backup.?claimName != self.restoreFrom.?claimName'
+              rule: '!has(self.restoreFrom) || !has(self.backup) || (has(self.backup.claimName)
+                ? self.backup.claimName : self.backup.repository) != (has(self.restoreFrom.claimName)
+                ? self.restoreFrom.claimName : self.restoreFrom.repository)'
             - message: together is fixed while there are several shards
-              rule: oldSelf.shards == 1 || self.?together == oldSelf.?together
+              rule: oldSelf.shards == 1 || has(self.together) == has(oldSelf.together)
+                && (!has(self.together) || self.together == oldSelf.together)
           status:
             description: Status is what the operator has last observed.
             properties:
@@ -492,7 +497,7 @@ spec:
               featureLevel:
                 type: integer
               health:
-                description: Healthy, Degraded or Unavailable.
+                description: Healthy, Degraded, Unavailable or Unknown.
                 type: string
               lastRestorePoint:
                 description: The newest point to which the backups can restore this

@@ -29,6 +29,8 @@ func (p *pass) act(ctx context.Context, step *plan.Step) error {
 		return p.kube.Patch(ctx, grown, client.MergeFrom(step.Claim))
 	case plan.OrphanSet:
 		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set), client.PropagationPolicy(metav1.DeletePropagationOrphan))
+	case plan.DeleteSet:
+		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set))
 	case plan.DeleteShard:
 		return p.deleteObjects(ctx, render.Shard(&p.Cluster, step.Shard.Number))
 	}

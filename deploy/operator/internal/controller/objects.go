@@ -66,6 +66,9 @@ func (p *pass) write(ctx context.Context, wanted client.Object) error {
 		}
 		live.SetLabels(labels.Merge(live.GetLabels(), wanted.GetLabels()))
 		live.SetAnnotations(labels.Merge(live.GetAnnotations(), labels.Set{hashAnnotation: hash}))
+		if service, ok := live.(*corev1.Service); ok && service.Spec.PublishNotReadyAddresses {
+			return nil // it outlives the resource, because the pods need their DNS names to stop
+		}
 		return controllerutil.SetControllerReference(p.LockstepCluster, live, p.kube.Scheme(),
 			controllerutil.WithBlockOwnerDeletion(false))
 	})

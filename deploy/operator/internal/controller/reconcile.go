@@ -55,7 +55,7 @@ func (r Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.R
 		World: &state.World{Cluster: state.Cluster{LockstepCluster: resource}, Now: time.Now().UTC()}}
 	result, err := p.run(ctx)
 	if err != nil {
-		return ctrl.Result{}, err
+		result = outcome{reasonUnknown, "retrying: " + err.Error(), whileIdle}
 	}
 	return ctrl.Result{RequeueAfter: result.next}, p.report(ctx, result)
 }

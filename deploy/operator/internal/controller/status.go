@@ -23,6 +23,9 @@ const (
 	reasonRefused = "Refused"
 )
 
+// reasonUnknown says that a pass could not observe the cluster.
+const reasonUnknown = "Unknown"
+
 // report writes the status. No decision reads it back.
 func (p *pass) report(ctx context.Context, result outcome) error {
 	before := p.LockstepCluster.DeepCopy()
@@ -32,9 +35,12 @@ func (p *pass) report(ctx context.Context, result outcome) error {
 	}
 	p.Status = api.Status{ObservedGeneration: p.Generation, Health: "Healthy", Step: shorten(result.message),
 		ShardCount: len(p.Active()), StorageSize: before.Status.StorageSize, Conditions: p.Status.Conditions}
-	if outage != "" {
+	switch {
+	case result.reason == reasonUnknown || p.secret == nil:
+		p.Status.Health, outage, fault = reasonUnknown, result.message, result.message
+	case outage != "":
 		p.Status.Health = "Unavailable"
-	} else if fault != "" {
+	case fault != "":
 		p.Status.Health = "Degraded"
 	}
 	p.describeShards()
@@ -56,7 +62,9 @@ func shorten(message string) string { return fmt.Sprintf("%.600s", message) }
 
 func (p *pass) setCondition(kind string, holds bool, reason, message string) {
 	status := metav1.ConditionFalse
-	if holds {
+	if reason == reasonUnknown {
+		status = metav1.ConditionUnknown
+	} else if holds {
 		status = metav1.ConditionTrue
 	}
 	meta.SetStatusCondition(&p.Status.Conditions, metav1.Condition{Type: kind, Status: status, Reason: reason,

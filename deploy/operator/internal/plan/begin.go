@@ -30,6 +30,9 @@ var ownOptions = strings.Fields(`id dir include bind port peer-port health-port 
 func Begin(w *state.World, release Release) error {
 	w.Record = state.Record{Instance: w.Name, ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom,
 		Password: w.Password, TLS: w.TLS, LoadedTLS: state.Hash(w.TLS), TrustedCA: w.TLS.CA}
+	if w.Spec.Adopt || w.Spec.RestoreFrom != nil { // the data has its own values of the cluster-wide options
+		w.Record.PendingOptions = slices.Sorted(maps.Keys(w.Spec.Options))
+	}
 	switch {
 	case w.Spec.Adopt && len(release.Sets) > 0:
 		return adopt(w, release)

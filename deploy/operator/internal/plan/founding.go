@@ -56,7 +56,7 @@ func restore(w *state.World) *Step {
 				return wait("the restore in %s: %s", p.Name, cmp.Or(p.Problem, "running"))
 			case w.Record.Restored.UUID == "":
 				return record("restored "+p.Name, func(r *state.Record) { r.Restored = p.Restored })
-			case p.Restored.Data != w.Record.Restored.Data:
+			case p.Restored != w.Record.Restored:
 				return wait("%s has restored other data than the first pod: delete it and its claim", p.Name)
 			}
 		}

@@ -23,7 +23,8 @@ const (
 	GrowClaim   Action = "GrowClaim"
 	DeleteClaim Action = "DeleteClaim"
 	OrphanSet   Action = "OrphanSet"
-	DeleteShard Action = "DeleteShard"
+	DeleteSet   Action = "DeleteSet"
+	DeleteShard Action = "DeleteShard" // its other objects
 
 	Init             Action = "Init"
 	AddMember        Action = "AddMember"

@@ -78,13 +78,13 @@ func TestAShardIsDrainedBeforeItsPodsAndClaimsGo(t *testing.T) {
 	w.expect(t, Wait, "slots are left")
 	w.Sharding.State, w.Sharding.Shards, w.Shards[1].Emptied = "idle", nil, true
 	w.expect(t, Record, "Retired")
-	w.expect(t, DeleteShard, "shard-1")
+	w.expect(t, DeleteSet, "shard-1")
 	w.Shards[1].Set, w.Shards[1].Surplus = nil, 1
 	w.expect(t, Wait, "stopping")
 	w.Shards[1].Surplus = 0
 	w.expect(t, DeleteClaim, "data-c-shard-1-0")
 	delete(w.Claims, 1)
-	w.expect(t, Record, "removed shard")
+	w.expect(t, DeleteShard, "removed shard")
 	w.expectDone(t)
 }
 

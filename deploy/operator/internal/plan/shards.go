@@ -100,9 +100,10 @@ func drain(w *state.World, s *state.Shard) *Step {
 	return &Step{Action: DrainShard, Shard: s, Message: "draining shard " + s.Name() + lastFailure(w)}
 }
 
+// The Services go last, because the pods need their DNS names to stop.
 func discard(w *state.World, s *state.Shard) *Step {
 	if s.Set != nil {
-		return &Step{Action: DeleteShard, Shard: s, Message: "stopping shard " + s.Name()}
+		return &Step{Action: DeleteSet, Shard: s, Message: "stopping shard " + s.Name()}
 	}
 	if s.Surplus > 0 {
 		return wait("the pods of shard %s are stopping", s.Name())
@@ -110,5 +111,6 @@ func discard(w *state.World, s *state.Shard) *Step {
 	if claims := w.Claims[s.Number]; len(claims) > 0 {
 		return deleteClaim(claims[0])
 	}
-	return record("removed shard "+s.Name(), func(r *state.Record) { r.Shards = r.Shards[:s.Number] })
+	return &Step{Action: DeleteShard, Shard: s, Message: "removed shard " + s.Name(),
+		Then: func(r *state.Record) { r.Shards = r.Shards[:s.Number] }}
 }

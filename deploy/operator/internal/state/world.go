@@ -119,7 +119,7 @@ func (w *World) Active() (shards []*Shard) {
 // Outage says why some keys may be unavailable. It is empty if all shards have a quorum.
 func (w *World) Outage() string {
 	if len(w.Active()) == 0 {
-		return "the cluster is not founded, restored or adopted yet"
+		return "the cluster is not founded or restored yet"
 	}
 	for _, s := range w.Active() {
 		if s.Leader() == nil {
