@@ -1,65 +1,18 @@
-"""The Helm chart with several shards. The scripts of its Jobs run against real nodes, but not in pods."""
+"""The Helm chart with several shards."""
 
-import http.server
 import json
-import os
 import re
 import subprocess
-import tempfile
-import threading
 
 import yaml
-from cluster import HOST, PATIENCE, ROOT, lockstep_path, wait_for
 from harness import expect, expect_equal, test
-from shards import ShardedCluster
-
-HELM = os.environ.get("HELM", "helm")
-CHART = os.path.join(ROOT, "deploy", "helm", "lockstep")
-KINDS = {"v1": ["ConfigMap", "Service"], "apps/v1": ["StatefulSet"], "batch/v1": ["Job"],
-         "policy/v1": ["PodDisruptionBudget"], "networking.k8s.io/v1": ["NetworkPolicy"]}
+from helm_release import SINGLE, Release
+from on_kubernetes import CHART, HELM, kubernetes_test
+from rendering import render
 
 
-def api_server(stateful_sets, jobs):
-    """As much of Kubernetes as a dry run and its lookups need."""
-    pages = {"/version": {"major": "1", "minor": "30", "gitVersion": "v1.30.0"}, "/api": {"versions": ["v1"]},
-             "/apis": {"groups": [{"name": version[:-3], "versions": [{"groupVersion": version, "version": "v1"}]}
-                                  for version in KINDS if version != "v1"]}}
-    for version, kinds in KINDS.items():
-        pages["/api/v1" if version == "v1" else "/apis/" + version] = {"groupVersion": version, "resources": [
-            {"name": kind.lower() + "s", "kind": kind, "namespaced": True, "verbs": ["get"]} for kind in kinds]}
-    pages["/apis/batch/v1/namespaces/default/jobs"] = {"apiVersion": "batch/v1", "kind": "JobList", "items": list(jobs)}
-    for name in stateful_sets:
-        pages["/apis/apps/v1/namespaces/default/statefulsets/" + name] = {
-            "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": name}}
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self):
-            found = pages.get(self.path.partition("?")[0])
-            self.send_response(200 if found else 404)
-            self.send_header("Content-Type", "application/json")
-            self.end_headers()
-            self.wfile.write(json.dumps(found or {"kind": "Status", "apiVersion": "v1", "status": "Failure",
-                                                  "reason": "NotFound", "code": 404}).encode())
-
-        def log_message(self, *unused):
-            pass
-
-    return http.server.HTTPServer((HOST, 0), Handler)
-
-
-def upgrade(before, after, jobs=()):
-    """{(kind, name): object} of an upgrade from one number of shards to another."""
-    names = ["lockstep"] + ["lockstep-shard-%d" % i for i in range(1, before)]
-    with api_server(names, jobs) as server, tempfile.NamedTemporaryFile("w") as config:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        json.dump({"clusters": [{"name": "c", "cluster": {"server": "http://%s:%d" % server.server_address}}],
-                   "contexts": [{"name": "c", "context": {"cluster": "c"}}], "current-context": "c"}, config)
-        config.flush()
-        text = subprocess.run([HELM, "template", "lockstep", CHART, "--kubeconfig", config.name, "--dry-run=server",
-                               "--disable-openapi-validation", "--is-upgrade", "--set", "shards=%d" % after],
-                              stdout=subprocess.PIPE, check=True).stdout
-        server.shutdown()
-    return {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all(text) if d}
+def objects_with(shards):
+    return {(d["kind"], d["metadata"]["name"]): d for d in render(HELM, CHART, "shards=%d" % shards)[1]}
 
 
 def selects(selector, labels):
@@ -90,7 +43,7 @@ def a_later_shard_begins_in_all_regions():
 @test
 def a_further_region_joins_each_shard_as_spares():
     values = "shards=2,region=us,joinNamespace=europe,otherRegions={europe}"
-    text = subprocess.run([HELM, "template", "lockstep", CHART, "--namespace", "america", "--set", values],
+    text = subprocess.run([HELM, "template", "lockstep", CHART, "--no-hooks", "--namespace", "america", "--set", values],
                           stdout=subprocess.PIPE, check=True).stdout
     objects = {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all(text) if d}
     expect(all(kind != "Job" for kind, _ in objects), "only the first region admits shards")
@@ -104,19 +57,10 @@ def a_further_region_joins_each_shard_as_spares():
         expect(selects(others["podSelector"], pod["metadata"]["labels"]), "%s is shut out", name)
 
 
-def run_job(job, cluster, hosts=()):
-    """`hosts` stand for the pods of shard-1, shard-2, ..."""
-    script = job["spec"]["template"]["spec"]["containers"][0]["command"]
-    script[-1] = re.sub(r"lockstep-shard-(\d+)-0\.\S+", lambda m: "%s:%d" % (HOST, hosts[int(m[1]) - 1].port), script[-1])
-    env = {"PATH": os.path.dirname(lockstep_path()) + ":" + os.environ["PATH"],
-           "LOCKSTEP_ADDR": "%s:%d" % (HOST, cluster.first.nodes[0].port)}
-    return subprocess.run(script, env=env, capture_output=True, text=True, timeout=PATIENCE, check=False)
-
-
 @test
 def chart_keeps_shards_apart():
     """Each StatefulSet, budget and Service of a shard selects only its own pods. The nodes of all reach each other."""
-    objects = upgrade(3, 3)
+    objects = objects_with(3)
     pods = {name: d["spec"]["template"] for (kind, name), d in objects.items() if kind in ("StatefulSet", "Job")}
     shards = ["lockstep", "lockstep-shard-1", "lockstep-shard-2"]
 
@@ -135,18 +79,18 @@ def chart_keeps_shards_apart():
     for selector in (policy["podSelector"], policy["ingress"][1]["from"][0]["podSelector"],
                      {"matchLabels": objects["Service", "lockstep-shards"]["spec"]["selector"]}):
         expect_equal(selected(selector), shards, "the pods of %r" % selector)
-    expect(("Job", "lockstep-guard") not in objects, "a hook although no shard is deleted")
-    expect("shard" not in json.dumps(list(upgrade(1, 1).values())), "one shard shows in the objects")
+    expect(not any("shard" in name for _, name in objects_with(1)), "one shard shows in the objects' names")
 
 
-@test
-def an_upgrade_founds_only_what_the_installation_has_not():
-    def founds(name, status):
-        return ("Job", "lockstep-init-1") in upgrade(1, 1, [{"metadata": {"name": name}, "status": status}])
-
-    expect(not founds("lockstep-init-1", {"succeeded": 1}), "an upgrade would found a cluster")
-    expect(not founds("other-init-1", {"active": 1}), "the Job of another release counts")
-    expect(founds("lockstep-init-1", {"active": 1}), "an installation that has failed can't be mended")
+@kubernetes_test()
+def an_upgrade_founds_only_what_the_installation_has_not(kube):
+    Release(kube, *SINGLE, "image.tag=missing", name="lockstep-other", wait=False)
+    release = Release(kube, *SINGLE, "image.tag=missing", wait=False)
+    release.upgrade("image.tag=new")
+    expect(kube.get("job", "lockstep-init-2"), "an installation that has failed can't be mended")
+    release.settle()
+    release.upgrade()
+    expect(not kube.get("job", "lockstep-init-3"), "an upgrade would found a cluster")
 
 
 @test
@@ -159,38 +103,59 @@ def chart_starts_no_node_with_an_empty_password():
         expect(ended.returncode == 78 and "of the secret s is empty" in ended.stderr, "%r", ended)
 
 
-@test
-def chart_admits_shards_and_deletes_only_retired_ones():
-    with ShardedCluster([1]) as cluster:
-        hosts = [cluster.new_shard("shard-1").nodes[0],
-                 cluster.empty_shard("shard-2").nodes[0].start(["--wait-for-init", "yes"])]
-        expect_equal(run_job(upgrade(1, 3)["Job", "lockstep-admit-1"], cluster, hosts).returncode, 0, "the admission")
-        expect(all(row["slots"] > 5400 for row in cluster.wait_idle()["shards"]), "the slots are not divided")
-        cluster.move("0-16383", cluster.shard("shard-2"))
-        expect_equal(run_job(upgrade(3, 3)["Job", "lockstep-admit-1"], cluster, hosts).returncode, 0, "another upgrade")
-        expect_equal([row["slots"] for row in cluster.wait_idle()["shards"]], [0, 0, 16384], "the slots after it")
+def slots(release):
+    """Of each shard, once none is moving."""
 
-        refused = run_job(upgrade(3, 1)["Job", "lockstep-guard"], cluster)
-        expect(refused.returncode == 1 and "lockstep shard remove shard-1 shard-2" in refused.stderr, "%r", refused)
-        cluster.admin("REMOVE", "shard-2")
-        cluster.wait_idle()
-        expect_equal(run_job(upgrade(3, 2)["Job", "lockstep-guard"], cluster).returncode, 0, "the hook after the removal")
-        expect_equal(run_job(upgrade(3, 1)["Job", "lockstep-guard"], cluster).returncode, 1, "the hook with shard-1 left")
+    def idle():
+        status = json.loads(release.lockstep("cli", "--raw", "LOCKSTEP", "SHARD", "STATUS"))
+        return status["state"] == "idle" and [shard["slots"] for shard in status["shards"]]
+
+    return release.kube.wait(idle, "the slots to rest")
 
 
-@test
-def chart_rebalances_after_an_interrupted_admission():
-    with ShardedCluster([1]) as cluster:
-        hosts = [cluster.add_shard("shard-1").nodes[0]]
-        expect_equal(run_job(upgrade(1, 2)["Job", "lockstep-admit-1"], cluster, hosts).returncode, 0, "the second pod")
-        expect_equal([row["slots"] for row in cluster.wait_idle()["shards"]], [8192, 8192], "the slots")
+@kubernetes_test()
+def chart_admits_shards_and_deletes_only_retired_ones(kube):
+    release = Release(kube, *SINGLE)
+    with release.writes() as writer:
+        release.change("shards=3", "together={it's$$:}")
+        expect(min(slots(release)) > 5400, "the slots are not divided")
+        expect("it's$$:" in release.lockstep("shard", "status", "--json"), "the prefix has changed")
+        release.lockstep("cli", "LOCKSTEP", "SHARD", "MOVE", "0-16383", "shard-2")
+        expect_equal(slots(release), [0, 0, 16384], "the slots after a move")
+        release.change()
+        expect_equal(slots(release), [0, 0, 16384], "the slots after another upgrade")
+
+        release.expect_refused("lockstep shard remove shard-1 shard-2", "shards=1")
+        release.follow(release.expect_refused("lockstep shard remove shard-1 shard-2", rollback=1))
+        release.lockstep("shard", "remove", "shard-2")
+        release.expect_refused("lockstep shard remove shard-1\n", "shards=1")
+        release.change("shards=2")
+        release.expect_refused("data-lockstep-shard-2-0", "shards=3")
+        release.lockstep("shard", "remove", "shard-1")
+        kube.helm("rollback", "lockstep", 1)
+        release.settle()
+    return str(writer)
 
 
-@test
-def chart_deletes_no_shard_by_an_unconfirmed_status():
-    with ShardedCluster([2]) as cluster:
-        cluster.add_shard("shard-1")
-        cluster.first.nodes[1].kill()
-        wait_for(lambda: cluster.first.nodes[0].shard_status()["state"] == "unknown", what="the quorum to be lost")
-        refused = run_job(upgrade(3, 2)["Job", "lockstep-guard"], cluster)
-        expect(refused.returncode == 1 and "no leader" in refused.stderr, "%r", refused)
+@kubernetes_test()
+def chart_rebalances_after_an_interrupted_admission(kube):
+    """That leaves the last shard without slots."""
+    release = Release(kube, *SINGLE, "shards=2")
+    slots(release)
+    release.lockstep("cli", "LOCKSTEP", "SHARD", "MOVE", "0-16383", "first")
+    expect_equal(slots(release), [16384, 0], "the slots after a move")
+    release.change()
+    expect_equal(slots(release), [8192, 8192], "the slots")
+
+
+@kubernetes_test()
+def chart_deletes_nothing_by_an_unconfirmed_status(kube):
+    """But an upgrade that deletes nothing passes without a quorum."""
+    release = Release(kube, "replicas=2", "initialNodes=2", "shards=2")
+    kube.hold("lockstep-1")
+    kube.wait(lambda: not release.pod(0).ready, "the quorum to be lost")
+    # The node is to answer the guard, as it does until its readiness probe has failed.
+    kube.api.call("PATCH", "/api/v1/namespaces/default/services/lockstep", {"spec": {"publishNotReadyAddresses": True}})
+    release.expect_refused("no leader", "shards=1")
+    release.expect_refused("does not confirm", "replicas=1")
+    release.upgrade("resources.limits.memory=4Gi")

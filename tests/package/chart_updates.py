@@ -55,12 +55,9 @@ def update_with_a_pod_behind(release):
 
 
 def grow(release):
-    """A fourth pod waits until it is added."""
-    release.upgrade("replicas=4")
-    release.kube.wait(lambda: release.pod(3) and "not a member yet" in release.pod(3).log(), "the new node to wait")
-    release.lockstep("member", "add", 4, f"lockstep-3.{NODES}:7379")
-    release.lockstep("member", "promote", 4)
-    release.settle()
+    """A fourth pod becomes a voter."""
+    release.change("replicas=4")
+    expect_equal(len(release.voters()), 4, "voters")
 
 
 def evict(release):
@@ -117,3 +114,4 @@ def chart_with_certificates(kube):
                                          "lockstep", "cli", "GET", "k")
     expect(status != 0, "a client without TLS gets: %s", printed)
     release.expect_rejoin(1)
+    grow(release)

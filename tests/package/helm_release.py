@@ -1,6 +1,8 @@
 """A release of the chart on the test bed, handled as docs/guides/kubernetes.md says."""
 
 import json
+import re
+import shlex
 
 from control_plane import ApiError
 from harness import expect, expect_equal
@@ -8,6 +10,7 @@ from on_kubernetes import CHART
 from writer import checked_writes
 
 PASSWORD = "s3cret \"\\ #"
+SINGLE = ("replicas=1", "initialNodes=1")
 
 
 def flags(settings):
@@ -15,16 +18,17 @@ def flags(settings):
 
 
 class Release:
-    """Installs it, and waits for that. A setting is NAME=VALUE, or a flag of helm."""
+    """Installs it. A setting is NAME=VALUE, or a flag of helm."""
 
-    def __init__(self, kube, *settings, name="lockstep", chart=CHART, password=PASSWORD):
+    def __init__(self, kube, *settings, name="lockstep", chart=CHART, password=PASSWORD, wait=True):
         self.kube, self.name, self.password = kube, name, password
         if password:
             kube.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
                         "stringData": {"password": password}})
             settings += ("password.secretName=" + name,)
         self.notes = kube.helm("install", name, chart, *flags(settings)).stdout
-        self.settle()
+        if wait:
+            self.settle()
 
     def upgrade(self, *settings, check=True):
         return self.kube.helm("upgrade", self.name, CHART, "--reuse-values", *flags(settings), check=check)
@@ -65,6 +69,21 @@ class Release:
         expect_equal(specs(), before, "the StatefulSets after a refusal")
         return said
 
+    def type(self, command):
+        """Runs a line for the shell, which may be a `kubectl exec`."""
+        if inside := re.fullmatch(r"kubectl exec (?:-n default )?(\S+) -- (.*)", command):
+            printed, status = self.kube.pod(inside[1]).run(*shlex.split(inside[2]))
+            expect(status == 0, "%s: %s", command, printed)
+        else:
+            self.kube.run("sh", "-ec", command)
+
+    def follow(self, refusal, only=""):
+        """Runs the commands that it advises."""
+        commands = re.findall(f"kubectl {only}.*", refusal)
+        expect(commands, "no advice: %s", refusal)
+        for command in commands:
+            self.type(command)
+
     def pod(self, number):
         return self.kube.pod(f"{self.name}-{number}")
 
@@ -83,7 +102,8 @@ class Release:
         name = f"{self.name}-{number}"
         old_id = self.voters()[name]
         self.kube.lose_volume(name)
-        self.kube.wait(lambda: f"has replaced node {old_id}" in self.pod(0).run("lockstep", "status")[0], "the rejoin")
+        other = self.pod(0 if number else 1)
+        self.kube.wait(lambda: f"has replaced node {old_id}" in other.run("lockstep", "status")[0], "the rejoin")
         self.settle()
 
     def evict(self, number, dry_run=False):

@@ -13,10 +13,11 @@ shards: 1
 # Prefixes whose keys stay in one slot, for example ["bull:"]. The list is fixed when the second shard is added.
 together: []
 
-# Nodes that run, in each shard. Before you lower it, remove the nodes from the cluster: lockstep member remove.
+# Voters in each shard. A Job adds new pods to the cluster. A lower number is refused until you have removed those nodes:
+# lockstep member remove. 0 stops all pods, and keeps the volumes.
 replicas: 3
 
-# Nodes that form the new cluster. Never change it later: further nodes join the cluster.
+# Nodes that form the new cluster. It can't change later: further nodes join the cluster.
 initialNodes: 3
 
 # `helm install` runs a Job that founds the cluster, unless a volume has its data. Tools that only render the chart, such as
@@ -42,6 +43,7 @@ shardRegions: {}
 
 # Further options of lockstepd, for example {maxmemory-policy: allkeys-lru}: docs/reference/options.md.
 # A new release has {standalone: yes, sentinel-port: 26379} unless you give other values; an upgrade adds neither.
+# Each upgrade sets the cluster-wide ones again, and one that you drop returns to its default.
 options: {}
 
 # The first password of the user default, from a secret that you have made. Without secretName there is none; with an empty
@@ -62,7 +64,7 @@ resources:
   limits: {memory: 2Gi}
 
 storage:
-  size: 10Gi
+  size: 10Gi # if you raise it later, helm prints the commands to run first
   className: "" # the cluster's default
 
 # A deleted pod waits at most so long until the other nodes are a majority without it. Then it stops anyway.
@@ -71,6 +73,8 @@ stopWaitSeconds: 3600
 # required: each node runs on a host of its own, or not at all. preferred: they may share one, for tests.
 antiAffinity: required
 antiAffinityTopologyKey: kubernetes.io/hostname
+# Spread each shard's nodes evenly over zones: preferred, required (hosts without a zone label get no node) or none.
+zoneSpread: preferred
 
 # Let only the nodes reach the port on which nodes talk to each other: whoever reaches it can act as a node. Your network
 # plug-in must support network policies.
@@ -84,6 +88,27 @@ backup:
   encryptionSecretName: "" # its key backup.keys is a file from lockstep key new: docs/guides/encrypt-backups.md
   options: {} # for example {every: 6h, keep: 28}
   resources: {} # default: those of a node, since each backup is loaded to verify it
+
+# Fills the volumes of a new cluster from a backup. It needs replicas: 0. Afterwards, clear `from` and raise replicas.
+restore:
+  from: "" # s3://BUCKET/PREFIX/, or a path in the volume of claimName: `repository` for what backup.claimName has got
+  time: "" # such as 2027-03-31T14:30:00Z; default: the newest restore point
+  claimName: ""
+  secretName: "" # as for backup
+  encryptionSecretName: "" # as for backup
+  resources: {} # default: those of a node
+
+# For the pods that use object storage: backup, restore and ledgerArchives. With a role for it, they need no access keys.
+serviceAccount:
+  create: false
+  name: "" # default: the release's name if it is created, or else the namespace's default account
+  annotations: {} # for example {eks.amazonaws.com/role-arn: "arn:aws:iam::123456789012:role/backups"}
+
+# Lets the Prometheus Operator scrape nodes and connectors, with the labels that deploy/prometheus/alerts.yml expects.
+podMonitor:
+  enabled: false
+  interval: 15s
+  labels: {} # those by which your Prometheus selects PodMonitors
 
 # Connectors to PostgreSQL and Kafka, each a Deployment of lockstep-sync: docs/reference/sync.md. They get the cluster's
 # address, password and certificate, and serve /metrics on port 8479.
@@ -126,4 +151,5 @@ ledgerArchiveResources:
 
 nodeSelector: {}
 tolerations: []
-podAnnotations: {}
+podAnnotations: {} # of the nodes
+podLabels: {} # of all pods

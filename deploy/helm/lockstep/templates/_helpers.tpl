@@ -5,9 +5,14 @@
 
 {{/* A value as lockstepd reads it: YAML makes a truth value of yes, and 1e+06 of 1000000. */}}
 {{- define "lockstep.value" -}}
-{{- if kindIs "bool" . }}{{ ternary "yes" "no" . | quote }}
-{{- else if kindIs "float64" . }}{{ int64 . | quote }}
-{{- else }}{{ toString . | quote }}{{ end }}
+{{- if kindIs "bool" . }}{{ ternary "yes" "no" . }}
+{{- else if and (kindIs "float64" .) (eq (floor .) (float64 .)) }}{{ int64 . }}
+{{- else }}{{ toString . }}{{ end }}
+{{- end }}
+
+{{/* The variable of the image for an option. */}}
+{{- define "lockstep.variable" -}}
+LOCKSTEPD_{{ upper . | replace "-" "_" }}
 {{- end }}
 
 {{/* "true" if the release was first installed with the defaults for Redis clients. An upgrade keeps what it had. */}}
@@ -16,12 +21,15 @@
 {{- if $kept }}{{ eq (get $kept.data "clientDefaults") "true" }}{{ else }}{{ .Release.IsInstall }}{{ end }}
 {{- end }}
 
-{{/* The options of lockstepd with those defaults, as YAML. */}}
+{{/* The options of lockstepd with those defaults, as a YAML map of strings. */}}
 {{- define "lockstep.options" -}}
-{{- $options := deepCopy (.Values.options | default dict) }}
+{{- $options := dict }}
+{{- range $option, $value := .Values.options }}
+{{- if not (kindIs "invalid" $value) }}{{ $_ := set $options (lower $option | replace "_" "-") (include "lockstep.value" $value) }}{{ end }}
+{{- end }}
 {{- if eq (include "lockstep.isNew" .) "true" }}
-{{- if not (or (hasKey $options "standalone") (hasKey $options "redirect")) }}{{ $_ := set $options "standalone" true }}{{ end }}
-{{- if not (hasKey $options "sentinel-port") }}{{ $_ := set $options "sentinel-port" 26379 }}{{ end }}
+{{- if not (or (hasKey $options "standalone") (hasKey $options "redirect")) }}{{ $_ := set $options "standalone" "yes" }}{{ end }}
+{{- if not (hasKey $options "sentinel-port") }}{{ $_ := set $options "sentinel-port" "26379" }}{{ end }}
 {{- end }}
 {{- toYaml $options }}
 {{- end }}
@@ -38,9 +46,11 @@
 
 {{/* Of the shard's StatefulSet, which Kubernetes allows 52 characters. */}}
 {{- define "lockstep.shardName" -}}
-{{- $name := include "lockstep.name" . }}
-{{- if .Shard }}{{ $name = $name | trunc 43 | trimSuffix "-" }}{{ end }}
-{{- $name }}{{ include "lockstep.shardSuffix" . }}
+{{- if .Shard }}{{ include "lockstep.shardStem" . }}{{ .Shard }}{{ else }}{{ include "lockstep.name" . }}{{ end }}
+{{- end }}
+
+{{- define "lockstep.shardStem" -}}
+{{ include "lockstep.name" . | trunc 43 | trimSuffix "-" }}-shard-
 {{- end }}
 
 {{- define "lockstep.shards" -}}
@@ -96,4 +106,42 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- if not (and (kindIs "string" .Name) (regexMatch "^[a-z]([a-z0-9-]{0,28}[a-z0-9])?$" (toString .Name))) }}
 {{- fail (printf "each of the %s needs a name of up to 30 small letters, digits and dashes" .List) }}
 {{- end }}
+{{- end }}
+
+{{/* Labels or annotations. Their values must be strings, whatever --set takes them for. */}}
+{{- define "lockstep.strings" -}}
+{{- $strings := dict }}
+{{- range $key, $value := . }}
+{{- if kindIs "bool" $value }}{{ $_ := set $strings $key (toString $value) }}
+{{- else if not (kindIs "invalid" $value) }}{{ $_ := set $strings $key (include "lockstep.value" $value) }}{{ end }}
+{{- end }}
+{{- with $strings }}{{ toYaml . }}{{ end }}
+{{- end }}
+
+{{- define "lockstep.podLabels" -}}
+{{- range $key, $_ := .Values.podLabels }}
+{{- if regexMatch "^(app.kubernetes.io/(name|instance)$|lockstep/)" $key }}
+{{- fail (printf "podLabels can't have %s, by which the chart selects pods" $key) }}
+{{- end }}
+{{- end }}
+{{- include "lockstep.strings" .Values.podLabels }}
+{{- end }}
+
+{{/* Of the pods that use object storage. Empty for the namespace's default. */}}
+{{- define "lockstep.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ if .name }}{{ .name }}{{ else if .create }}{{ include "lockstep.name" $ }}{{ end }}{{ end }}
+{{- end }}
+
+{{/* The variable with which `lockstep` logs in, if the password is among the options. */}}
+{{- define "lockstep.passwordOption" -}}
+{{- with (include "lockstep.options" . | fromYaml).requirepass }}- {name: LOCKSTEP_PASSWORD, value: {{ quote . }}}{{ end }}
+{{- end }}
+
+{{- define "lockstep.claimSpec" -}}
+accessModes: [ReadWriteOnce]
+{{- with .Values.storage.className }}
+storageClassName: {{ . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .Values.storage.size }}}
 {{- end }}

@@ -33,8 +33,12 @@ spec:
   template:
     metadata:
       labels: {{- toYaml $selector | nindent 8 }}
+        {{- include "lockstep.podLabels" $ | nindent 8 }}
     spec:
       {{- include "lockstep.clientPod" $ | nindent 6 }}
+      {{- with include "lockstep.serviceAccount" $ }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       containers:
         - name: {{ $.Role }}
           {{- include "lockstep.clientContainer" $ | nindent 10 }}

@@ -26,6 +26,7 @@ spec:
   template:
     metadata:
       labels: {{- toYaml $selector | nindent 8 }}
+        {{- include "lockstep.podLabels" $ | nindent 8 }}
       annotations: {{- toYaml (merge (dict "checksum/config" (sha256sum $config)) (.podAnnotations | default dict)) | nindent 8 }}
     spec:
       {{- include "lockstep.clientPod" $ | nindent 6 }}

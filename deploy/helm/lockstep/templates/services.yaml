@@ -37,6 +37,18 @@ spec:
     {{- end }}
     - {name: nodes, port: 17379, targetPort: nodes}
     - {name: health, port: 8379, targetPort: health}
+---
+# Names the pods that are ready and not deleted. New pods join through them, and a deleted pod sees whether any stays.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "lockstep.shardName" . }}-ready
+  labels: {{- include "lockstep.labels" . | nindent 4 }}
+spec:
+  clusterIP: None
+  selector: {{- include "lockstep.selector" . | nindent 4 }}
+  ports:
+    - {name: redis, port: 7379, targetPort: redis}
 {{- end }}
 {{- end }}
 {{- with include "lockstep.redirectPort" . }}

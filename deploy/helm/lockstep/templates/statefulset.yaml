@@ -1,18 +1,14 @@
-{{- if and .Values.joinNamespace (not .Values.region) }}{{ fail "joinNamespace needs region" }}{{ end }}
 {{- range $shard := until (include "lockstep.shards" . | int) }}
 {{- with set (omit $ "Shard") "Shard" $shard }}
 {{- if .Shard }}
 ---
 {{- end }}
 {{- $name := include "lockstep.shardName" . }}
-{{- /* The regions in which the shard begins. They take turns in ids, and $turn is this release's, or 0. */}}
-{{- $listed := get (.Values.shardRegions | default dict) (printf "shard-%d" .Shard) }}
-{{- $regions := $listed | default (list (dict "region" .Values.region "namespace" .Release.Namespace)) }}
-{{- $turn := 0 }}
-{{- range $i, $one := $regions }}
-{{- if and $listed (not (and $one.region $one.namespace)) }}{{ fail "each entry of shardRegions needs region and namespace" }}{{ end }}
-{{- if and (eq $one.namespace $.Release.Namespace) (or $listed (not $.Values.joinNamespace)) }}{{ $turn = add1 $i }}{{ end }}
-{{- end }}
+{{- $founders := include "lockstep.founders" . | fromYaml }}
+{{- $idsAbove := ternary (get (.Values.shardIdsAbove | default dict) (printf "shard-%d" .Shard)) .Values.idsAbove (gt .Shard 0) | int }}
+{{- /* A restored shard has no founders: all its empty pods join. */}}
+{{- $isRestored := or (.Values.restore).from ((lookup "v1" "ConfigMap" .Release.Namespace $name).data).restored }}
+{{- if not .Shard }}{{ include "lockstep.warnings" . | replace "\n" "\n# " }}{{ end }}
 # Read when a pod begins with an empty volume. It is not in the pods' template, so that no node restarts when it changes.
 apiVersion: v1
 kind: ConfigMap
@@ -20,8 +16,13 @@ metadata:
   name: {{ $name }}
   labels: {{- include "lockstep.labels" . | nindent 4 }}
 data:
-  idsAbove: {{ ternary (get (.Values.shardIdsAbove | default dict) (printf "shard-%d" .Shard) | default 0) .Values.idsAbove (gt .Shard 0) | quote }}
-  clientDefaults: {{ include "lockstep.isNew" . | quote }} # read by the next helm upgrade
+  idsAbove: {{ empty $isRestored | ternary 0 .Values.initialNodes | max $idsAbove | quote }}
+  # The next upgrade or rollback reads the rest.
+  clientDefaults: {{ include "lockstep.isNew" . | quote }}
+  {{- if $isRestored }}
+  restored: "true"
+  {{- end }}
+  {{- if not .Shard }}{{ include "lockstep.revision" . | nindent 2 }}{{ end }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -41,13 +42,14 @@ spec:
         {{- if include "lockstep.redirectPort" . }}
         {{- include "lockstep.clusterSelector" . | nindent 8 }}
         {{- end }}
+        {{- include "lockstep.podLabels" . | nindent 8 }}
       {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
+      annotations: {{- include "lockstep.strings" . | nindent 8 }}
       {{- end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.stopWaitSeconds | default 3600 | int }}
+      terminationGracePeriodSeconds: {{ kindIs "invalid" .Values.stopWaitSeconds | ternary 3600 .Values.stopWaitSeconds | max 1 }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -73,6 +75,14 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "lockstep.selector" . | nindent 20 }}
           {{- end }}
+      {{- if ne (toString .Values.zoneSpread) "none" }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq (toString .Values.zoneSpread) "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector:
+            matchLabels: {{- include "lockstep.selector" . | nindent 14 }}
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -99,7 +109,7 @@ spec:
               {{- end }}
               # The id with which a volume begins. One that the cluster gives later is in /data/node/spare-id, and overrides it.
               if [ ! -e /data/id ]; then
-                  echo $((IDS_ABOVE + ${POD_NAME##*-}{{ if $listed }} * {{ len $regions }}{{ end }} + {{ max $turn 1 }})) >/data/id.new
+                  echo $((IDS_ABOVE + ${POD_NAME##*-}{{ if gt (int $founders.stride) 1 }} * {{ $founders.stride }}{{ end }} + {{ $founders.first }})) >/data/id.new
                   mv /data/id.new /data/id
               fi
               LOCKSTEPD_ID=$(cat /data/id)
@@ -122,31 +132,31 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: IDS_ABOVE
               valueFrom: {configMapKeyRef: {name: {{ $name }}, key: idsAbove}}
-            - {name: INITIAL_NODES, value: {{ mul .Values.initialNodes (len $regions) (min $turn 1) | quote }}}
+            - {name: INITIAL_NODES, value: {{ quote $founders.count }}}
             - name: MEMBERS
               value: |
-                {{- range $i := until (int .Values.initialNodes) }}
-                {{- range $k, $one := $regions }}
-                {{ add (mul $i (len $regions)) $k 1 }} {{ $name }}-{{ $i }}.{{ $name }}-nodes.{{ $one.namespace }}.svc:7379{{ with $one.region }} {{ . }}{{ end }}
-                {{- end }}
-                {{- end }}
-            - {name: JOIN, value: "{{ $name }}-nodes.{{ .Values.joinNamespace | default .Release.Namespace }}.svc:7379"}
+                {{- $founders.members | trim | nindent 16 }}
+            {{- /* Not a name of this pod, which would then ask itself. Another region's chart may be too old for -ready. */}}
+            - {name: JOIN, value: "{{ $name }}-{{ with .Values.joinNamespace }}nodes.{{ . }}{{ else }}ready.{{ .Release.Namespace }}{{ end }}.svc:7379"}
             - {name: SPARE, value: "$(POD_NAME).{{ $name }}-nodes.{{ .Release.Namespace }}.svc:7379{{ with .Values.region }} {{ . }}{{ end }}"}
             {{- if .Shard }}
             - {name: SHARD_OF, value: "{{ include "lockstep.name" . }}.{{ .Release.Namespace }}.svc:7379"}
             {{- end }}
+            {{- $namespaces := concat (list .Release.Namespace .Values.joinNamespace) (.Values.otherRegions | default list) }}
+            - {name: READY_SERVICES, value: "{{ range compact $namespaces | uniq }}{{ $name }}-ready.{{ . }}.svc {{ end }}"}
             - {name: LOCKSTEP_LAUNCHER, value: kubernetes} # warnings then advise no systemctl
             {{- /* Server-side apply refuses a variable that is listed twice. */}}
             {{- $options := dict "dir" "/data/node" "bind" "0.0.0.0" "health-port" "8379" "health-tls" "no" }}
             {{- range $option, $value := include "lockstep.options" . | fromYaml }}{{ $_ := set $options $option $value }}{{ end }}
             {{- range $option, $value := $options }}
-            - {name: LOCKSTEPD_{{ $option | upper | replace "-" "_" }}, value: {{ include "lockstep.value" $value }}}
+            - {name: {{ include "lockstep.variable" $option }}, value: {{ quote $value }}}
             {{- end }}
             {{- with .Values.password }}{{ if .secretName }}
             - name: LOCKSTEPD_REQUIREPASS
               valueFrom: {secretKeyRef: {name: {{ .secretName }}, key: {{ .key }}}}
             - name: LOCKSTEP_PASSWORD
               valueFrom: {secretKeyRef: {name: {{ .secretName }}, key: {{ .key }}}}
+            {{- else }}{{ include "lockstep.passwordOption" $ | nindent 12 }}
             {{- end }}{{ end }}
             {{- if .Values.tls.enabled }}
             - {name: LOCKSTEPD_TLS_PORT, value: "7379"}
@@ -170,22 +180,15 @@ spec:
             - {name: redirect, containerPort: {{ . }}}
             {{- end }}
           # With the policy Parallel, a rolling update deletes a pod although another one is down, and ignores the disruption
-          # budget. So a deleted pod serves on until the cluster can spare it, also while that can't be told. The pause
-          # lets clients move away, and lets pods that are deleted together all pass the check.
+          # budget. So the pod itself must wait.
           lifecycle:
             preStop:
               exec:
                 command:
-                  - sh
+                  - bash
                   - -c
                   - |
-                    id=$(cat /data/node/spare-id 2>/dev/null || cat /data/id)
-                    may_stop() { LOCKSTEP_PASSWORD=$1 lockstep status --may-stop "$id" >/dev/null 2>&1; }
-                    is_spare() { lockstep cli --addr 127.0.0.1:7379 PING 2>&1 | grep -q 'Connection refused'; }
-                    # The variable has the password of the pod's start, and the file follows the secret.
-                    until may_stop "$(printf %s "${LOCKSTEP_PASSWORD-}")" || is_spare
-                    {{- if (.Values.password).secretName }} || may_stop "$(cat /password/password)"{{ end }}; do sleep 1; done
-                    sleep 3
+                    {{- .Files.Get "files/pre-stop.sh" | trim | nindent 20 }}
           # /live is closed while a node reads its log, which may take minutes.
           startupProbe:
             httpGet: {path: /live, port: health}
@@ -223,12 +226,6 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ .Values.storage.size }}}
+      spec: {{- include "lockstep.claimSpec" . | nindent 8 }}
 {{- end }}
 {{- end }}
