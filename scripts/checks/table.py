@@ -8,6 +8,7 @@ from .row import Check, Need
 ROOT = Path(__file__).resolve().parents[2]
 RELEASES = sorted((path.parent.name for path in ROOT.glob("tests/releases/*/commit")),
                   key=lambda version: [int(number) for number in version.split(".")])
+CHART_TESTS = sorted(ROOT.glob("tests/package/chart_*.py"))
 
 NAMESPACES = Need("root that may mount and make namespaces", '[ "$(id -u)" = 0 ] && unshare --mount --net true')
 TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
@@ -81,6 +82,11 @@ def fault_rows() -> list[Check]:
             *fault_matrix("shards", "--shards 3 ", sharded)]
 
 
+def kubernetes_run(name: str, file_prefix: str) -> Check:
+    return Check(f"kubernetes/{name}", f"./dev kubernetes -k /{file_prefix}", CLUSTERS,
+                 after="build/release", needs=(NAMESPACES, KUBERNETES, HISTORY))
+
+
 def release_run(name: str, arguments: str, gate: bool = False) -> Check:
     return Check(f"releases/{name}", f"./dev releases {arguments}", UPGRADES, gate=gate, needs=(HISTORY,))
 
@@ -135,6 +141,9 @@ CHECKS = [
     Check("soak", "./dev soak --seed 1", SOAK),
     Check("compressed", "python3 tests/conformance/run.py --compress --seed 2", CLUSTERS, after="build/release"),
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
+
+    *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
+    kubernetes_run("operator", "operator_"),
 
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),
