@@ -19,8 +19,7 @@ CHART = "deploy/helm/lockstep"
 KUBERNETES = "docs/guides/kubernetes.md"
 HELM = "helm upgrade lockstep %s --reuse-values --set " % CHART
 EXEC = "kubectl exec lockstep-0 -- lockstep "
-LIKE_IT = "needs Kubernetes; ./dev package test does the like in one, in %s()"
-RENDERED = "needs Kubernetes; ./dev package test does the like to the rendered pods, in chart_and_image_run()"
+LIKE_IT = "needs Kubernetes; ./dev kubernetes does the like in one, in %s()"
 LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not run it
     ("README.md", "./dev demo", "readme() runs the first line, and the second one runs these tests"),
     ("docs/guides/balance.md", "livenessProbe:", "no command; these are the probes of the chart"),
@@ -36,12 +35,12 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     (KUBERNETES, "./dev package image", "needs a registry; ./dev package test makes the image, and unpacks it with skopeo"),
     (KUBERNETES, "kubectl create secret", LIKE_IT % "form"),
     (KUBERNETES, HELM + "replicas=5", LIKE_IT % "grow"),
-    (KUBERNETES, EXEC + "member add 4", LIKE_IT % "grow"),
-    (KUBERNETES, EXEC + "member remove 5", "needs Kubernetes; nothing runs it"),
-    (KUBERNETES, "kubectl delete pvc data-lockstep-1", RENDERED),
+    (KUBERNETES, EXEC + "member remove 5", LIKE_IT % "chart_scales_voters"),
+    (KUBERNETES, "kubectl delete pvc data-lockstep-1", LIKE_IT % "expect_rejoin"),
     (KUBERNETES, HELM + "image.tag=", LIKE_IT % "replace_all"),
-    (KUBERNETES, HELM + "shards=3", "needs Kubernetes; ./dev package test only renders it, and runs its Jobs' scripts"),
-    ("docs/reference/failures.md", HELM + "replicas=0", "needs Kubernetes; nothing runs it"),
+    (KUBERNETES, HELM + "shards=3", LIKE_IT % "chart_admits_shards_and_deletes_only_retired_ones"),
+    (KUBERNETES, "helm install", LIKE_IT % "chart_restores_to_a_point_in_time"),
+    ("docs/reference/failures.md", HELM + "replicas=0", "needs Kubernetes; manual_rescues_the_last_volume() runs it"),
 ]
 
 
