@@ -51,7 +51,8 @@ func run(namespace, pod string) error {
 		return err
 	}
 	err = ctrl.NewControllerManagedBy(manager).For(&api.LockstepCluster{}).
-		WithEventFilter(predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{})).
+		WithEventFilter(predicate.Or[client.Object](predicate.GenerationChangedPredicate{},
+			predicate.AnnotationChangedPredicate{})).
 		WithOptions(runtimecontroller.Options{MaxConcurrentReconciles: 4, ReconciliationTimeout: 10 * time.Minute,
 			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[ctrl.Request](time.Second, 30*time.Second)}).
 		Complete(controller.Reconciler{Client: uncached})

@@ -1,11 +1,12 @@
 """What the operator does with wrong edits, a deleted resource, and lost pods."""
 
 import json
+import os
 import re
 
 from harness import expect, expect_equal
 from on_kubernetes import CHART, kubernetes_test
-from operator_driver import IMAGE, Resource, install
+from operator_driver import IMAGE, Resource, install, put_secret
 from writer import checked_writes
 
 
@@ -44,7 +45,7 @@ def wrong_edits_can_be_taken_back(kube):
         c.edit(voters=7)  # there are six hosts
         c.await_step("cache-6: Unschedulable")
         c.edit(voters=3)
-        c.await_step("cache-5")
+        c.await_step("cache-4 is stopping")
         c.edit(voters=5)
         c.settle(voters=5)
     return str(writer)
@@ -62,6 +63,17 @@ def todays_release_is_adopted_and_its_shard_can_leave_and_return(kube):
         c.await_step("refused: the release has 2 shards")
         c.edit(shards=2)
         c.settle(shards=2)
+        for number in range(200):
+            c.call("SET", number, os.urandom(10000))
+        c.call("CONFIG", "SET", "shard-move-rate", "1kb")
+        c.edit(shards=1)
+        c.await_step("slots are left to move")
+        pods = c.pod_uids()
+        c.edit(shards=2)
+        c.wait(lambda: "cancelling the removal" in c.operator().log(), "the end of the drain")
+        c.call("CONFIG", "SET", "shard-move-rate", "0")
+        c.settle(shards=2)
+        expect_equal(c.pod_uids(), pods, "pods after a cancelled removal")
         kube.kubectl("scale", "lockstepcluster", c.name, "--replicas=1")
         c.settle()
         c.edit(shards=3, together=["bull:"])
@@ -73,10 +85,18 @@ def todays_release_is_adopted_and_its_shard_can_leave_and_return(kube):
 @kubernetes_test(operator=True)
 def volumes_outlive_a_dead_pod_and_the_resource(kube):
     install(kube)
-    c = Resource(kube, "cache")
-    c.create()
+    c, password = Resource(kube, "cache", "first"), {"secretName": "password", "overlapSeconds": 0}
+    put_secret(kube, "password", {"password": c.password})
+    c.create(password=password)
     c.settle()
     with checked_writes(c.connect):
+        c.password = "second"
+        put_secret(kube, "password", {"password": c.password})
+        c.kill_operator_at("dropping the old password")
+        kube.lose_volume("cache-0")  # without TLS, the new password is its only credential
+        c.edit(options={"timeout": "900"})
+        c.settle()
+
         pods = c.pod_uids()
         kube.hold("cache-1")
         c.edit(podTemplate={"labels": {"team": "shop"}}, options={"maxclients": "500"})
@@ -91,7 +111,17 @@ def volumes_outlive_a_dead_pod_and_the_resource(kube):
         c.wait(lambda: not c.pods(), "the pods to stop")
         expect_equal([claim["metadata"].get("deletionTimestamp") for claim in c.claims().values()], [None] * 3, "claims")
         c.create()
+        c.await_step("refused: password differs")
+        kube.kubectl("delete", "lockstepcluster", "cache")
+        c.create(password=password, options={"timeout": "900", "maxclients": "500"})
         c.settle()
+
+    kube.kubectl("delete", "lockstepcluster", "cache")
+    c.wait(lambda: not c.pods(), "the pods to stop")
+    kube.kubectl("delete", "pvc,service,secret", "--selector", "app.kubernetes.io/instance=cache")
+    c.create(password=password)
+    kube.kubectl("wait", "--for=condition=Ready", "lockstepcluster/cache", "--timeout=4m")
+    expect_equal(c.call("DBSIZE", pod=c.pods()[0]), 0, "keys of a new cluster with the same name")
 
 
 def recover_from(kube, name):

@@ -36,7 +36,8 @@ func Open(tls state.Certificates) (Client, error) {
 	if err != nil || tls.Cert == "" {
 		return c, err
 	}
-	for variable, text := range map[string]string{"LOCKSTEP_CERT": tls.Cert, "LOCKSTEP_KEY": tls.Key, "LOCKSTEP_CACERT": tls.CA} {
+	for variable, text := range map[string]string{
+		"LOCKSTEP_CERT": tls.Cert, "LOCKSTEP_KEY": tls.Key, "LOCKSTEP_CACERT": tls.CA} {
 		path := filepath.Join(dir, variable)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			return c, errors.Join(err, c.Close())

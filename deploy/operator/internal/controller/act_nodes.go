@@ -41,7 +41,8 @@ func (p *pass) actOnNodes(ctx context.Context, step *plan.Step) error {
 	case plan.RaiseLevel:
 		return p.runAt(ctx, first, "upgrade", fmt.Sprint(p.Spec.FeatureLevel), briefly)
 	case plan.CreateUser:
-		return p.sendTo(ctx, first, "ACL", "SETUSER", state.User, "reset", "on", hashed(p.Record.UserPassword), "~*", "&*", "+@all")
+		return p.sendTo(ctx, first, "ACL", "SETUSER", state.User,
+			"reset", "on", hashed(p.Record.UserPassword), "~*", "&*", "+@all")
 	case plan.AddPassword:
 		return p.sendTo(ctx, first, "ACL", "SETUSER", "default", hashed(p.Record.Password), hashed(p.Password))
 	case plan.DropPasswords:

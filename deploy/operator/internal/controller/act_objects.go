@@ -28,7 +28,8 @@ func (p *pass) act(ctx context.Context, step *plan.Step) error {
 		grown.Spec.Resources.Requests[corev1.ResourceStorage] = p.Spec.Storage.Quantity()
 		return p.kube.Patch(ctx, grown, client.MergeFrom(step.Claim))
 	case plan.OrphanSet:
-		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set), client.PropagationPolicy(metav1.DeletePropagationOrphan))
+		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set),
+			client.PropagationPolicy(metav1.DeletePropagationOrphan))
 	case plan.DeleteSet:
 		return p.kube.Delete(ctx, step.Shard.Set, unchanged(step.Shard.Set))
 	case plan.DeleteShard:

@@ -66,7 +66,8 @@ func (p *pass) observe(ctx context.Context) error {
 func (p *pass) observeReplicas(s *state.Shard, pods []*corev1.Pod) {
 	s.Surplus = len(pods)
 	for ordinal := 0; ordinal < s.Pods && s.Stage != state.Retired; ordinal++ {
-		replica := &state.Pod{Name: p.PodName(s.Number, ordinal), Address: p.Address(s.Number, ordinal), Problem: "no such pod yet"}
+		replica := &state.Pod{Name: p.PodName(s.Number, ordinal), Address: p.Address(s.Number, ordinal),
+			Problem: "no such pod yet"}
 		if i := slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == replica.Name }); i >= 0 {
 			s.Surplus--
 			describe(replica, pods[i])
@@ -83,19 +84,21 @@ func describe(replica *state.Pod, pod *corev1.Pod) {
 	}
 	replica.Object, replica.Revision = pod, pod.Annotations[render.RevisionAnnotation]
 	replica.Ready, replica.Problem = isReady(pod), podProblem(pod)
-	replica.Restores = slices.ContainsFunc(pod.Spec.InitContainers, func(c corev1.Container) bool {
-		return c.Name == render.RestoreContainer
-	})
+	replica.Restores = has(pod.Spec.InitContainers, render.RestoreContainer) && !has(pod.Spec.Containers, render.NodeContainer)
 	replica.Stopped = !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.Name == render.NodeContainer && c.State.Running != nil
 	})
 	for _, c := range pod.Status.InitContainerStatuses {
-		if end := c.State.Terminated; c.Name == render.RestoreContainer && end != nil && end.ExitCode == 0 {
+		if end := c.State.Terminated; replica.Restores && c.Name == render.RestoreContainer && end != nil && end.ExitCode == 0 {
 			if err := json.Unmarshal([]byte(end.Message), &replica.Restored); err != nil {
 				replica.Problem = "its result is unreadable: " + err.Error()
 			}
 		}
 	}
+}
+
+func has(containers []corev1.Container, name string) bool {
+	return slices.ContainsFunc(containers, func(c corev1.Container) bool { return c.Name == name })
 }
 
 func isReady(pod *corev1.Pod) bool {

@@ -89,7 +89,7 @@ func adopt(w *state.World, release Release) error {
 	first, variables, options := release.Sets[0].Spec, map[string]string{}, map[string]string{}
 	maps.Copy(variables, release.Options)
 	for _, v := range first.Template.Spec.Containers[0].Env {
-		variables[v.Name] = v.Value
+		variables[v.Name] = strings.ReplaceAll(v.Value, "$$", "$") // as the kubelet does
 	}
 	for name, value := range variables {
 		name, isOption := strings.CutPrefix(name, "LOCKSTEPD_")

@@ -44,7 +44,8 @@ func selfSigned(t *testing.T, end time.Time) state.Certificates {
 		t.Fatal(err)
 	}
 	text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
-	return state.Certificates{Cert: text, CA: text, Key: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))}
+	return state.Certificates{Cert: text, CA: text,
+		Key: string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))}
 }
 
 // withNewCA returns a cluster whose certificate is valid for an hour, and whose Secret has one of another CA.

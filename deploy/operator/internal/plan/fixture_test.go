@@ -24,7 +24,8 @@ func settled(shards, voters int) world {
 		Storage: api.Storage{Size: "10Gi"}, Password: &api.Password{OverlapSeconds: 60}}}
 	w.Name, w.Record = "c", state.Record{HasUser: true, Password: "old"}
 	for number := range shards {
-		s := &state.Shard{Number: number, SetIsLive: true, ShardRecord: state.ShardRecord{Stage: state.Serving, UUID: "u", Pods: voters}}
+		s := &state.Shard{Number: number, SetIsLive: true,
+			ShardRecord: state.ShardRecord{Stage: state.Serving, UUID: "u", Pods: voters}}
 		w.Shards, w.Record.Shards = append(w.Shards, s), append(w.Record.Shards, s.ShardRecord)
 		w.Sharding.Shards = append(w.Sharding.Shards, state.ShardRow{Name: s.Name()})
 		objects := render.Shard(&w.Cluster, number)

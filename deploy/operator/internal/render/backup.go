@@ -34,7 +34,8 @@ func (p *pod) useRepository(at api.Location) string {
 	if at.ClaimName == "" {
 		return at.Repository
 	}
-	p.mount("backup", corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: at.ClaimName}})
+	p.mount("backup", corev1.VolumeSource{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: at.ClaimName}})
 	return "/backup/repository"
 }
 

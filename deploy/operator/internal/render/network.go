@@ -17,7 +17,8 @@ import (
 func ports(c *state.Cluster, names ...string) (list []corev1.ServicePort) {
 	sentinel, _ := strconv.Atoi(c.Record.Options["sentinel-port"]) // 0 if it is not set
 	redirect, _ := strconv.Atoi(c.Record.Options["redirect-port"])
-	numbers := map[string]int{"redis": 7379, "health": 8379, "nodes": 17379, "sentinel": sentinel, "redirect": cmp.Or(redirect, 9379)}
+	numbers := map[string]int{"redis": 7379, "health": 8379, "nodes": 17379,
+		"sentinel": sentinel, "redirect": cmp.Or(redirect, 9379)}
 	for _, name := range names {
 		if number := int32(numbers[name]); number != 0 {
 			list = append(list, corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromInt32(number)})
@@ -30,11 +31,12 @@ func shardServices(c *state.Cluster, shard int) []client.Object {
 	name, pods := c.SetName(shard), selector(c, state.Suffix(shard)).MatchLabels
 	return []client.Object{
 		&corev1.Service{ObjectMeta: Meta(c, name), Spec: corev1.ServiceSpec{Selector: pods, Ports: ports(c, "redis", "sentinel")}},
-		&corev1.Service{ObjectMeta: Meta(c, name+"-nodes"), Spec: corev1.ServiceSpec{Selector: pods, ClusterIP: corev1.ClusterIPNone,
+		&corev1.Service{ObjectMeta: Meta(c, name+"-nodes"), Spec: corev1.ServiceSpec{Selector: pods,
+			ClusterIP:                corev1.ClusterIPNone,
 			PublishNotReadyAddresses: true, Ports: ports(c, "redis", "sentinel", "redirect", "nodes", "health")}},
 		// Spares join through this name, which never resolves to a spare.
-		&corev1.Service{ObjectMeta: Meta(c, name+"-ready"), Spec: corev1.ServiceSpec{Selector: pods, ClusterIP: corev1.ClusterIPNone,
-			Ports: ports(c, "redis", "nodes")}},
+		&corev1.Service{ObjectMeta: Meta(c, name+"-ready"), Spec: corev1.ServiceSpec{Selector: pods,
+			ClusterIP: corev1.ClusterIPNone, Ports: ports(c, "redis", "nodes")}},
 	}
 }
 

@@ -29,7 +29,8 @@ func shardPod(c *state.Cluster, shard int, container string) *pod {
 
 	hosts, apart := corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: peers}, &corev1.PodAntiAffinity{}
 	if c.Spec.PodTemplate.AntiAffinity == "preferred" {
-		apart.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: hosts}}
+		apart.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.WeightedPodAffinityTerm{
+			{Weight: 100, PodAffinityTerm: hosts}}
 	} else {
 		apart.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{hosts}
 	}
@@ -65,7 +66,8 @@ func nodePod(c *state.Cluster, shard int) corev1.PodTemplateSpec {
 }
 
 func setNodeVariables(c *state.Cluster, shard int, p *pod) {
-	p.main().EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: ref(c.OptionsName())}}}
+	p.main().EnvFrom = []corev1.EnvFromSource{
+		{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: ref(c.OptionsName())}}}
 	p.setFrom("FOUNDERS", corev1.EnvVarSource{ConfigMapKeyRef: &corev1.ConfigMapKeySelector{
 		LocalObjectReference: ref(c.SetName(shard)), Key: "founders"}})
 	address := "$(POD_NAME)." + c.Domain(shard) + ":7379"

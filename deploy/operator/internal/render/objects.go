@@ -65,7 +65,8 @@ func Meta(c *state.Cluster, name string) metav1.ObjectMeta {
 }
 
 func selector(c *state.Cluster, suffix string) *metav1.LabelSelector {
-	return &metav1.LabelSelector{MatchLabels: map[string]string{NameLabel: "lockstep" + suffix, InstanceLabel: c.Record.Instance}}
+	return &metav1.LabelSelector{MatchLabels: map[string]string{
+		NameLabel: "lockstep" + suffix, InstanceLabel: c.Record.Instance}}
 }
 
 // Containers read both ConfigMaps when they start. A change restarts no pod.
@@ -85,7 +86,8 @@ func founding(c *state.Cluster, shard int) *corev1.ConfigMap {
 		}
 	}
 	// Pods that the chart has made need idsAbove to restart. It counts only for an empty volume, which then joins.
-	return &corev1.ConfigMap{ObjectMeta: Meta(c, c.SetName(shard)), Data: map[string]string{"founders": founders, "idsAbove": "15"}}
+	return &corev1.ConfigMap{ObjectMeta: Meta(c, c.SetName(shard)),
+		Data: map[string]string{"founders": founders, "idsAbove": "15"}}
 }
 
 func statefulSet(c *state.Cluster, shard int) *appsv1.StatefulSet {
