@@ -13,6 +13,7 @@ CHART_TESTS = sorted(ROOT.glob("tests/package/chart_*.py"))
 NAMESPACES = Need("root that may mount and make namespaces", '[ "$(id -u)" = 0 ] && unshare --mount --net true')
 TUN = Need("/dev/net/tun", "[ -c /dev/net/tun ] && : </dev/net/tun")
 KUBERNETES = Need("Kubernetes and Helm, or micromamba to install them", '[ -n "$KUBERNETES" ] || command -v micromamba')
+NEW_GO = Need("Go 1.26", "cd deploy/operator && go list -f {{context.ReleaseTags}} unsafe | grep -q go1.26")
 HISTORY = Need("the releases' commits (git fetch --unshallow)", "git rev-list --no-walk $(cat tests/releases/*/commit) --")
 
 # Inputs begin with all files and leave out what is known not to matter, so that a new folder counts.
@@ -82,9 +83,9 @@ def fault_rows() -> list[Check]:
             *fault_matrix("shards", "--shards 3 ", sharded)]
 
 
-def kubernetes_run(name: str, file_prefix: str) -> Check:
+def kubernetes_run(name: str, file_prefix: str, *needs: Need) -> Check:
     return Check(f"kubernetes/{name}", f"./dev kubernetes -k /{file_prefix}", CLUSTERS,
-                 after="build/release", needs=(NAMESPACES, KUBERNETES, HISTORY))
+                 after="build/release", needs=(NAMESPACES, KUBERNETES, HISTORY, *needs))
 
 
 def release_run(name: str, arguments: str, gate: bool = False) -> Check:
@@ -143,7 +144,7 @@ CHECKS = [
     Check("clients", "python3 tests/conformance/run.py --clients", CLUSTERS, after="build/release"),
 
     *(kubernetes_run(path.stem.replace("_", "/", 1), path.stem + ".") for path in CHART_TESTS),
-    kubernetes_run("operator", "operator_"),
+    kubernetes_run("operator", "operator_", NEW_GO),
 
     bare_run("13-test", "test unprivileged container"),  # in one row, they share a root and a build
     bare_run("12", "--debian 12 --user demo test"),

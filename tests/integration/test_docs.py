@@ -170,6 +170,16 @@ def guide_kubernetes():
 
 
 @test
+def guide_operator():
+    """Run with the operator: what needs no Kubernetes. `./dev kubernetes` runs the operator."""
+    with Machines(1) as machines:
+        succeed(machines[0], "export PATH=$PWD/build:$PATH; cd")
+        counts = run_page(read("docs/guides/operator.md"), machines)
+        succeed(machines[0], "ls ~/secrets/lockstep-tls/{ca.crt,tls.crt,tls.key}")
+        return "%d blocks run, %d left out" % counts
+
+
+@test
 def guide_console():
     """See the cluster in a browser: all but the browser."""
     return run_guide("console")

@@ -17,6 +17,8 @@ from test_examples import FRAGMENTS
 
 CHART = "deploy/helm/lockstep"
 KUBERNETES = "docs/guides/kubernetes.md"
+OPERATOR = "docs/guides/operator.md"
+RESOURCE = "apiVersion: lockstep.internal/v1alpha1\nkind: LockstepCluster\nmetadata: {name: %s}"
 HELM = "helm upgrade lockstep %s --reuse-values --set " % CHART
 EXEC = "kubectl exec lockstep-0 -- lockstep "
 LIKE_IT = "needs Kubernetes; ./dev kubernetes does the like in one, in %s()"
@@ -40,6 +42,12 @@ LEFT_OUT = [  # the page, how the block begins, and why test_docs.py does not ru
     (KUBERNETES, HELM + "image.tag=", LIKE_IT % "replace_all"),
     (KUBERNETES, HELM + "shards=3", LIKE_IT % "chart_admits_shards_and_deletes_only_retired_ones"),
     (KUBERNETES, "helm install", LIKE_IT % "chart_restores_to_a_point_in_time"),
+    (OPERATOR, "docker build", "needs a container engine; nothing runs it"),
+    (OPERATOR, "kubectl apply", LIKE_IT % "install"),
+    (OPERATOR, RESOURCE % "lockstep", "no command; invalid_resources_are_refused_with_the_reason() validates it"),
+    (OPERATOR, RESOURCE % "restored", "no command; invalid_resources_are_refused_with_the_reason() validates it"),
+    (OPERATOR, "kubectl create secret", LIKE_IT % "volumes_outlive_a_dead_pod_and_the_resource"),
+    (OPERATOR, "kubectl delete", LIKE_IT % "volumes_outlive_a_dead_pod_and_the_resource"),
     ("docs/reference/failures.md", HELM + "replicas=0", "needs Kubernetes; manual_rescues_the_last_volume() runs it"),
 ]
 
