@@ -141,12 +141,18 @@ def chart_upgrades_the_last_release(kube):
     return str(writer)
 
 
-@kubernetes_test(hosts=9)
+@kubernetes_test()
 def chart_spreads_over_zones(kube):
-    """Seven of nine hosts are in one zone."""
-    kube.kubectl("label", "node", "--overwrite", *(f"host{i}" for i in range(3, 9)), "topology.kubernetes.io/zone=zone0")
-    release = Release(kube, "auth.password=misplaced")
-    expect({"host1", "host2"} < {release.pod(number).host for number in range(3)}, "two nodes share a zone")
+    """While the third zone takes no pods, the third pod goes elsewhere, or waits if the spread is required."""
+    third_zone = "--selector=topology.kubernetes.io/zone=zone2"
+    kube.kubectl("cordon", third_zone)
+    Release(kube, name="lockstep-preferred")
+    release = Release(kube, "zoneSpread=required", "auth.password=misplaced", wait=False)
+    kube.wait(lambda: "topology spread constraints" in kube.kubectl("events").stdout, "a pod to wait", timeout=60)
+    kube.kubectl("uncordon", third_zone)
+    release.settle()
+    hosts = [kube.get("node", release.pod(number).host) for number in range(3)]
+    expect_equal(len({host["metadata"]["labels"]["topology.kubernetes.io/zone"] for host in hosts}), 3, "zones")
     expect(re.search("WARNING.*auth.password", release.notes) and "misplaced" not in release.notes, "%s", release.notes)
 
 

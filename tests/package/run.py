@@ -192,7 +192,8 @@ def start_prometheus(directory):
     with open(os.path.join(directory, "prometheus.yml"), "w", encoding="utf-8") as file:
         file.write("global: {scrape_interval: 1s}\nrule_files: ['%s/deploy/prometheus/alerts.yml']\nscrape_configs:\n"
                    "  - job_name: lockstep\n    static_configs: [{targets: [%s]}]\n" % (ROOT, targets))
-    Process(["prometheus", "--web.listen-address=127.0.0.1:9090"], directory + "/prometheus.log", cwd=directory)
+    Process(["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=metrics",
+             "--web.listen-address=127.0.0.1:9090"], directory + "/prometheus.log", cwd=directory)
 
 
 def expect_data(kube):
