@@ -148,7 +148,7 @@ def chart_spreads_over_zones(kube):
     kube.kubectl("cordon", third_zone)
     Release(kube, name="lockstep-preferred")
     release = Release(kube, "zoneSpread=required", "auth.password=misplaced", wait=False)
-    kube.wait(lambda: "topology spread constraints" in kube.kubectl("events").stdout, "a pod to wait", timeout=60)
+    kube.wait(lambda: "topology spread constraints" in str(kube.get("pods")), "a pod to wait", timeout=60)
     kube.kubectl("uncordon", third_zone)
     release.settle()
     hosts = [kube.get("node", release.pod(number).host) for number in range(3)]
