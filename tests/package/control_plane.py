@@ -76,7 +76,8 @@ class ControlPlane:
         common = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
         self._run("kube-controller-manager", "--root-ca-file=server.crt", "--pvclaimbinder-sync-period=2s", *common,
                   "--controllers=" + ",".join(name + "-controller" for name in CONTROLLERS))
-        self._run("kube-scheduler", *common)
+        # The scheduler can miss a claim that is bound within milliseconds, and would then try its pod only after 5 minutes.
+        self._run("kube-scheduler", "--pod-max-in-unschedulable-pods-duration=5s", *common)
         self.wait(lambda: self.call("GET", "/api/v1/namespaces/default/serviceaccounts/default"), "the controllers")
 
     def in_background(self, function):
