@@ -135,7 +135,7 @@ func (c Client) Health(ctx context.Context, address string) error {
 // CheckOptions lets lockstepd judge options before a node gets them.
 func (c Client) CheckOptions(ctx context.Context, options map[string]string) error {
 	// With the address of another host (RFC 5737), the check leaves out paths and certificates. It opens no connection.
-	args := []string{"--check-config", "--bind", "192.0.2.1"}
+	args := []string{"--check-config", "--bind", "192.0.2.1", "--health-port", "8379"}
 	if len(c.env) > 0 {
 		args = append(args, "--tls-port", "7379", "--tls-cert-file", "/tls/tls.crt", "--tls-key-file", "/tls/tls.key",
 			"--tls-ca-cert-file", "/tls/ca.crt")
@@ -144,10 +144,16 @@ func (c Client) CheckOptions(ctx context.Context, options map[string]string) err
 		if !optionName.MatchString(name) || name == "help" || name == "version" {
 			return fmt.Errorf("%q is not the name of an option", name)
 		}
+		if flag.MatchString(options[name]) { // --help would end the check with success
+			return fmt.Errorf("the value of %s looks like a flag", name)
+		}
 		args = append(args, "--"+name, options[name])
 	}
 	_, err := c.execute(ctx, "", "lockstepd", args...)
 	return err
 }
 
-var optionName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+var (
+	optionName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+	flag       = regexp.MustCompile(`^(-[a-zA-Z]|--[a-z-]+)$`)
+)

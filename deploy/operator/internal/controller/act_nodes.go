@@ -44,7 +44,7 @@ func (p *pass) actOnNodes(ctx context.Context, step *plan.Step) error {
 		return p.sendTo(ctx, first, "ACL", "SETUSER", state.User,
 			"reset", "on", hashed(p.Record.UserPassword), "~*", "&*", "+@all")
 	case plan.AddPassword:
-		return p.sendTo(ctx, first, "ACL", "SETUSER", "default", hashed(p.Record.Password), hashed(p.Password))
+		return p.sendTo(ctx, first, "ACL", "SETUSER", "default", hashed(p.Password))
 	case plan.DropPasswords:
 		return p.sendTo(ctx, first, "ACL", "SETUSER", "default", "resetpass", hashed(p.Record.Password))
 	case plan.LoadCertificates:
@@ -103,6 +103,13 @@ func (p *pass) loadCertificates(ctx context.Context) error {
 	return reset
 }
 
+func (p *pass) setOption(ctx context.Context, name, value string) error {
+	if name == "election-timeout-ms" { // a restart would not change it
+		return p.runAt(ctx, p.Shards[0].Leader(), "group", "set", "election-timeout", value, briefly)
+	}
+	return p.sendToAll(ctx, "CONFIG", "SET", name, value)
+}
+
 // setOptions orders a restart for options that were removed, or that a running node can't change.
 // It goes on after an error, since one option may depend on another.
 func (p *pass) setOptions(ctx context.Context) (failure error) {
@@ -113,7 +120,7 @@ func (p *pass) setOptions(ctx context.Context) (failure error) {
 			needsRestart = true
 			continue
 		}
-		err := p.sendToAll(ctx, "CONFIG", "SET", name, value)
+		err := p.setOption(ctx, name, value)
 		if cli.Says(err, "can't set immutable config") || cli.Says(err, "start the node with") {
 			needsRestart, err = true, nil
 		}
