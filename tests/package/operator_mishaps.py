@@ -118,7 +118,7 @@ def volumes_outlive_a_dead_pod_and_the_resource(kube):
 
     kube.kubectl("delete", "lockstepcluster", "cache")
     c.wait(lambda: not c.pods(), "the pods to stop")
-    kube.kubectl("delete", "pvc,service,secret", "--selector", "app.kubernetes.io/instance=cache")
+    kube.kubectl("delete", "pvc,service,secret", "--selector", "app.kubernetes.io/instance=lockstep_cache")
     c.create(password=password)
     kube.kubectl("wait", "--for=condition=Ready", "lockstepcluster/cache", "--timeout=4m")
     expect_equal(c.call("DBSIZE", pod=c.pods()[0]), 0, "keys of a new cluster with the same name")

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"maps"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -46,11 +47,11 @@ func (p *pass) readSecrets(ctx context.Context) error {
 
 // admit makes the checks of a spec that the API server can't, and the first record of a new resource.
 func (p *pass) admit(ctx context.Context) error {
+	release, err := p.findRelease(ctx)
+	if err != nil {
+		return err
+	}
 	if p.secret == nil {
-		release, err := p.findRelease(ctx)
-		if err != nil {
-			return err
-		}
 		if err := plan.Begin(p.World, release); err != nil {
 			return err
 		}
@@ -61,7 +62,7 @@ func (p *pass) admit(ctx context.Context) error {
 			return err
 		}
 	}
-	return plan.CheckRecord(p.World)
+	return cmp.Or(plan.CheckObjects(p.World, release), plan.CheckRecord(p.World))
 }
 
 func (p *pass) findRelease(ctx context.Context) (release plan.Release, err error) {
@@ -79,7 +80,12 @@ func (p *pass) findRelease(ctx context.Context) (release plan.Release, err error
 	if options != nil {
 		release.Options = options.Data
 	}
+	service, serviceErr := find[corev1.Service](ctx, p, p.Name+"-nodes")
+	if service != nil {
+		release.Serial, _ = strconv.Atoi(service.Annotations[serialAnnotation]) // 0 if the chart has made it
+		release.IsFromChart = release.Serial == 0
+	}
 	backup, err := find[appsv1.Deployment](ctx, p, p.BackupName())
 	release.HasBackup = backup != nil
-	return release, cmp.Or(optionsErr, err)
+	return release, cmp.Or(optionsErr, serviceErr, err)
 }

@@ -19,7 +19,10 @@ import (
 	"lockstep/operator/internal/state"
 )
 
-const hashAnnotation = "lockstep/hash"
+const (
+	hashAnnotation   = "lockstep/hash"
+	serialAnnotation = "lockstep/record-serial" // reveals a record that was replaced by an older copy
+)
 
 func (p *pass) writeObjects(ctx context.Context) error {
 	if p.secret == nil {
@@ -67,6 +70,7 @@ func (p *pass) write(ctx context.Context, wanted client.Object) error {
 		live.SetLabels(labels.Merge(live.GetLabels(), wanted.GetLabels()))
 		live.SetAnnotations(labels.Merge(live.GetAnnotations(), labels.Set{hashAnnotation: hash}))
 		if service, ok := live.(*corev1.Service); ok && service.Spec.PublishNotReadyAddresses {
+			service.Annotations[serialAnnotation] = fmt.Sprint(p.Record.Serial)
 			return nil // it outlives the resource, because the pods need their DNS names to stop
 		}
 		return controllerutil.SetControllerReference(p.LockstepCluster, live, p.kube.Scheme(),

@@ -48,6 +48,9 @@ func (p *pass) observe(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if set != nil && !p.isOwn(set) {
+			set = nil
+		}
 		s := &state.Shard{ShardRecord: record, Number: number, Set: set,
 			SetIsLive: set != nil && set.DeletionTimestamp == nil && set.Status.ObservedGeneration == set.Generation}
 		p.observeReplicas(s, pods["lockstep"+state.Suffix(number)])

@@ -88,6 +88,9 @@ func (p *pass) run(ctx context.Context) (result outcome, err error) {
 	case p.Spec.Paused:
 		return outcome{reasonPaused, "paused", whileIdle}, nil
 	case failure != nil:
+		if step := plan.Retreat(p.World); step != nil {
+			return p.take(ctx, step), nil
+		}
 		return failed(failure), nil
 	}
 	return p.take(ctx, plan.Next(p.World)), nil

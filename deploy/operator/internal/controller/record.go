@@ -24,6 +24,7 @@ func (p *pass) loadRecord(ctx context.Context) (err error) {
 
 // saveRecord fails if the Secret has changed since loadRecord. The Secret has no owner, so it stays with the volumes.
 func (p *pass) saveRecord(ctx context.Context) error {
+	p.Record.Serial++
 	text, err := json.Marshal(p.Record)
 	if err != nil {
 		return err

@@ -12,14 +12,17 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"lockstep/operator/internal/render"
 	"lockstep/operator/internal/state"
 )
 
-// Release has the objects that exist under the names of a resource without a record.
+// Release has the objects that exist under the names of a resource.
 type Release struct {
-	Sets      []*appsv1.StatefulSet // by shard
-	Options   map[string]string     // variables, if the operator has run these pods before
-	HasBackup bool
+	Sets        []*appsv1.StatefulSet // by shard
+	Options     map[string]string     // variables, if the operator has run these pods before
+	HasBackup   bool
+	IsFromChart bool
+	Serial      int // of the record from which they were last written
 }
 
 // The operator sets these itself. The resource refuses the same names.
@@ -28,23 +31,27 @@ var ownOptions = strings.Fields(`id dir include bind port peer-port health-port 
 
 // Begin fills in the first record of a resource, which is founded, restored or adopted.
 func Begin(w *state.World, release Release) error {
-	w.Record = state.Record{Instance: w.Name, ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom,
-		Password: w.Password, TLS: w.TLS, LoadedTLS: state.Hash(w.TLS), TrustedCA: w.TLS.CA}
+	// No Helm release has an underscore in its name, so none shares the label by which Services select their pods.
+	w.Record = state.Record{Instance: "lockstep_" + w.Name, Serial: release.Serial,
+		ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom,
+		BaseOptions: map[string]string{"standalone": "yes", "sentinel-port": "26379"},
+		Password:    w.Password, TLS: w.TLS, LoadedTLS: state.Hash(w.TLS), TrustedCA: w.TLS.CA}
+	w.Record.Options = w.WantedOptions()
 	if w.Spec.Adopt || w.Spec.RestoreFrom != nil { // the data has its own values of the cluster-wide options
 		w.Record.PendingOptions = slices.Sorted(maps.Keys(w.Spec.Options))
 	}
 	switch {
 	case w.Spec.Adopt && len(release.Sets) > 0:
 		return adopt(w, release)
+	case w.Spec.Adopt && len(w.Claims) > 0 && !release.IsFromChart:
+		return adoptClaims(w)
 	case w.Spec.Adopt:
 		return fmt.Errorf("there is no StatefulSet %s to adopt", w.Name)
 	case len(release.Sets) > 0:
 		return fmt.Errorf("the StatefulSet %s exists: set adopt to take it over", w.Name)
 	case len(w.Claims) > 0:
-		return fmt.Errorf("claims data-%s-* exist, but not the Secret %s: put it back, or delete them", w.Name, w.RecordName())
+		return fmt.Errorf("claims data-%s-* exist, but not the Secret %s: set adopt to use their data", w.Name, w.RecordName())
 	}
-	w.Record.BaseOptions = map[string]string{"standalone": "yes", "sentinel-port": "26379"}
-	w.Record.Options = w.WantedOptions()
 	w.Record.Shards = []state.ShardRecord{{Stage: state.Founding, Pods: w.Spec.Voters}}
 	if w.Spec.RestoreFrom != nil {
 		w.Record.Shards = slices.Repeat([]state.ShardRecord{{Stage: state.Restoring, Pods: w.Spec.Voters}}, w.Spec.Shards)
@@ -63,12 +70,53 @@ func CheckRecord(w *state.World) error {
 		{"tls", (spec.TLS != nil) != (r.TLS.Cert != "")},
 		{"restoreFrom", spec.RestoreFrom != nil && !ptr.Equal(spec.RestoreFrom, r.Restore)},
 		{"storage.className", spec.Storage.ClassName != "" && spec.Storage.ClassName != r.ClassName},
-		{"cluster-name", w.WantedOptions()["cluster-name"] != r.Options["cluster-name"]},
 	} {
 		if field.differs {
 			return fmt.Errorf("%s differs from the cluster that the Secret %s records", field.name, w.RecordName())
 		}
 	}
+	for _, name := range []string{"cluster-name", "clock-rate-error-ppm", "heartbeat-ms"} {
+		if w.WantedOptions()[name] != r.Options[name] {
+			return fmt.Errorf("the option %s was fixed when the cluster was founded: keep %s", name, cmp.Or(r.Options[name], "it unset"))
+		}
+	}
+	return nil
+}
+
+// CheckObjects refuses a record that lags behind the objects. Writing them from it could stop the pods of voters.
+func CheckObjects(w *state.World, release Release) error {
+	if release.Serial > w.Record.Serial {
+		return fmt.Errorf("the Secret %s is outdated: delete it, and set adopt", w.RecordName())
+	}
+	for number, set := range release.Sets[:min(len(release.Sets), len(w.Record.Shards))] {
+		s := w.Record.Shards[number]
+		if set.Labels[render.InstanceLabel] == w.Record.Instance && int(*set.Spec.Replicas) > max(s.Pods, s.Leaving+1) {
+			return fmt.Errorf("the StatefulSet %s has %d replicas: remove the members that you have added, and scale it back to %d",
+				set.Name, *set.Spec.Replicas, s.Pods)
+		}
+	}
+	return nil
+}
+
+// adoptClaims starts a cluster of which only the volumes are left. Its shards are never founded again.
+func adoptClaims(w *state.World) error {
+	var found, wanted []string
+	for _, claim := range slices.Concat(slices.Collect(maps.Values(w.Claims))...) {
+		found = append(found, claim.Name)
+	}
+	for shard := range w.Spec.Shards {
+		w.Record.Shards = append(w.Record.Shards, state.ShardRecord{Stage: state.Serving, Pods: w.Spec.Voters})
+		for ordinal := range w.Spec.Voters {
+			wanted = append(wanted, "data-"+w.PodName(shard, ordinal))
+		}
+	}
+	slices.Sort(found)
+	for _, name := range slices.Concat(found, wanted) {
+		if !slices.Contains(found, name) || !slices.Contains(wanted, name) {
+			return fmt.Errorf("shards and voters must match the existing claims, but differ in %s", name)
+		}
+	}
+	w.Record.Instance = cmp.Or(w.Claims[0][0].Labels[render.InstanceLabel], w.Record.Instance)
 	return nil
 }
 
@@ -98,7 +146,7 @@ func adopt(w *state.World, release Release) error {
 		}
 	}
 	w.Record.BaseOptions, w.Record.Options = options, options
-	w.Record.Instance = first.Selector.MatchLabels["app.kubernetes.io/instance"]
+	w.Record.Instance = first.Selector.MatchLabels[render.InstanceLabel]
 	w.Record.ClassName = cmp.Or(ptr.Deref(first.VolumeClaimTemplates[0].Spec.StorageClassName, ""), w.Record.ClassName)
 	return nil
 }
@@ -110,7 +158,7 @@ func checkSet(w *state.World, number int, set *appsv1.StatefulSet) error {
 	}
 	memory, wanted := pod.Containers[0].Resources.Limits.Memory(), w.Spec.Resources.Limits.Memory()
 	switch {
-	case set.Spec.Selector.MatchLabels["app.kubernetes.io/name"] != "lockstep"+state.Suffix(number),
+	case set.Spec.Selector.MatchLabels[render.NameLabel] != "lockstep"+state.Suffix(number),
 		len(set.Spec.VolumeClaimTemplates) != 1, env["SPARE"].Value == "", env["LOCKSTEPD_DIR"].Value != "/data/node":
 		return errors.New("is not from Lockstep's chart 0.4.0 or later")
 	case strings.Contains(env["SPARE"].Value, " "):

@@ -27,7 +27,12 @@ func checkIdentity(w *state.World, s *state.Shard) *Step {
 
 func foundCluster(w *state.World) *Step {
 	if first := w.Shards[0]; first.Stage == state.Founding {
-		return found(first, state.Serving)
+		step := found(first, state.Serving)
+		if step.Action == Wait && w.Spec.Voters < first.Pods {
+			return wait("all %d founders must start: to begin with fewer, delete the resource, its claims and the Secret %s",
+				first.Pods, w.RecordName())
+		}
+		return step
 	}
 	return nil
 }

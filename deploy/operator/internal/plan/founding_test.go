@@ -24,6 +24,16 @@ func TestAClusterIsFoundedOnlyOnce(t *testing.T) {
 	w.expect(t, Wait, "no leader")
 }
 
+func TestFewerVotersDuringTheFoundingAreExplained(t *testing.T) {
+	w := settled(1, 5)
+	w.setStage(0, state.Founding)
+	w.Shards[0].UUID, w.Record.Shards[0].UUID, w.leader().Role = "", "", "waiting"
+	w.crash(4)
+	w.expect(t, Wait, "c-4")
+	w.Spec.Voters = 3
+	w.expect(t, Wait, "all 5 founders")
+}
+
 func TestNoNodeRunsBeforeAllVolumesHaveTheSameRestore(t *testing.T) {
 	w, result := settled(1, 3), state.RestoreResult{UUID: "u", Data: "d"}
 	w.setStage(0, state.Restoring)
@@ -39,16 +49,17 @@ func TestNoNodeRunsBeforeAllVolumesHaveTheSameRestore(t *testing.T) {
 
 func TestOnlyASpecThatDescribesTheReleaseAdoptsIt(t *testing.T) {
 	for reason, change := range map[string]func(*api.Spec, *Release){
-		"":               func(*api.Spec, *Release) {},
-		"set adopt":      func(s *api.Spec, _ *Release) { s.Adopt = false },
-		"no StatefulSet": func(_ *api.Spec, r *Release) { r.Sets = nil },
-		"put it back":    func(s *api.Spec, r *Release) { s.Adopt, r.Sets = false, nil },
-		"2 shards":       func(s *api.Spec, _ *Release) { s.Shards = 1 },
-		"5 replicas":     func(s *api.Spec, _ *Release) { s.Voters = 3 },
-		"has backups":    func(_ *api.Spec, r *Release) { r.HasBackup = true },
-		"larger volumes": func(s *api.Spec, _ *Release) { s.Storage.Size = "1Gi" },
-		"in password":    func(s *api.Spec, _ *Release) { s.Password = nil },
-		"in tls":         func(s *api.Spec, _ *Release) { s.TLS = &api.TLS{} },
+		"":                 func(*api.Spec, *Release) {},
+		"set adopt":        func(s *api.Spec, _ *Release) { s.Adopt = false },
+		"no StatefulSet":   func(_ *api.Spec, r *Release) { r.Sets, r.IsFromChart = nil, true },
+		"data-c-shard-1-0": func(s *api.Spec, r *Release) { s.Shards, r.Sets = 1, nil },
+		"use their data":   func(s *api.Spec, r *Release) { s.Adopt, r.Sets = false, nil },
+		"2 shards":         func(s *api.Spec, _ *Release) { s.Shards = 1 },
+		"5 replicas":       func(s *api.Spec, _ *Release) { s.Voters = 3 },
+		"has backups":      func(_ *api.Spec, r *Release) { r.HasBackup = true },
+		"larger volumes":   func(s *api.Spec, _ *Release) { s.Storage.Size = "1Gi" },
+		"in password":      func(s *api.Spec, _ *Release) { s.Password = nil },
+		"in tls":           func(s *api.Spec, _ *Release) { s.TLS = &api.TLS{} },
 		"more memory": func(s *api.Spec, _ *Release) {
 			s.Resources.Limits = corev1.ResourceList{"memory": resource.MustParse("1Gi")}
 		},

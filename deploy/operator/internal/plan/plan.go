@@ -82,6 +82,15 @@ func Next(w *state.World) *Step {
 	return nil
 }
 
+// Retreat replaces Next while Kubernetes refuses an object, for example by a quota. The objects follow the record,
+// so an edit that was taken back must still reach it. It returns nil or a step that changes only the record.
+func Retreat(w *state.World) *Step {
+	if s := w.Shards[len(w.Shards)-1]; s.Number >= w.Spec.Shards && s.Stage == state.Founding && w.IsOutside(s) {
+		return enter(s, state.Retired)
+	}
+	return recordOptions(w)
+}
+
 type shardRule func(*state.World, *state.Shard) *Step
 
 func eachShard(r shardRule) rule { return func(w *state.World) *Step { return r.first(w, w.Shards) } }

@@ -54,7 +54,7 @@ func TestOnlyAPodThatSurelyRunsNoNodeGoesWithoutAsking(t *testing.T) {
 
 // If this value changes, a new version of the operator restarts all nodes.
 func TestTheRevisionIsStable(t *testing.T) {
-	if revision := settled(1, 3).Revision(); revision != "abcd8dd3c1eba88f" {
+	if revision := settled(1, 3).Revision(); revision != "2a9b00fd7a916510" {
 		t.Fatal(revision)
 	}
 }

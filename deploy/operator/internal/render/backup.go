@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"lockstep/operator/api"
 	"lockstep/operator/internal/state"
@@ -41,6 +42,8 @@ func (p *pod) useRepository(at api.Location) string {
 
 func backup(c *state.Cluster) *appsv1.Deployment {
 	p := newPod(c, "-backup", "backup")
+	// A new record has a new password, which reaches the variable only by a restart.
+	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RevisionAnnotation, state.Hash(c.Record.UserPassword))
 	repository := p.useRepository(c.Spec.Backup.Location)
 	p.set("LOCKSTEP_ADDR", c.Address(0, 0)+","+c.Address(0, 1)+","+c.Address(0, 2))
 	p.run("lockstep", "autobackup", repository)

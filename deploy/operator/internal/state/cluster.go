@@ -76,10 +76,10 @@ func (c *Cluster) Hosts() (hosts []string) {
 	return hosts
 }
 
-// Revision changes when the pods must restart. It covers the user's settings and not the rendered template,
+// Revision changes when the pods must restart. It covers their settings and not the rendered template,
 // so that a new version of the operator restarts no node.
 func (c *Cluster) Revision() string {
-	return Hash(c.Spec.Image, c.Spec.Resources, c.Spec.PodTemplate, c.Record.OptionRestarts)
+	return Hash(c.Spec.Image, c.Spec.Resources, c.Spec.PodTemplate, c.Record.OptionRestarts, c.Record.UserPassword)
 }
 
 // WantedOptions returns the options of the spec on top of those with which the cluster began.

@@ -42,6 +42,7 @@ const User = "lockstep-operator"
 // Record is all that the operator remembers. It is stored in a Secret that outlives the resource, as the volumes do.
 // A change of several steps is recorded before its first step, so that it survives a crash and an edit of the spec.
 type Record struct {
+	Serial    int    // counts how often it was stored
 	Instance  string // the label app.kubernetes.io/instance
 	ClassName string
 	Shards    []ShardRecord
