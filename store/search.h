@@ -45,23 +45,22 @@ uint64_t store_charged_memory(const struct store *store);
 /* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
  * limit. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
-/* Call this before a snapshot is loaded into `loading`, to index its keys as they arrive, within the limit of `store`.
- * Otherwise indexes are built when they are first needed. */
-void store_search_load_eagerly(struct store *loading, const struct store *store);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
-/* False: the read is a query whose index is not up to date, even after one more step of backfill. Executing it would
- * finish the backfill first. Allowed when store_read is. */
+/* False: the read is a query whose index is not up to date, or one that takes long and now runs ahead, in
+ * store_search_step. Executing it at once would hold up writes, and may exceed the budget. Allowed when store_read is.
+ */
 bool store_search_prepare(struct store *store, const struct store_request *read);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,
-    STORE_BACKFILL_ENDED /* that of one index; others may go on */
+    STORE_BACKFILL_ENDED /* for one index or query; others may go on */
 };
-/* About a millisecond of backfill. Indexes take turns. Allowed when store_read is. */
+/* About a millisecond of backfill or sweeping, and one of a query. They take turns. Allowed when store_read is. */
 enum store_backfill store_search_step(struct store *store);
-/* Compare some postings with their keys, for about 0.2 ms. A corrupt index is rebuilt. Not while work is paused. */
+/* Every 100 ms or so: free what is unused, and compare some postings with their keys, for about 0.2 ms. A corrupt index
+ * is rebuilt. Not while work is paused. */
 void store_search_verify(struct store *store);
 /* Why an index was last discarded, once; else NULL. Borrowed until the next call of the store. */
 const char *store_search_take_warning(struct store *store);

@@ -129,7 +129,6 @@ struct store {
     /* Indexes (store/search/catalog.h); not content */
     struct search_catalog *search; /* NULL: there are none */
     uint64_t search_limit_bytes;   /* see store_search_set_limit */
-    bool indexes_eagerly;          /* see store_search_load_eagerly */
     bool has_indexes_beneath;      /* of an overlay */
     struct known_count {
         uint64_t hash, count;

@@ -10,12 +10,13 @@
 #define FIELD_BYTES 72u
 #define TEXT_FACTOR 8u
 #define VALUE_FACTOR 2u
+#define NEW_WORDS_BYTES 512u /* in the dictionary */
 
 uint64_t store_charged_memory(const struct store *store)
 {
     uint64_t bytes = store->logical_bytes + store->others.logical_bytes;
     for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
-        bytes += store->search->indexes[i]->content.charged_bytes;
+        bytes += search_index_charged_bytes(store->search->indexes[i]);
     }
     return bytes;
 }
@@ -63,6 +64,7 @@ static uint64_t estimate(const struct search_definition *d, uint64_t n_keys, uin
         fixed += FIELD_BYTES + distance_stride(&d->fields[i]) * sizeof(float);
         factor = d->fields[i].type == SEARCH_TEXT ? TEXT_FACTOR : factor;
     }
+    fixed += factor == TEXT_FACTOR ? NEW_WORDS_BYTES : 0;
     return n_keys * fixed + factor * (bytes < n_keys * DRAFT_BYTES_MAX ? bytes : n_keys * DRAFT_BYTES_MAX);
 }
 

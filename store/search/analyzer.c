@@ -36,6 +36,9 @@ void analyzer_init(struct analyzer *a, const struct search_definition *d)
     }
     qsort(a->stop_words, n, sizeof *a->stop_words, compare_words);
     buffer_fini(&folded);
+    for (unsigned i = 0; i < d->n_fields; i++) {
+        a->unstemmed_fields |= (uint64_t)((d->fields[i].flags & SEARCH_NOSTEM) != 0) << i;
+    }
 }
 
 void analyzer_fini(struct analyzer *a)
@@ -161,7 +164,7 @@ static unsigned smaller(unsigned a, unsigned b)
     return a < b ? a : b;
 }
 
-bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits)
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, size_t *hopeless)
 {
     int32_t codes[ANALYZER_FUZZY_BYTES_MAX];
     unsigned row[ANALYZER_FUZZY_BYTES_MAX + 1], n = 0, best = 0;
@@ -172,8 +175,11 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits)
         codes[n] = next_code_point(pattern, &at);
         row[n + 1] = n + 1;
     }
-    for (size_t at = 0; at < word.iov_len && best <= edits;) {
+    size_t at = 0;
+    bool is_utf8 = true; /* otherwise the same bytes may begin other code points */
+    while (at < word.iov_len && best <= edits) {
         const int32_t code = next_code_point(word, &at);
+        is_utf8 = is_utf8 && code >= 0;
         unsigned diagonal = row[0]++;
         best = row[0];
         for (unsigned i = 0; i < n; i++) {
@@ -183,5 +189,6 @@ bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits)
             best = smaller(best, row[i + 1]);
         }
     }
+    *hopeless = best > edits && is_utf8 ? at : 0;
     return row[n] <= edits;
 }

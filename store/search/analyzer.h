@@ -9,6 +9,7 @@ struct analyzer {
     struct sb_stemmer *stemmer;
     struct iovec *stop_words; /* folded and sorted */
     unsigned n_stop_words;
+    uint64_t unstemmed_fields; /* a bit for each */
     struct arena arena;
 };
 
@@ -38,7 +39,8 @@ bool analyzer_is_stop_word(const struct analyzer *analyzer, struct iovec word);
 struct iovec analyzer_stem(const struct analyzer *analyzer, struct iovec word);
 
 #define ANALYZER_FUZZY_BYTES_MAX 128u
-/* True if the Levenshtein distance, in code points, is at most `edits`. `pattern` is within the limit above. */
-bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits);
+/* True if the Levenshtein distance, in code points, is at most `edits`. `pattern` is within the limit above.
+ * `*hopeless` is the length of a prefix of the word with which no near word begins, or 0. */
+bool analyzer_is_near(struct iovec pattern, struct iovec word, unsigned edits, size_t *hopeless);
 
 #endif

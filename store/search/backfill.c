@@ -1,27 +1,25 @@
 #include "store/search/backfill.h"
 
 #include "store/command.h"
+#include "store/search/pending.h"
 #include "store/search_shared.h"
 #include "store/keyspace/pause.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
+#define OVERSHOOT_PART 32u
 
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     store->search_limit_bytes = bytes;
 }
 
-void store_search_load_eagerly(struct store *loading, const struct store *store)
+/* An index that is built again may have been above the limit before, by the writes in flight. */
+static bool has_room(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
-    loading->indexes_eagerly = true;
-    loading->search_limit_bytes = store->search_limit_bytes;
-}
-
-static bool has_room(const struct store *store, uint64_t bytes)
-{
-    return store->search_limit_bytes == 0 || store_charged_memory(store) + bytes <= store->search_limit_bytes;
+    const uint64_t limit = store->search_limit_bytes;
+    return limit == 0 || store_charged_memory(store) + bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
 }
 
 double search_backfill_progress(const struct search_index *index)
@@ -32,27 +30,18 @@ double search_backfill_progress(const struct search_index *index)
 /* The margin keeps a replica at its limit from building the index again and again. */
 static void discard_if_full(struct store *store, struct search_index *index)
 {
-    if (index->content.charged_bytes == 0 || has_room(store, 0)) {
+    if (search_index_charged_bytes(index) == 0 || has_room(store, index, 0)) {
         return;
     }
     const double progress = search_backfill_progress(index);
-    index->needed_bytes = (uint64_t)(1.1 * (double)index->content.charged_bytes / (progress > 0.5 ? progress : 0.5));
+    index->needed_bytes =
+        (uint64_t)(1.1 * (double)search_index_charged_bytes(index) / (progress > 0.5 ? progress : 0.5));
     search_index_clear(index, store->memory);
     index->state = SEARCH_DISCARDED;
     search_fail(&store->search->warning,
-                "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, add "
-                "memory or drop an index: it is built again when there is room",
+                "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, raise "
+                "maxmemory or drop an index: it is built again when there is room",
                 SEARCH_QUOTED(search_index_name(index)));
-}
-
-void search_key_loaded(struct store *store, const struct key *key)
-{
-    search_key_changed(store, key_name(key), key, STORE_EVENT_RESTORE);
-    if (store->search != NULL && !has_room(store, 0)) {
-        for (unsigned i = 0; i < store->search->n; i++) {
-            discard_if_full(store, store->search->indexes[i]);
-        }
-    }
 }
 
 static const struct search_record *first_outdated(const struct store *store, const struct search_index *index)
@@ -66,7 +55,7 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
     if (index->state == SEARCH_READY) {
         return first_outdated(store, index) != NULL;
     }
-    return index->state != SEARCH_DISCARDED || has_room(store, index->needed_bytes);
+    return index->state != SEARCH_DISCARDED || has_room(store, index, index->needed_bytes);
 }
 
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
@@ -122,6 +111,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
             walk.work += KEYSPACE_WORK_KEY;
             discard_if_full(store, index);
+            index->is_new = index->is_new && index->state != SEARCH_READY;
         }
     }
 }
@@ -153,20 +143,34 @@ bool store_search_prepare(struct store *store, const struct store_request *read)
         return true;
     }
     search_backfill_step(store, index, PAUSE_EVERY);
-    return !search_backfill_is_due(store, index);
+    return !search_backfill_is_due(store, index) && (is_info || index->state != SEARCH_READY || read->argc < 3 ||
+                                                     pending_prepare(store, index, read->argv, read->argc));
 }
 
-enum store_backfill store_search_step(struct store *store)
+static enum store_backfill step_indexes(struct store *store)
 {
     struct search_catalog *catalog = store->search;
-    for (unsigned i = 0; catalog != NULL && i < catalog->n; i++) {
+    for (unsigned i = 0; i < catalog->n; i++) {
         struct search_index *index = catalog->indexes[catalog->next_built++ % catalog->n];
         if (search_backfill_is_due(store, index)) {
             search_backfill_step(store, index, BACKGROUND_WORK);
             return search_backfill_is_due(store, index) ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
         }
+        if (texts_need_sweep(&index->content.texts) && index->n_readers == 0) {
+            search_index_sweep(index, 2 * PAUSE_EVERY);
+            return STORE_BACKFILL_ENDED; /* no query waits for the sweep */
+        }
     }
     return STORE_BACKFILL_IDLE;
+}
+
+enum store_backfill store_search_step(struct store *store)
+{
+    if (store->search == NULL) {
+        return STORE_BACKFILL_IDLE;
+    }
+    const enum store_backfill indexes = step_indexes(store), queries = pending_step(store);
+    return indexes > queries ? indexes : queries;
 }
 
 const char *store_search_take_warning(struct store *store)

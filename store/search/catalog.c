@@ -7,6 +7,7 @@
 #include "store/plant.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
+#include "store/search/pending.h"
 #include "store/slots/table.h"
 
 static unsigned count_indexes(const struct store *store)
@@ -92,6 +93,7 @@ static void define(struct store *store, struct iovec name, struct iovec stored, 
         search_index_free(index, store->memory);
         return;
     }
+    index->is_new = true;
     text.revision = mutation_table(store, STORE_EVENT_SCRIPTS);
     script_texts_put(&store->scripts, &text);
     insert(store, index);
@@ -127,9 +129,6 @@ bool search_adopt(struct store *store, const struct script_text *text)
         search_index_free(index, store->memory);
         return false;
     }
-    if (store->indexes_eagerly && database_table(store, 0)->n_keys == 0) {
-        index->state = SEARCH_READY;
-    }
     insert(store, index);
     return true;
 }
@@ -147,6 +146,7 @@ static void forget(struct store *store, struct search_index *index)
     }
     catalog->n = n;
     script_texts_remove(&store->scripts, text_name(marked, search_index_name(index)));
+    pending_drop_all(catalog, index);
     search_index_free(index, store->memory);
     if (n == 0) {
         search_replace(store, NULL);
@@ -187,6 +187,7 @@ void search_drop_all(struct store *store)
 void search_replace(struct store *store, struct store *loaded)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
+        pending_drop_all(store->search, store->search->indexes[i]);
         search_index_free(store->search->indexes[i], store->memory);
     }
     free(store->search);
@@ -206,10 +207,10 @@ static void update(struct store *store, struct search_index *index, struct iovec
     }
     if (key == NULL || !search_arrives_in_pieces(store, key) ||
         !search_index_postpone(index, name, search_arrival(store))) {
-        const uint64_t charged = index->content.charged_bytes;
+        const uint64_t charged = search_index_charged_bytes(index);
         const uint64_t work = search_index_update(index, name, key, store->time_ms);
-        if (index->content.charged_bytes > charged) { /* an index can't reuse what keys have freed */
-            (void)memory_step(store->memory, 2 * (index->content.charged_bytes - charged));
+        if (search_index_charged_bytes(index) > charged) { /* an index can't reuse what keys have freed */
+            (void)memory_step(store->memory, 2 * (search_index_charged_bytes(index) - charged));
         }
         store->work += work;
         index->written_work += store->applying ? work : 0;

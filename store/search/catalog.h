@@ -9,8 +9,9 @@
 struct search_catalog {
     struct search_index *indexes[SEARCH_INDEXES_MAX]; /* in the order of their names */
     unsigned n;
-    uint64_t next_built, next_verified;
-    uint64_t idle_steps; /* that the verification skips, after a large document */
+    uint64_t next_built, next_verified, next_pending;
+    struct pending *pending; /* the newest first */
+    uint64_t idle_steps;     /* that the verification skips, after a large document */
     struct search_error warning, taken_warning;
 };
 

@@ -29,6 +29,11 @@ static unsigned gather_document(struct search_index *index, uint32_t id)
     }
     unsigned cost = memory_gather(c->nodes.memory, MEMORY_FIXED, term_span(c->records[id], c->records[id]->bytes),
                                   move_cb, &c->records[id]);
+    if (c->records[id]->n_words > 0) {
+        struct text *text = &c->texts.of[id];
+        cost +=
+            memory_gather(c->nodes.memory, MEMORY_FIXED, term_span(text->tokens, text->len), move_cb, &text->tokens);
+    }
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         if (c->vectors[i] != NULL && c->vectors[i][id].iov_len > 0) {
             cost +=
@@ -42,18 +47,21 @@ static unsigned gather_document(struct search_index *index, uint32_t id)
 static bool gather_index(struct search_index *index, struct compaction *pass, unsigned *budget)
 {
     struct search_content *c = &index->content;
-    struct node **const roots[] = {&c->names.root, &c->terms.root, &c->deadlines.root};
+    struct node **const roots[] = {&c->names.root, &c->terms.root, &c->deadlines.root, &c->texts.dictionary.terms.root};
 
     for (; pass->tree < sizeof roots / sizeof *roots; pass->tree++) {
         if (!nodes_gather(&c->nodes, roots[pass->tree], &pass->walk, budget)) {
             return false;
         }
     }
-    for (; pass->key<c->n_ids && * budget> 0; pass->key++) {
-        const unsigned cost = gather_document(index, (uint32_t)pass->key);
+    const uint64_t end = (uint64_t)c->n_ids + dictionary_end(&c->texts.dictionary) - 1;
+    for (; *budget > 0 && pass->key < end; pass->key++) {
+        const unsigned cost = pass->key < c->n_ids ? gather_document(index, (uint32_t)pass->key)
+                                                   : dictionary_gather(&c->texts.dictionary, c->nodes.memory,
+                                                                       (uint32_t)(pass->key - c->n_ids) + 1, move_cb);
         *budget -= cost < *budget ? cost : *budget;
     }
-    return pass->key >= c->n_ids;
+    return pass->key >= end;
 }
 
 bool search_gather(struct store *store, unsigned budget)

@@ -13,8 +13,6 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
 /* At the start of an entry, after its expiry: updates some records of expired keys and fields, more than writes can
  * outdate. The backfill does the rest between entries. May pause. */
 void search_follow_expiry(struct store *store);
-/* A key of the selected database has arrived from a snapshot. */
-void search_key_loaded(struct store *store, const struct key *key);
 /* All keys of database 0 go, without a call for each. */
 void search_keys_cleared(struct store *store);
 /* The store has another table of slots, in which a key may have another slot. */

@@ -20,8 +20,8 @@ void part_of_info(struct store *store, const struct search_index *index, struct 
 {
     const struct search_content *c = &index->content;
     struct buffer stored = {0};
-    uint64_t sums[SUMS] = {[SUM_POSTINGS] = c->terms.count,
-                           [SUM_BYTES] = c->charged_bytes,
+    uint64_t sums[SUMS] = {[SUM_POSTINGS] = c->terms.count + c->texts.n_postings,
+                           [SUM_BYTES] = search_index_charged_bytes(index),
                            [SUM_BUILDING] = index->state < SEARCH_READY,
                            [SUM_DISCARDED] = index->state == SEARCH_DISCARDED,
                            [SUM_PROGRESS] = (uint64_t)(search_backfill_progress(index) * PROGRESS_WHOLE)};

@@ -12,7 +12,7 @@ enum term_kind {
     TERM_VALUE, /* a tag, a word, a number, or a latitude and a longitude */
     TERM_STEM,  /* of a word, if the two differ. An empty one marks a missing field */
     TERM_SORT,  /* the sort key of a SORTABLE field */
-    TERM_SOURCE /* a hash of a text, to notice that it is unchanged. Has no posting */
+    TERM_KINDS
 };
 #define TERM_NUMBER_BYTES 8u
 
@@ -26,9 +26,9 @@ static inline uint8_t term_head_of(struct iovec term)
     return *(const uint8_t *)term.iov_base;
 }
 
-static inline bool term_has_posting(struct iovec term)
+static inline unsigned term_field(struct iovec term)
 {
-    return (term_head_of(term) & 3) != TERM_SOURCE;
+    return term_head_of(term) >> 2;
 }
 
 static inline struct iovec term_span(const void *bytes, size_t len)
@@ -50,6 +50,15 @@ static inline int term_compare(struct iovec a, struct iovec b)
         order = memcmp(a.iov_base, b.iov_base, len);
     }
     return order != 0 ? order : (a.iov_len > b.iov_len) - (a.iov_len < b.iov_len);
+}
+
+/* Changes a prefix, whose first byte is below 255, into the lowest string above all that begin with it. */
+static inline struct iovec term_successor(struct iovec prefix)
+{
+    while (++((uint8_t *)prefix.iov_base)[prefix.iov_len - 1] == 0) {
+        prefix.iov_len--;
+    }
+    return prefix;
 }
 
 /* An integer that sorts as the number does. Both zeros give the same one. */

@@ -2,9 +2,12 @@
  * postings, every record has its key, and every posting has its record. */
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
+#include "store/search/pending.h"
 
 #define RECORDS_PER_STEP 64u
 #define POSTINGS_PER_STEP 512u
+#define WORD_POSTINGS_PER_STEP 65536u
+#define KEPT_IDS 1024u
 
 struct check {
     struct search_index *index;
@@ -17,9 +20,9 @@ static const struct search_record *record_at(const struct search_content *c, uin
     return id < c->n_ids ? c->records[id] : NULL;
 }
 
-static bool agrees_with_draft(const struct search_index *index, uint32_t id)
+static bool agrees_with_draft(struct search_index *index, uint32_t id)
 {
-    const struct search_content *c = &index->content;
+    struct search_content *c = &index->content;
     const struct search_record *record = record_at(c, id), *fresh = index->draft.record;
     uint8_t due[TERM_NUMBER_BYTES];
 
@@ -29,12 +32,13 @@ static bool agrees_with_draft(const struct search_index *index, uint32_t id)
         (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, term_span(due, sizeof due), id));
     for (uint32_t i = 0; agrees && i < fresh->n_terms; i++) {
         const struct iovec term = search_record_term(fresh, i);
-        agrees = !term_has_posting(term) || postings_contain(&c->terms, term, id);
+        agrees = postings_contain(&c->terms, term, id);
     }
     for (unsigned i = 0; agrees && i < index->definition.n_fields; i++) {
         agrees = c->vectors[i] == NULL || term_compare(c->vectors[i][id], index->draft.vectors[i]) == 0;
     }
-    return agrees;
+    return agrees && id_set_has(&c->live, id) != fresh->has_failed &&
+           (c->texts.of == NULL || texts_agree(&c->texts, id, buffer_bytes(&index->draft.words)));
 }
 
 static bool check_key_cb(void *ctx, struct key *key)
@@ -48,7 +52,7 @@ static bool check_key_cb(void *ctx, struct key *key)
         const bool is_there = search_index_find(index, key_name(key), &id);
         const bool belongs = search_draft_make(&index->draft, key, check->time_ms, NULL);
         check->is_sound = check->is_sound && is_there == belongs && (!belongs || agrees_with_draft(index, id));
-        check->work += 2 * index->draft.work;
+        check->work += 4 * index->draft.work;
         search_draft_trim(&index->draft);
     }
     return check->work < PAUSE_EVERY;
@@ -94,11 +98,50 @@ static bool check_postings(struct search_index *index)
     return true;
 }
 
+/* Each document has its postings, so a word has no others if their number is right. */
+static bool check_words(struct search_catalog *catalog, struct search_index *index)
+{
+    const struct dictionary *d = &index->content.texts.dictionary;
+    bool is_sound = true;
+    uint64_t n_read = 0;
+
+    for (; n_read < POSTINGS_PER_STEP && d->terms.count > 0 && is_sound; n_read++) {
+        const struct word *word = dictionary_word(d, (uint32_t)(index->verified_word++ % (dictionary_end(d) - 1)) + 1);
+        struct word_reader r;
+        uint32_t n = 0;
+        for (uint32_t from = 0; word != NULL && word_list_seek(&word->list, from, &r); from = r.posting.id + 1) {
+            for (; word_reader_next(&r); n_read++) {
+                n += id_set_has(&index->content.live, r.posting.id);
+            }
+            if (r.posting.id < from) {
+                return false;
+            }
+        }
+        is_sound = word == NULL || word->is_stop || n == word->n_documents;
+    }
+    catalog->idle_steps += n_read / WORD_POSTINGS_PER_STEP;
+    return is_sound;
+}
+
+/* An index that has lost all its documents gives back its arrays, too. */
+static void give_back(struct store *store, struct search_index *index)
+{
+    search_index_sweep(index, 0);
+    if (index->state == SEARCH_READY && index->content.names.count == 0 && index->content.n_ids > KEPT_IDS) {
+        search_index_clear(index, store->memory);
+        index->state = SEARCH_READY;
+    }
+}
+
 void store_search_verify(struct store *store)
 {
     struct search_catalog *catalog = store->search;
     if (catalog == NULL) {
         return;
+    }
+    pending_tick(catalog);
+    for (unsigned i = 0; i < catalog->n; i++) {
+        give_back(store, catalog->indexes[i]);
     }
     if (catalog->idle_steps > 0) {
         catalog->idle_steps--;
@@ -109,7 +152,8 @@ void store_search_verify(struct store *store)
         search_index_postponed(index, 0) != NULL) {
         return;
     }
-    if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index)) {
+    if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index) ||
+        !check_words(catalog, index)) {
         search_index_clear(index, store->memory);
         search_fail(&catalog->warning,
                     "the index %.*s disagreed with its keys, and is being rebuilt. Test this machine's memory, and "

@@ -328,7 +328,6 @@ static bool key_link(struct store_loader *loader, const struct ahead *ahead)
     store->key_digests += ahead->digest;
     mutation_count(store, key, 1);
     ledger_marks_note(store, key);
-    search_key_loaded(store, key);
     if (store->slots != NULL && ahead->database != DATABASE_RECEIPTS) {
         slots_count(store, key, digest_checksum(NULL, key, ahead->digest), 1);
     }

@@ -16,13 +16,10 @@ __attribute__((format(printf, 2, 3))) static const char *say(struct probe *probe
     return probe_script(probe, line);
 }
 
-static void reload(struct probe *probe, bool is_eager)
+static void reload(struct probe *probe)
 {
     struct bytes stream = snapshot_all(probe->store);
     struct store *loaded = probe_store(42);
-    if (is_eager) {
-        store_search_load_eagerly(loaded, probe->store);
-    }
     ck_assert_int_eq(load_into(loaded, &stream, 1000, stream.len, NULL), STORE_OK);
     store_replace(probe->store, loaded);
     bytes_fini(&stream);

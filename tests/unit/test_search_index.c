@@ -61,7 +61,9 @@ START_TEST(backfill_takes_steps_and_changes_no_content)
     backfill();
     ck_assert(is_ready());
     expect_part(say(&probe, "FT.INFO i"), "+num_docs :1000");
-    reload(&probe, true);
+    reload(&probe);
+    ck_assert(!is_ready()); /* the keys are served first */
+    backfill();
     ck_assert(is_ready());
     ck_assert_uint_eq(store_digest(probe.store), digest);
     ck_assert_uint_eq(store_memory(probe.store), memory);
@@ -98,7 +100,7 @@ START_TEST(index_without_room_is_discarded_until_there_is_some)
     fill(1000);
     store_search_set_limit(probe.store, store_memory(probe.store) + 50000);
     if (_i == 1) {
-        reload(&probe, true);
+        reload(&probe);
     }
     backfill();
     expect_part(store_search_take_warning(probe.store), "the index i does not fit");
@@ -167,7 +169,8 @@ static void write_article(unsigned i, bool is_json)
 
 static uint64_t n_postings(void)
 {
-    return search_catalog_find(probe.store, arg_of("i"))->content.terms.count;
+    const struct search_content *c = &search_catalog_find(probe.store, arg_of("i"))->content;
+    return c->terms.count + c->texts.n_postings + c->texts.n_unswept;
 }
 
 /* Also does what a leader may do in a pause. */
@@ -190,9 +193,12 @@ static const struct {
                {"HPEXPIRE", "5 FIELDS 2 t n", false, 0},
                {"HPEXPIRE", "5 FIELDS 1 t", false, ARTICLES}};
 
-static void write_expiring_articles(int ending)
+static void write_expiring_articles(int ending, const char *type)
 {
-    say(&probe, endings[ending].is_json ? "FT.CREATE i ON JSON SCHEMA $.t AS t TEXT" : CREATE);
+    say(&probe,
+        endings[ending].is_json ? "FT.CREATE i ON JSON SCHEMA $.t AS t %s"
+                                : "FT.CREATE i SCHEMA n NUMERIC SORTABLE t %s",
+        type);
     backfill();
     for (unsigned i = 0; i < ARTICLES; i++) {
         write_article(i, endings[ending].is_json);
@@ -202,7 +208,7 @@ static void write_expiring_articles(int ending)
 
 START_TEST(expiry_leaves_postings_to_the_backfill_and_to_writes)
 {
-    write_expiring_articles(_i);
+    write_expiring_articles(_i, "TAG SEPARATOR ,");
     const uint64_t full = n_postings();
     uint64_t before = full;
     store_set_policy(probe.store, STORE_VOLATILE_TTL);
@@ -226,28 +232,55 @@ START_TEST(large_document_expires_in_steps_and_may_return_meanwhile)
     const struct iovec write[] = {arg_of("HSET"), arg_of("k0"), arg_of("t"), {text, sizeof text - 1}};
 
     for (size_t i = 0; i < WORDS; i++) {
-        (void)snprintf(text + 7 * i, 8, "w%05zu ", i);
+        (void)snprintf(text + 7 * i, 8, "w%05zu,", i);
     }
-    fill(1);
+    say(&probe, "HSET k0 n 0 c c0; FT.CREATE i SCHEMA n NUMERIC SORTABLE c TAG t %s", _i < 2 ? "TAG" : "TEXT");
     probe_execute(&probe, write, 4);
     backfill();
-    say(&probe, _i == 0 ? "PEXPIRE k0 5" : "HPEXPIRE k0 5 FIELDS 1 t");
+    say(&probe, _i % 2 == 0 ? "PEXPIRE k0 5" : "HPEXPIRE k0 5 FIELDS 1 t");
     keyspace_advance(probe.store, probe.time_ms += 5, 1);
-    ck_assert_int_eq(store_search_step(probe.store), STORE_BACKFILL_BUSY);
+    for (unsigned i = 0; i < (_i < 2 ? 1 : 2); i++) { /* words are marked, and then swept */
+        ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
+    }
     ck_assert(n_postings() > WORDS / 2 && n_postings() < WORDS);
     search_catalog_find(probe.store, arg_of("i"))->written_work = 0;
     probe_execute(&probe, write, 4);
-    ck_assert_uint_eq(n_postings(), _i == 0 ? WORDS : WORDS + 3);
-    ck_assert_str_eq(say(&probe, "FT.SEARCH i w00000,w29999 NOCONTENT"), "*2 :1 $k0");
+    ck_assert_uint_eq(n_postings(), _i % 2 == 0 ? WORDS : WORDS + 3);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i %s NOCONTENT", _i < 2 ? "@t:{w00000}@t:{w29999}" : "w00000,w29999"),
+                     "*2 :1 $k0");
     say(&probe, "DEL k0");
+    backfill();
     ck_assert_uint_eq(n_postings(), 0);
+}
+END_TEST
+
+START_TEST(deleted_words_are_swept_and_their_memory_goes_back)
+{
+    struct store_footprint full, empty;
+    fill(20000);
+    backfill();
+    const struct search_index *index = search_catalog_find(probe.store, arg_of("i"));
+    store_footprint(probe.store, &full);
+    for (unsigned i = 1; i < 20000; i++) {
+        say(&probe, "DEL k%u", i);
+    }
+    ck_assert_uint_eq(index->content.texts.n_unswept, UINT64_C(2) * 19999);
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i w7|word NOCONTENT"), "*2 :1 $k0");
+    backfill();
+    ck_assert_uint_eq(index->content.texts.dictionary.terms.count, 2);
+    say(&probe, "DEL k0");
+    store_search_verify(probe.store);
+    store_footprint(probe.store, &empty);
+    ck_assert_uint_eq(search_index_array_bytes(index), 0);
+    ck_assert_uint_lt(empty.bytes, full.bytes / 4);
+    ck_assert_str_eq(say(&probe, "HSET k1 t word; FT.SEARCH i word NOCONTENT"), "*2 :1 $k1");
 }
 END_TEST
 
 START_TEST(deletes_pause_between_documents)
 {
     char names[ARTICLES * 5] = "";
-    write_expiring_articles(_i);
+    write_expiring_articles(_i, "TAG SEPARATOR ,");
     for (unsigned i = 0; i < ARTICLES; i++) {
         append_text(names, sizeof names, " k%u", i);
     }
@@ -269,7 +302,7 @@ START_TEST(replies_do_not_depend_on_what_is_reclaimed)
     for (unsigned i = 0; i < 3; i++) {
         teardown();
         setup();
-        write_expiring_articles(_i % 4);
+        write_expiring_articles(_i % 4, "TEXT");
         say(&probe, "HSET knew t new; JSON.SET kjson $ {\"t\":\"new\"}");
         keyspace_advance(probe.store, probe.time_ms + 5, i * ARTICLES / 2);
         const char *reply = say(&probe, "%s", reads[_i / 4]);
@@ -294,6 +327,12 @@ START_TEST(corruption_is_found_and_repaired)
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 7, false);
     } else if (_i == 1) {
         postings_set(&c->nodes, &c->terms, search_record_term(c->records[7], 0), 8, true);
+    } else if (_i >= 5) { /* a word loses a posting, or gains one */
+        const uint32_t number = dictionary_find(&c->texts.dictionary, arg_of("\bw7"));
+        uint32_t id;
+        ck_assert(search_index_find(index, arg_of(_i == 5 ? "k7" : "k8"), &id));
+        word_list_set(&dictionary_word(&c->texts.dictionary, number)->list, c->nodes.memory,
+                      (struct word_posting){id, _i == 6});
     } else if (_i == 2) {
         search_index_update(index, arg_of("k7"), NULL, 0);
     } else {
@@ -305,7 +344,7 @@ START_TEST(corruption_is_found_and_repaired)
         store_search_verify(probe.store);
     }
     expect_part(store_search_take_warning(probe.store), "disagreed");
-    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=0 LIMIT 0 0"), _i < 3 ? "*1 :200" : "*1 :199");
+    ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=0 LIMIT 0 0"), _i < 3 || _i >= 5 ? "*1 :200" : "*1 :199");
 }
 END_TEST
 
@@ -355,19 +394,6 @@ START_TEST(hidden_keys_cost_no_budget)
     ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=500 NOCONTENT SORTBY n LIMIT 0 1"), "*2 :1500 $k{a}500");
     ck_assert_str_eq(say(&probe, "FT.SEARCH i @n>=1999 NOCONTENT"), "*2 :1 $k{a}1999");
     expect_part(say(&probe, "FT.INFO i"), "+hash_indexing_failures :1 ");
-}
-END_TEST
-
-START_TEST(hopeless_query_fails_before_its_first_pause)
-{
-    unsigned left = 1;
-    fill(5000);
-    backfill();
-    say(&probe, "lockstep.settings always " STORE_SEARCH_BUDGET " number 200");
-    probe.store->work = 0;
-    store_set_pause(probe.store, &(struct store_pause){interrupt_cb, &left});
-    expect_part(say(&probe, "FT.SEARCH i word"), "work budget");
-    expect_part(say(&probe, "FT.SEARCH i -w7"), "work budget");
 }
 END_TEST
 
@@ -530,14 +556,14 @@ int main(void)
     tcase_add_test(tcase, budget_stops_scans_but_not_ordered_reads);
     tcase_add_test(tcase, queries_can_pause_and_be_given_up);
     tcase_add_loop_test(tcase, expiry_leaves_postings_to_the_backfill_and_to_writes, 0, 4);
-    tcase_add_loop_test(tcase, large_document_expires_in_steps_and_may_return_meanwhile, 0, 2);
+    tcase_add_loop_test(tcase, large_document_expires_in_steps_and_may_return_meanwhile, 0, 4);
+    tcase_add_test(tcase, deleted_words_are_swept_and_their_memory_goes_back);
     tcase_add_loop_test(tcase, deletes_pause_between_documents, 0, 2);
     tcase_add_loop_test(tcase, replies_do_not_depend_on_what_is_reclaimed, 0, 16);
-    tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 5);
+    tcase_add_loop_test(tcase, corruption_is_found_and_repaired, 0, 7);
     tcase_add_test(tcase, invalid_documents_are_counted_until_they_change);
     tcase_add_test(tcase, keys_of_other_shards_are_hidden);
     tcase_add_test(tcase, hidden_keys_cost_no_budget);
-    tcase_add_test(tcase, hopeless_query_fails_before_its_first_pause);
     tcase_add_test(tcase, group_does_not_answer_alone_for_keys_that_it_gave_away);
     tcase_add_test(tcase, partial_result_says_which_keys_it_lacks);
     tcase_add_test(tcase, documents_are_deleted_in_name_order);

@@ -322,7 +322,7 @@ START_TEST(queries_equal_scans)
             create_index(probe);
             say(probe, "FT.INFO i"); /* begins the backfill */
         } else if (what == 192) {
-            reload(probe, pick(2));
+            reload(probe);
         } else {
             store_search_verify(probe->store);
             ck_assert_pstr_eq(store_search_take_warning(probe->store), NULL);

@@ -6,6 +6,7 @@
 #include "store/search/backfill.h"
 #include "store/search/hidden.h"
 #include "store/search/part.h"
+#include "store/search/pending.h"
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 
@@ -139,22 +140,12 @@ void cmd_ft_dropindex(struct store_call *call)
 
 /* --- Reads -------------------------------------------------------------------------------------------------------- */
 
-static void search(struct store_call *call, bool is_alone)
+static void reply_rows(struct store_call *call, struct query *query, bool is_alone)
 {
-    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
     struct reply_record part;
-    struct query query;
 
-    if (index == NULL) {
-        return;
-    }
     reply_record_init(&part);
-    if (query_init(&query, call->store, index, call->argv, call->argc) &&
-        (!search_backfill_finish(call->store, index) || index->state != SEARCH_READY)) {
-        search_fail(&query.error,
-                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index");
-    }
-    if (search_ok(&query.error) && part_of_query(&query, is_alone, &part)) {
+    if (search_ok(&query->error) && part_of_query(query, is_alone, &part)) {
         struct reply_reader reader = {part.data, part.len};
         if (is_alone) {
             store_search_merge(&reader, 1, call->reply);
@@ -162,10 +153,35 @@ static void search(struct store_call *call, bool is_alone)
             reply_play(&reader, call->reply);
         }
     } else if (!call->store->given_up) {
-        reply_error(call, "%s", query.error.text);
+        reply_error(call, "%s", query->error.text);
     }
-    query_fini(&query);
     reply_record_fini(&part);
+}
+
+static void search(struct store_call *call, bool is_alone)
+{
+    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
+    struct query own;
+
+    if (index == NULL) {
+        return;
+    }
+    const bool is_ready = index->state == SEARCH_READY && search_backfill_finish(call->store, index);
+    struct query *prepared = is_ready ? pending_take(call->store, index, call->argv, call->argc) : NULL;
+    if (prepared != NULL) {
+        reply_rows(call, prepared, is_alone);
+        pending_give_back(prepared);
+        return;
+    }
+    if (query_init(&own, call->store, index, call->argv, call->argc) &&
+        (!search_backfill_finish(call->store, index) || index->state != SEARCH_READY)) {
+        search_fail(&own.error,
+                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index "
+                    "(this one is %.*s)",
+                    SEARCH_QUOTED(search_index_name(index)));
+    }
+    reply_rows(call, &own, is_alone);
+    query_fini(&own);
 }
 
 void cmd_ft_search(struct store_call *call)

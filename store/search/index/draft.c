@@ -10,11 +10,11 @@
 
 #define KEPT_BYTES ((size_t)128 * 1024)
 #define WORK_TERM 2048u
+#define WORK_WORD_BYTE 64u
 
 /* A term whose bytes follow those of the one before it. Its address is set when all terms are there. */
 struct draft_term {
     struct iovec bytes;
-    uint32_t count;
 };
 
 static size_t count_terms(const struct search_draft *d)
@@ -24,22 +24,22 @@ static size_t count_terms(const struct search_draft *d)
 
 static bool fits(const struct search_draft *d)
 {
-    return d->read_bytes <= DRAFT_BYTES_MAX && d->n_occurrences <= DRAFT_TERMS_MAX;
+    return d->read_bytes <= DRAFT_BYTES_MAX && count_terms(d) <= DRAFT_TERMS_MAX &&
+           d->n_indexed_words <= DRAFT_TERMS_MAX;
 }
 
-static void add_term(struct search_draft *d, uint8_t head, struct iovec value, uint32_t count)
+static void add_term(struct search_draft *d, uint8_t head, struct iovec value)
 {
-    const struct draft_term term = {.bytes.iov_len = 1 + value.iov_len, .count = count};
+    const struct draft_term term = {.bytes.iov_len = 1 + value.iov_len};
     buffer_add(&d->terms, term_span(&term, sizeof term));
     buffer_add(&d->bytes, term_span(&head, 1));
     buffer_add(&d->bytes, value);
-    d->n_occurrences += count;
 }
 
 static void add_value(struct search_draft *d, const struct search_field *field, struct iovec value)
 {
     if (value.iov_len > 0 || (field->flags & SEARCH_INDEXEMPTY) != 0) {
-        add_term(d, term_head(field->number, TERM_VALUE), value, 1);
+        add_term(d, term_head(field->number, TERM_VALUE), value);
     }
 }
 
@@ -77,7 +77,8 @@ static bool add_number(struct search_draft *d, const struct search_field *field,
     return true;
 }
 
-static bool add_words(struct search_draft *d, const struct search_field *field, struct search_source *s)
+/* split_texts comes to the words later, if the hash has changed. */
+static bool add_text(struct search_draft *d, const struct search_field *field, struct search_source *s)
 {
     if (s->kind != JSON_STRING) {
         return false;
@@ -85,14 +86,7 @@ static bool add_words(struct search_draft *d, const struct search_field *field, 
     if (s->text.iov_len == 0) {
         add_value(d, field, s->text);
     }
-    for (struct iovec text = s->text; fits(d) && analyzer_next(d->analyzer, &text, &d->word); d->n_words++) {
-        const struct iovec word = buffer_bytes(&d->word);
-        const struct iovec stem = (field->flags & SEARCH_NOSTEM) != 0 ? word : analyzer_stem(d->analyzer, word);
-        add_value(d, field, word);
-        if (!arg_equal(stem, word)) {
-            add_term(d, term_head(field->number, TERM_STEM), stem, 1);
-        }
-    }
+    d->text_hash = XXH3_64bits_withSeed(s->text.iov_base, s->text.iov_len, d->text_hash + field->number);
     return true;
 }
 
@@ -143,13 +137,13 @@ static bool add_values(struct search_draft *d, const struct search_field *field,
     static bool (*const add[])(struct search_draft *, const struct search_field *,
                                struct search_source *) = {[SEARCH_TAG] = add_tags,
                                                           [SEARCH_NUMERIC] = add_number,
-                                                          [SEARCH_TEXT] = add_words,
+                                                          [SEARCH_TEXT] = add_text,
                                                           [SEARCH_GEO] = add_point,
                                                           [SEARCH_VECTOR] = add_vector};
     const bool is_vector = field->type == SEARCH_VECTOR;
 
     if (!search_source_select(s, &field->location, !is_vector) && (field->flags & SEARCH_INDEXMISSING) != 0) {
-        add_term(d, term_head(field->number, TERM_STEM), arg_of(""), 1);
+        add_term(d, term_head(field->number, TERM_STEM), arg_of(""));
     }
     while (fits(d) && search_source_next(s)) {
         d->read_bytes += is_vector ? distance_stride(field) * sizeof(float) : s->text.iov_len;
@@ -160,61 +154,63 @@ static bool add_values(struct search_draft *d, const struct search_field *field,
     return true;
 }
 
-static void copy_words(struct search_draft *d, const struct search_field *field, const struct search_record *old)
+static void check_size(struct search_draft *d, const struct search_field *field, const struct search_source *s)
 {
-    const uint8_t words = term_head(field->number, TERM_VALUE), beyond = term_head(field->number, TERM_SORT);
-    const uint32_t end = search_record_rank(old, term_span(&beyond, 1));
-
-    for (uint32_t i = search_record_rank(old, term_span(&words, 1)); i < end; i++) {
-        const struct iovec term = search_record_term(old, i);
-        const uint32_t count = search_record_terms(old)[i].count;
-        add_term(d, term_head_of(term), term_value(term), count);
-        d->n_words += term_head_of(term) == words && term.iov_len > 1 ? count : 0;
-    }
-}
-
-static bool add_text(struct search_draft *d, const struct search_field *field, struct search_source *s,
-                     const struct search_record *old)
-{
-    uint8_t source[1 + TERM_NUMBER_BYTES] = {term_head(field->number, TERM_SOURCE)};
-    uint64_t hash = d->seed + search_source_select(s, &field->location, true);
-    size_t bytes = 0;
-
-    while (search_source_next(s) && (bytes += s->text.iov_len) <= DRAFT_BYTES_MAX) {
-        hash = XXH3_64bits_withSeed(s->text.iov_base, s->text.iov_len, hash + s->kind);
-    }
-    term_store(source + 1, hash);
-    bool is_text = true;
-    if (old != NULL && search_record_has(old, term_span(source, sizeof source))) {
-        d->read_bytes += bytes;
-        copy_words(d, field, old);
-    } else {
-        const uint64_t work_left = s->json.work_left;
-        s->json.work_left = JSON_WORK_MAX; /* the second reading is free, so that no limit depends on `old` */
-        is_text = add_values(d, field, s);
-        s->json.work_left = work_left;
-    }
-    add_term(d, source[0], term_span(source + 1, TERM_NUMBER_BYTES), 1);
-    return is_text;
-}
-
-static void add_field(struct search_draft *d, const struct search_field *field, struct search_source *s,
-                      const struct search_record *old)
-{
-    const bool is_valid = (field->flags & SEARCH_NOINDEX) != 0 ||
-                          (field->type == SEARCH_TEXT ? add_text(d, field, s, old) : add_values(d, field, s));
-
-    if ((field->flags & SEARCH_SORTABLE) != 0 && search_source_sort_key(s, field, &d->word)) {
-        add_term(d, term_head(field->number, TERM_SORT), buffer_bytes(&d->word), 1);
-    }
     if (s->json.status == JSON_NO_MEMORY) {
         memory_exhausted(DRAFT_BYTES_MAX);
     }
     if (s->json.status != JSON_OK || !fits(d)) {
         search_fail(&d->failure, "Too much data to index at field `%.*s`", SEARCH_QUOTED(field->name));
-    } else if (!is_valid) {
+    }
+}
+
+static void add_field(struct search_draft *d, const struct search_field *field, struct search_source *s)
+{
+    const bool is_valid = (field->flags & SEARCH_NOINDEX) != 0 || add_values(d, field, s);
+
+    if ((field->flags & SEARCH_SORTABLE) != 0 && search_source_sort_key(s, field, &d->word)) {
+        add_term(d, term_head(field->number, TERM_SORT), buffer_bytes(&d->word));
+    }
+    check_size(d, field, s);
+    if (!is_valid) {
         search_fail(&d->failure, "Invalid %s value in field `%.*s`", search_type_names[field->type],
                     SEARCH_QUOTED(field->name));
+    }
+}
+
+/* --- Words -------------------------------------------------------------------------------------------------------- */
+
+/* Only a long text can reach the limit, so only its stop words are looked up. */
+static void split_text(struct search_draft *d, const struct search_field *field, struct iovec text)
+{
+    const uint32_t n_before = d->n_words;
+
+    for (; fits(d) && analyzer_next_any(&text, &d->word); d->n_words++) {
+        buffer_add_number(&d->words, 1 + d->word.len);
+        buffer_add_fixed(&d->words, term_head(field->number, TERM_VALUE), 1);
+        buffer_add(&d->words, buffer_bytes(&d->word));
+        d->n_indexed_words +=
+            d->read_bytes > DRAFT_TERMS_MAX && !analyzer_is_stop_word(d->analyzer, buffer_bytes(&d->word));
+    }
+    if (d->n_words > n_before) {
+        buffer_add_number(&d->words, 0);
+    }
+}
+
+static void split_texts(struct search_draft *d, struct search_source *s)
+{
+    const struct search_field *fields = d->definition->fields;
+
+    s->json.work_left = JSON_WORK_MAX; /* the second reading is free, so that no limit depends on the old record */
+    for (const struct search_field *field = fields; field < fields + d->definition->n_fields; field++) {
+        if (field->type != SEARCH_TEXT || (field->flags & SEARCH_NOINDEX) != 0) {
+            continue;
+        }
+        (void)search_source_select(s, &field->location, true);
+        while (search_source_next(s)) {
+            split_text(d, field, s->text);
+        }
+        check_size(d, field, s);
     }
 }
 
@@ -241,9 +237,7 @@ static uint32_t sort_terms(struct search_draft *d)
         qsort(terms, n, sizeof *terms, compare_terms);
     }
     for (size_t i = 0; i < n; i++) {
-        if (left > 0 && arg_equal(terms[left - 1].bytes, terms[i].bytes)) {
-            terms[left - 1].count += terms[i].count;
-        } else {
+        if (left == 0 || !arg_equal(terms[left - 1].bytes, terms[i].bytes)) {
             terms[left++] = terms[i];
         }
     }
@@ -265,9 +259,10 @@ static void write_record(struct search_draft *d, struct iovec name, uint64_t due
     for (uint32_t i = 0; i < n; i++) {
         memcpy(block + begin + end, terms[i].bytes.iov_base, terms[i].bytes.iov_len);
         end += (uint32_t)terms[i].bytes.iov_len;
-        ends[i] = (struct search_record_term){.end = end, .count = terms[i].count};
+        ends[i] = (struct search_record_term){.end = end};
     }
     *record = (struct search_record){.due_ms = due_ms,
+                                     .text_hash = has_failed ? 0 : d->text_hash,
                                      .bytes = (uint32_t)((begin + end + 7) / 8 * 8),
                                      .n_terms = n,
                                      .n_words = has_failed ? 0 : d->n_words,
@@ -290,28 +285,39 @@ bool search_draft_make(struct search_draft *d, const struct key *key, uint64_t t
     if (key_type(key) != definition->type || !search_source_open(&source, key, time_ms)) {
         return false;
     }
-    d->terms.len = d->bytes.len = d->floats.len = d->read_bytes = 0;
-    d->n_words = d->n_occurrences = 0;
+    d->words.len = d->terms.len = d->bytes.len = d->floats.len = d->read_bytes = 0;
+    d->n_words = d->n_indexed_words = 0;
+    d->text_hash = d->seed;
     d->failure.text[0] = '\0';
     for (unsigned i = 0; i < definition->n_fields && search_ok(&d->failure); i++) {
         d->vectors[i].iov_len = 0;
-        add_field(d, &definition->fields[i], &source, old);
+        add_field(d, &definition->fields[i], &source);
     }
-    write_record(d, key_name(key), source.due_ms);
     d->work = search_source_work(&source) + 8 * d->read_bytes + WORK_TERM * (count_terms(d) + definition->n_fields);
+    d->has_new_words = old == NULL || old->has_failed || old->text_hash != d->text_hash || !search_ok(&d->failure);
+    if (!d->has_new_words) {
+        d->n_words = old->n_words;
+    } else if (search_ok(&d->failure)) {
+        split_texts(d, &source);
+        d->work += WORK_WORD_BYTE * d->words.len;
+    }
+    d->words.len = search_ok(&d->failure) ? d->words.len : 0;
+    write_record(d, key_name(key), source.due_ms);
     search_source_fini(&source);
     return true;
 }
 
 void search_draft_trim(struct search_draft *d)
 {
-    if (d->terms.capacity + d->floats.capacity + d->word.capacity + d->block.capacity > KEPT_BYTES) {
+    if (d->words.capacity + d->terms.capacity + d->floats.capacity + d->word.capacity + d->block.capacity >
+        KEPT_BYTES) {
         search_draft_fini(d);
     }
 }
 
 void search_draft_fini(struct search_draft *d)
 {
+    buffer_fini(&d->words);
     buffer_fini(&d->terms);
     buffer_fini(&d->bytes);
     buffer_fini(&d->floats);

@@ -1,5 +1,5 @@
-/* Inside store/search/: derives from one key all that an index keeps of it: a record, and vectors. Changes no index,
- * and never pauses. Ends the process when memory is exhausted. */
+/* Inside store/search/: derives from one key all that an index keeps of it: a record, words and vectors. Changes no
+ * index, and never pauses. Ends the process when memory is exhausted. */
 #ifndef LOCKSTEP_STORE_SEARCH_INDEX_DRAFT_H
 #define LOCKSTEP_STORE_SEARCH_INDEX_DRAFT_H
 
@@ -9,7 +9,7 @@
 
 /* A key with more in its indexed fields is not indexed: these limits bound the time that a write takes. */
 #define DRAFT_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define DRAFT_TERMS_MAX 262144u
+#define DRAFT_TERMS_MAX 262144u /* words, and as many other values */
 
 /* Starts as zeros, except for the first three members. */
 struct search_draft {
@@ -18,16 +18,19 @@ struct search_draft {
     uint64_t seed; /* secret, so that no client can make a changed text look unchanged */
     /* Results, until the next call */
     const struct search_record *record;
+    bool has_new_words;
+    struct buffer words; /* then their terms, each with its length in front. An empty one ends a value */
     struct iovec vectors[SEARCH_FIELDS_MAX]; /* by field; prepared as in distance.h */
     struct search_error failure;             /* why the record has failed */
     uint64_t work;                           /* in the units of keyspace_goes_on */
     /* private */
     size_t read_bytes;
-    uint32_t n_words, n_occurrences;
+    uint64_t text_hash;
+    uint32_t n_words, n_indexed_words;
     struct buffer terms, bytes, floats, word, block;
 };
 
-/* `old` is the key's record so far, from which the terms of unchanged texts are copied; NULL allowed. False: the key
+/* `old` is the key's record so far, so that unchanged texts are not split again; NULL allowed. False: the key
  * has expired, or is of another type. */
 bool search_draft_make(struct search_draft *draft, const struct key *key, uint64_t time_ms,
                        const struct search_record *old);

@@ -9,6 +9,7 @@
 
 #define WORK_POSTING 4096u
 #define STRIPPED_TERMS_MAX 8192u /* at a time: some milliseconds */
+#define WORD_CHARGE 5u           /* for its token, and its share of the postings */
 /* Above all deadlines. A postponed record is due at this time plus the id of its move. */
 #define POSTPONED_MS (UINT64_C(1) << 63)
 
@@ -44,6 +45,11 @@ void search_index_clear(struct search_index *index, struct memory *heir)
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         free(c->vectors[i]);
     }
+    for (struct search_watch *watch = index->watches; watch != NULL; watch = watch->next) {
+        watch->is_cleared = true;
+    }
+    texts_fini(&c->texts);
+    id_set_fini(&c->live);
     free(c->records);
     free(c->slots);
     free(c->free_ids);
@@ -61,12 +67,28 @@ void search_index_free(struct search_index *index, struct memory *heir)
     free(index);
 }
 
+void search_index_watch(struct search_index *index, struct search_watch *watch)
+{
+    *watch = (struct search_watch){.next = index->watches};
+    index->watches = watch;
+}
+
+void search_index_unwatch(struct search_index *index, struct search_watch *watch)
+{
+    struct search_watch **link = &index->watches;
+    while (*link != watch) {
+        link = &(*link)->next;
+    }
+    *link = watch->next;
+    id_set_fini(&watch->changed);
+}
+
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
 static void grow_arrays(struct search_index *index)
 {
     struct search_content *c = &index->content;
-    assert(c->capacity < UINT32_MAX / 2);
+    assert(c->capacity < UINT32_MAX / 4);
     c->capacity += c->capacity / 2 + 16;
     c->records = resize(c->records, c->capacity * sizeof *c->records);
     c->slots = resize(c->slots, c->capacity * sizeof *c->slots);
@@ -74,6 +96,8 @@ static void grow_arrays(struct search_index *index)
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         if (index->definition.fields[i].type == SEARCH_VECTOR) {
             c->vectors[i] = resize(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
+        } else if (index->definition.fields[i].type == SEARCH_TEXT) {
+            c->texts.of = resize(c->texts.of, c->capacity * sizeof *c->texts.of);
         }
     }
     if (c->nodes.memory == NULL) {
@@ -94,6 +118,9 @@ static uint32_t take_id(struct search_index *index)
         if (c->vectors[i] != NULL) {
             c->vectors[i][c->n_ids] = (struct iovec){0};
         }
+    }
+    if (c->texts.of != NULL) {
+        c->texts.of[c->n_ids] = (struct text){0};
     }
     c->records[c->n_ids] = NULL;
     return c->n_ids++;
@@ -150,7 +177,7 @@ const struct search_record *search_index_postponed(const struct search_index *in
 uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 {
     const struct search_content *c = &index->content;
-    uint64_t bytes = 2 * (uint64_t)c->records[id]->bytes;
+    uint64_t bytes = 2 * (uint64_t)c->records[id]->bytes + WORD_CHARGE * (uint64_t)c->records[id]->n_words;
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         bytes += c->vectors[i] != NULL ? sizeof(struct iovec) + c->vectors[i][id].iov_len : 0;
     }
@@ -160,11 +187,12 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_content *c = &index->content;
-    uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids;
+    uint64_t each =
+        sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids + (c->texts.of != NULL ? sizeof *c->texts.of : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
     }
-    return each * c->capacity;
+    return each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
 }
 
 /* `by` is 1 or -1. */
@@ -174,7 +202,6 @@ static void count(struct search_index *index, uint32_t id, uint64_t by)
     const struct search_record *record = c->records[id];
     if (record != NULL) {
         *(record->has_failed ? &c->n_failed : &c->n_documents) += by;
-        c->n_words += by * record->n_words;
         c->charged_bytes += by * search_index_charge(index, id);
     }
 }
@@ -193,7 +220,7 @@ static uint64_t update_terms(struct search_content *c, uint32_t id, const struct
         const struct iovec term = order < 0 ? search_record_term(old, i) : search_record_term(new, j);
         const bool is_stripped = id == c->stripped_id && i >= c->stripped_from && i < c->stripped_to;
         const bool was_there = order <= 0 && !is_stripped, is_there = order >= 0;
-        if (was_there != is_there && term_has_posting(term)) {
+        if (was_there != is_there) {
             postings_set(&c->nodes, &c->terms, term, id, is_there);
             n++;
         }
@@ -255,7 +282,7 @@ static struct iovec replace_block(struct memory *memory, struct iovec old, struc
     return (struct iovec){memcpy(block, new.iov_base, new.iov_len), new.iov_len};
 }
 
-/* `draft` NULL: the id gets nothing. Returns the number of changed postings. */
+/* `draft` NULL: the id gets nothing. Leaves the words alone, and returns the work. */
 static uint64_t replace(struct search_index *index, uint32_t id, const struct search_draft *draft)
 {
     static const struct search_record none = {.due_ms = KEYSPACE_NO_DEADLINE};
@@ -277,7 +304,12 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
         }
     }
     count(index, id, 1);
-    return n;
+    (void)id_set_put(&c->live, id, draft != NULL && !new->has_failed);
+    for (struct search_watch *watch = index->watches; watch != NULL; watch = watch->next) {
+        watch->n_changes += !id_set_has(&watch->changed, id);
+        (void)id_set_put(&watch->changed, id, true);
+    }
+    return n * WORK_POSTING;
 }
 
 uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
@@ -306,31 +338,75 @@ uint64_t search_index_strip(struct search_index *index, struct iovec name, const
     return (uint64_t)n * WORK_POSTING;
 }
 
-uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
+void search_index_sweep(struct search_index *index, uint64_t work)
 {
     struct search_content *c = &index->content;
-    struct search_draft *draft = &index->draft;
-    uint32_t id = 0;
-    const bool was_there = search_index_find(index, name, &id);
-    const bool is_there = key != NULL && search_draft_make(draft, key, time_ms, was_there ? c->records[id] : NULL);
+    uint32_t id;
 
-    if (!was_there && !is_there) {
-        return WORK_POSTING;
+    for (uint64_t done = 0; done < work && texts_need_sweep(&c->texts);) {
+        if (texts_sweep(&c->texts, &c->nodes, &id, &done)) {
+            c->free_ids[c->n_free++] = id;
+        }
     }
-    if (was_there != is_there) {
-        id = was_there ? id : take_id(index);
-        c->slots[id] = 0;
-        postings_set(&c->nodes, &c->names, name_term(index, name), id, is_there);
+    if (c->nodes.memory != NULL) {
+        (void)nodes_step(&c->nodes, STORE_GIVE_BACK_NODES);
+        (void)memory_step(c->nodes.memory, STORE_GIVE_BACK_BYTES);
     }
-    if (!is_there) {
+}
+
+static uint64_t remove_document(struct search_index *index, uint32_t id)
+{
+    struct search_content *c = &index->content;
+    uint64_t work = WORK_POSTING;
+
+    postings_set(&c->nodes, &c->names, name_term(index, search_record_name(c->records[id])), id, false);
+    if (c->records[id]->n_words > 0) {
+        work += texts_delete(&c->texts, &c->nodes, id);
+    } else {
         c->free_ids[c->n_free++] = id;
-    } else if (draft->record->has_failed) {
+    }
+    return work + replace(index, id, NULL);
+}
+
+/* `id` ID_NONE: the document is new. */
+static uint64_t put_draft(struct search_index *index, uint32_t id)
+{
+    struct search_content *c = &index->content;
+    const struct search_draft *draft = &index->draft;
+    const struct iovec name = search_record_name(draft->record);
+    uint64_t work = WORK_POSTING + draft->work;
+
+    if (id == ID_NONE) {
+        id = take_id(index);
+        c->slots[id] = 0;
+        postings_set(&c->nodes, &c->names, name_term(index, name), id, true);
+    }
+    if (draft->record->has_failed) {
         index->last_failure = draft->failure;
         (void)snprintf(index->last_failed_key, sizeof index->last_failed_key, "%.*s", SEARCH_QUOTED(name));
     }
-    const uint64_t n_postings = 2 + replace(index, id, is_there ? draft : NULL);
-    search_draft_trim(draft);
-    (void)nodes_step(&c->nodes, STORE_GIVE_BACK_NODES);
-    (void)memory_step(c->nodes.memory, STORE_GIVE_BACK_BYTES);
-    return n_postings * WORK_POSTING + (is_there ? draft->work : 0);
+    if (draft->has_new_words && c->texts.of != NULL) {
+        work += texts_set(&c->texts, &c->nodes, &index->analyzer, id, buffer_bytes(&draft->words));
+    }
+    return work + replace(index, id, draft);
+}
+
+/* A document that loses many words gets a new id, and leaves them to the sweep. Each write sweeps for as long as it has
+ * worked, so that writes can't outrun the sweep. */
+uint64_t search_index_update(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms)
+{
+    struct search_content *c = &index->content;
+    uint32_t id = ID_NONE;
+    const struct search_record *old = search_index_find(index, name, &id) ? c->records[id] : NULL;
+    const bool is_there = key != NULL && search_draft_make(&index->draft, key, time_ms, old);
+    uint64_t work = WORK_POSTING;
+
+    if (old != NULL && (!is_there || old->n_words > index->draft.record->n_words + STRIPPED_TERMS_MAX)) {
+        work += remove_document(index, id);
+        id = ID_NONE;
+    }
+    const uint64_t written = is_there ? put_draft(index, id) : 0, swept = texts_need_sweep(&c->texts) ? written : 0;
+    search_draft_trim(&index->draft);
+    search_index_sweep(index, swept);
+    return work + written + swept;
 }

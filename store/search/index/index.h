@@ -5,7 +5,9 @@
 #define LOCKSTEP_STORE_SEARCH_INDEX_INDEX_H
 
 #include "store/search/index/draft.h"
+#include "store/search/index/id_set.h"
 #include "store/search/index/postings.h"
+#include "store/search/text/texts.h"
 
 /*   UNBUILT --> BUILDING --> READY
  *    ^   ^         | out of memory  | corrupt
@@ -23,9 +25,11 @@ enum search_state {
 struct search_content {
     struct nodes nodes;
     struct tree names;     /* postings of key names */
-    struct tree terms;     /* postings of terms */
+    struct tree terms;     /* postings of terms, except words */
     struct tree deadlines; /* postings of the records' due times */
-    /* By id. Records of free ids are NULL, and have no vectors. */
+    struct texts texts;
+    struct id_set live; /* the ids of documents */
+    /* By id. Records of free and deleted ids are NULL, and have no vectors. */
     struct search_record **records;
     struct iovec *vectors[SEARCH_FIELDS_MAX]; /* of VECTOR fields */
     uint16_t *slots;                          /* a cache for hidden.h: the slot of the key plus 1, or 0 */
@@ -33,8 +37,16 @@ struct search_content {
     uint32_t n_ids, n_free, capacity;
     /* These terms of one record have lost their postings by search_index_strip. An empty range: none have. */
     uint32_t stripped_id, stripped_from, stripped_to;
-    uint64_t n_documents, n_failed, n_words;
+    uint64_t n_documents, n_failed;
     uint64_t charged_bytes; /* the sum of search_index_charge */
+};
+
+/* What has happened to an index since search_index_watch. */
+struct search_watch {
+    struct id_set changed;
+    uint32_t n_changes;
+    bool is_cleared;
+    struct search_watch *next; /* private */
 };
 
 struct search_index {
@@ -46,7 +58,10 @@ struct search_index {
     uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
     uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
     uint64_t written_work; /* of updates by writes, since search_follow_expiry */
-    uint64_t verified_id, verified_rank;
+    uint64_t verified_id, verified_rank, verified_word;
+    bool is_new;        /* a command has created it, and it has never been ready */
+    unsigned n_readers; /* queries that are paused, and may point into postings */
+    struct search_watch *watches;
     struct search_error last_failure;
     char last_failed_key[65];
 };
@@ -68,6 +83,11 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
 /* Does a part of that in advance, if a large record loses terms. The update must follow before a query or verification.
  * Returns the work; 0: the update comes next. */
 uint64_t search_index_strip(struct search_index *index, struct iovec name, const struct key *key, uint64_t time_ms);
+/* Removes postings of deleted documents, for about `work`. Nobody may be reading the index. */
+void search_index_sweep(struct search_index *index, uint64_t work);
+/* Borrows the watch until search_index_unwatch. */
+void search_index_watch(struct search_index *index, struct search_watch *watch);
+void search_index_unwatch(struct search_index *index, struct search_watch *watch);
 /* The index covers this name. */
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */
@@ -80,6 +100,11 @@ bool search_index_postpone(struct search_index *index, struct iovec name, uint64
 const struct search_record *search_index_postponed(const struct search_index *index, uint64_t move);
 /* What a key counts against maxmemory: near its real cost, but a function of the key alone. */
 uint64_t search_index_charge(const struct search_index *index, uint32_t id);
+/* The same for all keys, and for the dictionary. */
+static inline uint64_t search_index_charged_bytes(const struct search_index *index)
+{
+    return index->content.charged_bytes + index->content.texts.charged_bytes;
+}
 /* The memory of the arrays by id. */
 uint64_t search_index_array_bytes(const struct search_index *index);
 

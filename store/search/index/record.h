@@ -1,23 +1,23 @@
-/* Inside store/search/: a record of the forward index. It is one block with the name of a key and its sorted terms, and
- * holds no pointers. Pure. */
+/* Inside store/search/: a record of the forward index. It is one block with the name of a key and its sorted terms,
+ * except words. Holds no pointers. Pure. */
 #ifndef LOCKSTEP_STORE_SEARCH_INDEX_RECORD_H
 #define LOCKSTEP_STORE_SEARCH_INDEX_RECORD_H
 
 #include "store/search/term.h"
 
 struct search_record {
-    uint64_t due_ms; /* when expiry may change it */
-    uint32_t bytes;  /* of the block; a multiple of 8 */
+    uint64_t due_ms;    /* when expiry may change it */
+    uint64_t text_hash; /* of all TEXT fields, to notice that they are unchanged */
+    uint32_t bytes;     /* of the block; a multiple of 8 */
     uint32_t n_terms;
-    uint32_t n_words; /* in all TEXT fields */
+    uint32_t n_words; /* in all TEXT fields, with stop words */
     uint32_t name_len : 31;
     uint32_t has_failed : 1; /* the key can't be indexed: it has no terms, and no query finds it */
     /* Then the name, n_terms of struct search_record_term, and the bytes of the terms. */
 };
 
 struct search_record_term {
-    uint32_t end;   /* offset in the bytes of the terms */
-    uint32_t count; /* occurrences */
+    uint32_t end; /* offset in the bytes of the terms */
 };
 
 static inline struct iovec search_record_name(const struct search_record *record)

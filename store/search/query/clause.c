@@ -58,17 +58,6 @@ static struct iovec make_term(struct query *q, uint8_t head, struct iovec value)
     return (struct iovec){bytes, value.iov_len + 1};
 }
 
-/* The lowest string above all that begin with `prefix`, whose first byte is below 255. */
-static struct iovec successor(struct query *q, struct iovec prefix)
-{
-    struct iovec next = arena_copy(&q->arena, prefix);
-    uint8_t *bytes = next.iov_base;
-    while (++bytes[next.iov_len - 1] == 0) {
-        next.iov_len--;
-    }
-    return next;
-}
-
 static struct clause *string_clause(struct query *q, const struct search_field *field, enum term_kind kind,
                                     const struct clause_string *s)
 {
@@ -79,8 +68,8 @@ static struct clause *string_clause(struct query *q, const struct search_field *
     if (s->kind > CLAUSE_RANGE) {
         clause->low.iov_len = 1;
     }
-    clause->high =
-        s->kind == CLAUSE_TERM ? term_span(clause->low.iov_base, clause->low.iov_len + 1) : successor(q, clause->low);
+    clause->high = s->kind == CLAUSE_TERM ? term_span(clause->low.iov_base, clause->low.iov_len + 1)
+                                          : term_successor(arena_copy(&q->arena, clause->low));
     clause->has_score = field->type == SEARCH_TEXT && s->text.iov_len > 0;
     return clause;
 }
@@ -144,19 +133,26 @@ struct clause *clause_word(struct query *q, uint64_t fields, const struct clause
     return any != NULL ? any : clause_not(q, clause_all(q));
 }
 
-struct iovec clause_phrase_text(struct query *q, struct iovec text, bool has_stop_words)
+static bool next_part(struct query *q, const struct clause_phrase *phrase, struct iovec *rest)
 {
-    const struct iovec zero = term_span("", 1);
-    q->text.len = 0;
-    buffer_add(&q->text, zero);
-    if (query_spend(q, 20 * text.iov_len)) {
-        while (has_stop_words ? analyzer_next_any(&text, &q->word)
-                              : analyzer_next(&q->index->analyzer, &text, &q->word)) {
-            buffer_add(&q->text, buffer_bytes(&q->word));
-            buffer_add(&q->text, zero);
-        }
+    return phrase->has_stop_words ? analyzer_next_any(rest, &q->word)
+                                  : analyzer_next(&q->index->analyzer, rest, &q->word);
+}
+
+static struct clause *word_order(struct query *q, const struct search_field *field, const struct clause_phrase *phrase,
+                                 unsigned n)
+{
+    struct clause *order = clause_new(q, CLAUSE_PHRASE, field);
+    struct iovec rest = phrase->text;
+
+    order->has_stop_words = phrase->has_stop_words;
+    order->parts = arena_alloc(&q->arena, n * sizeof *order->parts);
+    for (; order->n_parts < n && next_part(q, phrase, &rest); order->n_parts++) {
+        order->parts[order->n_parts].term = make_term(q, term_head(field->number, TERM_VALUE), buffer_bytes(&q->word));
     }
-    return buffer_bytes(&q->text);
+    order->parts[0].has_star_before = phrase->has_star_before;
+    order->parts[n - 1].has_star_after = phrase->has_star_after;
+    return order;
 }
 
 /* The words that have postings. An affix may be part of a stop word, which has none. */
@@ -175,10 +171,14 @@ static struct clause *whole_words(struct query *q, const struct search_field *fi
 
 struct clause *clause_phrase(struct query *q, uint64_t fields, const struct clause_phrase *phrase)
 {
-    const struct iovec words = arena_copy(&q->arena, clause_phrase_text(q, phrase->text, phrase->has_stop_words));
     struct clause *any = NULL;
+    unsigned n = 0;
 
-    if (words.iov_len == 1) {
+    (void)query_spend(q, 20 * phrase->text.iov_len);
+    for (struct iovec rest = phrase->text; search_ok(&q->error) && next_part(q, phrase, &rest);) {
+        n++;
+    }
+    if (n == 0) {
         return NULL;
     }
     for (const struct search_field *field;
@@ -186,11 +186,7 @@ struct clause *clause_phrase(struct query *q, uint64_t fields, const struct clau
         struct clause *all = whole_words(q, field, phrase);
         if ((field->flags & SEARCH_NOINDEX) == 0 &&
             (phrase->has_stop_words || (all != NULL && all->kind == CLAUSE_AND))) {
-            struct clause *order = clause_new(q, CLAUSE_PHRASE, field);
-            order->pattern = term_span((const char *)words.iov_base + phrase->has_star_before,
-                                       words.iov_len - phrase->has_star_before - phrase->has_star_after);
-            order->has_stop_words = phrase->has_stop_words;
-            all = clause_join(q, CLAUSE_AND, all, order);
+            all = clause_join(q, CLAUSE_AND, all, word_order(q, field, phrase, n));
         }
         any = clause_join(q, CLAUSE_OR, any, all);
     }

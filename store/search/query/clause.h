@@ -25,8 +25,6 @@ struct clause_phrase {
 /* These two look in the TEXT fields among the bits of `fields`. */
 struct clause *clause_word(struct query *query, uint64_t fields, const struct clause_string *word);
 struct clause *clause_phrase(struct query *query, uint64_t fields, const struct clause_phrase *phrase);
-/* The words of a text, each between two zero bytes, in the query's `text`. */
-struct iovec clause_phrase_text(struct query *query, struct iovec text, bool has_stop_words);
 
 /* Numbers whose term_rank is at least `low`, and below `high`. */
 struct clause *clause_numbers(struct query *query, const struct search_field *field, uint64_t low, uint64_t high);

@@ -1,13 +1,9 @@
 #include "store/search/query/match.h"
 
-#include <float.h>
 #include <math.h>
 
 #include "store/levels.h"
-#include "store/search/query/clause.h"
-
-#define BM25_K1 1.2
-#define BM25_B 0.75
+#include "store/search/query/phrase.h"
 
 /* The C library decides all but the points next to the border, where its rounding could differ between replicas. */
 static bool is_in_circle(struct query *q, const struct clause *clause, const uint8_t *value)
@@ -30,6 +26,25 @@ static bool contains(struct iovec text, struct iovec part)
     return memmem(text.iov_base, text.iov_len, part.iov_base, part.iov_len) != NULL;
 }
 
+bool match_fuzzy(struct query *q, const struct clause *clause, struct iovec term, size_t *hopeless)
+{
+    const size_t len = clause->pattern.iov_len;
+    const bool is_near = analyzer_is_near(clause->pattern, term_value(term), (unsigned)clause->radius, hopeless);
+
+    *hopeless += *hopeless > 0; /* the head of the term */
+    return query_spend(q, 60 + len * len) && is_near;
+}
+
+const struct word *match_resolve(const struct query *q, struct word_ref *ref, struct iovec term)
+{
+    const struct dictionary *d = &q->index->content.texts.dictionary;
+
+    if (ref->version != d->version) {
+        *ref = (struct word_ref){d->version, dictionary_find(d, term)};
+    }
+    return ref->number != 0 ? dictionary_word(d, ref->number) : NULL;
+}
+
 bool match_term(struct query *q, const struct clause *clause, struct iovec term)
 {
     const struct iovec value = term_value(term), pattern = clause->pattern;
@@ -42,7 +57,7 @@ bool match_term(struct query *q, const struct clause *clause, struct iovec term)
     case CLAUSE_INFIX:
         return query_spend(q, 30 + value.iov_len) && contains(value, pattern);
     case CLAUSE_FUZZY:
-        return query_spend(q, 60 + len * len) && analyzer_is_near(pattern, value, (unsigned)clause->radius);
+        return match_fuzzy(q, clause, term, &(size_t){0});
     case CLAUSE_GEO:
         return query_spend(q, 80) && is_in_circle(q, clause, value.iov_base);
     default:
@@ -66,98 +81,63 @@ bool match_distance(struct query *q, const struct clause *clause, uint32_t id, u
     return query_spend(q, 10 + n / 3) && n > 0;
 }
 
-static bool match_phrase(struct query *q, const struct clause *clause, const struct search_record *record)
+static bool match_record(struct query *q, const struct clause *clause, const struct search_record *record)
 {
-    bool found = false;
-    if (query_open(q, record)) {
-        (void)search_source_select(&q->source, &clause->field->location, true);
-        while (!found && search_source_next(&q->source)) {
-            found = contains(clause_phrase_text(q, q->source.text, clause->has_stop_words), clause->pattern);
-        }
-        query_close(q);
-    }
-    return found;
-}
-
-static bool match_terms(struct query *q, struct clause *clause, const struct search_record *record)
-{
-    const struct search_content *c = &q->index->content;
-    uint64_t count = 0;
-
-    if (clause->estimate == 0 || !query_spend(q, record->n_terms < 16 ? 40 : 150)) {
-        return false;
-    }
-    for (uint32_t i = search_record_rank(record, clause->low); i < record->n_terms; i++) {
+    (void)query_spend(q, record->n_terms < 16 ? 40 : 150);
+    for (uint32_t i = search_record_rank(record, clause->low); i < record->n_terms && query_spend(q, 10); i++) {
         const struct iovec term = search_record_term(record, i);
         if (term_compare(term, clause->high) >= 0) {
-            break;
+            return false;
         }
-        count += match_term(q, clause, term) ? search_record_terms(record)[i].count : 0;
-        if ((count > 0 && (!clause->has_score || clause->kind == CLAUSE_TERM)) || !query_spend(q, 10)) {
-            break;
+        if (match_term(q, clause, term)) {
+            return true;
         }
     }
-    if (count > 0 && clause->has_score && c->n_words > 0) {
-        const double frequency = (double)count * clause->field->weight;
-        const double length = (double)record->n_words * (double)c->n_documents / (double)c->n_words;
-        clause->score = q->index->definition.score * clause->idf * frequency * (BM25_K1 + 1) /
-                        (frequency + BM25_K1 * (1 - BM25_B + BM25_B * length));
-    }
-    return count > 0;
+    return false;
 }
 
-static bool match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_t ahead_id)
+static uint32_t match_tokens(struct query *q, const struct clause *clause, uint32_t id)
 {
-    const struct search_record *record = q->index->content.records[id];
+    const struct texts *texts = &q->index->content.texts;
+    const struct text *text = &texts->of[id];
+    uint32_t count = 0;
+
+    for (const uint8_t *at = text->tokens; text->len > 0 && at < text->tokens + text->len && query_spend(q, 30);) {
+        const uint32_t token = word_take_varint(&at);
+        if (token != 0 && (token & 1) == 0) {
+            const struct iovec term = word_term(dictionary_word(&texts->dictionary, token / 2));
+            count += term_compare(term, clause->low) >= 0 && term_compare(term, clause->high) < 0 &&
+                     match_term(q, clause, term);
+        }
+    }
+    return count;
+}
+
+uint32_t match_leaf(struct query *q, struct clause *clause, uint32_t id, uint32_t ahead_id)
+{
     float distance;
 
     switch (clause->kind) {
     case CLAUSE_ALL:
-        return true;
+        return 1;
     case CLAUSE_PHRASE:
-        return match_phrase(q, clause, record);
+        return phrase_matches(q, clause, id);
     case CLAUSE_VECTOR:
         return match_distance(q, clause, id, ahead_id, &distance) && (double)distance <= clause->radius;
     default:
-        return match_terms(q, clause, record);
+        return clause_is_word(clause) ? match_tokens(q, clause, id)
+                                      : match_record(q, clause, q->index->content.records[id]);
     }
 }
 
-/* Gives a clause's result to its parent. True: the parent needs its right operand, too. */
-static bool pass_up(const struct clause *clause)
+void match_prefetch(const struct query *q, const struct clause *clause, uint32_t id)
 {
-    struct clause *parent = clause->parent;
-    if (clause == parent->right) {
-        parent->matches = clause->matches || (parent->kind == CLAUSE_OR && parent->matches);
-        parent->score += clause->score;
-        return false;
-    }
-    parent->matches = clause->matches != (parent->kind == CLAUSE_NOT);
-    parent->score = clause->score;
-    return parent->kind == CLAUSE_AND ? clause->matches
-                                      : parent->kind == CLAUSE_OR && (!clause->matches || parent->right->has_score);
-}
+    const struct search_content *c = &q->index->content;
 
-static void weigh(struct clause *clause)
-{
-    const double score = clause->matches ? clause->score * clause->weight : 0;
-    clause->score = score < (double)FLT_MAX ? score : (double)FLT_MAX;
-}
-
-bool match_document(struct query *q, uint32_t id, uint32_t ahead_id, const struct clause *proven)
-{
-    uint64_t steps = 1;
-    for (struct clause *clause = q->root;; clause = clause->parent->right) {
-        for (; clause->left != NULL && clause != proven; steps++) {
-            clause = clause->left;
-        }
-        clause->score = 0;
-        clause->matches = clause == proven || match_leaf(q, clause, id, ahead_id);
-        for (weigh(clause); clause->parent != NULL && !pass_up(clause); weigh(clause)) {
-            clause = clause->parent;
-        }
-        if (clause->parent == NULL) {
-            return query_spend(q, QUERY_CLAUSE_NS * steps) && clause->matches;
-        }
+    if (clause->kind == CLAUSE_PHRASE || clause_is_word(clause)) {
+        __builtin_prefetch(c->texts.of[id].tokens);
+    } else if (clause->kind != CLAUSE_VECTOR) {
+        __builtin_prefetch(c->records[id]);
+        __builtin_prefetch((const void *)((uintptr_t)c->records[id] + 64));
     }
 }

@@ -1,4 +1,4 @@
-/* Inside store/search/: decides whether one document matches a query, mostly from its record. All work counts against
+/* Inside store/search/: decides whether one document matches a clause, without postings. All work counts against
  * the query's budget, and results are meaningless once the query has failed. */
 #ifndef LOCKSTEP_STORE_SEARCH_QUERY_MATCH_H
 #define LOCKSTEP_STORE_SEARCH_QUERY_MATCH_H
@@ -7,9 +7,15 @@
 
 /* True if a clause accepts this term from its range. */
 bool match_term(struct query *query, const struct clause *clause, struct iovec term);
+/* The same for a fuzzy word. No term that begins with its first `*hopeless` bytes matches, unless that is 0. */
+bool match_fuzzy(struct query *query, const struct clause *clause, struct iovec term, size_t *hopeless);
+/* Looks the term up again if the dictionary has changed. NULL: it is not there. */
+const struct word *match_resolve(const struct query *query, struct word_ref *ref, struct iovec term);
 /* The distance of the document's nearest vector. The vectors of `ahead_id` are prefetched. False: it has none. */
 bool match_distance(struct query *query, const struct clause *clause, uint32_t id, uint32_t ahead_id, float *distance);
-/* Leaves the document's score in the root clause. `proven` is a clause that is known to match, or NULL. */
-bool match_document(struct query *query, uint32_t id, uint32_t ahead_id, const struct clause *proven);
+/* 0: no match. For words, how often they occur, without those that only share a stem. */
+uint32_t match_leaf(struct query *query, struct clause *clause, uint32_t id, uint32_t ahead_id);
+/* Fetches ahead what that will read. */
+void match_prefetch(const struct query *query, const struct clause *clause, uint32_t id);
 
 #endif

@@ -1,22 +1,17 @@
-/* Inside store/search/: finds a superset of a query's matches from its postings. Of each intersection it reads only the
- * operand with the fewest postings, which the counted tree tells in logarithmic time. */
+/* Inside store/search/: decides how each clause is checked. A word has postings in the order of ids, which windows
+ * (window.h) read as they go. A clause with many terms has its ids *collected* beforehand, unless other clauses leave
+ * so few candidates that checking their records is cheaper. */
 #ifndef LOCKSTEP_STORE_SEARCH_QUERY_PLAN_H
 #define LOCKSTEP_STORE_SEARCH_QUERY_PLAN_H
 
 #include "store/search/query/query.h"
 
-struct candidates {
-    uint32_t *ids; /* ascending. NULL: all ids below `n`, also free and hidden ones, and those of failed records */
-    uint32_t n;
-    const struct clause *proven; /* a clause without a score that all of them match, or NULL */
-};
-
-/* Fills in the plan of all clauses. The query has a root. */
+/* Estimates all clauses, and notes the statistics for scores. The query has a root. */
 void plan_estimate(struct query *query);
-/* The number of matches of a root that is `*`, or has one posting for each match. Leaving out hidden keys takes time,
- * but none of the budget: a move of slots must not make queries fail. */
+/* Collects ids. False: the slice is over; call it again. */
+bool plan_collect(struct query *query);
+/* The number of matches of a root that is `*`, or has one pair for each match. Leaving out hidden keys takes time, but
+ * none of the budget: a move of slots must not make queries fail. */
 uint64_t plan_count(struct query *query);
-/* Gives `ids`: free(). After a failure there are no candidates. */
-struct candidates plan_candidates(struct query *query);
 
 #endif

@@ -1,10 +1,11 @@
 #include "store/search/query/query.h"
 
-#include "store/keyspace/pause.h"
+#include <stdlib.h>
+
 #include "store/search/query/parse.h"
+#include "store/search/query/select.h"
 
 #define LIST_MAX 4096u
-#define WORK_PER_NS 8u
 #define OPEN_NS 300u
 
 int64_t query_budget_ns(const struct store *store)
@@ -14,21 +15,18 @@ int64_t query_budget_ns(const struct store *store)
     return 1000 * (int64_t)(us < UINT32_MAX ? us : UINT32_MAX);
 }
 
-bool query_spend(struct query *q, uint64_t ns)
+void query_interrupt(struct query *q)
 {
-    q->budget_ns -= (int64_t)ns;
     if (q->budget_ns < 0) {
         search_fail(&q->error, "ERR the query exceeds its work budget: make it more selective, ask for fewer results, "
                                "or raise " STORE_SEARCH_BUDGET);
-    } else if (!pause_after(q->store, ns * WORK_PER_NS)) {
+        return;
+    }
+    q->index->n_readers++;
+    if (!pause_ask(q->store)) {
         search_fail(&q->error, "ERR the query was cancelled");
     }
-    return search_ok(&q->error);
-}
-
-bool query_expect(struct query *q, uint64_t ns)
-{
-    return query_spend(q, (int64_t)ns > q->budget_ns ? ns : 0);
+    q->index->n_readers--;
 }
 
 bool query_open(struct query *q, const struct search_record *record)
@@ -46,7 +44,7 @@ void query_close(struct query *q)
     if (q->source.json.status != JSON_OK) {
         search_fail(&q->error, "%s", json_status_text(q->source.json.status));
     }
-    (void)query_spend(q, search_source_work(&q->source) / WORK_PER_NS);
+    (void)query_spend(q, search_source_work(&q->source) / QUERY_WORK_PER_NS);
 }
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
@@ -161,16 +159,20 @@ static void resolve_columns(struct query *q)
     }
 }
 
-bool query_init(struct query *q, struct store *store, const struct search_index *index, const struct iovec *argv,
+bool query_init(struct query *q, struct store *store, struct search_index *index, const struct iovec *argv,
                 unsigned argc)
 {
-    *q = (struct query){.store = store,
-                        .index = index,
-                        .budget_ns = query_budget_ns(store),
-                        .dialect = 1,
-                        .limit = 10,
-                        .has_content = true,
-                        .text_fields = UINT64_MAX};
+    *q = (struct query){.store = store, .index = index};
+    return query_read(q, argv, argc);
+}
+
+bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
+{
+    q->budget_ns = query_budget_ns(q->store);
+    q->dialect = 1;
+    q->limit = 10;
+    q->has_content = true;
+    q->text_fields = UINT64_MAX;
     for (struct search_options o = {argv + 3, argv + argc, &q->error};
          search_options_left(&o) && query_spend(q, 200);) {
         parse_option(q, &o);
@@ -189,6 +191,12 @@ void query_fini(struct query *q)
     for (unsigned i = 0; i < q->n_columns; i++) {
         json_path_fini(&q->columns[i].location.path);
     }
+    for (size_t i = 0; i < q->results.len / sizeof(void *); i++) {
+        free(((void **)(void *)q->results.data)[i]);
+    }
+    select_fini(q);
+    buffer_fini(&q->results);
+    buffer_fini(&q->plan.term);
     search_source_fini(&q->source);
     buffer_fini(&q->word);
     buffer_fini(&q->text);

@@ -4,6 +4,7 @@
 #define LOCKSTEP_STORE_SEARCH_QUERY_QUERY_H
 
 #include "store/commands/sorted/geo_earth.h"
+#include "store/keyspace/pause.h"
 #include "store/search/distance.h"
 #include "store/search/index/index.h"
 
@@ -12,6 +13,10 @@
 #define QUERY_YIELDS_MAX 8u
 /* Sorting and loading the selected rows may take so many budgets: libraries routinely ask for 10,000 documents. */
 #define QUERY_REPLY_BUDGETS 25
+/* A query that runs between log entries holds up no writes, and may take so many. */
+#define QUERY_SLICED_BUDGETS 100
+#define QUERY_SLICE_NS 1000000
+#define QUERY_WORK_PER_NS 8u
 /* The least that it costs to take a candidate, and to check it against the clauses. */
 #define QUERY_RECORD_NS 30u
 #define QUERY_CLAUSE_NS 15u
@@ -22,7 +27,7 @@ enum clause_kind {
     CLAUSE_OR,
     CLAUSE_NOT,
     CLAUSE_ALL,
-    CLAUSE_PHRASE, /* is verified against the key */
+    CLAUSE_PHRASE,
     CLAUSE_VECTOR,
     /* The others match terms from `low` up to, but without, `high`: */
     CLAUSE_TERM, /* only `low` is in that range */
@@ -34,27 +39,64 @@ enum clause_kind {
     CLAUSE_GEO
 };
 
+/* The number of a term in the dictionary, as of one of its versions. All zero: not looked up. */
+struct word_ref {
+    uint64_t version;
+    uint32_t number;
+};
+
+struct phrase_word {
+    struct iovec term;
+    bool has_star_before, has_star_after;
+    struct word_ref word;
+};
+
 /* A node of the syntax tree. NULL stands for a clause of stop words only, which operators leave out. */
 struct clause {
     enum clause_kind kind;
     struct clause *parent, *left, *right;
     const struct search_field *field;
     struct iovec low, high;
-    struct iovec pattern; /* text to find; of a phrase as by clause_phrase_text */
-    bool has_stop_words;  /* of a phrase: they count, too */
-    double radius;        /* in edits, metres, or the vector metric */
+    struct iovec pattern; /* text to find */
+    struct word_ref word;
+    struct phrase_word *parts; /* of a phrase */
+    unsigned n_parts;
+    bool has_stop_words; /* of a phrase: they count, too */
+    double radius;       /* in edits, metres, or the vector metric */
     struct geo_point centre;
     const float *vector;
     distance_kernel *kernel;
     bool has_score;
     double weight;
     /* The plan */
-    uint64_t estimate; /* the postings to read for all its matches. Above any real count: it has to scan */
-    bool is_exact;     /* those postings give only matches */
+    uint64_t estimate;   /* the postings to read for all its matches. Above any real count: it has to scan */
+    uint64_t reach;      /* at most so many documents are checked against it */
+    bool is_scored;      /* the result needs its score */
+    bool is_of_pairs;    /* its matches are a union of postings, none of them of words */
+    struct clause *sink; /* the highest such union that it is part of, or itself */
+    bool is_collected;   /* its matches are in `ids` */
+    struct id_set ids;
     double idf;
-    /* Of the current document */
-    bool matches;
-    double score;
+    /* Of the current window */
+    const uint64_t *wanted;
+    uint32_t next; /* between that window and this id it has no match */
+};
+
+/* For a clause that matches terms: are they in the dictionary? */
+static inline bool clause_is_word(const struct clause *clause)
+{
+    return clause->kind >= CLAUSE_TERM && clause->field->type == SEARCH_TEXT && clause->pattern.iov_len > 0;
+}
+
+struct query_plan {
+    struct clause **clauses; /* of the tree, operands before their operators */
+    unsigned n;
+    uint64_t n_documents, n_words; /* for scores */
+    /* How far plan_collect has come */
+    unsigned at;
+    struct buffer term;
+    uint32_t id;
+    size_t bytes;
 };
 
 /* A value that results are sorted by, or contain. */
@@ -67,7 +109,9 @@ struct query_column {
 
 struct query {
     struct store *store;
-    const struct search_index *index;
+    struct search_index *index;
+    bool is_sliced;      /* it runs ahead of its command (pending.h), and never pauses */
+    uint32_t spare_rows; /* then it keeps so many more than it needs */
     struct search_error error;
     int64_t budget_ns; /* what is left */
     /* Options */
@@ -84,23 +128,44 @@ struct query {
     unsigned k, n_clauses;
     struct query_column yields[QUERY_YIELDS_MAX]; /* distances that have names */
     unsigned n_yields;
+    struct query_plan plan;
+    struct selector *selector; /* of select.c */
     /* Scratch */
+    struct buffer results; /* pointers to struct window_result */
     struct arena arena;
     struct buffer word, text;
     struct search_source source;
 };
 
 /* Parses the arguments of FT.SEARCH. False: see `error`. Call query_fini in both cases. */
-bool query_init(struct query *query, struct store *store, const struct search_index *index, const struct iovec *argv,
+bool query_init(struct query *query, struct store *store, struct search_index *index, const struct iovec *argv,
                 unsigned argc);
+/* The same for a query that is all zero, except for its first four members. */
+bool query_read(struct query *query, const struct iovec *argv, unsigned argc);
 void query_fini(struct query *query);
 
 /* The whole budget of a query in this store. */
 int64_t query_budget_ns(const struct store *store);
+/* For query_spend. */
+void query_interrupt(struct query *query);
+
 /* Counts work by its estimated time, and may pause. False: the query has failed, now or before. */
-bool query_spend(struct query *query, uint64_t ns);
-/* At least so much work is still to come. False: the budget lacks it, so the query has failed without doing it. */
-bool query_expect(struct query *query, uint64_t ns);
+static inline bool query_spend(struct query *q, uint64_t ns)
+{
+    q->budget_ns -= (int64_t)ns;
+    q->store->work += ns * QUERY_WORK_PER_NS;
+    if (q->budget_ns < 0 || (!q->is_sliced && q->store->work >= PAUSE_EVERY)) {
+        query_interrupt(q);
+    }
+    return search_ok(&q->error);
+}
+
+/* False: the query has failed, or its slice is over. */
+static inline bool query_goes_on(const struct query *q)
+{
+    return search_ok(&q->error) && (!q->is_sliced || q->store->work < (uint64_t)QUERY_SLICE_NS * QUERY_WORK_PER_NS);
+}
+
 /* Opens `source` on the key of a record. False: the query has failed. */
 bool query_open(struct query *query, const struct search_record *record);
 /* Accounts for what was read since then, and fails the query if a path did. */

@@ -112,13 +112,12 @@ static void put_row(struct writer *w, const struct selected *row, bool has_conte
 {
     struct query *q = w->query;
     struct store_reply *to = w->to;
-    const bool has_score = q->has_scores && q->root->has_score && match_document(q, row->id, row->id, NULL);
     const struct order_key key = q->knn != NULL && q->sort != NULL ? select_sort_key(q, row->id) : row->key;
 
     to->ops->aggregate(to, STORE_ARRAY, PART_ROW_ITEMS);
-    part_put_text(to, search_record_name(q->index->content.records[row->id]));
+    part_put_text(to, row->name);
     to->ops->integer(to, q->knn != NULL ? (int64_t)row->key.rank : 0);
-    to->ops->integer(to, (int64_t)term_rank(has_score ? q->root->score : 0));
+    to->ops->integer(to, (int64_t)term_rank(q->has_scores ? row->score : 0));
     to->ops->integer(to, (int64_t)key.rank);
     if (key.is_missing) {
         to->ops->null(to);
@@ -138,7 +137,7 @@ static void prefetch_keys(const struct query *q, const struct selection *selecti
     struct iovec names[KEYS_AHEAD];
     unsigned n = 0;
     for (; n < KEYS_AHEAD && first + n < selection->n; n++) {
-        names[n] = search_record_name(q->index->content.records[selection->rows[first + n].id]);
+        names[n] = selection->rows[first + n].name;
     }
     store_prefetch(q->store, 0, names, n);
 }

@@ -1,70 +1,38 @@
+/* The stages of a selection:
+ *
+ *   COLLECTING --> MATCHING --------------> DONE <--> REVISING
+ *        |                                   ^
+ *        +-------> COUNTING --> RANKING -----+
+ *
+ * MATCHING ranks as it goes. COUNTING comes instead if a walk (walk.h) may find the rows, and RANKING only if that
+ * gives up. If the postings alone give the total, a walk is tried before all else. */
 #include "store/search/query/select.h"
 
-#include <stdlib.h>
+#include <assert.h>
+#include <float.h>
 
 #include "store/search/hidden.h"
 #include "store/search/query/match.h"
 #include "store/search/query/plan.h"
+#include "store/search/query/walk.h"
+#include "store/search/query/window.h"
 
-#define RANDOM_RECORD_NS 120u
-#define HEAP_STEP_NS 30u
+#define OFFER_NS 3u
 #define RECORDS_AHEAD 8u
 #define FLOATS_AHEAD 1024u
+/* Windows grow while they cost less than this, and shrink when they cost four times as much. */
+#define WINDOW_NS INT64_C(100000)
 
-/* The best rows so far, as a heap with the worst one on top. */
-struct best {
-    struct query *query;
-    struct selected *rows;
-    uint32_t n, wanted;
-    bool is_descending;
+enum stage { COLLECTING, MATCHING, COUNTING, RANKING, REVISING, DONE };
+
+struct selector {
+    enum stage stage;
+    struct best best;
+    uint64_t total;
+    struct id_set matches, changed;
+    uint32_t at, end; /* the ids that the stage has left */
+    uint32_t window_words;
 };
-
-static bool is_after(const struct best *best, const struct selected *a, const struct selected *b)
-{
-    struct search_record *const *records = best->query->index->content.records;
-    const int order = order_compare(&a->key, &b->key, best->is_descending);
-    return (order != 0 ? order : term_compare(search_record_name(records[a->id]), search_record_name(records[b->id]))) >
-           0;
-}
-
-static void replace_top(struct best *best, struct selected row)
-{
-    uint32_t at = 0, steps = 1;
-    for (uint32_t child; (child = 2 * at + 1) < best->n; at = child, steps++) {
-        child += child + 1 < best->n && is_after(best, &best->rows[child + 1], &best->rows[child]);
-        if (!is_after(best, &best->rows[child], &row)) {
-            break;
-        }
-        best->rows[at] = best->rows[child];
-    }
-    best->rows[at] = row;
-    (void)query_spend(best->query, HEAP_STEP_NS * steps);
-}
-
-static void insert(struct best *best, struct selected row)
-{
-    struct query *q = best->query;
-    if (row.key.text.iov_len > 0 && row.key.text.iov_base == q->text.data) {
-        row.key.text = arena_copy(&q->arena, row.key.text);
-        (void)query_spend(q, row.key.text.iov_len);
-    }
-    if (best->n == best->wanted) {
-        replace_top(best, row);
-        return;
-    }
-    uint32_t at = best->n++;
-    for (; at > 0 && is_after(best, &row, &best->rows[(at - 1) / 2]); at = (at - 1) / 2) {
-        best->rows[at] = best->rows[(at - 1) / 2];
-    }
-    best->rows[at] = row;
-}
-
-static inline void offer(struct best *best, const struct selected *row)
-{
-    if (best->n < best->wanted || (best->n > 0 && is_after(best, &best->rows[0], row))) {
-        insert(best, *row);
-    }
-}
 
 /* --- Keys --------------------------------------------------------------------------------------------------------- */
 
@@ -101,223 +69,235 @@ struct order_key select_sort_key(struct query *q, uint32_t id)
     return key;
 }
 
-/* --- Looking at every candidate ----------------------------------------------------------------------------------- */
+/* --- One window --------------------------------------------------------------------------------------------------- */
+
+/* With KNN, a document without a vector loses its bit. `scores` may be NULL. */
+static void rank(struct selector *s, struct window w, uint64_t *bits, const double *scores)
+{
+    struct query *q = s->best.query;
+    const uint32_t ahead =
+        q->knn != NULL ? 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field)) : RECORDS_AHEAD;
+    uint16_t offsets[ID_PAGE_IDS];
+    uint32_t n = 0;
+
+    WINDOW_EACH (at, w, bits) {
+        offsets[n++] = (uint16_t)at;
+    }
+    (void)query_spend(q, (uint64_t)n * OFFER_NS);
+    for (uint32_t i = 0; i < n && search_ok(&q->error); i++) {
+        const uint32_t at = offsets[i], ahead_id = w.base + offsets[i + ahead < n ? i + ahead : i];
+        const double score = scores == NULL ? 0 : scores[at] < (double)FLT_MAX ? scores[at] : (double)FLT_MAX;
+        struct selected row = {.id = w.base + at, .score = score, .key.rank = term_rank(-score)};
+        float distance;
+        if (q->knn != NULL && !match_distance(q, q->knn, row.id, ahead_id, &distance)) {
+            bits[at / 64] &= ~(UINT64_C(1) << at % 64);
+            continue;
+        }
+        if (q->knn != NULL) {
+            row.key.rank = term_rank((double)distance);
+        } else if (q->sort != NULL || scores == NULL) {
+            __builtin_prefetch(q->index->content.records[ahead_id] + 1);
+            row.key = q->sort != NULL ? select_sort_key(q, row.id) : row.key;
+        }
+        best_offer(&s->best, &row);
+    }
+}
 
 /* Hidden keys cost no budget, but the query may have to pause. */
-static bool is_hidden(struct query *q, uint32_t id)
+static void drop_hidden(struct query *q, struct window w, uint64_t *bits)
 {
-    const bool is = search_hides(q->store, &q->index->content, id);
-    if (is) {
-        (void)query_spend(q, 0);
+    WINDOW_EACH (at, w, bits) {
+        bits[at / 64] &= ~((uint64_t)search_hides(q->store, &q->index->content, w.base + at) << at % 64);
     }
-    return is;
+    (void)query_spend(q, 0);
 }
 
-static bool is_document(const struct search_record *record)
+static void run_window(struct selector *s, struct window w, const uint64_t *due)
 {
-    return record != NULL && !record->has_failed;
-}
+    struct query *q = s->best.query;
+    const uint64_t *live = id_page_word(id_set_page(&q->index->content.live, w.base), w.base);
+    uint64_t wanted[ID_PAGE_WORDS];
 
-static uint32_t id_at(const struct candidates *candidates, uint32_t i)
-{
-    i = i < candidates->n ? i : candidates->n - 1;
-    return candidates->ids != NULL ? candidates->ids[i] : i;
-}
-
-static bool is_match(struct query *q, const struct candidates *candidates, uint32_t i)
-{
-    struct search_record *const *records = q->index->content.records;
-    const uint32_t id = id_at(candidates, i);
-
-    __builtin_prefetch(&records[id_at(candidates, i + 2 * RECORDS_AHEAD)]);
-    for (uint32_t next = i == 0 ? 0 : i + RECORDS_AHEAD; next <= i + RECORDS_AHEAD; next++) {
-        const uintptr_t record = (uintptr_t)records[id_at(candidates, next)];
-        for (unsigned line = 0; line < 3; line++) {
-            __builtin_prefetch((const void *)(record + 64 * line));
+    for (uint32_t i = 0; i < w.n_words; i++) {
+        wanted[i] = due[i] & live[i];
+    }
+    if (s->stage == RANKING) {
+        rank(s, w, wanted, NULL);
+        return;
+    }
+    struct window_result *found = window_match(q, w, wanted);
+    if (found == NULL) {
+        return;
+    }
+    if (q->store->hidden_keys > 0) {
+        drop_hidden(q, w, found->bits);
+    }
+    if (s->stage != COUNTING && (s->best.capacity > 0 || q->knn != NULL)) {
+        rank(s, w, found->bits, q->root->is_scored ? found->scores : NULL);
+    }
+    uint64_t *matches = id_page_word(id_set_make_page(&s->matches, w.base), w.base);
+    for (uint32_t i = 0; i < w.n_words; i++) {
+        if ((found->bits[i] | matches[i]) != 0) {
+            s->total += (uint64_t)(__builtin_popcountll(found->bits[i]) - __builtin_popcountll(matches[i] & due[i]));
+            matches[i] = (matches[i] & ~due[i]) | found->bits[i];
         }
     }
-    return !is_hidden(q, id) && is_document(records[id]) && query_spend(q, QUERY_RECORD_NS) &&
-           (candidates->proven == q->root || match_document(q, id, id_at(candidates, i + 2), candidates->proven));
 }
 
-/* Fails the query at once if it can't even afford the cheapest check of each candidate. */
-static void expect_checks(struct query *q, const struct candidates *candidates)
+/* --- Stages ------------------------------------------------------------------------------------------------------- */
+
+/* False: the stage has no window left. */
+static bool next_window(struct selector *s)
 {
-    const uint64_t all = q->index->content.n_documents, hidden = q->store->hidden_keys;
-    const uint64_t n = candidates->ids != NULL ? candidates->n : all > hidden ? all - hidden : 0;
+    struct query *q = s->best.query;
+    const struct id_set *due = s->stage == REVISING  ? &s->changed
+                               : s->stage == RANKING ? &s->matches
+                                                     : &q->index->content.live;
+    const bool skips = s->stage < RANKING && q->root->next > s->at;
+    const uint32_t first = id_set_next(due, skips ? q->root->next : s->at),
+                   left = ID_PAGE_WORDS - first / 64 % ID_PAGE_WORDS;
+    const struct window w = {first / 64 * 64, s->window_words < left ? s->window_words : left};
+    const int64_t budget_ns = q->budget_ns;
 
-    (void)query_expect(q, n * (candidates->proven != q->root ? QUERY_RECORD_NS + QUERY_CLAUSE_NS
-                               : q->knn == NULL              ? QUERY_RECORD_NS
-                                                             : 0));
-}
-
-/* These two return the number of matches. */
-static uint64_t scan(struct best *best, const struct candidates *candidates)
-{
-    struct query *q = best->query;
-    uint64_t total = 0;
-
-    for (uint32_t i = 0; i < candidates->n && search_ok(&q->error); i++) {
-        if (is_match(q, candidates, i)) {
-            struct selected row = {.id = id_at(candidates, i), .key.rank = term_rank(-q->root->score)};
-            if (q->sort != NULL && best->wanted > 0) {
-                row.key = select_sort_key(q, row.id);
-            }
-            offer(best, &row);
-            total++;
-        }
-    }
-    return total;
-}
-
-static uint64_t scan_nearest(struct best *best, const struct candidates *candidates)
-{
-    struct query *q = best->query;
-    const bool needs_records = candidates->proven != q->root;
-    const uint32_t ahead = 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field));
-    uint64_t total = 0;
-    float distance;
-
-    for (uint32_t i = 0; i < candidates->n && search_ok(&q->error); i++) {
-        const uint32_t id = id_at(candidates, i);
-        if ((needs_records ? is_match(q, candidates, i) : !is_hidden(q, id)) &&
-            match_distance(q, q->knn, id, id_at(candidates, i + ahead), &distance)) {
-            offer(best, &(struct selected){.id = id, .key.rank = term_rank((double)distance)});
-            total++;
-        }
-    }
-    return total;
-}
-
-/* --- Reading in the order of the result --------------------------------------------------------------------------- */
-
-/* Paging by a range of the sort field begins at its border. That is right only where each document has one value, which
- * then is its sort key: another one could be in the range while the first is not. */
-static bool is_range_of_sort_keys(const struct query *q)
-{
-    const struct search_field *field = q->sort != NULL ? q->sort->field : NULL;
-    uint64_t ranks[TERM_SOURCE + 1];
-
-    if (field == NULL || q->root->kind != CLAUSE_RANGE || q->root->field != field || field->type != SEARCH_NUMERIC) {
+    if (first >= s->end) {
         return false;
     }
-    for (enum term_kind kind = TERM_VALUE; kind <= TERM_SOURCE; kind++) {
-        const uint8_t head = term_head(field->number, kind);
-        ranks[kind] = postings_rank(&q->index->content.terms, term_span(&head, 1));
+    run_window(s, w, id_page_word(id_set_page(due, first), first));
+    s->at = w.base + window_ids(w);
+    if (budget_ns - q->budget_ns < WINDOW_NS && w.n_words == s->window_words && s->window_words < ID_PAGE_WORDS) {
+        s->window_words *= 2;
+    } else if (budget_ns - q->budget_ns > 4 * WINDOW_NS && s->window_words > 1) {
+        s->window_words /= 2;
     }
-    return ranks[TERM_VALUE + 1] - ranks[TERM_VALUE] == ranks[TERM_SORT + 1] - ranks[TERM_SORT];
+    return true;
 }
 
-static bool walk_begin(const struct query *q, struct place *place)
+static void enter(struct selector *s, enum stage stage)
 {
-    const struct search_content *c = &q->index->content;
-    if (q->sort == NULL) {
-        return tree_at(&c->names, 0, place);
-    }
-    uint8_t border[1 + TERM_NUMBER_BYTES] = {term_head(q->sort->field->number, TERM_SORT)};
-    const bool is_range = is_range_of_sort_keys(q);
-    if (is_range) {
-        memcpy(border + 1, term_value(q->is_descending ? q->root->high : q->root->low).iov_base, TERM_NUMBER_BYTES);
-    } else if (q->is_descending) {
-        border[0]++;
-    }
-    const uint64_t rank = postings_rank(&c->terms, term_span(border, is_range ? sizeof border : 1));
-    return rank >= q->is_descending && tree_at(&c->terms, rank - q->is_descending, place);
-}
-
-/* If many documents match, the first rows are found sooner among the postings of names or of sort keys. The walk gives
- * up when it has cost a part of what a scan of all `total` matches does. False: the scan is needed. */
-static bool walk(struct best *best, uint64_t total)
-{
-    struct query *q = best->query;
-    const struct search_content *c = &q->index->content;
-    const struct search_field *field = q->sort != NULL ? q->sort->field : NULL;
-    const uint64_t steps_max = total / 8;
-    struct place place;
-
-    if (best->wanted == 0 || total == 0) {
-        return true;
-    }
-    if ((q->sort != NULL && (field == NULL || (field->flags & SEARCH_SORTABLE) == 0)) ||
-        best->wanted * c->n_documents / total > steps_max) {
-        return false;
-    }
-    bool more = walk_begin(q, &place);
-    for (uint64_t i = 0; more && i <= steps_max && search_ok(&q->error);) {
-        const struct iovec term = posting_term(&place);
-        const struct selected row = {.id = posting_id(&place),
-                                     .key = field != NULL ? (struct order_key){.text = term_value(term)}
-                                                          : (struct order_key){.rank = term_rank(0)}};
-        if (field != NULL && term_head_of(term) != term_head(field->number, TERM_SORT)) {
-            break;
-        }
-        if (best->n == best->wanted && (field == NULL || !arg_equal(row.key.text, best->rows[0].key.text))) {
-            return true;
-        }
-        const bool is_visible = !is_hidden(q, row.id);
-        i += is_visible;
-        if (is_visible && query_spend(q, RANDOM_RECORD_NS) && is_document(c->records[row.id]) &&
-            match_document(q, row.id, row.id, NULL)) {
-            offer(best, &row);
-        }
-        more = q->is_descending ? place_previous(&place) : place_next(&place);
-    }
-    best->n = 0;
-    return false;
-}
-
-static uint64_t find(struct best *best)
-{
-    struct query *q = best->query;
-    const struct clause *root = q->root;
-    const bool may_walk = q->knn == NULL && !root->has_score;
-    const bool is_counted = root->kind == CLAUSE_ALL || root->kind == CLAUSE_TERM || is_range_of_sort_keys(q);
-    uint64_t total = may_walk && is_counted ? plan_count(q) : 0;
-
-    if (may_walk && is_counted && query_spend(q, 0) && walk(best, total)) {
-        return total;
-    }
-    const struct candidates candidates = plan_candidates(q);
-    total = candidates.n;
-    if (!may_walk || is_counted || candidates.proven != root || !walk(best, total)) {
-        expect_checks(q, &candidates);
-        total = (q->knn != NULL ? scan_nearest : scan)(best, &candidates);
-    }
-    free(candidates.ids);
-    return total;
+    assert(stage > s->stage || stage == REVISING);
+    s->stage = stage;
+    s->at = 0;
+    s->end = s->best.query->index->content.n_ids;
+    s->window_words = 1;
 }
 
 static uint32_t rows_wanted(const struct query *q)
 {
-    uint64_t n = q->offset + q->limit;
+    uint64_t n = (uint64_t)q->offset + q->limit;
     if (q->knn != NULL && (q->sort != NULL || q->k < n)) {
         n = q->k;
     }
-    return q->limit == 0 ? 0 : (uint32_t)(n < q->index->content.n_documents ? n : q->index->content.n_documents);
+    return q->limit == 0 ? 0 : (uint32_t)(n < INT32_MAX ? n : INT32_MAX);
+}
+
+/* True if the postings give the total, and a walk the rows. With hidden keys, counting may take more than a slice. */
+static bool takes_shortcut(struct selector *s)
+{
+    struct query *q = s->best.query;
+    const bool is_counted =
+        q->root->kind == CLAUSE_ALL || (q->root->kind == CLAUSE_TERM && q->root->is_of_pairs) || walk_is_in_range(q);
+
+    if (!is_counted || !walk_is_possible(q) || (q->is_sliced && q->store->hidden_keys > 0)) {
+        return false;
+    }
+    const uint64_t total = plan_count(q);
+    const bool is_found = query_spend(q, 0) && walk_rows(&s->best, NULL, total);
+    s->total = is_found ? total : 0;
+    return is_found;
+}
+
+static void begin(struct query *q)
+{
+    struct selector *s = q->selector = arena_alloc(&q->arena, sizeof *s);
+
+    s->best =
+        (struct best){.query = q, .is_descending = q->is_descending && q->knn == NULL, .capacity = rows_wanted(q)};
+    if (q->root != NULL && search_ok(&q->error)) {
+        plan_estimate(q);
+    }
+    if (q->root == NULL || !search_ok(&q->error) || takes_shortcut(s)) {
+        enter(s, DONE);
+    } else if (q->is_sliced && s->best.capacity > 0) {
+        s->best.capacity += q->spare_rows + s->best.capacity / 8;
+    }
+}
+
+bool select_step(struct query *q)
+{
+    if (q->selector == NULL) {
+        begin(q);
+    }
+    struct selector *s = q->selector;
+    while (s->stage != DONE && query_goes_on(q)) {
+        if (s->stage == COLLECTING) {
+            if (plan_collect(q)) {
+                enter(s, walk_is_possible(q) ? COUNTING : MATCHING);
+            }
+        } else if (!next_window(s)) {
+            enter(s, s->stage == COUNTING && !walk_rows(&s->best, &s->matches, s->total) ? RANKING : DONE);
+        }
+    }
+    return s->stage == DONE || !search_ok(&q->error);
+}
+
+bool select_can_revise(const struct query *q, const struct id_set *changed)
+{
+    const struct best *best = &q->selector->best;
+    uint32_t left = best->capacity;
+
+    for (uint32_t i = 0; best->n == best->capacity && i < best->n; i++) {
+        left -= id_set_has(changed, best->rows[i].id);
+    }
+    return left >= rows_wanted(q) || !search_ok(&q->error);
+}
+
+/* What was collected, and where matches were expected, holds only for unchanged documents. */
+static void forget_postings(struct query *q)
+{
+    for (unsigned i = 0; i < q->plan.n; i++) {
+        struct clause *clause = q->plan.clauses[i];
+        id_set_fini(&clause->ids);
+        clause->is_collected = false;
+        clause->next = 0;
+    }
+}
+
+bool select_revise(struct query *q, struct id_set *changed)
+{
+    struct selector *s = q->selector;
+
+    assert(s->stage == DONE);
+    if (!select_can_revise(q, changed)) {
+        return false;
+    }
+    best_remove(&s->best, changed);
+    forget_postings(q);
+    id_set_fini(&s->changed);
+    s->changed = *changed;
+    *changed = (struct id_set){0};
+    enter(s, REVISING);
+    return true;
 }
 
 struct selection select_rows(struct query *q)
 {
-    struct best best = {.query = q, .wanted = rows_wanted(q), .is_descending = q->is_descending && q->knn == NULL};
-    struct selection selection = {0};
-
-    if (q->root == NULL) {
-        return selection;
-    }
-    plan_estimate(q);
-    best.wanted = q->root->estimate < best.wanted ? (uint32_t)q->root->estimate : best.wanted;
-    selection.rows = best.rows = malloc((best.wanted + 1) * sizeof *best.rows);
-    if (best.rows == NULL || !search_ok(&q->error)) {
-        search_fail(&q->error, QUERY_NO_MEMORY);
-        return selection;
-    }
-    selection.total = find(&best);
-    selection.n = best.n;
+    assert(!q->is_sliced);
+    (void)select_step(q);
+    const struct best *best = &q->selector->best;
     q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
-    while (best.n > 1 && search_ok(&q->error)) {
-        const struct selected last = best.rows[--best.n];
-        best.rows[best.n] = best.rows[0];
-        replace_top(&best, last);
+    struct selected *rows = best_sorted(best);
+    return (struct selection){q->selector->total, rows,
+                              !search_ok(&q->error)      ? 0
+                              : best->n < rows_wanted(q) ? best->n
+                                                         : rows_wanted(q)};
+}
+
+void select_fini(struct query *q)
+{
+    forget_postings(q);
+    if (q->selector != NULL) {
+        best_clear(&q->selector->best);
+        id_set_fini(&q->selector->matches);
+        id_set_fini(&q->selector->changed);
     }
-    return selection;
 }

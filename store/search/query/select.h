@@ -3,23 +3,27 @@
 #ifndef LOCKSTEP_STORE_SEARCH_QUERY_SELECT_H
 #define LOCKSTEP_STORE_SEARCH_QUERY_SELECT_H
 
-#include "store/search/query/order.h"
-#include "store/search/query/query.h"
-
-struct selected {
-    struct order_key key;
-    uint32_t id;
-};
+#include "store/search/query/best.h"
 
 struct selection {
     uint64_t total;
-    struct selected *rows; /* in order */
+    struct selected *rows; /* in order; they borrow from the query */
     uint32_t n;
 };
 
-/* Gives `rows`, also after a failure: free(). */
+/* Does all work that is left. Gives `rows`, also after a failure: free(). */
 struct selection select_rows(struct query *query);
 /* A document's key for the query's SORTBY. Its text is borrowed until the query's scratch is used again. */
 struct order_key select_sort_key(struct query *query, uint32_t id);
+
+/* Does a slice of that work. True: none is left, or the query has failed. Between slices the index may change; what was
+ * found for the changed documents is then wrong, until select_revise has got them. */
+bool select_step(struct query *query);
+/* No work is left. False: without these documents too few rows would be, so the query has to start over. */
+bool select_can_revise(const struct query *query, const struct id_set *changed);
+/* The same. Otherwise it takes the ids, and adds the work of checking them again. */
+bool select_revise(struct query *query, struct id_set *changed);
+/* For query_fini. */
+void select_fini(struct query *query);
 
 #endif

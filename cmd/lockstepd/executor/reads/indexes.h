@@ -1,4 +1,4 @@
-/* Inside the executor: builds indexes between entries, and parks queries until theirs is up to date. */
+/* Inside the executor: builds indexes and runs long queries between entries, and parks their requests meanwhile. */
 #ifndef LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
 #define LOCKSTEP_LOCKSTEPD_EXECUTOR_READS_INDEXES_H
 

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "store/search.h"
 #include "store/snapshot.h"
 
 static_assert((int)REPLICA_CUT_MORE == (int)STORE_SNAPSHOT_MORE, "states are the store's");
@@ -135,7 +134,6 @@ static void *load_begin(void *ctx, uint64_t stream_bytes)
         free(load);
         return NULL;
     }
-    store_search_load_eagerly(load->store, fsm->store);
     load->loader = store_loader_new(load->store, stream_bytes);
     if (load->loader == NULL) {
         store_free(load->store);

@@ -237,8 +237,10 @@ static void limit_groups(struct node_memory *m)
         c->maxmemory_of_group[i] = less_holes(m, i, shares ? share : each);
         executor_set_maxmemory(group_executor(node_group(m->node, i)), c->maxmemory_of_group[i], grace,
                                (enum store_policy)c->maxmemory_policy);
-        /* A low maxmemory must not cost an index for which the node has room. */
-        store_search_set_limit(group_store(node_group(m->node, i)), larger(c->maxmemory_of_group[i], share) + grace);
+        /* Eviction makes room for an index. Without it, an index above maxmemory would stop all writes. */
+        const bool evicts = c->maxmemory_policy != STORE_NOEVICTION;
+        store_search_set_limit(group_store(node_group(m->node, i)),
+                               evicts ? larger(c->maxmemory_of_group[i], share) + grace : c->maxmemory_of_group[i]);
     }
     if (usage.n_merging > 0) {
         limit_merges(m, &usage, shares, grace);

@@ -1,0 +1,72 @@
+/* Inside store/search/: a set of document ids, as a bitmap in pages that are allocated when they are first used. Ends
+ * the process when memory is exhausted. */
+#ifndef LOCKSTEP_STORE_SEARCH_INDEX_ID_SET_H
+#define LOCKSTEP_STORE_SEARCH_INDEX_ID_SET_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define ID_PAGE_WORDS 64u
+#define ID_PAGE_IDS 4096u
+#define ID_NONE UINT32_MAX
+
+struct id_page {
+    uint64_t bits[ID_PAGE_WORDS];
+    uint8_t counts[]; /* for the owner, one for each id, if the set has them */
+};
+
+/* All zero: empty, and without counts. */
+struct id_set {
+    bool has_counts;
+    uint32_t n_pages;
+    struct id_page **pages;
+    size_t bytes;
+};
+
+/* NULL: none of the page's ids is in the set. */
+static inline struct id_page *id_set_page(const struct id_set *set, uint32_t id)
+{
+    return id / ID_PAGE_IDS < set->n_pages ? set->pages[id / ID_PAGE_IDS] : NULL;
+}
+
+/* Allocates the page, unless it exists. */
+struct id_page *id_set_make_page(struct id_set *set, uint32_t id);
+
+static inline uint64_t *id_page_word(struct id_page *page, uint32_t id)
+{
+    return &page->bits[id / 64 % ID_PAGE_WORDS];
+}
+
+static inline bool id_set_has(const struct id_set *set, uint32_t id)
+{
+    struct id_page *page = id_set_page(set, id);
+    return page != NULL && (*id_page_word(page, id) >> id % 64 & 1) != 0;
+}
+
+static inline struct id_page *id_set_put(struct id_set *set, uint32_t id, bool is_member)
+{
+    struct id_page *page = id_set_page(set, id);
+    page = page != NULL ? page : id_set_make_page(set, id);
+    *id_page_word(page, id) = (*id_page_word(page, id) & ~(UINT64_C(1) << id % 64)) | (uint64_t)is_member << id % 64;
+    return page;
+}
+
+/* The lowest id from `from` on, or ID_NONE. */
+uint32_t id_set_next(const struct id_set *set, uint32_t from);
+/* Makes it all zero. */
+void id_set_fini(struct id_set *set);
+
+/* The lowest set bit from `from` on; `64 * n_words` if there is none. */
+static inline uint32_t id_bits_next(const uint64_t *bits, uint32_t n_words, uint32_t from)
+{
+    uint64_t mask = UINT64_MAX << from % 64;
+    for (uint32_t i = from / 64; i < n_words; i++, mask = UINT64_MAX) {
+        if ((bits[i] & mask) != 0) {
+            return 64 * i + (uint32_t)__builtin_ctzll(bits[i] & mask);
+        }
+    }
+    return 64 * n_words;
+}
+
+#endif

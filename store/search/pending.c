@@ -1,0 +1,268 @@
+#include "store/search/pending.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "store/search/backfill.h"
+#include "store/search/query/select.h"
+#include "store/slots.h"
+
+#define PENDING_MAX 64u
+#define ARGUMENT_BYTES_MAX ((size_t)1024 * 1024)
+/* A query is ready when so few documents have changed. Under a flood of writes, its command does the rest. */
+#define CHANGES_MAX 256u
+#define REVISIONS_MAX 4u
+/* Rows beyond the wanted ones, which take the place of those that change. */
+#define SPARE_ROWS 32u
+#define TICKS_UNTAKEN 50u
+#define TICKS_TAKEN 2u /* equal requests that have waited with the first one come meanwhile */
+
+/* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. */
+enum pending_state { BRIEF, RUNNING, READY };
+
+struct pending {
+    struct query query; /* first */
+    struct pending *next;
+    struct search_index *index;
+    struct search_watch watch;
+    enum pending_state state;
+    bool is_lent;
+    unsigned revisions, ticks_left;
+    uint64_t slots; /* their digest, which says what is hidden */
+    unsigned argc;
+    struct iovec argv[];
+};
+
+static void drop(struct search_catalog *catalog, struct pending *p)
+{
+    struct pending **link = &catalog->pending;
+
+    assert(!p->is_lent);
+    while (*link != p) {
+        link = &(*link)->next;
+    }
+    *link = p->next;
+    search_index_unwatch(p->index, &p->watch);
+    query_fini(&p->query);
+    free(p);
+}
+
+/* True: no work is left. Paused work may be counting in the store. */
+static bool run_slice(struct pending *p)
+{
+    struct store *store = p->query.store;
+    const uint64_t work = store->work;
+
+    store->work = 0;
+    const bool is_done = select_step(&p->query);
+    store->work = work;
+    return is_done;
+}
+
+static void begin(struct pending *p, struct store *store, uint32_t spare_rows)
+{
+    const uint64_t work = store->work;
+
+    search_index_watch(p->index, &p->watch);
+    p->slots = store_slots_digest(store);
+    p->revisions = 0;
+    p->query = (struct query){.store = store, .index = p->index, .is_sliced = true, .spare_rows = spare_rows};
+    (void)query_read(&p->query, p->argv, p->argc);
+    store->work = work;
+    p->query.budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(store);
+    p->state = run_slice(p) ? BRIEF : RUNNING;
+    p->ticks_left = TICKS_TAKEN;
+}
+
+static bool is_valid(const struct pending *p)
+{
+    return !p->watch.is_cleared && p->slots == store_slots_digest(p->query.store) &&
+           (p->state != BRIEF || p->watch.n_changes == 0);
+}
+
+/* The budget is not renewed, so that the query ends at last. */
+static void start_over(struct pending *p)
+{
+    struct store *store = p->query.store;
+    const uint32_t spare_rows = p->query.spare_rows;
+    const int64_t budget_ns = p->query.budget_ns;
+
+    search_index_unwatch(p->index, &p->watch);
+    query_fini(&p->query);
+    begin(p, store, spare_rows < QUERY_ROWS_MAX / 8 ? 8 * spare_rows : spare_rows);
+    p->query.budget_ns = budget_ns - QUERY_SLICE_NS;
+}
+
+static bool revise(struct pending *p)
+{
+    const bool has_changes = p->watch.n_changes > 0 && search_ok(&p->query.error);
+
+    p->watch.n_changes = 0;
+    return !has_changes || select_revise(&p->query, &p->watch.changed);
+}
+
+static struct pending *find(const struct search_catalog *catalog, const struct search_index *index,
+                            const struct iovec *argv, unsigned argc)
+{
+    for (struct pending *p = catalog->pending; p != NULL; p = p->next) {
+        unsigned i = 2;
+        while (p->argc == argc && i < argc && arg_equal(p->argv[i], argv[i])) {
+            i++;
+        }
+        if (i == argc && p->index == index && !p->is_lent) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+/* NULL: the arguments are too long, or memory is exhausted. */
+static struct pending *pending_new(struct search_index *index, const struct iovec *argv, unsigned argc)
+{
+    size_t bytes = argc * sizeof *argv;
+
+    for (unsigned i = 0; i < argc; i++) {
+        bytes += argv[i].iov_len;
+    }
+    struct pending *p = bytes <= ARGUMENT_BYTES_MAX ? malloc(sizeof *p + bytes) : NULL;
+    if (p == NULL) {
+        return NULL;
+    }
+    p->index = index;
+    p->is_lent = false;
+    p->argc = argc;
+    char *to = (char *)(p->argv + argc);
+    for (unsigned i = 0; i < argc; to += argv[i++].iov_len) {
+        p->argv[i] =
+            (struct iovec){argv[i].iov_len > 0 ? memcpy(to, argv[i].iov_base, argv[i].iov_len) : to, argv[i].iov_len};
+    }
+    return p;
+}
+
+/* At most half of the queries run, and a further one waits without a place. Then the oldest result makes room, if
+ * possible one that is cheap or has been used. */
+static void limit(struct search_catalog *catalog)
+{
+    struct pending *newest = catalog->pending, *victim = NULL;
+    unsigned n = 0, n_running = 0;
+
+    for (struct pending *p = newest; p != NULL; p = p->next, n++) {
+        n_running += p->state == RUNNING;
+        if (p->state != RUNNING && !p->is_lent && (victim == NULL || p->ticks_left <= victim->ticks_left)) {
+            victim = p;
+        }
+    }
+    if (newest->state == RUNNING && n_running > PENDING_MAX / 2) {
+        drop(catalog, newest);
+    } else if (n > PENDING_MAX) {
+        drop(catalog, victim != NULL ? victim : newest);
+    }
+}
+
+bool pending_prepare(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc)
+{
+    struct search_catalog *catalog = store->search;
+    struct pending *p = find(catalog, index, argv, argc);
+
+    if (p != NULL && p->state == READY && is_valid(p) && !select_can_revise(&p->query, &p->watch.changed)) {
+        start_over(p);
+    }
+    if (p != NULL && is_valid(p)) {
+        return p->state != RUNNING;
+    }
+    if (p != NULL) {
+        drop(catalog, p);
+    }
+    p = pending_new(index, argv, argc);
+    if (p == NULL) {
+        return true;
+    }
+    p->next = catalog->pending;
+    catalog->pending = p;
+    begin(p, store, SPARE_ROWS);
+    const bool is_ready = p->state != RUNNING;
+    limit(catalog);
+    return is_ready;
+}
+
+/* Queries take turns with the oldest one, so that a short one passes, and under overload some still end in time. */
+static struct pending *choose(struct store *store)
+{
+    struct pending *running[PENDING_MAX];
+    unsigned n = 0;
+
+    for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
+        if (p->state == RUNNING && p->index->state == SEARCH_READY && !search_backfill_is_due(store, p->index)) {
+            running[n++] = p;
+        }
+    }
+    const uint64_t turn = store->search->next_pending++;
+    return n == 0 ? NULL : running[turn % 2 == 0 ? n - 1 : turn / 2 % n];
+}
+
+enum store_backfill pending_step(struct store *store)
+{
+    struct pending *p = choose(store);
+
+    if (p == NULL) {
+        return STORE_BACKFILL_IDLE;
+    }
+    const bool is_done = is_valid(p) && run_slice(p);
+    if (is_done && (p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX)) {
+        p->state = READY;
+        p->ticks_left = TICKS_UNTAKEN;
+    } else if (!is_valid(p) || (is_done && !revise(p))) {
+        start_over(p);
+    }
+    return p->state == RUNNING ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
+}
+
+void pending_tick(struct search_catalog *catalog)
+{
+    for (struct pending *p = catalog->pending, *next; p != NULL; p = next) {
+        next = p->next;
+        if (p->watch.is_cleared || (p->state != RUNNING && --p->ticks_left == 0)) {
+            drop(catalog, p);
+        }
+    }
+}
+
+void pending_drop_all(struct search_catalog *catalog, const struct search_index *index)
+{
+    for (struct pending *p = catalog->pending, *next; p != NULL; p = next) {
+        next = p->next;
+        if (p->index == index) {
+            drop(catalog, p);
+        }
+    }
+}
+
+struct query *pending_take(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc)
+{
+    struct pending *p = find(store->search, index, argv, argc);
+
+    if (p == NULL || p->state == RUNNING) {
+        return NULL;
+    }
+    p->query.budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(store);
+    if (!is_valid(p) || !revise(p)) {
+        drop(store->search, p);
+        return NULL;
+    }
+    p->is_lent = true;
+    p->query.is_sliced = false;
+    return &p->query;
+}
+
+void pending_give_back(struct query *query)
+{
+    struct pending *p = (struct pending *)query;
+
+    p->is_lent = false;
+    query->is_sliced = true;
+    query->budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(query->store);
+    p->ticks_left = p->ticks_left < TICKS_TAKEN ? p->ticks_left : TICKS_TAKEN;
+    if (p->state == BRIEF || !search_ok(&query->error)) {
+        drop(query->store->search, p);
+    }
+}

@@ -1,0 +1,45 @@
+/* Inside store/search/: the best rows of a query so far. It copies what orders them, so the index may change meanwhile.
+ * Its work counts against the query's budget. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_BEST_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_BEST_H
+
+#include "store/search/query/order.h"
+#include "store/search/query/query.h"
+
+struct selected {
+    struct order_key key;
+    struct iovec name;
+    double score;
+    uint32_t id;
+};
+
+/* Starts as zeros, except for the first three members. */
+struct best {
+    struct query *query;
+    bool is_descending;
+    uint32_t capacity; /* all rows that it has dropped are worse than the best so many */
+    /* read only */
+    struct selected *rows; /* a heap with the worst one on top */
+    uint32_t n, allocated;
+};
+
+/* For best_offer. */
+void best_insert(struct best *best, struct selected row);
+
+/* The row needs no name. */
+static inline void best_offer(struct best *best, const struct selected *row)
+{
+    if (best->n < best->capacity ||
+        (best->n > 0 && order_compare(&row->key, &best->rows->key, best->is_descending) <= 0)) {
+        best_insert(best, *row);
+    }
+}
+
+/* Drops the rows of these documents. If it was full, the capacity shrinks with them. */
+void best_remove(struct best *best, const struct id_set *ids);
+/* Gives the rows in order (free), which borrow their texts. NULL: the query has failed. */
+struct selected *best_sorted(const struct best *best);
+/* Drops all rows, and frees their memory. */
+void best_clear(struct best *best);
+
+#endif

@@ -1,0 +1,161 @@
+#include "store/search/query/collect.h"
+
+#include "store/search/hidden.h"
+#include "store/search/query/match.h"
+
+#define PAIR_NS 8u
+#define WORD_NS 40u
+#define POSTING_BYTE_NS 4u
+#define SEEK_NS 500u
+#define COLLECTED_BYTES_MAX ((size_t)32 * 1024 * 1024)
+/* After so many rejected pairs, a search for the next term is cheaper than reading on. */
+#define SKIP_AFTER 16u
+
+/* The pairs of a tree that are left of a clause's range. */
+struct span {
+    const struct tree *tree;
+    struct place place;
+    uint64_t rank, end;
+};
+
+static void span_seek(struct span *s, struct iovec term, uint32_t id)
+{
+    s->rank = postings_seek(s->tree, term, id, &s->place) ? place_rank(&s->place) : s->end;
+}
+
+static void span_next(struct span *s)
+{
+    s->rank = place_next(&s->place) ? s->rank + 1 : s->end;
+}
+
+static void span_open(struct span *s, struct query *q, const struct clause *clause, const struct tree *tree)
+{
+    const bool resumes = q->plan.term.len > 0;
+
+    s->tree = tree;
+    s->end = postings_rank(tree, clause->high);
+    span_seek(s, resumes ? buffer_bytes(&q->plan.term) : clause->low,
+              resumes && !clause_is_word(clause) ? q->plan.id : 0);
+}
+
+/* Notes where to continue. True: there is nothing left. */
+static bool span_close(struct query *q, const struct span *s, uint32_t id)
+{
+    q->plan.term.len = 0;
+    q->plan.id = id;
+    if (s->rank < s->end) {
+        buffer_add(&q->plan.term, posting_term(&s->place));
+    }
+    return s->rank >= s->end;
+}
+
+/* Passes over the current term; with `shared` above 0, over all terms that have so many first bytes in common with it.
+ */
+static void span_skip(struct query *q, struct span *s, size_t shared)
+{
+    const struct iovec term = posting_term(&s->place), prefix = term_span(term.iov_base, shared);
+
+    for (unsigned n = 0; n < SKIP_AFTER && query_spend(q, PAIR_NS + term.iov_len / 16); n++) {
+        span_next(s);
+        if (s->rank >= s->end || !(shared > 0 ? arg_begins_with(posting_term(&s->place), prefix)
+                                              : arg_equal(posting_term(&s->place), term))) {
+            return;
+        }
+    }
+    q->word.len = 0;
+    buffer_add(&q->word, prefix);
+    span_seek(s, shared > 0 ? term_successor(buffer_bytes(&q->word)) : term, shared > 0 ? 0 : UINT32_MAX);
+    (void)query_spend(q, SEEK_NS);
+}
+
+static void give_up(struct clause *sink)
+{
+    id_set_fini(&sink->ids);
+    sink->is_collected = false;
+}
+
+static void count_memory(struct query *q, struct clause *sink, size_t bytes_before)
+{
+    q->plan.bytes += sink->ids.bytes - bytes_before;
+    if (q->plan.bytes > COLLECTED_BYTES_MAX) {
+        q->plan.bytes -= sink->ids.bytes;
+        give_up(sink);
+    }
+}
+
+bool collect_pairs(struct query *q, struct clause *clause)
+{
+    const struct search_content *c = &q->index->content;
+    struct id_set *ids = &clause->sink->ids;
+    const size_t bytes = ids->bytes;
+    struct iovec accepted = {0};
+    struct span s;
+
+    for (span_open(&s, q, clause, &c->terms); s.rank < s.end && query_goes_on(q);) {
+        if (clause->kind > CLAUSE_RANGE && !arg_equal(posting_term(&s.place), accepted)) {
+            if (!match_term(q, clause, posting_term(&s.place))) {
+                span_skip(q, &s, 0);
+                continue;
+            }
+            accepted = posting_term(&s.place);
+        }
+        const bool is_visible = !search_hides(q->store, c, posting_id(&s.place));
+        if (is_visible) {
+            (void)id_set_put(ids, posting_id(&s.place), true);
+        }
+        (void)query_spend(q, is_visible ? PAIR_NS : 0);
+        span_next(&s);
+    }
+    count_memory(q, clause->sink, bytes);
+    s.rank = clause->sink->is_collected ? s.rank : s.end;
+    return span_close(q, &s, s.rank < s.end ? posting_id(&s.place) : 0);
+}
+
+/* Returns the id from which to continue; 0: the list has ended. */
+static uint32_t read_list(struct query *q, struct id_set *ids, const struct word_list *list, uint32_t from)
+{
+    for (struct word_reader r; word_list_seek(list, from, &r);) {
+        (void)query_spend(q, WORD_NS + POSTING_BYTE_NS * (uint64_t)(r.end - r.at));
+        while (word_reader_next(&r)) {
+            struct id_page *page = id_set_put(ids, r.posting.id, true);
+            if (ids->has_counts && r.posting.id >= from) {
+                uint8_t *count = &page->counts[r.posting.id % ID_PAGE_IDS];
+                *count = (uint8_t)(*count + r.posting.count < UINT8_MAX ? *count + r.posting.count : UINT8_MAX);
+            }
+        }
+        from = r.posting.id + 1;
+        if (!query_goes_on(q)) {
+            return from;
+        }
+    }
+    return 0;
+}
+
+bool collect_words(struct query *q, struct clause *clause, uint64_t postings_max)
+{
+    const struct dictionary *d = &q->index->content.texts.dictionary;
+    const size_t bytes = clause->ids.bytes;
+    struct span s;
+
+    span_open(&s, q, clause, &d->terms);
+    uint32_t from = s.rank < s.end && arg_equal(posting_term(&s.place), buffer_bytes(&q->plan.term)) ? q->plan.id : 0;
+    while (s.rank < s.end && query_goes_on(q)) {
+        size_t hopeless = 0;
+        if (clause->kind == CLAUSE_FUZZY ? !match_fuzzy(q, clause, posting_term(&s.place), &hopeless)
+                                         : !match_term(q, clause, posting_term(&s.place))) {
+            span_skip(q, &s, hopeless);
+            continue;
+        }
+        const struct word *word = dictionary_word(d, posting_id(&s.place));
+        clause->estimate += from == 0 && !word->is_stop ? word->n_documents : 0;
+        if (clause->estimate > postings_max) {
+            give_up(clause);
+        }
+        from = query_spend(q, WORD_NS) && clause->is_collected ? read_list(q, &clause->ids, &word->list, from) : 0;
+        if (from == 0) {
+            span_next(&s);
+        }
+    }
+    count_memory(q, clause, bytes);
+    return span_close(q, &s, from);
+}

@@ -1,0 +1,63 @@
+#include "store/search/query/phrase.h"
+
+#include "store/search/query/match.h"
+
+static bool is_affix(const struct phrase_word *part)
+{
+    return part->has_star_before || part->has_star_after;
+}
+
+static bool has_affix(const struct dictionary *d, const struct phrase_word *part, uint32_t number)
+{
+    const struct iovec term = word_term(dictionary_word(d, number)), word = term_value(term),
+                       affix = term_value(part->term);
+
+    if (term_head_of(term) != term_head_of(part->term) || word.iov_len < affix.iov_len) {
+        return false;
+    }
+    const size_t skipped = part->has_star_after ? 0 : word.iov_len - affix.iov_len;
+    return memmem((const char *)word.iov_base + skipped, part->has_star_before ? word.iov_len - skipped : affix.iov_len,
+                  affix.iov_base, affix.iov_len) != NULL;
+}
+
+static bool is_part(struct query *q, const struct phrase_word *part, uint32_t number)
+{
+    return !is_affix(part) ? number == part->word.number
+                           : number != 0 && query_spend(q, 30 + part->term.iov_len) &&
+                                 has_affix(&q->index->content.texts.dictionary, part, number);
+}
+
+/* The first word has matched. No part matches the end of a value, so this stays within the tokens. */
+static bool continues(struct query *q, const struct clause *phrase, const uint8_t *at)
+{
+    const uint8_t *begin = at;
+    bool matches = true;
+
+    for (unsigned i = 1; i < phrase->n_parts && matches;) {
+        const uint32_t token = word_take_varint(&at);
+        matches = ((token & 1) != 0 && !phrase->has_stop_words) || is_part(q, &phrase->parts[i++], token / 2);
+    }
+    return query_spend(q, 2 * (uint64_t)(at - begin)) && matches;
+}
+
+bool phrase_matches(struct query *q, struct clause *phrase, uint32_t id)
+{
+    const struct text *text = &q->index->content.texts.of[id];
+
+    if (!query_spend(q, QUERY_RECORD_NS + 2 * ((uint64_t)text->len + phrase->n_parts)) || text->len == 0) {
+        return false;
+    }
+    for (struct phrase_word *part = phrase->parts; part < phrase->parts + phrase->n_parts; part++) {
+        if (!is_affix(part) && match_resolve(q, &part->word, part->term) == NULL) {
+            return false;
+        }
+    }
+    for (const uint8_t *at = text->tokens; at < text->tokens + text->len && search_ok(&q->error);) {
+        const uint32_t token = word_take_varint(&at);
+        if (((token & 1) == 0 || phrase->has_stop_words) && is_part(q, phrase->parts, token / 2) &&
+            continues(q, phrase, at)) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,34 @@
+/* Inside store/search/: finds and scores a query's matches in a *window* of consecutive ids, with a bitmap for each
+ * clause. The second operand of an intersection sees only the matches of the first, and skips the blocks of postings
+ * between them. No pointer into the index outlives a call. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_WINDOW_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_WINDOW_H
+
+#include "store/search/query/query.h"
+
+/* Lies within one page of an id_set. */
+struct window {
+    uint32_t base; /* a multiple of 64 */
+    uint32_t n_words;
+};
+
+/* Both by id minus base. */
+struct window_result {
+    uint64_t bits[ID_PAGE_WORDS];
+    double scores[ID_PAGE_IDS]; /* of the matches, if the clause `is_scored` */
+};
+
+static inline uint32_t window_ids(struct window window)
+{
+    return 64 * window.n_words;
+}
+
+#define WINDOW_EACH(at, window, bits)                                                                                  \
+    for (uint32_t at = id_bits_next(bits, (window).n_words, 0); (at) < window_ids(window);                             \
+         (at) = id_bits_next(bits, (window).n_words, (at) + 1))
+
+/* `wanted` has a bit for each document to check. The result is borrowed until the next call, whose window must come
+ * later, unless the clauses' `next` are reset. NULL: the query has failed. */
+struct window_result *window_match(struct query *query, struct window window, const uint64_t *wanted);
+
+#endif

@@ -1,0 +1,60 @@
+/* Inside store/search/: the words and stems of an index's TEXT fields, as terms (term.h). Each has a local number from
+ * 1 on, and its postings. A word is stemmed once, when it enters. Ends the process when memory is exhausted. */
+#ifndef LOCKSTEP_STORE_SEARCH_TEXT_DICTIONARY_H
+#define LOCKSTEP_STORE_SEARCH_TEXT_DICTIONARY_H
+
+#include "store/search/analyzer.h"
+#include "store/search/index/postings.h"
+#include "store/search/text/word_list.h"
+
+struct word {
+    struct word_list list; /* also of deleted documents, until they are swept. Empty for a stop word */
+    uint32_t n_documents;  /* that have it, and are not deleted */
+    uint32_t references;   /* by documents, and by words with this stem */
+    uint32_t stem;         /* 0: it is its own */
+    uint32_t tally;        /* scratch of texts.c */
+    uint32_t len : 31, is_stop : 1;
+    uint8_t bytes[];
+};
+
+/* All zero: empty. */
+struct dictionary {
+    /* public, read only */
+    struct tree terms; /* pairs of a term and its number */
+    uint64_t version;  /* changes when a word comes or goes */
+    /* private */
+    struct buffer words, free_numbers;
+    struct buffer cache; /* numbers by a hash of the term. A miss costs a search of the tree */
+};
+
+/* Numbers are below this. */
+static inline uint32_t dictionary_end(const struct dictionary *d)
+{
+    return (uint32_t)(d->words.len / sizeof(struct word *)) + 1;
+}
+
+/* NULL: the number is free. */
+static inline struct word *dictionary_word(const struct dictionary *d, uint32_t number)
+{
+    return ((struct word **)(void *)d->words.data)[number - 1];
+}
+
+static inline struct iovec word_term(const struct word *word)
+{
+    return term_span(word->bytes, word->len);
+}
+
+/* 0: there is no such term. */
+uint32_t dictionary_find(const struct dictionary *dictionary, struct iovec term);
+/* Finds or adds a word. The caller gives a new one its first reference. */
+uint32_t dictionary_intern(struct dictionary *dictionary, struct nodes *nodes, const struct analyzer *analyzer,
+                           struct iovec term);
+/* Takes a reference away. The word goes with its last one. */
+void dictionary_release(struct dictionary *dictionary, struct nodes *nodes, uint32_t number);
+/* As word_list_gather, for one number. */
+unsigned dictionary_gather(struct dictionary *dictionary, struct memory *memory, uint32_t number, memory_move *move);
+/* What it holds outside the memory of `nodes`. Only that is freed by dictionary_fini. */
+size_t dictionary_array_bytes(const struct dictionary *dictionary);
+void dictionary_fini(struct dictionary *dictionary);
+
+#endif

@@ -1,0 +1,49 @@
+/* Inside store/search/: the inverted index of TEXT fields. Beside the dictionary and its postings it keeps each
+ * document's words in their order, as *tokens*. These give positions to phrases, and show which postings a change
+ * affects. The postings of a deleted document stay until they are swept, and its id must not be used before. Never
+ * pauses. Work is in the units of keyspace_goes_on. */
+#ifndef LOCKSTEP_STORE_SEARCH_TEXT_TEXTS_H
+#define LOCKSTEP_STORE_SEARCH_TEXT_TEXTS_H
+
+#include "store/search/text/dictionary.h"
+
+struct text {
+    /* Varints: twice the number of a word, plus 1 for a stop word. 0 ends a value. Of a deleted document: the numbers
+     * of its distinct words and stems. */
+    uint8_t *tokens;
+    uint32_t len;
+    uint32_t n_words; /* without stop words */
+};
+
+/* All zero: empty. */
+struct texts {
+    /* public, read only. The sums leave deleted documents out */
+    struct dictionary dictionary;
+    struct text *of;                           /* by id. The owner allocates it, and zeroes new ones */
+    uint64_t n_words, n_postings, n_unswept;   /* the last two count postings */
+    uint64_t word_postings[SEARCH_FIELDS_MAX]; /* by field, without those of stems */
+    uint64_t charged_bytes;                    /* for the dictionary */
+    /* private */
+    struct buffer deleted, tallies, tokens;
+    uint32_t swept_len; /* of the tokens of the first deleted document */
+};
+
+/* `words` are as in search_draft. Changes only the postings that differ, and returns the work. */
+uint64_t texts_set(struct texts *texts, struct nodes *nodes, const struct analyzer *analyzer, uint32_t id,
+                   struct iovec words);
+/* For a document that has tokens. Returns the work. */
+uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
+
+static inline bool texts_need_sweep(const struct texts *texts)
+{
+    return texts->deleted.len > 0;
+}
+/* Removes some postings of one deleted document, and adds to `*work`. True: it has none left, and `*id` is free. */
+bool texts_sweep(struct texts *texts, struct nodes *nodes, uint32_t *id, uint64_t *work);
+
+/* True if the document has these words, and their postings. */
+bool texts_agree(struct texts *texts, uint32_t id, struct iovec words);
+/* Frees what is outside the memory of `nodes`. */
+void texts_fini(struct texts *texts);
+
+#endif

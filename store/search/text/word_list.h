@@ -1,0 +1,69 @@
+/* Inside store/search/: the postings of one word: document ids with the word's frequency in each. They are kept in
+ * blocks of delta-coded varints. The blocks' headers have their last ids, so a reader skips by binary search. Exists
+ * only in memory. */
+#ifndef LOCKSTEP_STORE_SEARCH_TEXT_WORD_LIST_H
+#define LOCKSTEP_STORE_SEARCH_TEXT_WORD_LIST_H
+
+#include "store/keyspace/memory.h"
+
+struct word_block {
+    uint32_t last, len;
+    union {
+        uint8_t here[8];
+        uint8_t *elsewhere;
+    };
+};
+
+/* All zero: empty. Most words are rare, and need no further memory. */
+struct word_list {
+    uint32_t n_blocks;
+    union {
+        struct word_block one;
+        struct word_block *many;
+    };
+};
+
+struct word_posting {
+    uint32_t id, count; /* the id is below 2^31 */
+};
+
+/* Adds or changes a posting. A count of 0 removes it. */
+void word_list_set(struct word_list *list, struct memory *memory, struct word_posting posting);
+/* As memory_gather, for all its memory. `move` gets the address of the pointer. */
+unsigned word_list_gather(struct word_list *list, struct memory *memory, memory_move *move);
+
+/* Reads one block. Valid until the list changes. */
+struct word_reader {
+    const uint8_t *at, *end;
+    struct word_posting posting;
+};
+/* Opens the first block with an id of at least `id`. False: there is none. */
+bool word_list_seek(const struct word_list *list, uint32_t id, struct word_reader *reader);
+
+/* Of a varint that this process has written. */
+static inline uint32_t word_take_varint(const uint8_t **at)
+{
+    uint32_t number = *(*at)++;
+    if (number >= 128) {
+        number &= 127;
+        for (unsigned shift = 7, byte = 128; byte >= 128; shift += 7) {
+            byte = *(*at)++;
+            number |= (byte & 127) << shift;
+        }
+    }
+    return number;
+}
+
+/* False: the block has ended, and `posting` stays. */
+static inline bool word_reader_next(struct word_reader *r)
+{
+    if (r->at == r->end) {
+        return false;
+    }
+    const uint32_t code = word_take_varint(&r->at);
+    r->posting.id += code >> 1;
+    r->posting.count = (code & 1) != 0 ? word_take_varint(&r->at) : 1;
+    return true;
+}
+
+#endif
