@@ -112,7 +112,7 @@ START_TEST(result_is_that_of_the_moment_of_the_command)
                                           "\"all some1\"|\"some2 some0\";SORTBY;u",
                                           "%%%word12345%%%;SORTBY;t;LIMIT;5;30",
                                           "@c:{*1*} @n:[100 4000]",
-                                          "-*7;LIMIT;2000;3",
+                                          "-*ord1*;LIMIT;2000;3",
                                           "*;SORTBY;c;DESC",
                                           "word*;LIMIT;0;0",
                                           "(*ord*)=>[KNN 7 @v $v];PARAMS;2;v;500A;DIALECT;2"};
