@@ -22,6 +22,7 @@ endforeach()
 include(cmake/pgo.cmake)
 include(cmake/testing.cmake)
 include(cmake/deps.cmake)
+include(cmake/hnswlib.cmake)
 
 # gcc 12 assumes too much under strict aliasing: in a loop that moves links from one list to another it read the first
 # link only once, and frames to other nodes were sent twice.

@@ -48,6 +48,11 @@ void store_search_set_limit(struct store *store, uint64_t bytes);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
+/* Runs a function on a thread of its own, which nobody waits for. False: there is none. */
+typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
+/* Without threads the store builds no HNSW graphs, and all vector searches are exact. */
+void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
+
 /* False: the read is a query whose index is not up to date, or one that takes long and now runs ahead, in
  * store_search_step. Executing it at once would hold up writes, and may exceed the budget. Allowed when store_read is.
  */

@@ -33,7 +33,9 @@
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/detached.h"
 #include "cmd/lockstepd/wiring.h"
+#include "store/search.h"
 
 /* How long a node with an empty data directory tries to reach the member that --join names. */
 #define JOIN_PATIENCE_S 30u
@@ -341,6 +343,9 @@ static int run(struct program *program)
         node_stop(program->node);
     }
     if (status == START_OK) {
+        for (unsigned i = 0; i < node_groups(program->node); i++) {
+            store_search_set_spawn(group_store(node_group(program->node, i)), detached_run);
+        }
         log_write(program->log, LOG_LEVEL_INFO, replica_term(group_replica(node_first_group(program->node))), "ready");
         watch_identity(program);
     }

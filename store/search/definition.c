@@ -48,8 +48,10 @@ static void parse_vector(struct search_field *field, struct search_options *o)
             field->m = search_option_number(&list, 1, INT32_MAX);
         } else if (search_option_is(&list, "EF_CONSTRUCTION")) {
             field->ef_construction = search_option_number(&list, 1, INT32_MAX);
+        } else if (search_option_is(&list, "EF_RUNTIME")) {
+            field->ef_runtime = (unsigned)search_option_real(&list, INT32_MAX);
         } else if (search_option_is(&list, "INITIAL_CAP") || search_option_is(&list, "BLOCK_SIZE") ||
-                   search_option_is(&list, "EF_RUNTIME") || search_option_is(&list, "EPSILON")) {
+                   search_option_is(&list, "EPSILON")) {
             (void)search_option_real(&list, INT32_MAX);
         } else {
             search_option_refuse(&list);

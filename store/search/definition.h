@@ -46,8 +46,8 @@ struct search_field {
     double weight;
     unsigned dimensions;
     enum search_metric metric;
-    bool is_hnsw; /* only FT.INFO shows these three: vector search is always exact */
-    unsigned m, ef_construction;
+    bool is_hnsw;
+    unsigned m, ef_construction, ef_runtime;
 };
 
 struct search_definition {

@@ -13,6 +13,12 @@ static inline size_t distance_stride(const struct search_field *field)
     return (field->dimensions + DISTANCE_LANES - 1) / DISTANCE_LANES * DISTANCE_LANES;
 }
 
+/* The estimated time of measuring so many floats. */
+static inline uint64_t distance_ns(size_t n_floats)
+{
+    return 10 + n_floats / 3;
+}
+
 /* Pads a vector, and scales it to length 1 if the metric is COSINE. False: a component is not finite. */
 bool distance_prepare(const struct search_field *field, float *vector);
 

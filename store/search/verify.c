@@ -2,12 +2,11 @@
  * postings, every record has its key, and every posting has its record. */
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
-#include "store/search/pending.h"
+#include "store/search/upkeep.h"
 
 #define RECORDS_PER_STEP 64u
 #define POSTINGS_PER_STEP 512u
 #define WORD_POSTINGS_PER_STEP 65536u
-#define KEPT_IDS 1024u
 
 struct check {
     struct search_index *index;
@@ -123,26 +122,13 @@ static bool check_words(struct search_catalog *catalog, struct search_index *ind
     return is_sound;
 }
 
-/* An index that has lost all its documents gives back its arrays, too. */
-static void give_back(struct store *store, struct search_index *index)
-{
-    search_index_sweep(index, 0);
-    if (index->state == SEARCH_READY && index->content.names.count == 0 && index->content.n_ids > KEPT_IDS) {
-        search_index_clear(index, store->memory);
-        index->state = SEARCH_READY;
-    }
-}
-
 void store_search_verify(struct store *store)
 {
     struct search_catalog *catalog = store->search;
     if (catalog == NULL) {
         return;
     }
-    pending_tick(catalog);
-    for (unsigned i = 0; i < catalog->n; i++) {
-        give_back(store, catalog->indexes[i]);
-    }
+    search_upkeep(store);
     if (catalog->idle_steps > 0) {
         catalog->idle_steps--;
         return;

@@ -16,7 +16,7 @@ __attribute__((format(printf, 2, 3))) static const char *say(struct probe *probe
     return probe_script(probe, line);
 }
 
-static void reload(struct probe *probe)
+static inline void reload(struct probe *probe)
 {
     struct bytes stream = snapshot_all(probe->store);
     struct store *loaded = probe_store(42);

@@ -38,10 +38,16 @@ static inline uint64_t *id_page_word(struct id_page *page, uint32_t id)
     return &page->bits[id / 64 % ID_PAGE_WORDS];
 }
 
-static inline bool id_set_has(const struct id_set *set, uint32_t id)
+/* The bits of the 64 ids among which this one is. */
+static inline uint64_t id_set_word(const struct id_set *set, uint32_t id)
 {
     struct id_page *page = id_set_page(set, id);
-    return page != NULL && (*id_page_word(page, id) >> id % 64 & 1) != 0;
+    return page != NULL ? *id_page_word(page, id) : 0;
+}
+
+static inline bool id_set_has(const struct id_set *set, uint32_t id)
+{
+    return (id_set_word(set, id) >> id % 64 & 1) != 0;
 }
 
 static inline struct id_page *id_set_put(struct id_set *set, uint32_t id, bool is_member)

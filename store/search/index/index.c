@@ -44,6 +44,7 @@ void search_index_clear(struct search_index *index, struct memory *heir)
     }
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         free(c->vectors[i]);
+        graph_fini(&c->graphs[i]);
     }
     for (struct search_watch *watch = index->watches; watch != NULL; watch = watch->next) {
         watch->is_cleared = true;
@@ -187,12 +188,14 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_content *c = &index->content;
+    uint64_t graphs = 0;
     uint64_t each =
         sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids + (c->texts.of != NULL ? sizeof *c->texts.of : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
+        graphs += graph_bytes(&index->definition.fields[i], c->graphs[i].n_nodes);
     }
-    return each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
+    return graphs + each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
 }
 
 /* `by` is 1 or -1. */
@@ -298,9 +301,12 @@ static uint64_t replace(struct search_index *index, uint32_t id, const struct se
     count(index, id, UINT64_MAX);
     c->records[id] = replace_block(c->nodes.memory, term_span(old, old->bytes), term_span(new, new->bytes)).iov_base;
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
-        if (c->vectors[i] != NULL) {
-            c->vectors[i][id] = replace_block(c->nodes.memory, c->vectors[i][id],
-                                              draft != NULL ? draft->vectors[i] : (struct iovec){0});
+        const struct iovec vectors = draft != NULL ? draft->vectors[i] : (struct iovec){0};
+        if (c->vectors[i] != NULL && term_compare(c->vectors[i][id], vectors) != 0) {
+            c->vectors[i][id] = replace_block(c->nodes.memory, c->vectors[i][id], vectors);
+            if (index->definition.fields[i].is_hnsw) {
+                graph_note(&c->graphs[i], id, vectors.iov_len > 0);
+            }
         }
     }
     count(index, id, 1);

@@ -4,6 +4,7 @@
 #ifndef LOCKSTEP_STORE_SEARCH_INDEX_INDEX_H
 #define LOCKSTEP_STORE_SEARCH_INDEX_INDEX_H
 
+#include "store/search/graph/graph.h"
 #include "store/search/index/draft.h"
 #include "store/search/index/id_set.h"
 #include "store/search/index/postings.h"
@@ -28,7 +29,8 @@ struct search_content {
     struct tree terms;     /* postings of terms, except words */
     struct tree deadlines; /* postings of the records' due times */
     struct texts texts;
-    struct id_set live; /* the ids of documents */
+    struct graph graphs[SEARCH_FIELDS_MAX]; /* of HNSW fields */
+    struct id_set live;                     /* the ids of documents */
     /* By id. Records of free and deleted ids are NULL, and have no vectors. */
     struct search_record **records;
     struct iovec *vectors[SEARCH_FIELDS_MAX]; /* of VECTOR fields */
@@ -105,7 +107,7 @@ static inline uint64_t search_index_charged_bytes(const struct search_index *ind
 {
     return index->content.charged_bytes + index->content.texts.charged_bytes;
 }
-/* The memory of the arrays by id. */
+/* The memory outside `nodes`: arrays and graphs. */
 uint64_t search_index_array_bytes(const struct search_index *index);
 
 #endif

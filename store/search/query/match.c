@@ -78,7 +78,7 @@ bool match_distance(struct query *q, const struct clause *clause, uint32_t id, u
         nearest = one < nearest ? one : nearest;
     }
     *distance = nearest;
-    return query_spend(q, 10 + n / 3) && n > 0;
+    return query_spend(q, distance_ns(n)) && n > 0;
 }
 
 static bool match_record(struct query *q, const struct clause *clause, const struct search_record *record)

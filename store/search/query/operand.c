@@ -222,11 +222,23 @@ static void name_distance(struct scanner *s, const struct clause *clause, struct
     q->n_yields += i == q->n_yields;
 }
 
-/* These tune approximate searches, so an exact one satisfies any value. */
 static bool is_tuning(struct iovec name)
 {
     static const char *const names[] = {"EF_RUNTIME", "EPSILON", "HYBRID_POLICY", "BATCH_SIZE"};
     return arg_is_one_of(name, names, sizeof names / sizeof *names);
+}
+
+/* These are hints, so any value is accepted. */
+static void tune(struct scanner *s, struct iovec name)
+{
+    const struct iovec value = scanner_value(s);
+    uint64_t ef;
+
+    if (arg_is(name, "EF_RUNTIME") && arg_digits(value, &ef)) {
+        s->query->ef_runtime = (unsigned)(ef < INT32_MAX ? ef : INT32_MAX);
+    } else if (arg_is(name, "HYBRID_POLICY")) {
+        s->query->is_exact = arg_is(value, "ADHOC_BF");
+    }
 }
 
 void operand_knn(struct scanner *s)
@@ -256,7 +268,7 @@ void operand_knn(struct scanner *s)
         if (arg_is(name, "AS")) {
             name_distance(s, q->knn, scanner_value(s));
         } else if (is_tuning(name)) {
-            (void)scanner_value(s);
+            tune(s, name);
         } else {
             scanner_fail(s, "expected AS or `]`");
         }
@@ -280,7 +292,7 @@ void operand_attributes(struct scanner *s, struct clause *clause)
         } else if (is_vector && arg_is(name, "yield_distance_as")) {
             name_distance(s, clause, scanner_value(s));
         } else if (is_vector && is_tuning(name)) {
-            (void)scanner_value(s);
+            tune(s, name);
         } else {
             scanner_fail(s, "this attribute is not supported here");
         }

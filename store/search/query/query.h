@@ -126,6 +126,8 @@ struct query {
     struct clause *root;
     struct clause *knn; /* NULL: none. Not in the tree */
     unsigned k, n_clauses;
+    unsigned ef_runtime;                          /* 0: that of the field */
+    bool is_exact;                                /* KNN uses no graph */
     struct query_column yields[QUERY_YIELDS_MAX]; /* distances that have names */
     unsigned n_yields;
     struct query_plan plan;

@@ -5,7 +5,9 @@
  *        +-------> COUNTING --> RANKING -----+
  *
  * MATCHING ranks as it goes. COUNTING comes instead if a walk (walk.h) may find the rows, and RANKING only if that
- * gives up. If the postings alone give the total, a walk is tried before all else. */
+ * gives up. If the postings alone give the total, a walk is tried before all else.
+ *
+ * KNN with a graph goes from COUNTING to PROPOSING (nearest.h). REVISING then measures the proposed documents. */
 #include "store/search/query/select.h"
 
 #include <assert.h>
@@ -13,6 +15,7 @@
 
 #include "store/search/hidden.h"
 #include "store/search/query/match.h"
+#include "store/search/query/nearest.h"
 #include "store/search/query/plan.h"
 #include "store/search/query/walk.h"
 #include "store/search/query/window.h"
@@ -23,14 +26,15 @@
 /* Windows grow while they cost less than this, and shrink when they cost four times as much. */
 #define WINDOW_NS INT64_C(100000)
 
-enum stage { COLLECTING, MATCHING, COUNTING, RANKING, REVISING, DONE };
+enum stage { COLLECTING, MATCHING, COUNTING, RANKING, PROPOSING, REVISING, DONE };
 
 struct selector {
     enum stage stage;
     struct best best;
     uint64_t total;
     struct id_set matches, changed;
-    uint32_t at, end; /* the ids that the stage has left */
+    const struct id_set *with_vector; /* of a KNN that may use a graph; else NULL */
+    uint32_t at, end;                 /* the ids that the stage has left */
     uint32_t window_words;
 };
 
@@ -119,7 +123,8 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
     uint64_t wanted[ID_PAGE_WORDS];
 
     for (uint32_t i = 0; i < w.n_words; i++) {
-        wanted[i] = due[i] & live[i];
+        wanted[i] =
+            due[i] & live[i] & (s->with_vector != NULL ? id_set_word(s->with_vector, w.base + 64 * i) : UINT64_MAX);
     }
     if (s->stage == RANKING) {
         rank(s, w, wanted, NULL);
@@ -222,6 +227,42 @@ static void begin(struct query *q)
     }
 }
 
+static void rewind_clauses(struct query *q)
+{
+    for (unsigned i = 0; i < q->plan.n; i++) {
+        q->plan.clauses[i]->next = 0;
+    }
+}
+
+/* False: the graph is busy. */
+static bool propose(struct selector *s)
+{
+    struct query *q = s->best.query;
+    const enum nearest result = nearest_propose(q, &s->matches, s->best.capacity, &s->changed);
+
+    if (result != NEAREST_PROPOSED) {
+        id_set_fini(&s->changed);
+    }
+    if (result == NEAREST_SCAN) {
+        s->changed = s->matches;
+        s->matches = (struct id_set){0};
+        s->total = 0;
+    }
+    if (result != NEAREST_BUSY) {
+        rewind_clauses(q);
+        enter(s, REVISING);
+    }
+    return result != NEAREST_BUSY;
+}
+
+static enum stage after_counting(struct selector *s)
+{
+    if (s->with_vector != NULL) {
+        return s->best.capacity > 0 ? PROPOSING : DONE;
+    }
+    return walk_rows(&s->best, &s->matches, s->total) ? DONE : RANKING;
+}
+
 bool select_step(struct query *q)
 {
     if (q->selector == NULL) {
@@ -231,10 +272,15 @@ bool select_step(struct query *q)
     while (s->stage != DONE && query_goes_on(q)) {
         if (s->stage == COLLECTING) {
             if (plan_collect(q)) {
-                enter(s, walk_is_possible(q) ? COUNTING : MATCHING);
+                s->with_vector = nearest_graph(q) != NULL ? &nearest_graph(q)->present : NULL;
+                enter(s, s->with_vector != NULL || walk_is_possible(q) ? COUNTING : MATCHING);
+            }
+        } else if (s->stage == PROPOSING) {
+            if (!propose(s)) {
+                return false;
             }
         } else if (!next_window(s)) {
-            enter(s, s->stage == COUNTING && !walk_rows(&s->best, &s->matches, s->total) ? RANKING : DONE);
+            enter(s, s->stage == COUNTING ? after_counting(s) : DONE);
         }
     }
     return s->stage == DONE || !search_ok(&q->error);
@@ -243,9 +289,10 @@ bool select_step(struct query *q)
 bool select_can_revise(const struct query *q, const struct id_set *changed)
 {
     const struct best *best = &q->selector->best;
-    uint32_t left = best->capacity;
+    const bool is_cut = best->n == best->capacity || (q->selector->with_vector != NULL && best->n < q->selector->total);
+    uint32_t left = is_cut ? best->n : best->capacity;
 
-    for (uint32_t i = 0; best->n == best->capacity && i < best->n; i++) {
+    for (uint32_t i = 0; is_cut && i < best->n; i++) {
         left -= id_set_has(changed, best->rows[i].id);
     }
     return left >= rows_wanted(q) || !search_ok(&q->error);
@@ -258,8 +305,8 @@ static void forget_postings(struct query *q)
         struct clause *clause = q->plan.clauses[i];
         id_set_fini(&clause->ids);
         clause->is_collected = false;
-        clause->next = 0;
     }
+    rewind_clauses(q);
 }
 
 bool select_revise(struct query *q, struct id_set *changed)

@@ -1,0 +1,33 @@
+/* Inside store/search/: an HNSW graph that other threads build, one batch at a time, while the store's thread searches
+ * it. A search goes before the next insertion. All functions are for the store's thread. */
+#ifndef LOCKSTEP_STORE_SEARCH_GRAPH_BUILDER_H
+#define LOCKSTEP_STORE_SEARCH_GRAPH_BUILDER_H
+
+#include "store/merge/buffer.h"
+#include "store/search.h"
+#include "store/search/graph/hnsw.h"
+
+struct builder;
+
+struct builder_batch {
+    struct buffer ids, vectors;
+};
+
+/* NULL: out of memory. */
+struct builder *builder_new(const struct hnsw_config *config, store_search_spawn *spawn);
+/* Does not wait: another thread frees the graph. */
+void builder_close(struct builder *builder);
+
+/* Lends the last batch, which is in the graph now, to be filled again. NULL: it is still being inserted. */
+struct builder_batch *builder_idle_batch(struct builder *builder);
+void builder_start(struct builder *builder);
+/* Memory or threads were exhausted. Searches then find nothing. */
+bool builder_has_failed(const struct builder *builder);
+
+/* False, only without `waits`: a vector is being inserted. No further one is, until builder_unlock. */
+bool builder_lock(struct builder *builder, bool waits);
+/* While it is locked. As hnsw_search. */
+size_t builder_search(const struct builder *builder, const float *vector, size_t n, uint32_t *ids);
+void builder_unlock(struct builder *builder);
+
+#endif

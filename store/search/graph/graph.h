@@ -1,0 +1,36 @@
+/* Inside store/search/: which vectors of an HNSW field its graph has. The graph is an optional accelerator: it lags
+ * behind the writes, keeps deleted vectors, and exists only while it pays and memory is to spare. */
+#ifndef LOCKSTEP_STORE_SEARCH_GRAPH_GRAPH_H
+#define LOCKSTEP_STORE_SEARCH_GRAPH_GRAPH_H
+
+#include "store/search/distance.h"
+#include "store/search/graph/builder.h"
+#include "store/search/index/id_set.h"
+
+/* All zero: no document has a vector. */
+struct graph {
+    /* public, read only */
+    struct id_set present; /* documents with a vector */
+    uint32_t n_present;
+    struct builder *builder; /* NULL: there is no graph */
+    struct id_set current;   /* documents whose one vector is in the graph */
+    uint32_t n_nodes;
+    /* private */
+    struct id_set unsent, nodes;
+    unsigned rest_ticks; /* after a failure */
+};
+
+/* The vectors of a document have changed. */
+void graph_note(struct graph *graph, uint32_t id, bool has_vector);
+/* Hands the next vectors of the field's column to the builder, if that is idle. */
+void graph_feed(struct graph *graph, const struct search_field *field, const struct iovec *column);
+/* Every 100 ms or so: begins or drops the graph. An exact scan may take `budget_ns`, and the graph `room_bytes`. */
+void graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
+                store_search_spawn *spawn);
+/* An estimate for a graph of `n` vectors. */
+uint64_t graph_bytes(const struct search_field *field, uint64_t n);
+/* The links of a node, on its upper layers. */
+unsigned graph_links(const struct search_field *field);
+void graph_fini(struct graph *graph);
+
+#endif

@@ -1,0 +1,15 @@
+/* Inside store/search/: narrows the matches of a KNN query down to those that the field's graph proposes, and those
+ * that it does not have. The caller then measures these exactly. */
+#ifndef LOCKSTEP_STORE_SEARCH_QUERY_NEAREST_H
+#define LOCKSTEP_STORE_SEARCH_QUERY_NEAREST_H
+
+#include "store/search/query/query.h"
+
+/* NULL: the query has no KNN on a field with a graph. */
+const struct graph *nearest_graph(const struct query *query);
+
+enum nearest { NEAREST_PROPOSED, NEAREST_SCAN /* all matches must be measured */, NEAREST_BUSY /* try again later */ };
+/* `to` is empty, and gets at least the `wanted` nearest of the graph. */
+enum nearest nearest_propose(struct query *query, const struct id_set *matches, uint32_t wanted, struct id_set *to);
+
+#endif

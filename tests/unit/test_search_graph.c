@@ -1,0 +1,176 @@
+/* KNN with an HNSW graph that lags behind the writes. */
+#include <sched.h>
+
+#include "cmd/lockstepd/util/detached.h"
+#include "store/search/catalog.h"
+#include "tests/unit/search_probe.h"
+
+#define DOCUMENTS 12000u
+#define DIMENSIONS 8u
+#define EXACT "HYBRID_POLICY ADHOC_BF"
+
+static struct probe probe;
+static float vector[DIMENSIONS];
+static void *(*held)(void *), *held_arg;
+
+static bool hold_cb(void *(*run)(void *), void *arg)
+{
+    ck_assert(held == NULL);
+    held = run;
+    held_arg = arg;
+    return true;
+}
+
+static bool run_held(void)
+{
+    void *(*run)(void *) = held;
+    held = NULL;
+    return run != NULL && run(held_arg) == NULL;
+}
+
+static struct iovec draw(uint64_t seed)
+{
+    for (unsigned i = 0; i < DIMENSIONS; i++) {
+        seed = (seed ^ seed >> 29) * UINT64_C(6364136223846793005) + 1442695040888963407u;
+        vector[i] = (float)(seed >> 48);
+    }
+    return (struct iovec){vector, sizeof vector};
+}
+
+static void put(unsigned i, uint64_t seed)
+{
+    char key[16];
+    (void)snprintf(key, sizeof key, "k%u", i);
+    probe_execute(&probe,
+                  (struct iovec[]){arg_of("HSET"), arg_of(key), arg_of("v"), draw(seed), arg_of("n"), arg_of(key + 1)},
+                  6);
+}
+
+static const char *find(const char *filter, unsigned k, uint64_t seed, const char *hint)
+{
+    char text[100];
+    (void)snprintf(text, sizeof text, "(%s)=>[KNN %u @v $v %s]", filter, k, hint);
+    const struct iovec argv[] = {arg_of("FT.SEARCH"), arg_of("i"),        arg_of(text), arg_of("PARAMS"),
+                                 arg_of("2"),         arg_of("v"),        draw(seed),   arg_of("DIALECT"),
+                                 arg_of("2"),         arg_of("NOCONTENT")};
+    const struct store_request read = {.command = store_command_find("ft.search", 9), .argv = argv, .argc = 10};
+
+    while (!store_search_prepare(probe.store, &read)) {
+        (void)store_search_step(probe.store);
+    }
+    probe_execute(&probe, argv, 10);
+    ck_assert_msg(probe.text[0] == '*', "%s", probe.text);
+    return probe.text;
+}
+
+static struct search_content *content(void)
+{
+    return &search_catalog_find(probe.store, arg_of("i"))->content;
+}
+
+static void build(void)
+{
+    do {
+        store_search_verify(probe.store);
+    } while (run_held());
+}
+
+static void setup(void)
+{
+    probe_init(&probe);
+    store_search_set_spawn(probe.store, hold_cb);
+    say(&probe, "lockstep.settings always " STORE_SEARCH_BUDGET " number 100");
+    say(&probe, "FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 8 DISTANCE_METRIC L2 EF_CONSTRUCTION 40 n "
+                "NUMERIC; FT.INFO i");
+    for (unsigned i = 0; i < DOCUMENTS; i++) {
+        put(i, i);
+    }
+}
+
+static void teardown(void)
+{
+    probe_fini(&probe);
+    (void)run_held();
+}
+
+static void expect_recall(const char *filter)
+{
+    unsigned n_equal = 0;
+    for (unsigned i = 0; i < 40; i++) {
+        char exact[200];
+        (void)snprintf(exact, sizeof exact, "%s", find(filter, 10, 1000000 + i, EXACT));
+        n_equal += strcmp(exact, find(filter, 10, 1000000 + i, "")) == 0;
+    }
+    ck_assert_uint_ge(n_equal, 38);
+}
+
+START_TEST(writes_are_found_and_deletes_are_not_whatever_the_graph_has)
+{
+    store_search_verify(probe.store);
+    put(1, 500001); /* while its batch is being inserted */
+    ck_assert(run_held());
+    store_search_verify(probe.store);
+    ck_assert_str_eq(find("*", 1, 500001, ""), "*2 :1 $k1");
+    expect_recall("*");
+    build();
+    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS);
+    say(&probe, "DEL k2; HDEL k3 v");
+    put(4, 500004);
+    put(DOCUMENTS, 500005);
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        ck_assert_uint_ne(strtoul(find("*", 1, seed, "") + strlen("*2 :1 $k"), NULL, 10), seed);
+    }
+    ck_assert_str_eq(find("*", 1, 500004, ""), "*2 :1 $k4");
+    ck_assert_str_eq(find("*", 1, 500005, ""), "*2 :1 $k12000");
+    expect_recall("*");
+    expect_recall("@n>4000");
+}
+END_TEST
+
+/* One vector is changed behind the back of the graph, so only a scan finds it. */
+START_TEST(graph_is_used_only_beyond_the_budget)
+{
+    build();
+    memcpy(content()->vectors[0][7].iov_base, draw(500007).iov_base, sizeof vector);
+    ck_assert_str_ne(find("*", 1, 500007, ""), "*2 :1 $k7");
+    ck_assert_str_eq(find("*", 1, 500007, EXACT), "*2 :1 $k7");
+    ck_assert_str_eq(find("@n<6000", 1, 500007, ""), "*2 :1 $k7");
+}
+END_TEST
+
+START_TEST(graph_gives_way_to_data)
+{
+    build();
+    store_search_set_limit(probe.store, store_charged_memory(probe.store) + 100000);
+    build();
+    ck_assert_ptr_null(content()->graphs[0].builder);
+    ck_assert_str_eq(find("*", 1, 7, ""), "*2 :1 $k7");
+}
+END_TEST
+
+START_TEST(queries_run_while_a_thread_builds)
+{
+    store_search_set_spawn(probe.store, detached_run);
+    for (unsigned i = 0; !id_set_has(&content()->graphs[0].current, DOCUMENTS - 1); i++) {
+        store_search_verify(probe.store);
+        put(0, 500000 + i);
+        ck_assert_str_eq(find("*", 1, 500000 + i, ""), "*2 :1 $k0");
+        (void)sched_yield();
+    }
+    expect_recall("*");
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("search_graph");
+    TCase *tcase = tcase_create("search_graph");
+    tcase_set_timeout(tcase, 120);
+    tcase_add_checked_fixture(tcase, setup, teardown);
+    tcase_add_test(tcase, writes_are_found_and_deletes_are_not_whatever_the_graph_has);
+    tcase_add_test(tcase, graph_is_used_only_beyond_the_budget);
+    tcase_add_test(tcase, graph_gives_way_to_data);
+    tcase_add_test(tcase, queries_run_while_a_thread_builds);
+    suite_add_tcase(suite, tcase);
+    return suite_run(suite);
+}
