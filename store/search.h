@@ -53,16 +53,19 @@ typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
 /* Without threads the store builds no HNSW graphs, and all vector searches are exact. */
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
 
-/* False: the read is a query whose index is not up to date, or one that takes long and now runs ahead, in
- * store_search_step. Executing it at once would hold up writes, and may exceed the budget. Allowed when store_read is.
- */
-bool store_search_prepare(struct store *store, const struct store_request *read);
+enum store_readiness {
+    STORE_QUERY_READY, /* or the read is no query */
+    STORE_QUERY_LAGS,  /* its index is not up to date, even after one more step of backfill */
+    STORE_QUERY_RUNS   /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
+};
+/* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is. */
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,
     STORE_BACKFILL_ENDED /* for one index or query; others may go on */
 };
-/* About a millisecond of backfill or sweeping, and one of a query. They take turns. Allowed when store_read is. */
+/* About a millisecond of backfill or sweeping, and a slice of a query. They take turns. Allowed when store_read is. */
 enum store_backfill store_search_step(struct store *store);
 /* Every 100 ms or so: free what is unused, and compare some postings with their keys, for about 0.2 ms. A corrupt index
  * is rebuilt. Not while work is paused. */

@@ -128,23 +128,26 @@ bool search_backfill_finish(struct store *store, struct search_index *index)
     return true;
 }
 
-bool store_search_prepare(struct store *store, const struct store_request *read)
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead)
 {
     const char *name = read->command->name;
     if ((read->command->flags & COMMAND_ALL_KEYS) == 0) {
-        return true;
+        return STORE_QUERY_READY;
     }
     const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
     if (!is_info && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
-        return true;
+        return STORE_QUERY_READY;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);
     if (index == NULL || (is_info && index->state != SEARCH_READY)) {
-        return true;
+        return STORE_QUERY_READY;
     }
     search_backfill_step(store, index, PAUSE_EVERY);
-    return !search_backfill_is_due(store, index) && (is_info || index->state != SEARCH_READY || read->argc < 3 ||
-                                                     pending_prepare(store, index, read->argv, read->argc));
+    if (search_backfill_is_due(store, index)) {
+        return STORE_QUERY_LAGS;
+    }
+    const bool is_query = may_run_ahead && !is_info && index->state == SEARCH_READY && read->argc > 2;
+    return is_query && !pending_prepare(store, index, read->argv, read->argc) ? STORE_QUERY_RUNS : STORE_QUERY_READY;
 }
 
 static enum store_backfill step_indexes(struct store *store)

@@ -2,13 +2,18 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "store/search/backfill.h"
 #include "store/search/query/select.h"
 #include "store/slots.h"
 
-#define PENDING_MAX 64u
-#define ARGUMENT_BYTES_MAX ((size_t)1024 * 1024)
+#define RUNNING_MAX 16u
+#define RESULTS_MAX 64u
+#define QUEUED_MAX 1024u /* further queries run inside their commands */
+#define UPDATES_PER_SLICE 16u
+#define SLICES_MAX 8u
+#define ARGUMENT_BYTES_MAX ((size_t)128 * 1024)
 /* A query is ready when so few documents have changed. Under a flood of writes, its command does the rest. */
 #define CHANGES_MAX 256u
 #define REVISIONS_MAX 4u
@@ -17,8 +22,9 @@
 #define TICKS_UNTAKEN 50u
 #define TICKS_TAKEN 2u /* equal requests that have waited with the first one come meanwhile */
 
-/* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. */
-enum pending_state { BRIEF, RUNNING, READY };
+/* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. One that is QUEUED
+ * has only its arguments. */
+enum pending_state { BRIEF, QUEUED, RUNNING, READY, STATES };
 
 struct pending {
     struct query query; /* first */
@@ -29,9 +35,20 @@ struct pending {
     bool is_lent;
     unsigned revisions, ticks_left;
     uint64_t slots; /* their digest, which says what is hidden */
+    uint64_t hash;  /* of the arguments */
     unsigned argc;
     struct iovec argv[];
 };
+
+static void end_query(struct pending *p)
+{
+    if (p->state != QUEUED) {
+        search_index_unwatch(p->index, &p->watch);
+        query_fini(&p->query);
+    }
+    p->state = QUEUED;
+    p->ticks_left = TICKS_UNTAKEN;
+}
 
 static void drop(struct search_catalog *catalog, struct pending *p)
 {
@@ -42,8 +59,7 @@ static void drop(struct search_catalog *catalog, struct pending *p)
         link = &(*link)->next;
     }
     *link = p->next;
-    search_index_unwatch(p->index, &p->watch);
-    query_fini(&p->query);
+    end_query(p);
     free(p);
 }
 
@@ -87,8 +103,7 @@ static void start_over(struct pending *p)
     const uint32_t spare_rows = p->query.spare_rows;
     const int64_t budget_ns = p->query.budget_ns;
 
-    search_index_unwatch(p->index, &p->watch);
-    query_fini(&p->query);
+    end_query(p);
     begin(p, store, spare_rows < QUERY_ROWS_MAX / 8 ? 8 * spare_rows : spare_rows);
     p->query.budget_ns = budget_ns - QUERY_SLICE_NS;
 }
@@ -101,12 +116,23 @@ static bool revise(struct pending *p)
     return !has_changes || select_revise(&p->query, &p->watch.changed);
 }
 
+static uint64_t hash_of(const struct iovec *argv, unsigned argc)
+{
+    uint64_t hash = 0;
+    for (unsigned i = 2; i < argc; i++) {
+        hash = XXH3_64bits_withSeed(argv[i].iov_base, argv[i].iov_len, hash);
+    }
+    return hash;
+}
+
 static struct pending *find(const struct search_catalog *catalog, const struct search_index *index,
                             const struct iovec *argv, unsigned argc)
 {
+    const uint64_t hash = hash_of(argv, argc);
+
     for (struct pending *p = catalog->pending; p != NULL; p = p->next) {
         unsigned i = 2;
-        while (p->argc == argc && i < argc && arg_equal(p->argv[i], argv[i])) {
+        while (p->hash == hash && p->argc == argc && i < argc && arg_equal(p->argv[i], argv[i])) {
             i++;
         }
         if (i == argc && p->index == index && !p->is_lent) {
@@ -130,6 +156,7 @@ static struct pending *pending_new(struct search_index *index, const struct iove
     }
     p->index = index;
     p->is_lent = false;
+    p->hash = hash_of(argv, argc);
     p->argc = argc;
     char *to = (char *)(p->argv + argc);
     for (unsigned i = 0; i < argc; to += argv[i++].iov_len) {
@@ -139,24 +166,31 @@ static struct pending *pending_new(struct search_index *index, const struct iove
     return p;
 }
 
-/* At most half of the queries run, and a further one waits without a place. Then the oldest result makes room, if
- * possible one that is cheap or has been used. */
-static void limit(struct search_catalog *catalog)
+/* Admits the newest query, which has had its first slice. True: its command may run. */
+static bool admit(struct search_catalog *catalog)
 {
-    struct pending *newest = catalog->pending, *victim = NULL;
-    unsigned n = 0, n_running = 0;
+    struct pending *newest = catalog->pending, *stalest = NULL;
+    const bool is_long = newest->state == RUNNING;
+    unsigned n[STATES] = {0};
 
-    for (struct pending *p = newest; p != NULL; p = p->next, n++) {
-        n_running += p->state == RUNNING;
-        if (p->state != RUNNING && !p->is_lent && (victim == NULL || p->ticks_left <= victim->ticks_left)) {
-            victim = p;
+    for (struct pending *p = newest->next; p != NULL; p = p->next) {
+        n[p->state]++;
+        if ((p->state == BRIEF || p->state == READY) && !p->is_lent &&
+            (stalest == NULL || p->ticks_left <= stalest->ticks_left)) {
+            stalest = p;
         }
     }
-    if (newest->state == RUNNING && n_running > PENDING_MAX / 2) {
-        drop(catalog, newest);
-    } else if (n > PENDING_MAX) {
-        drop(catalog, victim != NULL ? victim : newest);
+    if (n[BRIEF] + n[READY] >= RESULTS_MAX && stalest != NULL) {
+        drop(catalog, stalest);
     }
+    if (is_long && n[QUEUED] == QUEUED_MAX) {
+        drop(catalog, newest);
+        return true;
+    }
+    if (is_long && n[RUNNING] + n[QUEUED] >= RUNNING_MAX) {
+        end_query(newest);
+    }
+    return !is_long;
 }
 
 bool pending_prepare(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc)
@@ -164,6 +198,10 @@ bool pending_prepare(struct store *store, struct search_index *index, const stru
     struct search_catalog *catalog = store->search;
     struct pending *p = find(catalog, index, argv, argc);
 
+    if (p != NULL && p->state == QUEUED) {
+        p->ticks_left = TICKS_UNTAKEN; /* its client still waits */
+        return false;
+    }
     if (p != NULL && p->state == READY && is_valid(p) && !select_can_revise(&p->query, &p->watch.changed)) {
         start_over(p);
     }
@@ -180,24 +218,44 @@ bool pending_prepare(struct store *store, struct search_index *index, const stru
     p->next = catalog->pending;
     catalog->pending = p;
     begin(p, store, SPARE_ROWS);
-    const bool is_ready = p->state != RUNNING;
-    limit(catalog);
-    return is_ready;
+    return admit(catalog);
 }
 
-/* Queries take turns with the oldest one, so that a short one passes, and under overload some still end in time. */
+static bool may_run(const struct store *store, const struct pending *p)
+{
+    return p->index->state == SEARCH_READY && !search_backfill_is_due(store, p->index);
+}
+
+/* The oldest query that has yet to begin, if there is room. Otherwise those that run take turns. */
 static struct pending *choose(struct store *store)
 {
-    struct pending *running[PENDING_MAX];
+    struct pending *running[RUNNING_MAX], *queued = NULL;
     unsigned n = 0;
 
     for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
-        if (p->state == RUNNING && p->index->state == SEARCH_READY && !search_backfill_is_due(store, p->index)) {
-            running[n++] = p;
+        if (p->state == RUNNING && may_run(store, p)) {
+            running[n++ % RUNNING_MAX] = p;
+        } else if (p->state == QUEUED && p->index->state == SEARCH_READY) {
+            queued = p;
         }
     }
-    const uint64_t turn = store->search->next_pending++;
-    return n == 0 ? NULL : running[turn % 2 == 0 ? n - 1 : turn / 2 % n];
+    if (n < RUNNING_MAX && queued != NULL && may_run(store, queued)) {
+        return queued;
+    }
+    return n == 0 ? NULL : running[store->search->next_pending++ % (n < RUNNING_MAX ? n : RUNNING_MAX)];
+}
+
+/* Queries get about as much time as the writes since the last step have taken, so that they catch up. */
+static bool run_share(struct pending *p)
+{
+    const uint64_t n = p->index->n_updates / UPDATES_PER_SLICE;
+    bool is_done = run_slice(p);
+
+    p->index->n_updates = 0;
+    for (uint64_t i = 0; i < n && i < SLICES_MAX && !is_done; i++) {
+        is_done = run_slice(p);
+    }
+    return is_done;
 }
 
 enum store_backfill pending_step(struct store *store)
@@ -207,8 +265,10 @@ enum store_backfill pending_step(struct store *store)
     if (p == NULL) {
         return STORE_BACKFILL_IDLE;
     }
-    const bool is_done = is_valid(p) && run_slice(p);
-    if (is_done && (p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX)) {
+    const bool is_done = p->state == RUNNING && is_valid(p) && run_share(p);
+    if (p->state == QUEUED) {
+        begin(p, store, SPARE_ROWS);
+    } else if (is_done && (p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX)) {
         p->state = READY;
         p->ticks_left = TICKS_UNTAKEN;
     } else if (!is_valid(p) || (is_done && !revise(p))) {
@@ -241,7 +301,7 @@ struct query *pending_take(struct store *store, struct search_index *index, cons
 {
     struct pending *p = find(store->search, index, argv, argc);
 
-    if (p == NULL || p->state == RUNNING) {
+    if (p == NULL || p->state == RUNNING || p->state == QUEUED) {
         return NULL;
     }
     p->query.budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(store);

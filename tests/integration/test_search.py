@@ -1,5 +1,7 @@
 """Indexes in one group of real nodes."""
 
+import select
+
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
 
@@ -39,7 +41,8 @@ def check_limits(client):
     expect_error(client, "ERR", "EVAL", "return redis.call('FT.SEARCH', 'i', '*')", 0)
     expect_error(client, "ERR", "EVAL", "return redis.call('SWAPDB', 0, 1)", 0)
     client.call("CONFIG", "SET", "search-budget", 100)
-    expect_error(client, "ERR", "FT.SEARCH", "i", "word")
+    expect("work budget" in str(client.pipeline([("MULTI",), ("FT.SEARCH", "i", "word"), ("EXEC",)])[-1]), "no refusal")
+    expect_error(client, "ERR", "FT.SEARCH", "i", "|".join(f"%%%w{i}%%%" for i in range(1000, 1020)))
     client.call("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "noeviction")
     words = " ".join("%x" % i for i in range(1000))  # the keys would fit, but not their postings
     expect_error(client, "OOM", "EVAL", "for i = 1, 500 do redis.call('HSET', 'k' .. i, 't', ARGV[1]) end", 0, words)
@@ -67,3 +70,33 @@ def queries_see_every_write_at_every_node():
             expect_equal(count(client, "word"), DOCUMENTS, "after the restart")
             check_limits(client)
         cluster.wait_converged()
+
+
+@test
+def writes_pass_a_long_query_which_then_finds_them():
+    slow = "|".join(f"%%%w{i}%%%" for i in range(1000, 1400))
+    with Cluster(3) as cluster, cluster.leader().client() as writer:
+        writer.write_all([("HMSET", f"k{i}", "t", f"w{i}") for i in range(DOCUMENTS)])
+        writer.call("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "t", "TEXT")
+        for node in cluster.leader(), cluster.followers()[0]:
+            with node.client() as reader:
+                before, written = count(reader), 0
+                reader.send("FT.SEARCH", "i", slow + "|-absent", "LIMIT", 0, 0)
+                while not select.select([reader.socket], [], [], 0)[0]:
+                    written += writer.call("HSET", f"k{before + written}", "t", "new")
+                found = reader.read()[0] - before
+                expect(2 < found <= written, "%d of %d concurrent writes were found", found, written)
+
+
+@test
+def an_index_above_maxmemory_fails_by_name_and_writes_go_on():
+    with Cluster(1, flags=["--maxmemory", "8mb", "--maxmemory-policy", "noeviction"]) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            client.write_all([("HMSET", f"k{i}", "t", " ".join(f"w{i}x{j}" for j in range(100))) for i in range(3000)])
+            client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            wait_for(lambda: "the index i does not fit" in node.log_text(), what="the warning")
+            expect_error(client, "OOM", "FT.SEARCH", "i", "*")
+            client.once("SET", "other", 1)
+            client.call("CONFIG", "SET", "maxmemory", "100mb")
+            expect_equal(wait_for(lambda: count(client)), 3000, "documents, once there is room")

@@ -43,7 +43,9 @@ static bool is_ready(void)
 {
     const struct iovec argv[] = {arg_of("ft.search"), arg_of("i"), arg_of("*")};
     return store_search_prepare(
-        probe.store, &(struct store_request){.command = store_command_find("ft.search", 9), .argv = argv, .argc = 3});
+               probe.store,
+               &(struct store_request){.command = store_command_find("ft.search", 9), .argv = argv, .argc = 3},
+               true) == STORE_QUERY_READY;
 }
 
 static void backfill(void)

@@ -57,7 +57,7 @@ static bool prepare(const char *query)
         argv[argc++] = arg_of(strsep(&rest, ";"));
     }
     const struct store_request read = {.command = store_command_find("ft.search", 9), .argv = argv, .argc = argc};
-    const bool is_ready = store_search_prepare(probe.store, &read);
+    const bool is_ready = store_search_prepare(probe.store, &read, true) == STORE_QUERY_READY;
     if (is_ready) {
         probe_execute(&probe, argv, argc);
     }

@@ -256,8 +256,8 @@ static const struct config_option options[] = {
     {"tcp-keepalive", CONFIG_NUMBER32, FIELD(tcp_keepalive_s), 0, 86400, "300", CONFIG_FIXED,
      "Seconds between TCP keep-alive probes to clients. 0: none."},
     {"search-budget", CONFIG_NUMBER64, FIELD(search_budget_us), 100, 60000000, "20000", CONFIG_CLUSTER,
-     "The work that one FT.SEARCH may do in each group, in estimated microseconds of CPU time. A query that needs more "
-     "fails. A node applies no writes while it runs a query."},
+     "The work that one FT.SEARCH may do in each group while it holds up writes, in estimated microseconds of CPU "
+     "time. Outside a transaction, writes go on, and it may do 100 times as much. A query that needs more fails."},
     {"hash-max-listpack-entries", CONFIG_NUMBER64, FIELD(hash_entries), 0, INT64_MAX, "512", CONFIG_CLUSTER,
      "OBJECT ENCODING calls a hash with more fields a hashtable. It is stored as before."},
     {"hash-max-listpack-value", CONFIG_SIZE64, FIELD(hash_value), 0, INT64_MAX, "64", CONFIG_CLUSTER,

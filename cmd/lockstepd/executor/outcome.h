@@ -26,6 +26,7 @@ enum exec_outcome {
     EXEC_NO_LEADER,        /* none is known */
     EXEC_NOT_READY,        /* this node leads, but has not applied earlier terms, a change of users, or evictions */
     EXEC_INDEX_LAGS,       /* this node is building the query's index */
+    EXEC_QUERY_RUNS,       /* between entries, ahead of its command */
     EXEC_BACKLOG,          /* the leader is releasing overdue holds of a ledger (writes/reclaim.h) */
     EXEC_LEVEL_UNKNOWN,    /* the feature level may be high enough, in entries that this node has not applied */
     EXEC_FROZEN,           /* the prefixes of this node's copy are changing */

@@ -478,7 +478,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
         list_push(&ex->queues.waiting, &s->link);
     }
     ex->queues.wake_us = deadline_us < ex->queues.wake_us ? deadline_us : ex->queues.wake_us;
-    if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG)) {
+    if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG || outcome == EXEC_QUERY_RUNS)) {
         const uint64_t again_us = proxy_await_shard(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;
     }

@@ -99,6 +99,7 @@ static void grow_arrays(struct search_index *index)
             c->vectors[i] = resize(c->vectors[i], c->capacity * sizeof *c->vectors[i]);
         } else if (index->definition.fields[i].type == SEARCH_TEXT) {
             c->texts.of = resize(c->texts.of, c->capacity * sizeof *c->texts.of);
+            c->texts.lengths = resize(c->texts.lengths, c->capacity);
         }
     }
     if (c->nodes.memory == NULL) {
@@ -122,6 +123,7 @@ static uint32_t take_id(struct search_index *index)
     }
     if (c->texts.of != NULL) {
         c->texts.of[c->n_ids] = (struct text){0};
+        c->texts.lengths[c->n_ids] = 0;
     }
     c->records[c->n_ids] = NULL;
     return c->n_ids++;
@@ -189,8 +191,8 @@ uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_content *c = &index->content;
     uint64_t graphs = 0;
-    uint64_t each =
-        sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids + (c->texts.of != NULL ? sizeof *c->texts.of : 0);
+    uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids +
+                    (c->texts.of != NULL ? sizeof *c->texts.of + 1 : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
         graphs += graph_bytes(&index->definition.fields[i], c->graphs[i].n_nodes);
@@ -414,5 +416,6 @@ uint64_t search_index_update(struct search_index *index, struct iovec name, cons
     const uint64_t written = is_there ? put_draft(index, id) : 0, swept = texts_need_sweep(&c->texts) ? written : 0;
     search_draft_trim(&index->draft);
     search_index_sweep(index, swept);
+    index->n_updates++;
     return work + written + swept;
 }

@@ -60,6 +60,7 @@ struct search_index {
     uint64_t cursor;       /* in the table of keys: of the backfill, and then of the verification */
     uint64_t needed_bytes; /* of a discarded index: an estimate of its full size */
     uint64_t written_work; /* of updates by writes, since search_follow_expiry */
+    uint64_t n_updates;    /* since a long query has last had its turn */
     uint64_t verified_id, verified_rank, verified_word;
     bool is_new;        /* a command has created it, and it has never been ready */
     unsigned n_readers; /* queries that are paused, and may point into postings */

@@ -15,7 +15,7 @@
 #define QUERY_REPLY_BUDGETS 25
 /* A query that runs between log entries holds up no writes, and may take so many. */
 #define QUERY_SLICED_BUDGETS 100
-#define QUERY_SLICE_NS 1000000
+#define QUERY_SLICE_NS 250000
 #define QUERY_WORK_PER_NS 8u
 /* The least that it costs to take a candidate, and to check it against the clauses. */
 #define QUERY_RECORD_NS 30u

@@ -24,7 +24,7 @@
 #define RECORDS_AHEAD 8u
 #define FLOATS_AHEAD 1024u
 /* Windows grow while they cost less than this, and shrink when they cost four times as much. */
-#define WINDOW_NS INT64_C(100000)
+#define WINDOW_NS INT64_C(50000)
 
 enum stage { COLLECTING, MATCHING, COUNTING, RANKING, PROPOSING, REVISING, DONE };
 
@@ -81,16 +81,17 @@ static void rank(struct selector *s, struct window w, uint64_t *bits, const doub
     struct query *q = s->best.query;
     const uint32_t ahead =
         q->knn != NULL ? 1 + (uint32_t)(FLOATS_AHEAD / distance_stride(q->knn->field)) : RECORDS_AHEAD;
+    const bool is_by_score = q->knn == NULL && q->sort == NULL && scores != NULL;
     uint16_t offsets[ID_PAGE_IDS];
-    uint32_t n = 0;
+    const uint32_t n = window_list(w, bits, offsets);
 
-    WINDOW_EACH (at, w, bits) {
-        offsets[n++] = (uint16_t)at;
-    }
     (void)query_spend(q, (uint64_t)n * OFFER_NS);
     for (uint32_t i = 0; i < n && search_ok(&q->error); i++) {
         const uint32_t at = offsets[i], ahead_id = w.base + offsets[i + ahead < n ? i + ahead : i];
         const double score = scores == NULL ? 0 : scores[at] < (double)FLT_MAX ? scores[at] : (double)FLT_MAX;
+        if (is_by_score && s->best.n == s->best.capacity && score < s->best.rows->score) {
+            continue;
+        }
         struct selected row = {.id = w.base + at, .score = score, .key.rank = term_rank(-score)};
         float distance;
         if (q->knn != NULL && !match_distance(q, q->knn, row.id, ahead_id, &distance)) {
@@ -139,6 +140,9 @@ static void run_window(struct selector *s, struct window w, const uint64_t *due)
     }
     if (s->stage != COUNTING && (s->best.capacity > 0 || q->knn != NULL)) {
         rank(s, w, found->bits, q->root->is_scored ? found->scores : NULL);
+    }
+    if (id_set_page(&s->matches, w.base) == NULL && id_bits_next(found->bits, w.n_words, 0) == window_ids(w)) {
+        return;
     }
     uint64_t *matches = id_page_word(id_set_make_page(&s->matches, w.base), w.base);
     for (uint32_t i = 0; i < w.n_words; i++) {

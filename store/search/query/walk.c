@@ -66,7 +66,7 @@ bool walk_rows(struct best *best, const struct id_set *matches, uint64_t total)
 {
     struct query *q = best->query;
     const struct search_field *field = q->sort != NULL ? q->sort->field : NULL;
-    const uint64_t slices_ns = UINT64_C(3) * QUERY_SLICE_NS,
+    const uint64_t slices_ns = UINT64_C(8) * QUERY_SLICE_NS,
                    ns_max = q->is_sliced && total * MATCH_NS > slices_ns ? slices_ns : total * MATCH_NS;
     const int64_t end_ns = q->budget_ns - (int64_t)ns_max;
     struct place place;

@@ -8,8 +8,8 @@
 #define BM25_K1 1.2
 #define BM25_B 0.75
 #define BLOCK_NS 60u
-#define POSTING_BYTE_NS 3u
-#define SCORE_NS 4u
+#define POSTING_BYTE_NS 4u
+#define SCORE_NS 8u
 #define DEPTH_MAX 1024u
 #define RECORDS_AHEAD 8u
 
@@ -26,12 +26,6 @@ static bool has_bit(const uint64_t *bits, uint32_t at)
 
 /* --- Leaves. They leave the frequency of a word in the place of its score ----------------------------------------- */
 
-static void add_match(struct window_result *to, uint32_t at, uint32_t count)
-{
-    to->bits[at / 64] |= (uint64_t)(count > 0) << at % 64;
-    to->scores[at] = count;
-}
-
 static void read_word(const struct pass *p, struct clause *clause, struct window_result *to)
 {
     const struct window w = p->window;
@@ -46,9 +40,11 @@ static void read_word(const struct pass *p, struct clause *clause, struct window
         }
         struct word_reader r = found;
         (void)query_spend(p->query, BLOCK_NS + POSTING_BYTE_NS * (uint64_t)(r.end - r.at));
-        while (word_reader_next(&r) && r.posting.id < p->end) {
-            if (r.posting.id >= w.base && has_bit(wanted, r.posting.id - w.base)) {
-                add_match(to, r.posting.id - w.base, r.posting.count);
+        while (word_reader_next(&r) && r.posting.id < w.base + window_ids(w)) {
+            if (r.posting.id >= w.base) {
+                const uint32_t offset = r.posting.id - w.base;
+                to->bits[offset / 64] |= wanted[offset / 64] & UINT64_C(1) << offset % 64;
+                to->scores[offset] = r.posting.count;
             }
         }
         clause->next = r.posting.id;
@@ -76,33 +72,36 @@ static void read_collected(const struct pass *p, struct clause *clause, struct w
 static void read_records(const struct pass *p, struct clause *clause, struct window_result *to)
 {
     const struct window w = p->window;
-    uint32_t ids[ID_PAGE_IDS], n = 0;
+    uint16_t offsets[ID_PAGE_IDS];
+    const uint32_t n = window_list(w, clause->wanted, offsets);
 
-    WINDOW_EACH (at, w, clause->wanted) {
-        ids[n++] = w.base + at;
-    }
     for (uint32_t i = 0, fetched = 0; i < n && search_ok(&p->query->error); i++) {
         for (; fetched < n && fetched <= i + RECORDS_AHEAD; fetched++) {
-            match_prefetch(p->query, clause, ids[fetched]);
+            match_prefetch(p->query, clause, w.base + offsets[fetched]);
         }
-        add_match(to, ids[i] - w.base, match_leaf(p->query, clause, ids[i], ids[i + 2 < n ? i + 2 : i]));
+        const uint32_t at = offsets[i],
+                       count = match_leaf(p->query, clause, w.base + at, w.base + offsets[i + 2 < n ? i + 2 : i]);
+        to->bits[at / 64] |= (uint64_t)(count > 0) << at % 64;
+        to->scores[at] = count;
     }
 }
 
 static void score_leaf(const struct pass *p, const struct clause *clause, struct window_result *to)
 {
     struct query *q = p->query;
-    const struct text *texts = q->index->content.texts.of + p->window.base;
+    const struct texts *texts = &q->index->content.texts;
     const double n_documents = (double)q->plan.n_documents, n_words = (double)q->plan.n_words;
     const double factor = q->index->definition.score * clause->idf, weight = clause->field->weight;
-    uint64_t n = 0;
+    uint16_t offsets[ID_PAGE_IDS];
+    const uint32_t n = window_list(p->window, to->bits, offsets);
 
-    WINDOW_EACH (at, p->window, to->bits) {
-        const double frequency = to->scores[at] * weight, length = (double)texts[at].n_words * n_documents / n_words;
+    for (uint32_t i = 0; i < n; i++) {
+        const uint32_t at = offsets[i];
+        const double frequency = to->scores[at] * weight,
+                     length = (double)texts_length(texts, p->window.base + at) * n_documents / n_words;
         to->scores[at] = factor * frequency * (BM25_K1 + 1) / (frequency + BM25_K1 * (1 - BM25_B + BM25_B * length));
-        n++;
     }
-    (void)query_spend(q, n * SCORE_NS);
+    (void)query_spend(q, (uint64_t)n * SCORE_NS);
 }
 
 static void read_leaf(const struct pass *p, struct clause *clause, struct window_result *to)

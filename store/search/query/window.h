@@ -23,9 +23,21 @@ static inline uint32_t window_ids(struct window window)
     return 64 * window.n_words;
 }
 
+/* Its body must not `break`. */
 #define WINDOW_EACH(at, window, bits)                                                                                  \
-    for (uint32_t at = id_bits_next(bits, (window).n_words, 0); (at) < window_ids(window);                             \
-         (at) = id_bits_next(bits, (window).n_words, (at) + 1))
+    for (uint64_t word_ = 0, left_; word_ < (window).n_words && (left_ = (bits)[word_], true); word_++)                \
+        for (uint32_t(at); left_ != 0 && ((at) = (uint32_t)(64 * word_) + (uint32_t)__builtin_ctzll(left_), true);     \
+             left_ &= left_ - 1)
+
+/* Returns their number. A loop over the list has no mispredicted branches between its cache misses. */
+static inline uint32_t window_list(struct window window, const uint64_t *bits, uint16_t offsets[ID_PAGE_IDS])
+{
+    uint32_t n = 0;
+    WINDOW_EACH (at, window, bits) {
+        offsets[n++] = (uint16_t)at;
+    }
+    return n;
+}
 
 /* `wanted` has a bit for each document to check. The result is borrowed until the next call, whose window must come
  * later, unless the clauses' `next` are reset. NULL: the query has failed. */

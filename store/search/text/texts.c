@@ -62,6 +62,7 @@ static void end_change(struct texts *t, struct memory *memory, uint32_t id, uint
     }
     t->n_words += (uint64_t)n_words - text->n_words;
     *text = (struct text){.len = (uint32_t)t->tokens.len, .n_words = n_words};
+    t->lengths[id] = (uint8_t)(n_words < UINT8_MAX ? n_words : UINT8_MAX);
     if (text->len > 0) {
         text->tokens = memcpy(memory_alloc(memory, MEMORY_FIXED, text->len), t->tokens.data, text->len);
     }
@@ -214,6 +215,7 @@ void texts_fini(struct texts *t)
 {
     dictionary_fini(&t->dictionary);
     free(t->of);
+    free(t->lengths);
     buffer_fini(&t->deleted);
     buffer_fini(&t->tallies);
     buffer_fini(&t->tokens);

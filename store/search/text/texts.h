@@ -20,6 +20,7 @@ struct texts {
     /* public, read only. The sums leave deleted documents out */
     struct dictionary dictionary;
     struct text *of;                           /* by id. The owner allocates it, and zeroes new ones */
+    uint8_t *lengths;                          /* likewise: `n_words` up to 255, which fit into the CPU cache */
     uint64_t n_words, n_postings, n_unswept;   /* the last two count postings */
     uint64_t word_postings[SEARCH_FIELDS_MAX]; /* by field, without those of stems */
     uint64_t charged_bytes;                    /* for the dictionary */
@@ -33,6 +34,11 @@ uint64_t texts_set(struct texts *texts, struct nodes *nodes, const struct analyz
                    struct iovec words);
 /* For a document that has tokens. Returns the work. */
 uint64_t texts_delete(struct texts *texts, struct nodes *nodes, uint32_t id);
+
+static inline uint32_t texts_length(const struct texts *texts, uint32_t id)
+{
+    return texts->lengths[id] < UINT8_MAX ? texts->lengths[id] : texts->of[id].n_words;
+}
 
 static inline bool texts_need_sweep(const struct texts *texts)
 {

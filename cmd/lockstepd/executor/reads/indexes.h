@@ -5,13 +5,14 @@
 #include "cmd/lockstepd/executor/request.h"
 #include "store/command.h"
 
-bool indexes_check(struct executor *ex, const struct store_request *in);
+enum exec_outcome indexes_check(struct executor *ex, const struct store_request *in);
 
-/* True if the request has a query that should be parked as EXEC_INDEX_LAGS. While an entry is applied nobody can tell,
+/* Why a query of the request should be parked, or EXEC_UNDECIDED. While an entry is applied nobody can tell,
  * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
-static inline bool indexes_lag(struct executor *ex, const struct store_request *in)
+static inline enum exec_outcome indexes_judge(struct executor *ex, const struct store_request *in)
 {
-    return (in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0) && indexes_check(ex, in);
+    return in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0 ? indexes_check(ex, in)
+                                                                                   : EXEC_UNDECIDED;
 }
 
 /* Once in each loop iteration. */

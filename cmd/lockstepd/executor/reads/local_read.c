@@ -136,7 +136,8 @@ static inline bool answer_now(struct executor *ex, struct exec_session *s, const
     unsigned slot = STORE_NO_SLOT;
 
     if (!list_empty(&s->queue) || ex->reads_wait || (judges && !is_here(ex, s, &in, &slot)) ||
-        judge(ex, &read) != NOW || indexes_lag(ex, &in) || !read_execute(ex, s, &in, reply, is_look)) {
+        judge(ex, &read) != NOW || indexes_judge(ex, &in) != EXEC_UNDECIDED ||
+        !read_execute(ex, s, &in, reply, is_look)) {
         return false;
     }
     if (judges && !is_look) {

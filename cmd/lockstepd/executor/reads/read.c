@@ -285,11 +285,10 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_refuse(request, ERROR_TOO_STALE);
         return;
     }
-    if (indexes_lag(ex, in)) {
-        queue_report(request, EXEC_INDEX_LAGS);
-        return;
+    enum exec_outcome obstacle = indexes_judge(ex, in);
+    if (obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed) {
+        obstacle = reclaims_judge_answer(ex, request, in);
     }
-    const enum exec_outcome obstacle = ex->reclaims.is_needed ? reclaims_judge_answer(ex, request, in) : EXEC_UNDECIDED;
     if (obstacle != EXEC_UNDECIDED) {
         queue_report(request, obstacle);
         return;

@@ -274,10 +274,9 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && !s->is_internal && !s->is_proxy &&
                route_awaits_log(ex)) {
         obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
-    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id && indexes_lag(ex, in)) {
-        obstacle = EXEC_INDEX_LAGS; /* before it can get into an entry, or ride on one */
-    } else if (obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed && leader == ex->config.id) {
-        obstacle = reclaims_judge(ex, request, in);
+    } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id) {
+        obstacle = indexes_judge(ex, in); /* before it can get into an entry, or ride on one */
+        obstacle = obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_judge(ex, request, in) : obstacle;
     }
     if (obstacle != EXEC_UNDECIDED) {
         put_off(ex, request, in, obstacle);
