@@ -81,7 +81,7 @@ def writes_pass_a_long_query_which_then_finds_them():
         for node in cluster.leader(), cluster.followers()[0]:
             with node.client() as reader:
                 before, written = count(reader), 0
-                reader.send("FT.SEARCH", "i", slow + "|-absent", "LIMIT", 0, 0)
+                reader.send("FT.SEARCH", "i", f"{slow}|-absent{node.id}", "LIMIT", 0, 0)
                 while not select.select([reader.socket], [], [], 0)[0]:
                     written += writer.call("HSET", f"k{before + written}", "t", "new")
                 found = reader.read()[0] - before
