@@ -42,6 +42,8 @@ void store_search_merge_info(const struct reply_reader *parts, unsigned n, struc
 
 /* What counts against maxmemory: store_memory, and this replica's postings. Allowed at any time. */
 uint64_t store_charged_memory(const struct store *store);
+/* What indexes that are being built again, as after a restart, will add to it. The estimate errs upward. */
+uint64_t store_search_unbuilt_bytes(const struct store *store);
 /* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
  * limit. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
@@ -60,6 +62,8 @@ enum store_readiness {
 };
 /* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is. */
 enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead);
+/* Does any query run ahead, or wait for its command after that? */
+bool store_search_has_long_queries(const struct store *store);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,

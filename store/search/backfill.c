@@ -27,6 +27,20 @@ double search_backfill_progress(const struct search_index *index)
     return index->state == SEARCH_READY ? 1 : (double)index->cursor / (double)TABLE_CURSOR_END;
 }
 
+uint64_t store_search_unbuilt_bytes(const struct store *store)
+{
+    double bytes = 0;
+
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        const struct search_index *index = store->search->indexes[i];
+        if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
+            const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* for a small sample */
+            bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
+        }
+    }
+    return bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX;
+}
+
 /* The margin keeps a replica at its limit from building the index again and again. */
 static void discard_if_full(struct store *store, struct search_index *index)
 {

@@ -221,6 +221,16 @@ bool pending_prepare(struct store *store, struct search_index *index, const stru
     return admit(catalog);
 }
 
+bool store_search_has_long_queries(const struct store *store)
+{
+    const struct pending *p = store->search != NULL ? store->search->pending : NULL;
+
+    while (p != NULL && p->state == BRIEF) {
+        p = p->next;
+    }
+    return p != NULL;
+}
+
 static bool may_run(const struct store *store, const struct pending *p)
 {
     return p->index->state == SEARCH_READY && !search_backfill_is_due(store, p->index);

@@ -79,6 +79,12 @@ def writes_pass_a_long_query_which_then_finds_them():
         writer.write_all([("HMSET", f"k{i}", "t", f"w{i}") for i in range(DOCUMENTS)])
         writer.call("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "t", "TEXT")
         for node in cluster.leader(), cluster.followers()[0]:
+            for mode in "stale", "session":
+                with node.client() as reader:
+                    reader.call("READMODE", mode)
+                    wait_for(lambda: count(reader))
+                    queries = [("FT.SEARCH", "i", f"%%%w1000%%%|{mode}{i}", "LIMIT", 0, 0) for i in range(3)]
+                    expect(all(isinstance(r, list) for r in reader.pipeline(queries)), "a %s query failed", mode)
             with node.client() as reader:
                 before, written = count(reader), 0
                 reader.send("FT.SEARCH", "i", f"{slow}|-absent{node.id}", "LIMIT", 0, 0)
@@ -100,3 +106,31 @@ def an_index_above_maxmemory_fails_by_name_and_writes_go_on():
             client.once("SET", "other", 1)
             client.call("CONFIG", "SET", "maxmemory", "100mb")
             expect_equal(wait_for(lambda: count(client)), 3000, "documents, once there is room")
+
+
+@test
+def a_long_query_does_not_ride_on_a_write():
+    with Cluster(1) as cluster, cluster.leader().client() as client:
+        client.write_all([("HMSET", f"k{i}", "t", f"w{i}") for i in range(DOCUMENTS)])
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        wait_for(lambda: count(client))
+        for query, n_riders in ("w1", 1), ("%%%w1000%%%", 0):
+            before = int(cluster.leader().info()["reads_riding"])
+            client.pipeline([("SET", "a", 1), ("FT.SEARCH", "i", query), ("SET", "a", 2)])
+            expect_equal(int(cluster.leader().info()["reads_riding"]) - before, n_riders, query)
+
+
+@test
+def writes_leave_room_for_an_index_after_a_restart():
+    with Cluster(1, flags=["--maxmemory", "30mb", "--maxmemory-policy", "noeviction"]) as cluster:
+        node, n = cluster.nodes[0], 0
+        with node.client() as client:
+            client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            while client.pipeline([("HSET", n, "t", " ".join(f"w{n}x{j}" for j in range(500)))]) == [1]:
+                n += 1
+            client.call("SAVE")
+        node.restart()
+        cluster.wait_serving()
+        with node.client() as client:
+            client.pipeline([("SET", f"s{i}", "x" * 100000) for i in range(100)])
+            expect_equal(wait_for(lambda: count(client)), n, "documents")

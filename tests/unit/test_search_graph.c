@@ -138,6 +138,18 @@ START_TEST(graph_is_used_only_beyond_the_budget)
 }
 END_TEST
 
+START_TEST(copies_of_a_vector_are_scanned)
+{
+    for (unsigned i = 0; i < DOCUMENTS; i += 10) {
+        put(i, 500000);
+    }
+    build();
+    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS - DOCUMENTS / 10 + 3);
+    ck_assert_str_eq(find("*", 4, 500000, ""), "*5 :4 $k0 $k10 $k100 $k1000");
+    expect_recall("*");
+}
+END_TEST
+
 START_TEST(graph_gives_way_to_data)
 {
     build();
@@ -169,6 +181,7 @@ int main(void)
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_test(tcase, writes_are_found_and_deletes_are_not_whatever_the_graph_has);
     tcase_add_test(tcase, graph_is_used_only_beyond_the_budget);
+    tcase_add_test(tcase, copies_of_a_vector_are_scanned);
     tcase_add_test(tcase, graph_gives_way_to_data);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);

@@ -83,6 +83,7 @@ struct exec_session {
      * and the owner asks all shards by itself. Without it, such a request gets -MOVED. */
     bool declines_later;
     bool has_declined;
+    bool has_long_query; /* among its waiting reads, perhaps */
     /* read only: of the request that has set it. KEY_SLOTS: its keys are of another group. STORE_SEVERAL_SLOTS: it has
      * ended with EXEC_SEVERAL_SHARDS */
     uint16_t declined_slot;

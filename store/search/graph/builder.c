@@ -66,12 +66,15 @@ static bool begin_insertion(struct builder *b)
 static void *insert_cb(void *ctx)
 {
     struct builder *b = ctx;
-    const uint32_t *ids = (void *)b->batch.ids.data;
+    uint32_t *ids = (void *)b->batch.ids.data;
     const float *vectors = (void *)b->batch.vectors.data;
 
     for (size_t i = 0; i < b->batch.ids.len / sizeof *ids && !b->has_failed && begin_insertion(b); i++) {
         b->graph = b->graph != NULL ? b->graph : hnsw_new(&b->config);
-        b->has_failed = b->graph == NULL || !hnsw_put(b->graph, ids[i], vectors + i * b->config.stride);
+        const enum hnsw_result result =
+            b->graph != NULL ? hnsw_put(b->graph, ids[i], vectors + i * b->config.stride) : HNSW_FAILED;
+        b->has_failed = result == HNSW_FAILED;
+        ids[i] = result == HNSW_PUT ? ids[i] : BUILDER_LEFT_OUT;
         (void)exchange(b, &b->inserts, false, &b->inserts);
     }
     return exchange(b, &b->is_running, false, &b->is_closed) ? free_cb(b) : NULL;

@@ -7,6 +7,8 @@
 #include "store/search.h"
 #include "store/search/graph/hnsw.h"
 
+#define BUILDER_LEFT_OUT UINT32_MAX /* replaces the id of a vector that did not get into the graph */
+
 struct builder;
 
 struct builder_batch {

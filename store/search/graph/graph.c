@@ -6,7 +6,7 @@
 #define EF_CONSTRUCTION_MAX 512u
 #define BATCH_BYTES ((size_t)2 * 1024 * 1024)
 #define BATCH_IDS_MAX 4096u
-#define NODE_BYTES 128u /* for the library's locks, labels and upper layers */
+#define NODE_BYTES 168u /* for locks, labels, upper layers and the count of copies */
 #define FIXED_BYTES (UINT64_C(6) * 1024 * 1024)
 #define REST_TICKS 600u
 
@@ -42,7 +42,11 @@ void graph_feed(struct graph *g, const struct search_field *field, const struct 
     }
     for (struct reader r = reader_of(buffer_bytes(&batch->ids)); reader_has_more(&r);) {
         const uint32_t id = (uint32_t)take_fixed(&r, sizeof id);
-        (void)id_set_put(&g->current, id, !id_set_has(&g->unsent, id));
+        if (id != BUILDER_LEFT_OUT) {
+            g->n_nodes += !id_set_has(&g->nodes, id);
+            (void)id_set_put(&g->nodes, id, true);
+            (void)id_set_put(&g->current, id, !id_set_has(&g->unsent, id));
+        }
     }
     batch->ids.len = batch->vectors.len = 0;
     uint32_t id = id_set_next(&g->unsent, 0);
@@ -52,8 +56,6 @@ void graph_feed(struct graph *g, const struct search_field *field, const struct 
         if (column[id].iov_len == distance_stride(field) * sizeof(float)) {
             buffer_add_fixed(&batch->ids, id, sizeof id);
             buffer_add(&batch->vectors, column[id]);
-            g->n_nodes += !id_set_has(&g->nodes, id);
-            (void)id_set_put(&g->nodes, id, true);
         }
     }
     if (batch->ids.len > 0) {

@@ -1,11 +1,15 @@
 #include "store/search/graph/hnsw.h"
 
 #include <hnswlib/hnswlib.h>
+#include <string_view>
+#include <unordered_map>
 
 namespace
 {
 
 constexpr size_t CAPACITY_MIN = 1024;
+/* More equal vectors than links would link only to each other, and trap the searches that reach them. */
+constexpr unsigned COPIES_MAX = 3;
 
 /* The graph measures with the kernel of the exact search, which is chosen for this processor at run time. */
 struct space final : hnswlib::SpaceInterface<float> {
@@ -43,6 +47,7 @@ struct space final : hnswlib::SpaceInterface<float> {
 struct hnsw {
     space metric;
     hnswlib::HierarchicalNSW<float> graph;
+    std::unordered_map<size_t, unsigned> copies; /* by the hash of a vector */
 
     explicit hnsw(const hnsw_config &c) : metric(c), graph(&metric, CAPACITY_MIN, c.m, c.ef_construction)
     {
@@ -63,16 +68,34 @@ void hnsw_free(hnsw *h)
     delete h;
 }
 
-bool hnsw_put(hnsw *h, uint32_t id, const float *vector)
+static size_t hash_of(const hnsw *h, const void *vector)
+{
+    return std::hash<std::string_view>()({static_cast<const char *>(vector), h->graph.data_size_});
+}
+
+hnsw_result hnsw_put(hnsw *h, uint32_t id, const float *vector)
 {
     try {
+        const auto node = h->graph.label_lookup_.find(id);
+        const char *old = node != h->graph.label_lookup_.end() ? h->graph.getDataByInternalId(node->second) : nullptr;
+        if (old != nullptr && memcmp(old, vector, h->graph.data_size_) == 0) {
+            return HNSW_PUT;
+        }
+        unsigned &copies = h->copies[hash_of(h, vector)];
+        if (copies == COPIES_MAX) {
+            return HNSW_LEFT_OUT;
+        }
+        copies++;
+        if (old != nullptr && --h->copies[hash_of(h, old)] == 0) {
+            h->copies.erase(hash_of(h, old));
+        }
         if (h->graph.cur_element_count == h->graph.max_elements_) {
             h->graph.resizeIndex(h->graph.max_elements_ + h->graph.max_elements_ / 8);
         }
         h->graph.addPoint(vector, id);
-        return true;
+        return HNSW_PUT;
     } catch (const std::exception &) {
-        return false;
+        return HNSW_FAILED;
     }
 }
 

@@ -20,9 +20,13 @@ struct hnsw_config {
 /* NULL: out of memory. */
 struct hnsw *hnsw_new(const struct hnsw_config *config);
 void hnsw_free(struct hnsw *hnsw);
-/* Adds a copy of the vector, in place of any that has this id. False: out of memory, and the graph can only be freed.
- */
-bool hnsw_put(struct hnsw *hnsw, uint32_t id, const float *vector);
+enum hnsw_result {
+    HNSW_PUT,
+    HNSW_LEFT_OUT, /* the graph has this vector several times already */
+    HNSW_FAILED    /* out of memory, and the graph can only be freed */
+};
+/* Adds a copy of the vector, in place of any that has this id. */
+enum hnsw_result hnsw_put(struct hnsw *hnsw, uint32_t id, const float *vector);
 /* Writes the ids of up to `n` near vectors, the nearest first, and returns their number. `n` is the search's ef. */
 size_t hnsw_search(const struct hnsw *hnsw, const float *vector, size_t n, uint32_t *ids);
 

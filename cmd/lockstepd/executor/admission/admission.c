@@ -153,6 +153,11 @@ static bool needs_memory(const struct store_request *in)
     return needs;
 }
 
+bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes)
+{
+    return ex->eviction.policy == STORE_NOEVICTION && admission_excess(ex, bytes) > 0 && needs_memory(in);
+}
+
 /* A full node must not block its cure. A connector that deletes or archives keys must be able to take its lease and
  * store its position, and a ledger to get the settings and acknowledgements by which it shrinks. */
 #define RESERVE_MARK "lockstep-sync:"

@@ -86,6 +86,8 @@ void admission_effect(struct executor *ex, const struct exec_batch *batch, const
 
 /* By how much the data would pass the limit with so many bytes more. */
 uint64_t admission_excess(const struct executor *ex, uint64_t bytes);
+/* Would the write take some of the room that `bytes` more will need? */
+bool admission_competes(const struct executor *ex, const struct store_request *in, uint64_t bytes);
 /* Is the data more than the grace above the limit? */
 bool admission_lags(const struct executor *ex);
 /* Is the group above executor_pause_above? */

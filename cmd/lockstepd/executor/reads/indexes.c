@@ -23,12 +23,41 @@ enum exec_outcome indexes_check(struct executor *ex, const struct store_request 
     return EXEC_UNDECIDED;
 }
 
+enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
+                                       const struct store_request *in)
+{
+    return read->outcome == EXEC_QUERY_RUNS || read->outcome == EXEC_INDEX_LAGS ? indexes_judge(ex, in)
+                                                                                : EXEC_UNDECIDED;
+}
+
+/* A long query must not ride on a later write: inside the entry it could not start over. And writes must not take the
+ * memory that an index needs to come back after a restart. */
+enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
+                                          const struct store_request *in)
+{
+    struct exec_session *s = request->session;
+
+    s->has_long_query = s->has_long_query && !list_empty(&s->reads);
+    if (!exec_is_logged(request)) {
+        s->has_long_query |= in->command != NULL && (in->command->categories & CATEGORY_SEARCH) != 0 &&
+                             (ex->work.kind == WORK_ENTRY || store_search_has_long_queries(ex->config.store));
+    } else if (s->has_long_query) {
+        return EXEC_BEHIND;
+    } else if (ex->reads.unbuilt_bytes > 0 && !s->is_internal && admission_competes(ex, in, ex->reads.unbuilt_bytes)) {
+        ex->route.wakes_each_turn = true;
+        return EXEC_INDEX_LAGS;
+    }
+    return indexes_judge(ex, in);
+}
+
 void indexes_turn(struct executor *ex)
 {
     if (ex->work.kind == WORK_ENTRY) {
         return;
     }
     const enum store_backfill backfill = store_search_step(ex->config.store);
+    ex->reads.has_indexes = store_has_indexes(ex->config.store);
+    ex->reads.unbuilt_bytes = store_search_unbuilt_bytes(ex->config.store);
     if (backfill != STORE_BACKFILL_IDLE) {
         executor_turn_again(ex);
     }

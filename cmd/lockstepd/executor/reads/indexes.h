@@ -15,6 +15,13 @@ static inline enum exec_outcome indexes_judge(struct executor *ex, const struct 
                                                                                    : EXEC_UNDECIDED;
 }
 
+/* For a read that is routed again. Handing it to this node's copy too early would park and release it without end. */
+enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
+                                       const struct store_request *in);
+/* Before a request can get into an entry, or ride on one. */
+enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
+                                          const struct store_request *in);
+
 /* Once in each loop iteration. */
 void indexes_turn(struct executor *ex);
 

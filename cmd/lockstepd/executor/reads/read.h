@@ -16,6 +16,8 @@
 struct reads {
     struct list sessions;       /* that have waiting reads */
     uint64_t rounds, confirmed; /* the newest round that was begun, and the newest that was confirmed */
+    bool has_indexes;           /* as of the last turn */
+    uint64_t unbuilt_bytes;     /* likewise: store_search_unbuilt_bytes */
     bool await_index;           /* some are parked: see indexes.h */
     bool needs_round;           /* a read waits for the next one */
 };

@@ -262,6 +262,9 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
     if (obstacle == EXEC_UNDECIDED && replica_feature_level(ex->replica) < STORE_LEVEL_MAX) {
         obstacle = judge_level(ex, in, leader);
     }
+    if (obstacle == EXEC_UNDECIDED && request->state == EXEC_PARKED && !is_write) {
+        obstacle = indexes_judge_parked(ex, request, in);
+    }
     if (obstacle == EXEC_UNDECIDED && !is_write && route_to_own_copy(ex, request, in, leader)) {
         return;
     }
@@ -275,7 +278,7 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
                route_awaits_log(ex)) {
         obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
     } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id) {
-        obstacle = indexes_judge(ex, in); /* before it can get into an entry, or ride on one */
+        obstacle = ex->reads.has_indexes ? indexes_judge_at_leader(ex, request, in) : indexes_judge(ex, in);
         obstacle = obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_judge(ex, request, in) : obstacle;
     }
     if (obstacle != EXEC_UNDECIDED) {
