@@ -86,6 +86,13 @@ static int32_t next_code_point(struct iovec text, size_t *offset)
     return len > 0 ? code : -*at;
 }
 
+static bool is_escapable(char c, unsigned steps)
+{
+    const bool is_alphanumeric = (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z');
+    const bool is_mark = analyzer_is_space(c) || (c > ' ' && c <= '~' && !is_alphanumeric);
+    return (steps & ANALYZER_UNESCAPE) != 0 || ((steps & ANALYZER_UNESCAPE_MARKS) != 0 && is_mark);
+}
+
 struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps)
 {
     const bool folds = (steps & ANALYZER_FOLD) != 0;
@@ -93,7 +100,7 @@ struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned s
     uint8_t *out = buffer_room(to, 2 * text.iov_len); /* at worst, two bytes become four */
     for (size_t at = 0; at < text.iov_len;) {
         int32_t code = next_code_point(text, &at);
-        if (code == '\\' && (steps & ANALYZER_UNESCAPE) != 0 && at < text.iov_len) {
+        if (code == '\\' && at < text.iov_len && is_escapable(((const char *)text.iov_base)[at], steps)) {
             code = next_code_point(text, &at);
         }
         if (code >= 0x80) {

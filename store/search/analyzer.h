@@ -27,7 +27,11 @@ size_t analyzer_word_bytes(struct iovec text);
 /* Without whitespace at both ends. */
 struct iovec analyzer_trim(struct iovec text);
 
-enum analyzer_steps { ANALYZER_FOLD = 1, ANALYZER_UNESCAPE = 2 };
+enum analyzer_steps {
+    ANALYZER_FOLD = 1,
+    ANALYZER_UNESCAPE = 2,
+    ANALYZER_UNESCAPE_MARKS = 4 /* only ASCII punctuation and whitespace, as in PARAMS */
+};
 /* Replaces the content of `to`, and returns it. Bytes that are not UTF-8 stay as they are. */
 struct iovec analyzer_normalize(struct buffer *to, struct iovec text, unsigned steps);
 /* Takes the next word from `text`, and normalizes it into `word`. False: there is none. */

@@ -7,6 +7,7 @@
 /* A partial result is an array of the stored definition, these sums, the last failure and its key. */
 enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM_DISCARDED, SUM_PROGRESS, SUMS };
 #define PROGRESS_WHOLE 1000000
+#define MEBIBYTE (UINT64_C(1) << 20)
 
 /* While the count pauses, a backfill may change the index. */
 static uint64_t count_visible(struct store *store, const struct search_content *c, bool have_failed)
@@ -40,6 +41,12 @@ void part_of_info(struct store *store, const struct search_index *index, struct 
 }
 
 /* --- The reply ---------------------------------------------------------------------------------------------------- */
+
+static const char *const other_sizes[] = {"offset_vectors_sz_mb", "doc_table_size_mb",  "sortable_values_size_mb",
+                                          "key_table_size_mb",    "tag_overhead_sz_mb", "text_overhead_sz_mb"};
+static const char *const gc_statistics[] = {"bytes_collected",       "total_ms_run",     "total_cycles",
+                                            "average_cycle_time_ms", "last_run_time_ms", "gc_numeric_trees_missed",
+                                            "gc_blocks_denied"};
 
 struct info {
     struct search_definition definition;
@@ -113,13 +120,69 @@ static void put_field(struct store_reply *to, int proto, const struct search_fie
     }
 }
 
+/* For statistics of RediSearch's own structures, which clients expect to be numbers. The labels end with NULL. */
+static void put_zeros(struct store_reply *to, const char *const *labels)
+{
+    for (; *labels != NULL; labels++) {
+        put_integer(to, *labels, 0);
+    }
+}
+
+static double ratio(uint64_t a, uint64_t b)
+{
+    return b > 0 ? (double)a / (double)b : 0;
+}
+
+/* Vectors are estimated as one per document and field. All other memory counts as the inverted index. */
+static void put_sizes(struct store_reply *to, const struct info *info)
+{
+    const uint64_t *sums = info->sums;
+    uint64_t vector_bytes = 0;
+
+    for (unsigned i = 0; i < info->definition.n_fields; i++) {
+        vector_bytes += sums[SUM_DOCUMENTS] * info->definition.fields[i].dimensions * sizeof(float);
+    }
+    vector_bytes = vector_bytes < sums[SUM_BYTES] ? vector_bytes : sums[SUM_BYTES];
+    put_integer(to, "num_docs", sums[SUM_DOCUMENTS]);
+    put_integer(to, "max_doc_id", sums[SUM_DOCUMENTS]);
+    put_integer(to, "num_terms", 0);
+    put_integer(to, "num_records", sums[SUM_POSTINGS]);
+    put_real(to, "inverted_sz_mb", ratio(sums[SUM_BYTES] - vector_bytes, MEBIBYTE));
+    put_real(to, "vector_index_sz_mb", ratio(vector_bytes, MEBIBYTE));
+    put_integer(to, "total_inverted_index_blocks", 0);
+    for (size_t i = 0; i < sizeof other_sizes / sizeof *other_sizes; i++) {
+        put_real(to, other_sizes[i], 0);
+    }
+    put_real(to, "total_index_memory_sz_mb", ratio(sums[SUM_BYTES], MEBIBYTE));
+    put_real(to, "geoshapes_sz_mb", 0);
+    put_real(to, "records_per_doc_avg", ratio(sums[SUM_POSTINGS], sums[SUM_DOCUMENTS]));
+    put_real(to, "bytes_per_record_avg", ratio(sums[SUM_BYTES] - vector_bytes, sums[SUM_POSTINGS]));
+    put_real(to, "offsets_per_term_avg", 0);
+    put_real(to, "offset_bits_per_record_avg", 0);
+}
+
+static void put_activity(struct store_reply *to, const struct info *info)
+{
+    put_integer(to, "hash_indexing_failures", info->sums[SUM_FAILED]);
+    put_real(to, "total_indexing_time", 0);
+    put_integer(to, "indexing", info->sums[SUM_BUILDING] > 0);
+    put_real(to, "percent_indexed", (double)info->sums[SUM_PROGRESS] / PROGRESS_WHOLE / info->n_parts);
+    put_zeros(to, (const char *const[]){"number_of_uses", "cleaning", NULL});
+    put_head(to, "gc_stats", STORE_MAP, sizeof gc_statistics / sizeof *gc_statistics);
+    for (size_t i = 0; i < sizeof gc_statistics / sizeof *gc_statistics; i++) {
+        put_real(to, gc_statistics[i], 0);
+    }
+    put_head(to, "cursor_stats", STORE_MAP, 4);
+    put_zeros(to, (const char *const[]){"global_idle", "global_total", "index_capacity", "index_total", NULL});
+}
+
 static void write_cb(void *ctx, struct store_reply *to, int proto)
 {
     const struct info *info = ctx;
     const struct search_definition *d = &info->definition;
     const bool has_language = strcmp(d->language, "english") != 0;
 
-    to->ops->aggregate(to, STORE_MAP, d->stop_words != NULL ? 12 : 11);
+    to->ops->aggregate(to, STORE_MAP, 34u + (d->stop_words != NULL));
     put_string(to, "index_name", d->about.argv[1]);
     put_head(to, "index_options", STORE_ARRAY, 0);
     put_head(to, "index_definition", STORE_MAP, has_language ? 4 : 3);
@@ -133,20 +196,24 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     for (unsigned i = 0; i < d->n_fields; i++) {
         put_field(to, proto, &d->fields[i]);
     }
-    put_integer(to, "num_docs", info->sums[SUM_DOCUMENTS]);
-    put_integer(to, "num_records", info->sums[SUM_POSTINGS]);
-    put_real(to, "total_index_memory_sz_mb", (double)info->sums[SUM_BYTES] / (1024 * 1024));
-    put_integer(to, "hash_indexing_failures", info->sums[SUM_FAILED]);
-    put_integer(to, "indexing", info->sums[SUM_BUILDING] > 0);
-    put_real(to, "percent_indexed", (double)info->sums[SUM_PROGRESS] / PROGRESS_WHOLE / info->n_parts);
+    put_sizes(to, info);
+    put_activity(to, info);
     if (d->stop_words != NULL) {
         put_list(to, "stopwords_list", d->stop_words, d->n_stop_words);
     }
+    put_head(to, "dialect_stats", STORE_MAP, 4);
+    put_zeros(to, (const char *const[]){"dialect_1", "dialect_2", "dialect_3", "dialect_4", NULL});
     put_head(to, "Index Errors", STORE_MAP, 4);
     put_integer(to, "indexing failures", info->sums[SUM_FAILED]);
     put_string(to, "last indexing error", info->failure);
     put_string(to, "last indexing error key", info->failed_key);
     put_string(to, "background indexing status", arg_of(info->sums[SUM_DISCARDED] > 0 ? "OOM failure" : "OK"));
+    put_head(to, "field statistics", STORE_ARRAY, d->n_fields);
+    for (unsigned i = 0; i < d->n_fields; i++) {
+        to->ops->aggregate(to, STORE_MAP, 2);
+        put_string(to, "identifier", d->fields[i].location.identifier);
+        put_string(to, "attribute", d->fields[i].name);
+    }
 }
 
 static void read_part(struct part_reader *part, struct info *info)

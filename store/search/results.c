@@ -156,12 +156,15 @@ void store_search_merge(const struct reply_reader *parts, unsigned n, struct sto
         part.reader = parts[i];
         read_part(&part, &r, i == 0);
     }
+    const bool is_knn = (r.head[PART_FLAGS] & PART_KNN) != 0;
+    if (!is_knn && smaller(r.n, r.head[PART_OFFSET] + r.head[PART_LIMIT]) > QUERY_ROWS_MAX) {
+        part_fail(&part, QUERY_TOO_MANY_ROWS);
+    }
     if (part.error.iov_base != NULL || r.rows == NULL) {
         to->ops->error(to, part.error.iov_base, part.error.iov_len);
         free(r.rows);
         return;
     }
-    const bool is_knn = (r.head[PART_FLAGS] & PART_KNN) != 0;
     if (is_knn) {
         qsort(r.rows, r.n, sizeof *r.rows, by_distance);
         r.n = smaller(r.n, r.head[PART_K]);

@@ -27,6 +27,8 @@ def check_protocols(node):
     with node.client() as client:
         expect_equal(client.call(*query), [1, b"k77", [b"n", b"77"]], "RESP2")
         expect_equal(client.call("FT.INFO", "i")[7][0][5:], [b"NUMERIC", "SORTABLE"], "a field in RESP2")
+        expect_equal(client.call("FT.INFO", "i")[44:48:2], ["offset_bits_per_record_avg", "hash_indexing_failures"],
+                     "the items that node-redis 4 reads by position")
         client.hello(3)
         row = {"id": b"k77", "extra_attributes": {b"n": b"77"}, "values": []}
         reply = {"attributes": [], "format": "STRING", "results": [row], "total_results": 1, "warning": []}

@@ -68,8 +68,21 @@ static const struct {
     {"shoe)", "2", "-Syntax error at offset 5"},
     {"shoe |", "2", "-Syntax error"},
     {"\"shoe", "2", "-Syntax error"},
-    {"~shoe", "2", "-Syntax error at offset 0: optional terms"},
-    {"w'sh?e'", "2", "-Syntax error at offset 2: wildcard"},
+    {"~ärmel", "2", "*4 :3 $p2 $p1 $p3"},
+    {"leather ~red", "2", "*3 :2 $p1 $p2"},
+    {"~red leather", "2", "*3 :2 $p1 $p2"},
+    {"~red leather", "1", "*4 :3 $p1 $p2 $p3"},
+    {"-@c:{red} @n:[0 10]", "1", "*3 :2 $p2 $p3"},
+    {"-@c:{red} @n:[0 10]", "2", "*2 :1 $p2"},
+    {"-red | ärmel", "1", "*2 :1 $p3"},
+    {"-red -ärmel", "1", "*2 :1 $p3"},
+    {"-red \"leather\"", "1", "*2 :1 $p2"},
+    {"w'SH?E'", "2", "*2 :1 $p2"},
+    {"@t:(w'?rm*l*')", "2", "*2 :1 $p2"},
+    {"w'*n?ng' @c:{x | w'd*k b?u?'}", "2", "*2 :1 $p1"},
+    {"w'sh\\?e' | w'sho' | w'$x'", "2", "*1 :0"},
+    {"w'sh?e", "2", "-Syntax error"},
+    {"w'sh?e'", "1", "-Syntax error at offset 2: wildcard"},
     {"shoe=>{$slop: 1}", "2", "-Syntax error"},
     {"@c:{}", "2", "-Syntax error"},
     {"@c:[1 2]", "2", "-Syntax error at offset 3: a TAG field"},
@@ -185,7 +198,7 @@ END_TEST
 
 static const struct probe_row rows[] = {
     {SHOP "; FT.CREATE i SCHEMA a TAG", "-Index already exists"},
-    {"FT.SEARCH i *", "-Unknown index name"},
+    {"FT.SEARCH i *", "-Unknown index name: i: no such index"},
     {"FT.INFO i", "-Unknown index name"},
     {"FT.DROPINDEX i", "-Unknown index name"},
     {"FT.CREATE i SCHEMA a TAG a TEXT", "-Duplicate field in schema - a"},
@@ -204,8 +217,14 @@ static const struct probe_row rows[] = {
     {SHOP "; HSET p1 n x; FT.DROPINDEX i DD; lockstep.types p1 p2 p4 other", "*4 +none +none +string +hash"},
     {SHOP "; FT.SEARCH i * LIMIT 2 5", "*3 :3 $p3 %3 $t $users\\.7 $c $ $v $CCCC"},
     {SHOP "; FT.SEARCH i * LIMIT 0 0", "*1 :3"},
-    {SHOP "; FT.SEARCH i * LIMIT 1 100000",
-     "-ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"},
+    {SHOP "; FT.SEARCH i * LIMIT 1 2147483647 NOCONTENT", "*3 :3 $p2 $p3"},
+    {SHOP "; FT.SEARCH i * LIMIT 200000 1", "*1 :3"},
+    {SHOP "; FT.SEARCH i * FILTER n -inf 10 FILTER n (0 +inf NOCONTENT", "*2 :1 $p1"},
+    {SHOP "; FT.SEARCH i shoe GEOFILTER g 13 52 99 km NOCONTENT SCORER BM25", "*2 :1 $p1"},
+    {SHOP "; FT.SEARCH i * FILTER c 1 2", "-Unknown field `c`: this filter takes a NUMERIC field"},
+    {SHOP "; FT.SEARCH i @c:{$a}|$b PARAMS 4 a a\\-b\\@c.d b users\\.7 NOCONTENT DIALECT 2", "*3 :2 $p3 $p2"},
+    {SHOP "; HSET p1 c c:\\dir; FT.SEARCH i @c:{$a} PARAMS 2 a c:\\dir NOCONTENT", "*2 :1 $p1"},
+    {PEOPLE "JSON.SET k $ {\"t\":\"x\"}; FT.SEARCH j * SORTBY t", "*3 :1 $k %2 $t $x $$ ${\"t\":\"x\"}"},
     {SHOP "; FT.SEARCH i * SORTBY n RETURN 3 n AS m", "*7 :3 $p2 %1 $m $-0 $p1 %1 $m $10 $p3 %0"},
     {SHOP "; FT.SEARCH i red RETURN 3 n u n", "*3 :1 $p1 %2 $n $10 $u $red"},
     {SHOP "; FT.SEARCH i * SORTBY zz", "-Property `zz` not loaded nor in schema"},
@@ -226,6 +245,23 @@ static const struct probe_row rows[] = {
 START_TEST(command_has_its_reply)
 {
     probe_check_row(&rows[_i]);
+}
+END_TEST
+
+START_TEST(large_limit_fails_only_with_too_many_matches)
+{
+    struct probe probe;
+    char line[64];
+
+    probe_init(&probe);
+    for (int i = 0; i <= 100000; i++) {
+        (void)snprintf(line, sizeof line, "HSET %06d n %d", i, i);
+        probe_script(&probe, line);
+    }
+    probe_script(&probe, "lockstep.settings always search-budget number 1000000; FT.CREATE i SCHEMA n NUMERIC");
+    ck_assert_str_eq(probe_script(&probe, "FT.SEARCH i @n>0 NOCONTENT LIMIT 99999 9"), "*2 :100000 $100000");
+    ck_assert_ptr_nonnull(strstr(probe_script(&probe, "FT.SEARCH i * NOCONTENT LIMIT 99999 9"), "-ERR offset + LIMIT"));
+    probe_fini(&probe);
 }
 END_TEST
 
@@ -250,6 +286,8 @@ int main(void)
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof *rows));
     tcase_add_loop_test(tcase, hyphen_inside_a_word_never_negates, 0, sizeof compounds / sizeof *compounds);
     tcase_add_test(tcase, huge_queries_are_refused);
+    tcase_add_test(tcase, large_limit_fails_only_with_too_many_matches);
+    tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, score_is_bm25);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -134,7 +134,7 @@ START_TEST(indexes_are_copied_to_all_shards_but_the_first)
     OK(&source, "ft.dropindex dropped");
     moving_complete(&m);
     expect_reply(say(&target, "ft.search i @n>0 nocontent"), "*2 :1 $a");
-    expect_reply(say(&target, "ft.search dropped *"), "-Unknown index name");
+    expect_reply(say(&target, "ft.search dropped *"), "-Unknown index name: dropped: no such index");
 
     OK(&source, "ft.dropindex i");
     drop_leftovers(&source);

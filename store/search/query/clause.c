@@ -1,5 +1,7 @@
 #include "store/search/query/clause.h"
 
+#include "store/search/query/wildcard.h"
+
 /* With the two searches of its plan. */
 #define CLAUSE_NS 500u
 /* Of words with the same stem, so that the word as it was written ranks first. */
@@ -66,7 +68,7 @@ static struct clause *string_clause(struct query *q, const struct search_field *
     clause->pattern = term_value(clause->low);
     clause->radius = s->edits;
     if (s->kind > CLAUSE_RANGE) {
-        clause->low.iov_len = 1;
+        clause->low.iov_len = 1 + (s->kind == CLAUSE_WILDCARD ? wildcard_prefix_bytes(s->text) : 0);
     }
     clause->high = s->kind == CLAUSE_TERM ? term_span(clause->low.iov_base, clause->low.iov_len + 1)
                                           : term_successor(arena_copy(&q->arena, clause->low));

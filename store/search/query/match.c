@@ -4,6 +4,7 @@
 
 #include "store/levels.h"
 #include "store/search/query/phrase.h"
+#include "store/search/query/wildcard.h"
 
 /* The C library decides all but the points next to the border, where its rounding could differ between replicas. */
 static bool is_in_circle(struct query *q, const struct clause *clause, const uint8_t *value)
@@ -56,6 +57,8 @@ bool match_term(struct query *q, const struct clause *clause, struct iovec term)
                arg_equal(term_span((const char *)value.iov_base + value.iov_len - len, len), pattern);
     case CLAUSE_INFIX:
         return query_spend(q, 30 + value.iov_len) && contains(value, pattern);
+    case CLAUSE_WILDCARD:
+        return wildcard_matches(q, clause, value);
     case CLAUSE_FUZZY:
         return match_fuzzy(q, clause, term, &(size_t){0});
     case CLAUSE_GEO:

@@ -16,11 +16,26 @@ static enum clause_kind affix_kind(bool has_star_before, bool has_star_after)
     return has_star_after ? CLAUSE_RANGE : CLAUSE_TERM;
 }
 
-static void refuse_wildcard(struct scanner *s)
+/* `w'pattern'` or `w'$parameter'`. False: something else comes next. */
+static bool take_wildcard(struct scanner *s, unsigned fold, struct clause_string *pattern)
 {
-    if (scanner_take(s, "w'") || scanner_take(s, "w\"")) {
-        scanner_fail(s, "wildcard patterns are not supported: use a prefix or a suffix");
+    if (!scanner_take(s, "w'") && !scanner_take(s, "w\"")) {
+        return false;
     }
+    if (s->query->dialect == 1) {
+        scanner_fail(s, "wildcard patterns need DIALECT 2");
+    }
+    const char quote[] = {s->at[-1], '\0'};
+    struct iovec raw;
+    if (scanner_take_adjacent(s, '$')) {
+        raw = scanner_parameter(s);
+        scanner_expect(s, quote);
+    } else {
+        s->at--;
+        raw = scanner_quoted(s);
+    }
+    *pattern = (struct clause_string){.kind = CLAUSE_WILDCARD, .text = analyzer_normalize(&s->query->word, raw, fold)};
+    return true;
 }
 
 static struct iovec take_word(struct scanner *s)
@@ -32,7 +47,8 @@ static struct iovec take_word(struct scanner *s)
     }
     const bool is_parameter = scanner_take_adjacent(s, '$');
     const struct iovec raw = is_parameter ? scanner_parameter(s) : scanner_word(s);
-    return analyzer_normalize(&s->query->word, raw, ANALYZER_FOLD | (is_parameter ? 0 : ANALYZER_UNESCAPE));
+    return analyzer_normalize(&s->query->word, raw,
+                              ANALYZER_FOLD | (is_parameter ? ANALYZER_UNESCAPE_MARKS : ANALYZER_UNESCAPE));
 }
 
 static struct clause *parse_fuzzy(struct scanner *s, uint64_t fields)
@@ -67,7 +83,7 @@ static struct clause *parse_words(struct scanner *s, uint64_t fields)
     struct clause_string word = {.text = take_word(s)};
     if (s->at == begin) {
         if (!compound.has_star_before || scanner_take_adjacent(s, '"')) {
-            scanner_fail(s, scanner_peek(s) == '~' ? "optional terms are not supported" : "expected a word");
+            scanner_fail(s, "expected a word");
         }
         return clause_all(q);
     }
@@ -78,8 +94,11 @@ static struct clause *parse_words(struct scanner *s, uint64_t fields)
 struct clause *operand_text(struct scanner *s, uint64_t fields)
 {
     struct query *q = s->query;
+    struct clause_string pattern;
 
-    refuse_wildcard(s);
+    if (take_wildcard(s, ANALYZER_FOLD, &pattern)) {
+        return clause_word(q, fields, &pattern);
+    }
     if (scanner_take(s, "ismissing(")) {
         scanner_expect(s, "@");
         const struct search_field *field = scanner_field(s);
@@ -119,21 +138,29 @@ static struct iovec take_bare_tag(struct scanner *s)
     return term_span(begin, (size_t)(end - begin));
 }
 
-static struct clause *parse_tags(struct scanner *s, const struct search_field *field)
+static struct clause_string take_tag(struct scanner *s, unsigned fold)
 {
-    const unsigned fold = (field->flags & SEARCH_CASESENSITIVE) != 0 ? 0 : ANALYZER_FOLD;
-    struct query *q = s->query;
-    struct clause *any = NULL;
+    struct clause_string tag = {0};
 
-    do {
-        refuse_wildcard(s);
+    if (!take_wildcard(s, fold, &tag)) {
         const bool has_star = scanner_take(s, "*"), is_parameter = scanner_take(s, "$");
         const struct iovec raw = is_parameter          ? scanner_parameter(s)
                                  : scanner_at_quote(s) ? scanner_quoted(s)
                                                        : take_bare_tag(s);
-        const struct clause_string tag = {
-            .kind = affix_kind(has_star, scanner_take(s, "*")),
-            .text = analyzer_normalize(&q->word, raw, fold | (is_parameter ? 0 : ANALYZER_UNESCAPE))};
+        tag.kind = affix_kind(has_star, scanner_take(s, "*"));
+        tag.text = analyzer_normalize(&s->query->word, raw,
+                                      fold | (is_parameter ? ANALYZER_UNESCAPE_MARKS : ANALYZER_UNESCAPE));
+    }
+    return tag;
+}
+
+static struct clause *parse_tags(struct scanner *s, const struct search_field *field)
+{
+    struct query *q = s->query;
+    struct clause *any = NULL;
+
+    do {
+        const struct clause_string tag = take_tag(s, (field->flags & SEARCH_CASESENSITIVE) != 0 ? 0 : ANALYZER_FOLD);
         any = clause_join(q, CLAUSE_OR, any, clause_tag(q, field, &tag));
     } while (scanner_take(s, "|"));
     return any;
@@ -192,6 +219,31 @@ static struct clause *parse_circle(struct scanner *s, const struct search_field 
         return NULL;
     }
     return clause_circle(s->query, field, (struct geo_point){longitude, latitude}, radius * metres);
+}
+
+struct clause *operand_filter(struct query *q, struct search_options *o, enum search_type type)
+{
+    const struct iovec name = search_option_word(o);
+    const struct search_field *field = search_definition_field(&q->index->definition, name);
+
+    if (field == NULL || field->type != type) {
+        search_fail(&q->error, "Unknown field `%.*s`: this filter takes a %s field", SEARCH_QUOTED(name),
+                    search_type_names[type]);
+        return NULL;
+    }
+    q->text.len = 0;
+    for (unsigned i = 0; i < (type == SEARCH_GEO ? 4u : 2u); i++) {
+        const struct iovec word = search_option_word(o);
+        buffer_add(&q->text, query_spend(q, 20 * word.iov_len) ? word : arg_of(""));
+        buffer_add(&q->text, arg_of(" "));
+    }
+    const char *text = (const char *)q->text.data;
+    struct scanner s = {q, text, text, text + q->text.len, text};
+    struct clause *clause = type == SEARCH_GEO ? parse_circle(&s, field) : parse_range(&s, field);
+    if (scanner_peek(&s) >= 0) {
+        scanner_fail(&s, "expected the end of the filter");
+    }
+    return clause;
 }
 
 /* --- Vectors ------------------------------------------------------------------------------------------------------ */

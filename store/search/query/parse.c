@@ -12,13 +12,24 @@ enum operation {
     OPERATION_AND,
     OPERATION_WORDS, /* AND between two plain words */
     OPERATION_FIELD,
+    OPERATION_OPTIONAL,
     OPERATION_NOT
 };
 
 /* By dialect. Higher ones bind more tightly. */
 static const unsigned precedences[][OPERATION_NOT + 1] = {
-    [1] = {[OPERATION_AND] = 1, [OPERATION_FIELD] = 2, [OPERATION_OR] = 3, [OPERATION_NOT] = 4, [OPERATION_WORDS] = 5},
-    [2] = {[OPERATION_OR] = 1, [OPERATION_AND] = 2, [OPERATION_WORDS] = 2, [OPERATION_FIELD] = 3, [OPERATION_NOT] = 3},
+    [1] = {[OPERATION_OPTIONAL] = 1,
+           [OPERATION_NOT] = 2,
+           [OPERATION_AND] = 3,
+           [OPERATION_FIELD] = 4,
+           [OPERATION_OR] = 5,
+           [OPERATION_WORDS] = 6},
+    [2] = {[OPERATION_OR] = 1,
+           [OPERATION_AND] = 2,
+           [OPERATION_WORDS] = 2,
+           [OPERATION_FIELD] = 3,
+           [OPERATION_OPTIONAL] = 3,
+           [OPERATION_NOT] = 3},
 };
 
 struct parser {
@@ -82,6 +93,8 @@ static void reduce(struct parser *p, unsigned precedence)
         p->fields = top->fields;
         if (top->operation == OPERATION_NOT) {
             p->operand = clause_not(q, p->operand);
+        } else if (top->operation == OPERATION_OPTIONAL) {
+            p->operand = p->operand != NULL ? clause_join(q, CLAUSE_OR, clause_all(q), p->operand) : NULL;
         } else if (top->operation != OPERATION_FIELD) {
             p->operand = clause_join(q, top->operation == OPERATION_OR ? CLAUSE_OR : CLAUSE_AND, top->left, p->operand);
         } else if (p->operand == NULL && !p->is_word) {
@@ -115,6 +128,8 @@ static void parse_operand(struct parser *p)
             push(p, OPERATION_GROUP);
         } else if (scanner_negative_bytes(s) == 0 && scanner_take(s, "-")) {
             push(p, OPERATION_NOT);
+        } else if (scanner_take(s, "~")) {
+            push(p, OPERATION_OPTIONAL);
         } else if (!scanner_take(s, "@")) {
             p->operand = operand_text(s, p->fields);
             return;
@@ -170,6 +185,18 @@ static bool is_in_filter(const struct parser *p)
     return is_in;
 }
 
+/* The weakest pending operator that ends where this one begins. In dialect 1, `~` reaches up to the next `~`, and `-`
+ * up to the next `-`, `~` or phrase. */
+static enum operation weakest_ended(struct scanner *s, enum operation operation)
+{
+    const int c = s->query->dialect == 1 && operation == OPERATION_AND ? scanner_peek(s) : -1;
+
+    if (c == '~') {
+        return OPERATION_OPTIONAL;
+    }
+    return c == '"' || (c == '-' && scanner_negative_bytes(s) == 0) ? OPERATION_NOT : operation;
+}
+
 /* False: the query ends here. */
 static bool parse_operator(struct parser *p)
 {
@@ -184,7 +211,7 @@ static bool parse_operator(struct parser *p)
     const enum operation operation = scanner_take(s, "|")          ? OPERATION_OR
                                      : p->is_word && is_at_word(s) ? OPERATION_WORDS
                                                                    : OPERATION_AND;
-    reduce(p, precedences[s->query->dialect][operation]);
+    reduce(p, precedences[s->query->dialect][weakest_ended(s, operation)]);
     push(p, operation);
     return true;
 }
@@ -208,5 +235,5 @@ void query_parse(struct query *q, struct iovec text)
     if (p.depth > 0) {
         scanner_fail(&p.scanner, "expected `)`");
     }
-    q->root = p.operand;
+    q->root = p.operand != NULL ? clause_join(q, CLAUSE_AND, p.operand, q->filter) : NULL;
 }

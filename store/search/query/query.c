@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "store/search/query/clause.h"
+#include "store/search/query/operand.h"
 #include "store/search/query/parse.h"
 #include "store/search/query/select.h"
 
@@ -115,8 +117,12 @@ static void parse_option(struct query *q, struct search_options *o)
         q->is_verbatim = true;
     } else if (search_option_is(o, "INFIELDS")) {
         parse_infields(q, search_option_list(o, LIST_MAX));
+    } else if (search_option_is(o, "FILTER")) {
+        q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_NUMERIC));
+    } else if (search_option_is(o, "GEOFILTER")) {
+        q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_GEO));
     } else if (search_option_is(o, "SCORER")) {
-        (void)search_option_choice(o, (const char *const[]){"BM25STD", NULL});
+        (void)search_option_choice(o, (const char *const[]){"BM25STD", "BM25", NULL});
     } else if (search_option_is(o, "LANGUAGE")) {
         (void)search_option_choice(o, (const char *const[]){q->index->definition.language, NULL});
     } else if (search_option_is(o, "TIMEOUT")) { /* the budget protects other clients, so no query may change it */
@@ -177,9 +183,10 @@ bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
          search_options_left(&o) && query_spend(q, 200);) {
         parse_option(q, &o);
     }
-    if ((uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) {
-        search_fail(&q->error, "ERR offset + LIMIT exceeds the maximum of %u: page by a range of a field instead",
-                    QUERY_ROWS_MAX);
+    if (q->limit > 0 &&
+        (uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) { /* one more row shows that there are too many */
+        q->offset = q->offset < QUERY_ROWS_MAX ? q->offset : QUERY_ROWS_MAX;
+        q->limit = QUERY_ROWS_MAX + 1 - q->offset;
     }
     query_parse(q, argv[2]);
     resolve_columns(q);

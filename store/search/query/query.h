@@ -9,6 +9,7 @@
 #include "store/search/index/index.h"
 
 #define QUERY_ROWS_MAX 100000u
+#define QUERY_TOO_MANY_ROWS "ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"
 #define QUERY_CLAUSES_MAX 32768u
 #define QUERY_YIELDS_MAX 8u
 /* Sorting and loading the selected rows may take so many budgets: libraries routinely ask for 10,000 documents. */
@@ -35,6 +36,7 @@ enum clause_kind {
     /* ... and these only some of them: */
     CLAUSE_SUFFIX,
     CLAUSE_INFIX,
+    CLAUSE_WILDCARD,
     CLAUSE_FUZZY,
     CLAUSE_GEO
 };
@@ -122,6 +124,7 @@ struct query {
     struct query_column *sort;    /* NULL: by distance or score */
     struct query_column *columns; /* NULL: the whole document */
     unsigned n_columns;
+    struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
     /* The query string */
     struct clause *root;
     struct clause *knn; /* NULL: none. Not in the tree */

@@ -78,6 +78,10 @@ static void put_document(struct writer *w, uint32_t id)
         put_distance(w, &q->yields[i], id);
     }
     if (q->source.is_json) {
+        const struct search_field *sorted = q->sort != NULL ? q->sort->field : NULL;
+        if (sorted != NULL && !arg_is(sorted->name, "$")) {
+            put_column(w, &(struct query_column){.name = sorted->name, .field = sorted}, id);
+        }
         const struct json_node root = json_root(&q->source.json);
         const struct iovec text = json_as_text(&q->source.json, &root, &w->scratch);
         put_pair(w, arg_of("$"), &text);
@@ -156,6 +160,9 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
         [PART_TOTAL] = selection.total};
     struct writer w = {.query = q, .to = &record->reply};
 
+    if (selection.n > QUERY_ROWS_MAX) {
+        search_fail(&q->error, QUERY_TOO_MANY_ROWS);
+    }
     record->max = RESULT_BYTES_MAX;
     w.to->ops->aggregate(w.to, STORE_ARRAY, PART_HEAD_ITEMS + 1);
     for (unsigned i = 0; i < PART_HEAD_ITEMS; i++) {
