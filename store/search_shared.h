@@ -19,6 +19,13 @@
  * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
 #define STORE_QUERY_INFO_COMMAND "lockstep.queryinfo"
+/* The same for FT.AGGREGATE and FT.TAGVALS, whose parts these functions merge as store_search_merge does. `argv` is the
+ * client's command. */
+#define STORE_QUERY_AGGREGATE_COMMAND "lockstep.queryaggregate"
+#define STORE_QUERY_TAGS_COMMAND "lockstep.querytags"
+void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, const struct iovec *argv, unsigned argc,
+                                  struct store_reply *to);
+void store_search_merge_tags(const struct reply_reader *parts, unsigned n, struct store_reply *to);
 
 #define STORE_INDEX_UNKNOWN "Unknown index name"
 #define STORE_INDEX_LACKS_GROUP                                                                                        \

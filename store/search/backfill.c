@@ -135,7 +135,11 @@ bool store_search_prepare(struct store *store, const struct store_request *read)
         return true;
     }
     const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
-    if (!is_info && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
+    const bool is_aggregation = arg_is_one_of(
+        arg_of(name),
+        (const char *const[]){"ft.aggregate", "ft.tagvals", STORE_QUERY_AGGREGATE_COMMAND, STORE_QUERY_TAGS_COMMAND},
+        4);
+    if (!is_info && !is_aggregation && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
         return true;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);
@@ -143,8 +147,9 @@ bool store_search_prepare(struct store *store, const struct store_request *read)
         return true;
     }
     search_backfill_step(store, index, PAUSE_EVERY);
-    return !search_backfill_is_due(store, index) && (is_info || index->state != SEARCH_READY || read->argc < 3 ||
-                                                     pending_prepare(store, index, read->argv, read->argc));
+    return !search_backfill_is_due(store, index) &&
+           (is_info || is_aggregation || index->state != SEARCH_READY || read->argc < 3 ||
+            pending_prepare(store, index, read->argv, read->argc));
 }
 
 static enum store_backfill step_indexes(struct store *store)

@@ -32,6 +32,14 @@ uint64_t part_take_number(struct part_reader *part);
 struct iovec part_take_text(struct part_reader *part);
 /* Keeps the first error. */
 void part_fail(struct part_reader *part, const char *error);
+/* Passes the reader's error on. True: `error` has none. */
+bool part_check(const struct part_reader *part, struct search_error *error);
+
+/* A reply is recorded first, so that a late failure leaves no partial one. */
+#define PART_BYTES_MAX ((size_t)256 * 1024 * 1024)
+void part_record_init(struct reply_record *record);
+/* Gives the record to the sink, or else the error. Frees the record. */
+void part_record_send(struct reply_record *record, struct search_error *error, struct store_reply *to);
 
 static inline void part_put_text(struct store_reply *to, struct iovec text)
 {

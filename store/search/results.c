@@ -1,6 +1,7 @@
 /* Merges the partial results of a query into the reply of FT.SEARCH. */
 #include <stdlib.h>
 
+#include "store/search/envelope.h"
 #include "store/search/part.h"
 #include "store/search/query/order.h"
 
@@ -89,14 +90,6 @@ static void put_label(struct store_reply *to, int proto, const char *label)
     }
 }
 
-static void put_empty_list(struct store_reply *to, int proto, const char *label)
-{
-    if (proto > 2) {
-        to->ops->status(to, label);
-        to->ops->aggregate(to, STORE_ARRAY, 0);
-    }
-}
-
 static void put_row(struct store_reply *to, int proto, const struct row *row, uint64_t flags)
 {
     put_label(to, proto, "id");
@@ -113,7 +106,7 @@ static void put_row(struct store_reply *to, int proto, const struct row *row, ui
             reply_play(&items, to);
         }
     }
-    put_empty_list(to, proto, "values");
+    envelope_put_empty_list(to, proto, "values");
 }
 
 static void write_cb(void *ctx, struct store_reply *to, int proto)
@@ -123,28 +116,14 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
     const size_t first = smaller(r->head[PART_OFFSET], r->n), n = smaller(r->head[PART_LIMIT], r->n - first);
     const size_t per_row = 1u + ((flags & PART_SCORES) != 0) + ((flags & PART_CONTENT) != 0);
 
-    if (proto > 2) {
-        to->ops->aggregate(to, STORE_MAP, 5);
-        put_empty_list(to, proto, "attributes");
-        to->ops->status(to, "format");
-        to->ops->status(to, "STRING");
-        to->ops->status(to, "results");
-        to->ops->aggregate(to, STORE_ARRAY, n);
-    } else {
-        to->ops->aggregate(to, STORE_ARRAY, 1 + n * per_row);
-        to->ops->integer(to, (int64_t)r->head[PART_TOTAL]);
-    }
+    envelope_open(to, proto, r->head[PART_TOTAL], proto > 2 ? n : n * per_row);
     for (size_t i = first; i < first + n; i++) {
         if (proto > 2) {
             to->ops->aggregate(to, STORE_MAP, per_row + 1);
         }
         put_row(to, proto, &r->rows[i], flags);
     }
-    if (proto > 2) {
-        to->ops->status(to, "total_results");
-        to->ops->integer(to, (int64_t)r->head[PART_TOTAL]);
-        put_empty_list(to, proto, "warning");
-    }
+    envelope_close(to, proto, r->head[PART_TOTAL]);
 }
 
 void store_search_merge(const struct reply_reader *parts, unsigned n, struct store_reply *to)

@@ -326,6 +326,11 @@ def guide_search():
 
 
 @test
+def guide_aggregate():
+    return run_with_demo("aggregate")
+
+
+@test
 def guide_replace():
     """The node of machine 3 is dead, and machine 4 takes its place."""
     return run_guide("replace", count=4, killed=[3])

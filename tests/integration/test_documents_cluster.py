@@ -30,6 +30,8 @@ def fill(client, *prefixes):
 def expect_found(client, name, keys):
     expect_equal(client.call("FT.SEARCH", name, "@n:[0 +inf]", "NOCONTENT", "SORTBY", "n", "LIMIT", 5, 50),
                  [len(keys)] + keys[5:55], "the result")
+    expect_equal(client.call("FT.AGGREGATE", name, "*", "GROUPBY", 0, "REDUCE", "SUM", 1, "@n", "AS", "sum"),
+                 [1, [b"sum", b"%d" % sum(range(len(keys)))]], "the aggregation")
 
 
 def expect_permissions(node, keys):
@@ -40,6 +42,7 @@ def expect_permissions(node, keys):
         client.call("AUTH", "reader", "secret")
         expect_found(client, "docs", keys)
         for words in (["FT.SEARCH", "wide", "*"], ["FT.INFO", "wide"], ["FT.DROPINDEX", "wide"], create("short", "doc"),
+                      ["FT.AGGREGATE", "wide", "*"], ["FT.TAGVALS", "wide", "n"],
                       ["FT.DROPINDEX", "docs", "DD"], ["JSON.GET", keys[0]], ["BF.ADD", "own:f", "a"]):
             expect_error(client, "NOPERM", *words)
         expect("unknown command" in expect_error(client, "ERR", "LOCKSTEP.SEARCH", "wide", "*"), "an internal command")

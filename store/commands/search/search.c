@@ -1,8 +1,9 @@
-/* FT.CREATE, FT.DROPINDEX, FT._LIST, FT.SEARCH and FT.INFO in one group. */
+/* FT.* in one group. */
 #include "store/commands/call.h"
 #include "store/commands/merge_sort.h"
-#include "store/commands/search/documents.h"
+#include "store/commands/search/search.h"
 #include "store/keyspace/pause.h"
+#include "store/search/aggregate/aggregate.h"
 #include "store/search/backfill.h"
 #include "store/search/hidden.h"
 #include "store/search/part.h"
@@ -161,6 +162,18 @@ static void reply_rows(struct store_call *call, struct query *query, bool is_alo
     reply_record_fini(&part);
 }
 
+/* False: the query has failed. */
+static bool await_index(struct query *q)
+{
+    if (!search_backfill_finish(q->store, q->index) || q->index->state != SEARCH_READY) {
+        search_fail(&q->error,
+                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index "
+                    "(this one is %.*s)",
+                    SEARCH_QUOTED(search_index_name(q->index)));
+    }
+    return search_ok(&q->error);
+}
+
 static void search(struct store_call *call, bool is_alone)
 {
     struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
@@ -176,12 +189,8 @@ static void search(struct store_call *call, bool is_alone)
         pending_give_back(prepared);
         return;
     }
-    if (query_init(&own, call->store, index, call->argv, call->argc) &&
-        (!search_backfill_finish(call->store, index) || index->state != SEARCH_READY)) {
-        search_fail(&own.error,
-                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index "
-                    "(this one is %.*s)",
-                    SEARCH_QUOTED(search_index_name(index)));
+    if (query_init(&own, call->store, index, call->argv, call->argc)) {
+        (void)await_index(&own);
     }
     reply_rows(call, &own, is_alone);
     query_fini(&own);
@@ -227,4 +236,67 @@ void cmd_ft_info(struct store_call *call)
 void cmd_search_info_part(struct store_call *call)
 {
     (void)describe(call, false, call->reply);
+}
+
+/* --- Aggregations ------------------------------------------------------------------------------------------------- */
+
+/* False: there is nothing more to do. Otherwise end_aggregation must follow. */
+static bool begin_aggregation(struct store_call *call, bool is_alone, struct query *q, struct reply_record *reply)
+{
+    *q = (struct query){.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
+    part_record_init(reply);
+    return q->index != NULL;
+}
+
+static void end_aggregation(struct store_call *call, struct query *q, struct reply_record *reply)
+{
+    if (call->store->given_up) {
+        reply_record_fini(reply);
+    } else {
+        part_record_send(reply, &q->error, call->reply);
+    }
+    query_fini(q);
+}
+
+void search_aggregate(struct store_call *call, bool is_alone)
+{
+    struct agg_pipeline pipeline;
+    struct reply_record reply;
+    struct query q;
+
+    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+        return;
+    }
+    if (agg_pipeline_init(&pipeline, call->argv, call->argc, &q.error) &&
+        query_read(&q, (const void *)pipeline.query_argv.data,
+                   (unsigned)(pipeline.query_argv.len / sizeof(struct iovec))) &&
+        await_index(&q)) {
+        agg_run(&q, &pipeline, is_alone, &reply);
+    }
+    end_aggregation(call, &q, &reply);
+    agg_pipeline_fini(&pipeline);
+}
+
+void search_list_tags(struct store_call *call, bool is_alone)
+{
+    struct reply_record reply;
+    struct query q;
+
+    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+        return;
+    }
+    if (await_index(&q)) {
+        agg_list_tags(&q, call->argv[2], is_alone, &reply);
+    }
+    end_aggregation(call, &q, &reply);
+}
+
+void cmd_ft_aggregate(struct store_call *call)
+{
+    search_aggregate(call, true);
+}
+
+void cmd_ft_tagvals(struct store_call *call)
+{
+    search_list_tags(call, true);
 }

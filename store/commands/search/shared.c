@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "store/commands/call.h"
-#include "store/commands/search/documents.h"
+#include "store/commands/search/search.h"
 #include "store/keyspace/shortage/exhausted.h"
 #include "store/recovery.h"
 #include "store/search/catalog.h"
@@ -118,7 +118,8 @@ void cmd_indexes(struct store_call *call)
     reply_array_close(call, n);
 }
 
-static void reply_query(struct store_call *call, const char *part)
+/* All of the reply but its last element, the part. */
+static void reply_coverage(struct store_call *call)
 {
     struct store_index index;
     struct slot_set slots;
@@ -132,17 +133,30 @@ static void reply_query(struct store_call *call, const char *part)
     } else {
         reply_text(call, "");
     }
-    call_as(call, part, 0);
 }
 
 void cmd_query(struct store_call *call)
 {
-    reply_query(call, STORE_SEARCH_PART_COMMAND);
+    reply_coverage(call);
+    call_as(call, STORE_SEARCH_PART_COMMAND, 0);
 }
 
 void cmd_query_info(struct store_call *call)
 {
-    reply_query(call, STORE_SEARCH_INFO_PART_COMMAND);
+    reply_coverage(call);
+    call_as(call, STORE_SEARCH_INFO_PART_COMMAND, 0);
+}
+
+void cmd_query_aggregate(struct store_call *call)
+{
+    reply_coverage(call);
+    search_aggregate(call, false);
+}
+
+void cmd_query_tags(struct store_call *call)
+{
+    reply_coverage(call);
+    search_list_tags(call, false);
 }
 
 /* --- Writes ------------------------------------------------------------------------------------------------------- */

@@ -145,6 +145,21 @@ static bool resolve(const struct query *q, struct query_column *column, struct i
     return column->field != NULL;
 }
 
+void query_resolve_column(struct query *q, struct query_column *column)
+{
+    struct search_location *location = &column->location;
+
+    if (!query_spend(q, 200 + 50 * location->identifier.iov_len) || resolve(q, column, location->identifier) ||
+        q->index->definition.type != KEYSPACE_JSON) {
+        return;
+    }
+    if (arg_begins_with(location->identifier, arg_of("$"))) {
+        search_location_compile(location, &q->error);
+    } else {
+        location->identifier = (struct iovec){0};
+    }
+}
+
 static void resolve_columns(struct query *q)
 {
     if (q->sort != NULL && !resolve(q, q->sort, q->sort->name) &&
@@ -152,16 +167,7 @@ static void resolve_columns(struct query *q)
         search_fail(&q->error, "Property `%.*s` not loaded nor in schema", SEARCH_QUOTED(q->sort->name));
     }
     for (unsigned i = 0; i < q->n_columns; i++) {
-        struct search_location *location = &q->columns[i].location;
-        if (!query_spend(q, 200 + 50 * location->identifier.iov_len) ||
-            resolve(q, &q->columns[i], location->identifier) || q->index->definition.type != KEYSPACE_JSON) {
-            continue;
-        }
-        if (arg_begins_with(location->identifier, arg_of("$"))) {
-            search_location_compile(location, &q->error);
-        } else {
-            location->identifier = (struct iovec){0};
-        }
+        query_resolve_column(q, &q->columns[i]);
     }
 }
 

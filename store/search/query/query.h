@@ -125,6 +125,7 @@ struct query {
     struct query_column *columns; /* NULL: the whole document */
     unsigned n_columns;
     struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
+    bool lists_matches;    /* see select_matches */
     /* The query string */
     struct clause *root;
     struct clause *knn; /* NULL: none. Not in the tree */
@@ -146,6 +147,8 @@ bool query_init(struct query *query, struct store *store, struct search_index *i
 /* The same for a query that is all zero, except for its first four members. */
 bool query_read(struct query *query, const struct iovec *argv, unsigned argc);
 void query_fini(struct query *query);
+/* Finds what the identifier of one of the query's `columns` stands for. */
+void query_resolve_column(struct query *query, struct query_column *column);
 
 /* The whole budget of a query in this store. */
 int64_t query_budget_ns(const struct store *store);

@@ -7,7 +7,6 @@
 #include "store/search/query/select.h"
 #include "store/value/hash.h"
 
-#define RESULT_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PAIR_NS 100u
 #define KEYS_AHEAD 16u
 
@@ -163,7 +162,7 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
     if (selection.n > QUERY_ROWS_MAX) {
         search_fail(&q->error, QUERY_TOO_MANY_ROWS);
     }
-    record->max = RESULT_BYTES_MAX;
+    record->max = PART_BYTES_MAX;
     w.to->ops->aggregate(w.to, STORE_ARRAY, PART_HEAD_ITEMS + 1);
     for (unsigned i = 0; i < PART_HEAD_ITEMS; i++) {
         w.to->ops->integer(w.to, (int64_t)head[i]);

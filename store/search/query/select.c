@@ -197,7 +197,7 @@ static bool takes_shortcut(struct selector *s)
     const bool is_counted =
         q->root->kind == CLAUSE_ALL || (q->root->kind == CLAUSE_TERM && q->root->is_of_pairs) || walk_is_in_range(q);
 
-    if (!is_counted || !walk_is_possible(q) || (q->is_sliced && q->store->hidden_keys > 0)) {
+    if (!is_counted || q->lists_matches || !walk_is_possible(q) || (q->is_sliced && q->store->hidden_keys > 0)) {
         return false;
     }
     const uint64_t total = plan_count(q);
@@ -290,6 +290,14 @@ struct selection select_rows(struct query *q)
                               !search_ok(&q->error)      ? 0
                               : best->n < rows_wanted(q) ? best->n
                                                          : rows_wanted(q)};
+}
+
+const struct id_set *select_matches(struct query *q)
+{
+    q->limit = 0;
+    q->lists_matches = true;
+    (void)select_step(q);
+    return &q->selector->matches;
 }
 
 void select_fini(struct query *q)

@@ -13,6 +13,8 @@ struct selection {
 
 /* Does all work that is left. Gives `rows`, also after a failure: free(). */
 struct selection select_rows(struct query *query);
+/* Instead of that, for a query without KNN: all its matches, which borrow from it. */
+const struct id_set *select_matches(struct query *query);
 /* A document's key for the query's SORTBY. Its text is borrowed until the query's scratch is used again. */
 struct order_key select_sort_key(struct query *query, uint32_t id);
 

@@ -18,7 +18,7 @@
 
 /* Each stage but the first waits for one round.
  *
- *   FT.SEARCH, FT.INFO   STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
+ *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
  *   FT._LIST             STARTING -> LISTING */
@@ -38,6 +38,37 @@ struct search {
 static bool is_command(const struct search *x, const char *name)
 {
     return strcmp(x->entry->name, name) == 0;
+}
+
+/* The command that asks one group for its part. NULL: this is no query. */
+static const char *part_command(const struct search *x)
+{
+    static const char *const names[][2] = {{"ft.search", STORE_QUERY_COMMAND},
+                                           {"ft.info", STORE_QUERY_INFO_COMMAND},
+                                           {"ft.aggregate", STORE_QUERY_AGGREGATE_COMMAND},
+                                           {"ft.tagvals", STORE_QUERY_TAGS_COMMAND}};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (is_command(x, names[i][0])) {
+            return names[i][1];
+        }
+    }
+    return NULL;
+}
+
+/* False: a group or shard is known to be below this feature level. */
+static bool all_have_level(const struct sessions *owner, unsigned level)
+{
+    bool have = true;
+
+    for (unsigned i = 0; have && i < node_groups(owner->node); i++) {
+        have = replica_feature_level_may_be(group_replica(node_group(owner->node, i)), level);
+    }
+    for (unsigned i = 0; have && owner->is_sharded && i < STORE_SHARDS_MAX; i++) {
+        const struct shard *shard = shards_get(owner->shards, i);
+        have = shard == NULL || shard->level == 0 || shard->level >= level;
+    }
+    return have;
 }
 
 static bool deletes_documents(const struct search *x)
@@ -220,9 +251,8 @@ static void start(struct search *x)
     }
     if (error != NULL) {
         end(x, error);
-    } else if (is_command(x, "ft.search") || is_command(x, "ft.info")) {
-        enter_with_arguments(x, QUERYING, is_command(x, "ft.info") ? STORE_QUERY_INFO_COMMAND : STORE_QUERY_COMMAND,
-                             NULL);
+    } else if (part_command(x) != NULL) {
+        enter_with_arguments(x, QUERYING, part_command(x), NULL);
     } else if (!is_command(x, "ft.create")) {
         read_catalog(x, is_command(x, "ft._list") ? LISTING : FINDING);
     } else if (admit(x, store_index_parse(x->wait.argv, x->wait.argc))) {
@@ -244,7 +274,15 @@ static void merge(struct search *x)
     }
     render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
     render.reply.has_error = false;
-    (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies, &render.reply);
+    if (is_command(x, "ft.aggregate")) {
+        store_search_merge_aggregate(parts, x->round.n_replies, x->wait.argv, x->wait.argc, &render.reply);
+    } else if (is_command(x, "ft.tagvals")) {
+        store_search_merge_tags(parts, x->round.n_replies, &render.reply);
+    } else if (is_command(x, "ft.info")) {
+        store_search_merge_info(parts, x->round.n_replies, &render.reply);
+    } else {
+        store_search_merge(parts, x->round.n_replies, &render.reply);
+    }
     count_call(x, render.reply.has_error);
     free(parts);
     wait_end(&x->wait);
@@ -422,6 +460,9 @@ static const char *begin(struct session *s, const struct client_request *r)
 
     if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
         (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* they came with the same level */
+        return ERROR_NOT_YET;
+    }
+    if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !all_have_level(owner, r->entry->row->level)) {
         return ERROR_NOT_YET;
     }
     if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&

@@ -1,0 +1,14 @@
+/* Inside store/: what the commands for clients share with those for other nodes. */
+#ifndef LOCKSTEP_STORE_COMMANDS_SEARCH_SEARCH_H
+#define LOCKSTEP_STORE_COMMANDS_SEARCH_SEARCH_H
+
+#include "store/commands/call.h"
+#include "store/search/definition.h"
+
+/* Deletes the visible keys of the definition's type and prefixes. The index need not exist. May pause. */
+void search_delete_documents(struct store *store, const struct search_definition *definition);
+/* FT.AGGREGATE and FT.TAGVALS. Unless `is_alone`, they reply with a partial result. */
+void search_aggregate(struct store_call *call, bool is_alone);
+void search_list_tags(struct store_call *call, bool is_alone);
+
+#endif

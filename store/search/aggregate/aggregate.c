@@ -1,0 +1,185 @@
+/* Each group runs the first stage of a pipeline. Its entries are the partial result. One node merges those, and runs
+ * the other stages. */
+#include "store/search/aggregate/aggregate.h"
+
+#include "store/search/aggregate/load.h"
+#include "store/search/envelope.h"
+#include "store/search_shared.h"
+
+/* A partial result is an array: 1 + the count of KNN, or 0; the number of rows; and an array of entries. */
+#define PART_ITEMS 3u
+#define REPLY_TEXT_NS 40u
+#define REPLY_NUMBER_NS 200u
+
+struct result {
+    const struct agg_columns *columns;
+    const struct agg_table *table;
+    uint64_t total;
+};
+
+/* --- The reply ---------------------------------------------------------------------------------------------------- */
+
+static void put_cell(const struct result *r, struct store_reply *to, struct cell cell)
+{
+    char digits[NUMBER_DOUBLE_BYTES_MAX];
+
+    if (cell.kind == CELL_LIST) {
+        to->ops->aggregate(to, STORE_ARRAY, cell.len);
+    }
+    for (uint32_t i = 0; i < cell_count(cell); i++) {
+        const struct cell item = cell_item(cell, i);
+        if (agg_spend(r->table->work, (item.kind == CELL_NUMBER ? REPLY_NUMBER_NS : REPLY_TEXT_NS) + item.len) &&
+            item.kind > CELL_NULL) {
+            part_put_text(to, cell_to_text(item, digits));
+        } else {
+            to->ops->null(to);
+        }
+    }
+}
+
+static void put_properties(const struct result *r, struct store_reply *to, const struct cell *row)
+{
+    const uint32_t n_pairs = cell_count(row[AGG_PAIRS]) / 2;
+    size_t n = n_pairs;
+
+    for (unsigned i = r->columns->first; i < r->columns->n; i++) {
+        n += row[i].kind != CELL_MISSING;
+    }
+    to->ops->aggregate(to, STORE_MAP, n);
+    for (uint32_t i = 0; i < 2 * n_pairs; i++) {
+        put_cell(r, to, row[AGG_PAIRS].items[i]);
+    }
+    for (unsigned i = r->columns->first; i < r->columns->n; i++) {
+        if (row[i].kind != CELL_MISSING) {
+            put_cell(r, to, cell_of_text(r->columns->at[i].name));
+            put_cell(r, to, row[i]);
+        }
+    }
+}
+
+static void write_cb(void *ctx, struct store_reply *to, int proto)
+{
+    const struct result *r = ctx;
+    const struct cell rows = r->table->entries;
+    const uint32_t first = r->table->step->offset < rows.len ? r->table->step->offset : rows.len;
+
+    envelope_open(to, proto, r->total, rows.len - first);
+    for (uint32_t i = first; i < rows.len; i++) {
+        if (proto > 2) {
+            to->ops->aggregate(to, STORE_MAP, 2);
+            to->ops->status(to, "extra_attributes");
+        }
+        put_properties(r, to, rows.items[i].items);
+        envelope_put_empty_list(to, proto, "values");
+    }
+    envelope_close(to, proto, r->total);
+}
+
+/* The table has all input of the first stage, and becomes that of the last. */
+static void finish(const struct agg_pipeline *pipeline, struct agg_table *table, struct reply_record *to)
+{
+    struct result result = {.columns = &pipeline->columns, .table = table};
+
+    for (struct agg_table next;; *table = next) {
+        agg_table_sort(table);
+        result.total = table->step == pipeline->counted ? table->n_rows : result.total;
+        if (table->step + 1 == pipeline->end) {
+            break;
+        }
+        agg_table_init(&next, table->work, pipeline, table->step + 1);
+        agg_table_pour(table, &next);
+        agg_table_fini(table);
+    }
+    if (search_ok(table->work->error)) {
+        store_reply_forms(&to->reply, (struct store_forms){write_cb, &result});
+    }
+}
+
+/* --- Partial results ---------------------------------------------------------------------------------------------- */
+
+static void write_part(const struct query *q, struct agg_table *table, struct store_reply *to)
+{
+    if (table->entries.len > table->step->limit) {
+        agg_table_sort(table);
+    }
+    to->ops->aggregate(to, STORE_ARRAY, PART_ITEMS);
+    to->ops->integer(to, q->knn != NULL ? 1 + (int64_t)q->k : 0);
+    to->ops->integer(to, (int64_t)table->n_rows);
+    to->ops->aggregate(to, STORE_ARRAY, table->entries.len);
+    for (uint32_t i = 0; i < table->entries.len && search_ok(&q->error); i++) {
+        to->ops->aggregate(to, STORE_ARRAY, table->width);
+        for (unsigned j = 0; j < table->width; j++) {
+            cell_write(table->work, to, table->entries.items[i].items[j]);
+        }
+    }
+}
+
+void agg_run(struct query *q, struct agg_pipeline *pipeline, bool is_alone, struct reply_record *to)
+{
+    struct agg_work work = {.query = q, .error = &q->error};
+    struct agg_table table;
+
+    if (q->knn != NULL) {
+        agg_pipeline_add_knn(pipeline, q->k);
+    }
+    agg_table_init(&table, &work, pipeline, pipeline->first);
+    agg_load(pipeline, &table);
+    if (is_alone) {
+        finish(pipeline, &table, to);
+    } else {
+        write_part(q, &table, &to->reply);
+    }
+    agg_table_fini(&table);
+    agg_pool_clear(&work.scratch);
+}
+
+static uint64_t read_knn(struct part_reader *part)
+{
+    part_take_array(part, PART_ITEMS);
+    return part_take_number(part);
+}
+
+static void read_part(struct agg_table *table, struct part_reader *part)
+{
+    struct agg_work *w = table->work;
+
+    (void)read_knn(part);
+    table->n_rows += part_take_number(part);
+    for (size_t n = part_take(part, REPLY_ARRAY, REPLY_ARRAY).n; n > 0 && part_check(part, w->error); n--) {
+        const struct cell entry = cell_new_list(w, &w->scratch, table->width);
+        part_take_array(part, table->width);
+        for (uint32_t i = 0; i < entry.len; i++) {
+            entry.items[i] = cell_read(w, part);
+        }
+        agg_table_add_entry(table, entry);
+        agg_pool_clear(&w->scratch);
+    }
+    (void)part_check(part, w->error);
+}
+
+void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, const struct iovec *argv, unsigned argc,
+                                  struct store_reply *to)
+{
+    struct search_error error = {{0}};
+    struct agg_work work = {.budget_ns = AGG_MERGE_BUDGET_NS, .error = &error};
+    struct agg_pipeline pipeline;
+    struct agg_table table;
+    struct reply_record reply;
+
+    part_record_init(&reply);
+    if (agg_pipeline_init(&pipeline, argv, argc, &error)) {
+        const uint64_t knn = read_knn(&(struct part_reader){.reader = parts[0]});
+        if (knn > 0) {
+            agg_pipeline_add_knn(&pipeline, (uint32_t)(knn - 1));
+        }
+        agg_table_init(&table, &work, &pipeline, pipeline.first);
+        for (unsigned i = 0; i < n; i++) {
+            read_part(&table, &(struct part_reader){.reader = parts[i]});
+        }
+        finish(&pipeline, &table, &reply);
+        agg_table_fini(&table);
+    }
+    part_record_send(&reply, &error, to);
+    agg_pipeline_fini(&pipeline);
+    agg_pool_clear(&work.scratch);
+}

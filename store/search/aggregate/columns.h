@@ -1,0 +1,40 @@
+/* Inside store/search/: gives each property of an aggregation its place in the rows. Knows nothing of the schema: a
+ * name that no step has defined is taken to come from the documents. */
+#ifndef LOCKSTEP_STORE_SEARCH_AGGREGATE_COLUMNS_H
+#define LOCKSTEP_STORE_SEARCH_AGGREGATE_COLUMNS_H
+
+#include "store/search/aggregate/cell.h"
+
+#define AGG_COLUMNS_MAX 256u
+
+/* All rows begin with these columns, which have no names. */
+enum {
+    AGG_POSITION, /* breaks ties: the key's name, or the row's number in the output of the last table */
+    AGG_DISTANCE, /* of KNN */
+    AGG_PAIRS,    /* a list of further names and values for the reply: distances, the score, and what `LOAD *` finds */
+    AGG_FIRST_NAMED
+};
+
+struct agg_column {
+    struct iovec name;
+    enum agg_origin { AGG_COMPUTED, AGG_LOADED, AGG_IMPLIED } origin;
+    struct iovec identifier; /* in the document, unless it is computed */
+};
+
+/* Borrows the names. */
+struct agg_columns {
+    struct agg_column at[AGG_COLUMNS_MAX];
+    unsigned first, n; /* GROUPBY has hidden those before `first` */
+    bool is_grouped;
+    struct search_error *error;
+    struct arena arena;
+};
+
+/* These return the number of a column, or 0. */
+unsigned agg_columns_find(const struct agg_columns *columns, struct iovec name);
+/* Adds the column, unless there is one of that name. */
+unsigned agg_columns_add(struct agg_columns *columns, struct agg_column column);
+/* For a step that reads the property. */
+unsigned agg_columns_use(struct agg_columns *columns, struct iovec name);
+
+#endif

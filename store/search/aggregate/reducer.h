@@ -1,0 +1,44 @@
+/* Inside store/search/: the functions of REDUCE. A row becomes a *state* of a few cells, and states merge. No result
+ * depends on the order of merging, so local ids and the placement of keys have no effect. */
+#ifndef LOCKSTEP_STORE_SEARCH_AGGREGATE_REDUCER_H
+#define LOCKSTEP_STORE_SEARCH_AGGREGATE_REDUCER_H
+
+#include "store/search/aggregate/columns.h"
+
+#define REDUCER_CELLS 3u
+
+enum reducer_kind {
+    REDUCER_SUM,
+    REDUCER_AVG,
+    REDUCER_MIN,
+    REDUCER_MAX,
+    REDUCER_STDDEV,
+    REDUCER_QUANTILE,
+    /* The others don't need numbers. */
+    REDUCER_COUNT,
+    REDUCER_FIRST_VALUE,
+    /* These keep distinct values. */
+    REDUCER_COUNT_DISTINCT,
+    REDUCER_COUNT_DISTINCTISH,
+    REDUCER_TOLIST
+};
+/* By kind, and then NULL. */
+extern const char *const reducer_names[];
+
+struct reducer {
+    enum reducer_kind kind;
+    unsigned column, by; /* `by` orders the rows for FIRST_VALUE */
+    bool is_descending;
+    double quantile;
+    struct iovec name; /* of its result */
+};
+
+/* The state of one row, which borrows from it. */
+void reducer_seed(struct agg_work *work, const struct reducer *reducer, const struct cell *row, struct cell *state);
+/* `state` begins as zeros, and lives in the pool. `other` may be any cells. */
+void reducer_merge(struct agg_work *work, struct agg_pool *pool, const struct reducer *reducer, struct cell *state,
+                   const struct cell *other);
+/* Borrows from the state. */
+struct cell reducer_finish(struct agg_work *work, const struct reducer *reducer, struct cell *state);
+
+#endif

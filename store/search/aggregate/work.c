@@ -1,0 +1,30 @@
+#include "store/search/aggregate/work.h"
+
+#define POOL_BYTES_MAX ((size_t)64 * 1024 * 1024)
+
+bool agg_spend(struct agg_work *w, uint64_t ns)
+{
+    if (w->query != NULL) {
+        return query_spend(w->query, ns);
+    }
+    w->budget_ns -= (int64_t)ns;
+    if (w->budget_ns < 0) {
+        search_fail(w->error, "ERR merging the results exceeds the work budget: ask for fewer rows or groups");
+    }
+    return search_ok(w->error);
+}
+
+void *agg_alloc(struct agg_work *w, struct agg_pool *pool, size_t bytes)
+{
+    pool->bytes += bytes + sizeof(void *);
+    if (pool->bytes > POOL_BYTES_MAX) {
+        search_fail(w->error, "ERR a step of the aggregation exceeds 64 MiB: load fewer fields, or use LIMIT");
+    }
+    return agg_spend(w, 10 + bytes / 2) ? arena_alloc(&pool->arena, bytes) : NULL;
+}
+
+void agg_pool_clear(struct agg_pool *pool)
+{
+    arena_fini(&pool->arena);
+    *pool = (struct agg_pool){0};
+}
