@@ -19,10 +19,13 @@ struct store_index {
     unsigned argc;
     const struct iovec *prefixes; /* at least one; an empty one covers all keys */
     unsigned n_prefixes;
-    uint64_t version; /* a hash of the arguments: equal in all groups with this definition */
+    uint64_t version;     /* a hash of the arguments: equal in all groups with this definition */
+    struct iovec aliases; /* each after its length, for store_index_next_alias */
+    uint64_t digest;      /* a hash of the arguments and the aliases */
 };
 /* In the order of names. False: there are no more. */
 bool store_index_at(const struct store *store, unsigned i, struct store_index *index);
+/* By its name, or by an alias. */
 bool store_index_find(const struct store *store, struct iovec name, struct store_index *index);
 bool store_has_indexes(const struct store *store);
 

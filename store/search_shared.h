@@ -15,6 +15,10 @@
  * copy DEFINITION...    the store has exactly these afterwards. Unchanged indexes keep their postings
  * purge DEFINITION      deletes the keys that such an index covers, and replies with the SLOTS that have none left */
 #define STORE_INDEX_COMMAND "lockstep.index"
+/* DIGEST COMMAND ARGUMENTS...: executes FT.ALTER or FT.ALIAS*. If the sum of the indexes' digests is not DIGEST, 8
+ * bytes, it replies with 0 instead: the caller has checked permissions against other definitions. */
+#define STORE_ALTER_COMMAND "lockstep.alterindex"
+#define STORE_LEVEL_ALIASES 10u
 /* These take the arguments of FT.SEARCH and FT.INFO. They reply with an array of the SLOTS whose keys were read, a
  * digest of all definitions, the index's DEFINITION (empty: there is none), and a part for store_search_merge. */
 #define STORE_QUERY_COMMAND "lockstep.query"
@@ -40,6 +44,12 @@ struct store_index *store_index_decode(struct iovec definition);
 struct store_index *store_index_parse(const struct iovec *argv, unsigned argc);
 void store_index_free(struct store_index *index); /* NULL is fine */
 
+/* Can nodes of this feature level read the definition? */
+bool store_index_fits_level(const struct store_index *index, unsigned level);
+/* Takes the first one from a copy of an index's `aliases`. False: there is none. */
+bool store_index_next_alias(struct iovec *aliases, struct iovec *alias);
+/* Is this its name, or one of its aliases? */
+bool store_index_is_called(const struct store_index *index, struct iovec name);
 /* Could keys of the index have this prefix? */
 bool store_index_overlaps(const struct store_index *index, struct iovec prefix);
 

@@ -166,10 +166,11 @@ static const char *put_index(struct store *store, const struct batch_record *r)
     memcpy(versions, r->name.iov_base, r->name.iov_len);
     search_catalog_keep(store, versions, (unsigned)(r->name.iov_len / sizeof *versions));
     struct store_index *index = store_index_decode(r->body);
-    if (index == NULL) {
+    if (index == NULL || !store_index_fits_level(index, store->level)) {
+        store_index_free(index);
         return r->body.iov_len > 0 ? "the definition of an index is not valid" : NULL;
     }
-    search_catalog_create(store, index->argv, index->argc, &(struct search_error){{0}});
+    search_catalog_put(store, index, &(struct search_error){{0}});
     store_index_free(index);
     return NULL;
 }

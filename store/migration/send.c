@@ -419,7 +419,7 @@ static void indexes_step(struct store_migration *m)
         struct batch_record record = record_of(BATCH_INDEX, 0, (struct iovec){versions, n * sizeof *versions});
         struct buffer stored = {0};
         if (store_index_at(m->store, --m->indexes_left, &index)) {
-            (void)search_definition_encode(&stored, index.argv, index.argc);
+            (void)search_definition_encode(&stored, &index);
             record.body = buffer_bytes(&stored);
         }
         add(m, &record);

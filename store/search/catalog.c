@@ -1,6 +1,7 @@
 #include "store/search/catalog.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "store/keyspace/pause.h"
 #include "store/keyspace/shortage/exhausted.h"
@@ -8,6 +9,7 @@
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
 #include "store/search/pending.h"
+#include "store/search_shared.h"
 #include "store/slots/table.h"
 
 static unsigned count_indexes(const struct store *store)
@@ -15,7 +17,7 @@ static unsigned count_indexes(const struct store *store)
     return store->search != NULL ? store->search->n : 0;
 }
 
-struct search_index *search_catalog_find(const struct store *store, struct iovec name)
+static struct search_index *find_by_name(const struct store *store, struct iovec name)
 {
     for (unsigned i = 0; i < count_indexes(store); i++) {
         if (arg_equal(search_index_name(store->search->indexes[i]), name)) {
@@ -23,6 +25,17 @@ struct search_index *search_catalog_find(const struct store *store, struct iovec
         }
     }
     return NULL;
+}
+
+struct search_index *search_catalog_find(const struct store *store, struct iovec name)
+{
+    struct search_index *found = find_by_name(store, name);
+
+    for (unsigned i = 0; found == NULL && i < count_indexes(store); i++) {
+        struct search_index *index = store->search->indexes[i];
+        found = store_index_is_called(&index->definition.about, name) ? index : NULL;
+    }
+    return found;
 }
 
 bool store_has_indexes(const struct store *store)
@@ -52,7 +65,7 @@ uint64_t search_catalog_digest(const struct store *store)
 {
     uint64_t digest = 0;
     for (unsigned i = 0; i < count_indexes(store); i++) {
-        digest += store->search->indexes[i]->definition.about.version;
+        digest += store->search->indexes[i]->definition.about.digest;
     }
     return digest;
 }
@@ -77,44 +90,6 @@ static void insert(struct store *store, struct search_index *index)
         indexes[i] = indexes[i - 1];
     }
     indexes[i] = index;
-}
-
-static void define(struct store *store, struct iovec name, struct iovec stored, struct search_error *error)
-{
-    char marked[1 + SCRIPT_INDEX_NAME_MAX];
-    struct script_text text = {.name = text_name(marked, name), .text = stored, .origin = SCRIPT_INDEX};
-    struct search_index *index = search_index_new(stored, store->nodes.secret_seed, error);
-
-    if (index == NULL) {
-        return;
-    }
-    if (!script_texts_make_room(&store->scripts, &text)) {
-        search_fail(error, SCRIPT_TEXTS_FULL);
-        search_index_free(index, store->memory);
-        return;
-    }
-    index->is_new = true;
-    text.revision = mutation_table(store, STORE_EVENT_SCRIPTS);
-    script_texts_put(&store->scripts, &text);
-    insert(store, index);
-}
-
-void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error)
-{
-    struct buffer stored = {0};
-
-    if (search_catalog_find(store, argv[1]) != NULL) {
-        search_fail(error, "Index already exists");
-    } else if (argv[1].iov_len == 0 || argv[1].iov_len > SCRIPT_INDEX_NAME_MAX) {
-        search_fail(error, "ERR the name of an index has 1 to %u bytes", SCRIPT_INDEX_NAME_MAX);
-    } else if (count_indexes(store) == SEARCH_INDEXES_MAX) {
-        search_fail(error, "ERR there can be at most %u indexes: drop one first", SEARCH_INDEXES_MAX);
-    } else if (!search_definition_encode(&stored, argv, argc)) {
-        search_fail(error, "ERR the definition of an index has at most %u bytes", SEARCH_DEFINITION_BYTES_MAX);
-    } else {
-        define(store, argv[1], buffer_bytes(&stored), error);
-    }
-    buffer_fini(&stored);
 }
 
 bool search_adopt(struct store *store, const struct script_text *text)
@@ -150,6 +125,63 @@ static void forget(struct store *store, struct search_index *index)
     search_index_free(index, store->memory);
     if (n == 0) {
         search_replace(store, NULL);
+    }
+}
+
+/* `old` may be NULL. */
+static void define(struct store *store, struct search_index *old, struct iovec stored, struct search_error *error)
+{
+    char marked[1 + SCRIPT_INDEX_NAME_MAX];
+    struct search_index *index = search_index_new(stored, store->nodes.secret_seed, error);
+
+    if (index == NULL) {
+        return;
+    }
+    struct script_text text = {
+        .name = text_name(marked, search_index_name(index)), .text = stored, .origin = SCRIPT_INDEX};
+    if (!script_texts_make_room(&store->scripts, &text)) {
+        search_fail(error, SCRIPT_TEXTS_FULL);
+        search_index_free(index, store->memory);
+        return;
+    }
+    text.revision = mutation_table(store, STORE_EVENT_SCRIPTS);
+    if (old != NULL && old->definition.about.version == index->definition.about.version) {
+        search_definition_set_aliases(&old->definition, stored);
+        search_index_free(index, store->memory);
+    } else {
+        if (old != NULL) {
+            forget(store, old);
+        }
+        index->is_new = true;
+        insert(store, index);
+    }
+    script_texts_put(&store->scripts, &text);
+}
+
+void search_catalog_put(struct store *store, const struct store_index *wanted, struct search_error *error)
+{
+    struct search_index *old = find_by_name(store, wanted->argv[1]);
+    struct buffer stored = {0};
+
+    if (wanted->argv[1].iov_len == 0 || wanted->argv[1].iov_len > SCRIPT_INDEX_NAME_MAX) {
+        search_fail(error, "ERR the name of an index has 1 to %u bytes", SCRIPT_INDEX_NAME_MAX);
+    } else if (old == NULL && count_indexes(store) == SEARCH_INDEXES_MAX) {
+        search_fail(error, "ERR there can be at most %u indexes: drop one first", SEARCH_INDEXES_MAX);
+    } else if (!search_definition_encode(&stored, wanted)) {
+        search_fail(error, "ERR the definition of an index has at most %u bytes", SEARCH_DEFINITION_BYTES_MAX);
+    } else if ((old == NULL || old->definition.about.digest != XXH3_64bits(stored.data, stored.len)) &&
+               search_definition_check(buffer_bytes(&stored), store->level, error)) {
+        define(store, old, buffer_bytes(&stored), error);
+    }
+    buffer_fini(&stored);
+}
+
+void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error)
+{
+    if (search_catalog_find(store, argv[1]) != NULL) {
+        search_fail(error, "Index already exists");
+    } else {
+        search_catalog_put(store, &(struct store_index){.argv = argv, .argc = argc}, error);
     }
 }
 

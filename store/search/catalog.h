@@ -15,10 +15,13 @@ struct search_catalog {
     struct search_error warning, taken_warning;
 };
 
-/* NULL: there is none of that name. */
+/* NULL: there is none of that name or alias. */
 struct search_index *search_catalog_find(const struct store *store, struct iovec name);
 /* Executes FT.CREATE: one mutation, or an error. */
 void search_catalog_create(struct store *store, const struct iovec *argv, unsigned argc, struct search_error *error);
+/* Creates the index, or replaces the one of its name. That keeps its postings if only aliases change. At most one
+ * mutation, or an error. `wanted` needs only arguments and aliases, which may borrow from the old index. */
+void search_catalog_put(struct store *store, const struct store_index *wanted, struct search_error *error);
 /* One mutation. */
 void search_catalog_drop(struct store *store, struct search_index *index);
 /* Drops the indexes of all other versions. */

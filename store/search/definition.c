@@ -3,6 +3,8 @@
 #include <xxhash.h>
 
 #include "store/keyspace/shortage/exhausted.h"
+#include "store/levels.h"
+#include "store/search_shared.h"
 
 #define PREFIXES_MAX 128u
 #define STOP_WORDS_MAX 1024u
@@ -144,17 +146,65 @@ static void parse_index_option(struct search_definition *d, struct search_option
     }
 }
 
-bool search_definition_encode(struct buffer *to, const struct iovec *argv, unsigned argc)
+static bool encode_word(struct buffer *to, struct iovec word)
 {
-    for (unsigned i = 1; i < argc; i++) {
-        const size_t bytes = packed_length_bytes(argv[i].iov_len) + argv[i].iov_len;
-        if (to->len + bytes > SEARCH_DEFINITION_BYTES_MAX) {
-            return false;
-        }
-        (void)put_text(buffer_room(to, bytes), argv[i]);
-        to->len += bytes;
+    const size_t bytes = packed_length_bytes(word.iov_len) + word.iov_len;
+    if (to->len + bytes > SEARCH_DEFINITION_BYTES_MAX) {
+        return false;
     }
+    (void)put_text(buffer_room(to, bytes), word);
+    to->len += bytes;
     return true;
+}
+
+/* No index has an empty name, so an empty word announces aliases. */
+bool search_definition_encode(struct buffer *to, const struct store_index *index)
+{
+    bool fits = index->aliases.iov_len == 0 || (encode_word(to, arg_of("")) && encode_word(to, index->aliases));
+    for (unsigned i = 1; fits && i < index->argc; i++) {
+        fits = encode_word(to, index->argv[i]);
+    }
+    return fits;
+}
+
+/* Leaves the arguments in `stored`. */
+static struct iovec take_aliases(struct iovec *stored)
+{
+    struct reader r = reader_of(*stored);
+    const struct iovec name = take_text(&r, SEARCH_DEFINITION_BYTES_MAX);
+    const struct iovec aliases = take_text(&r, SEARCH_DEFINITION_BYTES_MAX);
+
+    if (!r.ok || name.iov_len > 0 || aliases.iov_len == 0) {
+        return arg_of("");
+    }
+    *stored = reader_rest(&r);
+    return aliases;
+}
+
+void search_definition_set_aliases(struct search_definition *d, struct iovec stored)
+{
+    d->about.digest = XXH3_64bits(stored.iov_base, stored.iov_len);
+    d->aliases.len = 0;
+    buffer_add(&d->aliases, take_aliases(&stored));
+    d->about.aliases = buffer_bytes(&d->aliases);
+}
+
+bool store_index_next_alias(struct iovec *aliases, struct iovec *alias)
+{
+    struct reader r = reader_of(*aliases);
+
+    *alias = take_text(&r, SEARCH_DEFINITION_BYTES_MAX);
+    *aliases = reader_rest(&r);
+    return r.ok;
+}
+
+bool store_index_is_called(const struct store_index *index, struct iovec name)
+{
+    bool is = arg_equal(index->argv[1], name);
+    for (struct iovec rest = index->aliases, alias; !is && store_index_next_alias(&rest, &alias);) {
+        is = arg_equal(alias, name);
+    }
+    return is;
 }
 
 static bool decode(struct search_definition *d, struct iovec stored)
@@ -178,15 +228,19 @@ static bool decode(struct search_definition *d, struct iovec stored)
     return true;
 }
 
-bool search_definition_init(struct search_definition *d, struct iovec stored, struct search_error *error)
+static bool parse(struct search_definition *d, struct iovec stored, unsigned level, struct search_error *error)
 {
     static const struct iovec all_keys = {.iov_base = "", .iov_len = 0};
+    struct iovec arguments = stored;
+    const bool has_aliases = take_aliases(&arguments).iov_len > 0;
 
     *d = (struct search_definition){.type = KEYSPACE_HASH, .language = languages[0], .score = 1};
-    if (stored.iov_len > SEARCH_DEFINITION_BYTES_MAX || !decode(d, stored)) {
+    if (stored.iov_len > SEARCH_DEFINITION_BYTES_MAX || (has_aliases && level < STORE_LEVEL_ALIASES) ||
+        !decode(d, arguments)) {
         search_fail(error, "ERR the definition is malformed");
         return false;
     }
+    search_definition_set_aliases(d, stored);
     struct search_options o = {d->about.argv + 2, d->about.argv + d->about.argc, error};
     while (search_options_left(&o) && !search_option_is(&o, "SCHEMA")) {
         parse_index_option(d, &o);
@@ -204,11 +258,26 @@ bool search_definition_init(struct search_definition *d, struct iovec stored, st
     return search_ok(error);
 }
 
+bool search_definition_init(struct search_definition *d, struct iovec stored, struct search_error *error)
+{
+    return parse(d, stored, STORE_LEVEL_MAX, error);
+}
+
+bool search_definition_check(struct iovec stored, unsigned level, struct search_error *error)
+{
+    struct search_definition d;
+    const bool is_valid = parse(&d, stored, level, error);
+
+    search_definition_fini(&d);
+    return is_valid;
+}
+
 void search_definition_fini(struct search_definition *d)
 {
     for (unsigned i = 0; i < d->n_fields; i++) {
         json_path_fini(&d->fields[i].location.path);
     }
+    buffer_fini(&d->aliases);
     arena_fini(&d->arena);
 }
 

@@ -60,13 +60,18 @@ struct search_definition {
     struct search_field fields[SEARCH_FIELDS_MAX];
     unsigned n_fields;
     struct arena arena;
+    struct buffer aliases; /* of `about`. Only they change during its life */
 };
 
-/* Appends the stored form of a call of FT.CREATE. False: it is too long. */
-bool search_definition_encode(struct buffer *to, const struct iovec *argv, unsigned argc);
+/* Writes the stored form of `argv` and `aliases` to an empty buffer. False: it is too long. */
+bool search_definition_encode(struct buffer *to, const struct store_index *index);
 /* Copies the stored form, which may be any bytes. False: see `error`. Call search_definition_fini in both cases. */
 bool search_definition_init(struct search_definition *definition, struct iovec stored, struct search_error *error);
 void search_definition_fini(struct search_definition *definition);
+/* True if the stored form is valid at this feature level. */
+bool search_definition_check(struct iovec stored, unsigned level, struct search_error *error);
+/* Takes over the aliases of a valid stored form that has the same arguments. */
+void search_definition_set_aliases(struct search_definition *definition, struct iovec stored);
 
 /* True if the name of a key has one of the prefixes. */
 bool search_definition_covers(const struct search_definition *definition, struct iovec name);

@@ -3,6 +3,7 @@
 #include "store/search/hidden.h"
 #include "store/search/backfill.h"
 #include "store/search/part.h"
+#include "store/search_shared.h"
 
 /* A partial result is an array of the stored definition, these sums, the last failure and its key. */
 enum sum { SUM_DOCUMENTS, SUM_FAILED, SUM_POSTINGS, SUM_BYTES, SUM_BUILDING, SUM_DISCARDED, SUM_PROGRESS, SUMS };
@@ -29,7 +30,7 @@ void part_of_info(struct store *store, const struct search_index *index, struct 
 
     sums[SUM_DOCUMENTS] = count_visible(store, c, false);
     sums[SUM_FAILED] = count_visible(store, c, true);
-    (void)search_definition_encode(&stored, index->definition.about.argv, index->definition.about.argc);
+    (void)search_definition_encode(&stored, &index->definition.about);
     to->ops->aggregate(to, STORE_ARRAY, SUMS + 3);
     part_put_text(to, buffer_bytes(&stored));
     for (unsigned i = 0; i < SUMS; i++) {
@@ -176,13 +177,25 @@ static void put_activity(struct store_reply *to, const struct info *info)
     put_zeros(to, (const char *const[]){"global_idle", "global_total", "index_capacity", "index_total", NULL});
 }
 
+static void put_aliases(struct store_reply *to, struct iovec aliases)
+{
+    size_t n = 0;
+
+    to->ops->status(to, "aliases");
+    to->ops->open(to);
+    for (struct iovec alias; store_index_next_alias(&aliases, &alias); n++) {
+        part_put_text(to, alias);
+    }
+    to->ops->close(to, STORE_ARRAY, n);
+}
+
 static void write_cb(void *ctx, struct store_reply *to, int proto)
 {
     const struct info *info = ctx;
     const struct search_definition *d = &info->definition;
     const bool has_language = strcmp(d->language, "english") != 0;
 
-    to->ops->aggregate(to, STORE_MAP, 34u + (d->stop_words != NULL));
+    to->ops->aggregate(to, STORE_MAP, 34u + (d->about.aliases.iov_len > 0) + (d->stop_words != NULL));
     put_string(to, "index_name", d->about.argv[1]);
     put_head(to, "index_options", STORE_ARRAY, 0);
     put_head(to, "index_definition", STORE_MAP, has_language ? 4 : 3);
@@ -213,6 +226,9 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
         to->ops->aggregate(to, STORE_MAP, 2);
         put_string(to, "identifier", d->fields[i].location.identifier);
         put_string(to, "attribute", d->fields[i].name);
+    }
+    if (d->about.aliases.iov_len > 0) {
+        put_aliases(to, d->about.aliases);
     }
 }
 

@@ -38,17 +38,24 @@ def expect_permissions(node, keys):
     """The index `docs` has these keys, under doc:."""
     node.call("ACL", "SETUSER", "reader", "on", ">secret", "%R~doc:*", "~own:*", "+@search", "+@transaction")
     node.call(*create("wide", "doc:", "secret:"))
+    node.call("FT.ALIASADD", "hidden", "wide")
     with node.client() as client:
         client.call("AUTH", "reader", "secret")
         expect_found(client, "docs", keys)
         for words in (["FT.SEARCH", "wide", "*"], ["FT.INFO", "wide"], ["FT.DROPINDEX", "wide"], create("short", "doc"),
                       ["FT.AGGREGATE", "wide", "*"], ["FT.TAGVALS", "wide", "n"],
+                      ["FT.SEARCH", "hidden", "*"], ["FT.DROPINDEX", "hidden"], ["FT.ALIASDEL", "hidden"],
+                      ["FT.ALIASUPDATE", "hidden", "docs"], ["FT.ALIASADD", "mine", "wide"],
+                      ["FT.ALTER", "wide", "SCHEMA", "ADD", "$.x", "TAG"],
                       ["FT.DROPINDEX", "docs", "DD"], ["JSON.GET", keys[0]], ["BF.ADD", "own:f", "a"]):
             expect_error(client, "NOPERM", *words)
         expect("unknown command" in expect_error(client, "ERR", "LOCKSTEP.SEARCH", "wide", "*"), "an internal command")
         expect_equal(client.pipeline([["MULTI"], ["FT.SEARCH", "wide", "*"], ["EXEC"]])[2].code, "EXECABORT", "EXEC")
         client.call(*create("own", "own:"))
         expect_equal(client.call("FT._LIST"), [b"docs", b"own"], "the user's indexes")
+        client.call("FT.ALIASADD", "current", "own")
+        client.call("FT.ALIASUPDATE", "current", "docs")
+        expect_found(client, "current", keys)
         client.call("FT.DROPINDEX", "own", "DD")
     node.call("FT.DROPINDEX", "wide")
 
@@ -91,6 +98,10 @@ def an_index_spans_all_shards(cluster):
         expect_equal(client.pipeline([["MULTI"], ["FT.SEARCH", "docs", "*"], ["EXEC"]])[1].code, "CROSSSLOT", "in MULTI")
         expect_error(client, "CROSSSLOT", "IDMP", "me", "1", "FT.DROPINDEX", "docs")
         expect_permissions(first, keys)
+        for key in keys:
+            client.call("JSON.SET", key, "$.last", json.dumps(key.decode()[-1]))
+        client.call("FT.ALTER", "docs", "SCHEMA", "ADD", "$.last", "AS", "last", "TAG")
+        expect_equal(client.call("FT.TAGVALS", "current", "last"), [b"%d" % i for i in range(10)], "the new field's tags")
 
         for key, capacity in (("{b}small", 100), ("{b}large", 100000)):  # in slot 3300
             client.call("BF.INSERT", key, "CAPACITY", capacity, "ITEMS", *keys)
@@ -104,7 +115,7 @@ def an_index_spans_all_shards(cluster):
         backup = os.path.join(cluster.dir, "backup")
         run("backup", backup, "--addr", address(cluster.first))
         with restored(backup, (1, 1)) as shards:
-            expect_found(shards[1].nodes[0], "docs", keys)
+            expect_found(shards[1].nodes[0], "current", keys)
             expect_equal(shards[0].nodes[0].call("BF.MEXISTS", "{a}large", *keys), [1] * COUNT, "a restored filter")
 
         with second.redirect_client() as routed:

@@ -1,5 +1,6 @@
 /* The replies of the search commands, and the syntax of queries. */
 #include "store/arg.h"
+#include "store/search/catalog.h"
 #include "tests/unit/store_probe.h"
 
 /* Four printable bytes are a float: AAAA is 12.08, BBBB 48.56 and CCCC 195.26. */
@@ -209,6 +210,21 @@ static const struct probe_row rows[] = {
     {"FT.CREATE i SCHEMA a VECTOR FLAT 2 DIM 4097; FT._LIST", "~0"},
     {"SELECT 1; FT.CREATE i SCHEMA a TAG", "-Cannot create index on db != 0"},
     {PEOPLE SHOP "; lockstep.script flush; lockstep.script forget; FT._LIST", "~2 $i $j"},
+    {SHOP "; FT.INFO i; HSET p2 z 7; FT.ALIASADD a i; FT.ALTER a SCHEMA ADD z NUMERIC; FT.SEARCH a @z:[7]shoe RETURN 0",
+     "*2 :1 $p2"},
+    {SHOP "; FT.ALTER i SCHEMA ADD n TAG", "-Duplicate field in schema - n"},
+    {SHOP "; FT.ALTER i SCHEMA ADD n TAG; FT.SEARCH i * LIMIT 0 0", "*1 :3"},
+    {SHOP "; FT.ALTER i SCHEMA ADD INDEXMISSING z TAG",
+     "-ERR expected a field after SCHEMA ADD, but `INDEXMISSING` is an option"},
+    {SHOP "; FT.ALTER i SKIPINITIALSCAN SCHEMA ADD z TAG", "-ERR unknown or unsupported argument `SKIPINITIALSCAN`"},
+    {PEOPLE SHOP "; FT.ALIASADD a i; FT.ALIASADD a j", "-Alias already exists"},
+    {PEOPLE SHOP "; FT.ALIASADD a i; FT.ALIASUPDATE a j; FT.SEARCH a * RETURN 0", "*2 :1 $k"},
+    {PEOPLE SHOP "; FT.ALIASUPDATE i j", "-Alias conflicts with the name of an index"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASADD b a", "-Unknown index name (or name is an alias itself)"},
+    {SHOP "; FT.ALIASADD a i; FT.CREATE a SCHEMA t TAG", "-Index already exists"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASADD b i; FT.ALIASDEL a; FT.DROPINDEX b; FT._LIST", "~0"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASDEL a; FT.ALIASDEL a", "-Alias does not exist"},
+    {SHOP "; lockstep.alterindex outdated FT.ALIASADD a i", ":0"},
     {SHOP "; FLUSHDB; FT._LIST", "~0"},
     {"FT.CREATE i SCHEMA a TAG; FLUSHALL; FT._LIST", "~0"},
     {SHOP "; FT.INFO i; MOVE p1 1; SELECT 1; HSET p9 n 1; FLUSHDB; SELECT 0; FT.SEARCH i * RETURN 0", "*3 :2 $p2 $p3"},
@@ -265,6 +281,26 @@ START_TEST(large_limit_fails_only_with_too_many_matches)
 }
 END_TEST
 
+START_TEST(copied_alias_needs_its_level_and_keeps_the_postings)
+{
+    static const char stored[] = "\0\2\1a\1i\6SCHEMA\1t\3TAG";
+    const struct iovec copy[] = {arg_of("lockstep.index"), arg_of("copy"), term_span(stored, sizeof stored - 1)};
+    struct probe probe;
+
+    probe_init(&probe);
+    probe.level = STORE_LEVEL_DOCUMENTS;
+    probe_script(&probe, "FT.CREATE i SCHEMA t TAG; HSET k t x; FT.SEARCH i *");
+    ck_assert_str_eq(probe_execute(&probe, copy, 3), "-ERR syntax error");
+    probe.level = STORE_LEVEL_MAX;
+    ck_assert_str_eq(probe_execute(&probe, copy, 3), "+OK");
+    ck_assert_uint_eq(search_catalog_find(probe.store, arg_of("a"))->content.n_documents, 1);
+    const uint64_t revision = store_revision(probe.store);
+    probe_execute(&probe, copy, 3);
+    ck_assert_uint_eq(store_revision(probe.store), revision);
+    probe_fini(&probe);
+}
+END_TEST
+
 START_TEST(score_is_bm25)
 {
     struct probe probe;
@@ -288,6 +324,7 @@ int main(void)
     tcase_add_test(tcase, huge_queries_are_refused);
     tcase_add_test(tcase, large_limit_fails_only_with_too_many_matches);
     tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, copied_alias_needs_its_level_and_keeps_the_postings);
     tcase_add_test(tcase, score_is_bm25);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -1,4 +1,4 @@
-/* FT.* in one group. */
+/* Creates, drops and queries indexes in one group. */
 #include "store/commands/call.h"
 #include "store/commands/merge_sort.h"
 #include "store/commands/search/search.h"
@@ -11,13 +11,21 @@
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 
-/* An overlay has no postings. False: the error has been replied. */
-static bool is_allowed(struct store_call *call)
+bool search_is_allowed(struct store_call *call)
 {
     if (call->store->is_trial) {
         reply_error(call, "ERR search commands can't run in scripts, or in transactions with scripts or across shards");
     }
     return !call->store->is_trial;
+}
+
+void search_reply_outcome(struct store_call *call, const struct search_error *error)
+{
+    if (search_ok(error)) {
+        reply_ok(call);
+    } else {
+        reply_error(call, "%s", error->text);
+    }
 }
 
 /* `is_alone`: the client's node knows of no other group, though it may lag. NULL: the error has been replied. */
@@ -26,7 +34,7 @@ static struct search_index *find_index(struct store_call *call, bool is_alone)
     struct iovec group;
     unsigned cursor = 0;
 
-    if (!is_allowed(call)) {
+    if (!search_is_allowed(call)) {
         return NULL;
     }
     struct search_index *index =
@@ -49,7 +57,7 @@ void cmd_ft_create(struct store_call *call)
 {
     struct search_error error = {{0}};
 
-    if (!is_allowed(call)) {
+    if (!search_is_allowed(call)) {
         return;
     }
     if (keyspace_selected(call->store) != 0) {
@@ -57,11 +65,7 @@ void cmd_ft_create(struct store_call *call)
     } else {
         search_catalog_create(call->store, call->argv, call->argc, &error);
     }
-    if (search_ok(&error)) {
-        reply_ok(call);
-    } else {
-        reply_error(call, "%s", error.text);
-    }
+    search_reply_outcome(call, &error);
 }
 
 void cmd_ft_list(struct store_call *call)
@@ -69,7 +73,7 @@ void cmd_ft_list(struct store_call *call)
     struct store_index index;
     unsigned n = 0;
 
-    if (is_allowed(call)) {
+    if (search_is_allowed(call)) {
         reply_array_open(call);
         for (; keyspace_selected(call->store) == 0 && store_index_at(call->store, n, &index); n++) {
             reply_bulk(call, index.argv[1]);

@@ -5,6 +5,10 @@
 #include "store/commands/call.h"
 #include "store/search/definition.h"
 
+/* An overlay has no indexes. False: the error has been replied. */
+bool search_is_allowed(struct store_call *call);
+/* OK, or the error. */
+void search_reply_outcome(struct store_call *call, const struct search_error *error);
 /* Deletes the visible keys of the definition's type and prefixes. The index need not exist. May pause. */
 void search_delete_documents(struct store *store, const struct search_definition *definition);
 /* FT.AGGREGATE and FT.TAGVALS. Unless `is_alone`, they reply with a partial result. */

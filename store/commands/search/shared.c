@@ -30,8 +30,9 @@ struct store_index *store_index_decode(struct iovec definition)
 struct store_index *store_index_parse(const struct iovec *argv, unsigned argc)
 {
     struct buffer stored = {0};
-    struct store_index *index =
-        search_definition_encode(&stored, argv, argc) ? store_index_decode(buffer_bytes(&stored)) : NULL;
+    struct store_index *index = search_definition_encode(&stored, &(struct store_index){.argv = argv, .argc = argc})
+                                    ? store_index_decode(buffer_bytes(&stored))
+                                    : NULL;
     buffer_fini(&stored);
     return index;
 }
@@ -42,6 +43,15 @@ void store_index_free(struct store_index *index)
         search_definition_fini((struct search_definition *)index);
         free(index);
     }
+}
+
+bool store_index_fits_level(const struct store_index *index, unsigned level)
+{
+    struct buffer stored = {0};
+    const bool fits = search_definition_encode(&stored, index) &&
+                      search_definition_check(buffer_bytes(&stored), level, &(struct search_error){{0}});
+    buffer_fini(&stored);
+    return fits;
 }
 
 bool store_index_overlaps(const struct store_index *index, struct iovec prefix)
@@ -102,7 +112,7 @@ static void reply_slots(struct store_call *call, const struct slot_set *slots, c
 static void reply_definition(struct store_call *call, const struct store_index *index)
 {
     struct buffer stored = {0};
-    (void)search_definition_encode(&stored, index->argv, index->argc);
+    (void)search_definition_encode(&stored, index);
     reply_bulk(call, buffer_bytes(&stored));
     buffer_fini(&stored);
 }
@@ -164,22 +174,15 @@ void cmd_query_tags(struct store_call *call)
 static void copy(struct store_call *call, struct store_index *const *wanted, unsigned n)
 {
     struct search_error error = {{0}};
-    struct store_index own;
     uint64_t versions[SEARCH_INDEXES_MAX] = {0};
     for (unsigned i = 0; i < n; i++) {
         versions[i] = wanted[i]->version;
     }
     search_catalog_keep(call->store, versions, n);
     for (unsigned i = 0; i < n && search_ok(&error); i++) {
-        if (!store_index_find(call->store, wanted[i]->argv[1], &own)) {
-            search_catalog_create(call->store, wanted[i]->argv, wanted[i]->argc, &error);
-        }
+        search_catalog_put(call->store, wanted[i], &error);
     }
-    if (search_ok(&error)) {
-        reply_ok(call);
-    } else {
-        reply_error(call, "%s", error.text);
-    }
+    search_reply_outcome(call, &error);
 }
 
 static void drop(struct store_call *call, const struct store_index *expected)
@@ -216,7 +219,10 @@ void cmd_index(struct store_call *call)
     while (n < SEARCH_INDEXES_MAX && n + 2 < call->argc && (given[n] = store_index_decode(call->argv[n + 2])) != NULL) {
         n++;
     }
-    const bool is_valid = n + 2 == call->argc;
+    bool is_valid = n + 2 == call->argc;
+    for (unsigned i = 0; is_valid && i < n; i++) {
+        is_valid = store_index_fits_level(given[i], call->level);
+    }
     if (is_valid && arg_is(how, "copy")) {
         copy(call, given, n);
     } else if (is_valid && n == 1 && arg_is(how, "drop")) {
@@ -229,4 +235,22 @@ void cmd_index(struct store_call *call)
     while (n > 0) {
         store_index_free(given[--n]);
     }
+}
+
+void cmd_alter_index(struct store_call *call)
+{
+    static const char *const names[] = {"ft.alter", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel"};
+    const uint64_t digest = search_catalog_digest(call->store);
+
+    if (!arg_equal(call->argv[1], term_span(&digest, sizeof digest))) {
+        reply_integer(call, 0);
+        return;
+    }
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (arg_is(call->argv[2], names[i])) {
+            call_as(call, names[i], 2);
+            return;
+        }
+    }
+    reply_syntax_error(call);
 }

@@ -21,8 +21,9 @@
  *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
+ *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING -> CHANGING [-> STARTING] -> FETCHING -> COPYING
  *   FT._LIST             STARTING -> LISTING */
-enum stage { STARTING, QUERYING, LISTING, FINDING, PURGING, CHANGING, FETCHING, COPYING };
+enum stage { STARTING, QUERYING, LISTING, FINDING, CHECKING, PURGING, CHANGING, FETCHING, COPYING };
 
 struct search {
     struct wait wait; /* first */
@@ -139,20 +140,16 @@ static void enter(struct search *x, enum stage stage, const struct iovec *argv, 
                        argv, argc);
 }
 
-/* The client's arguments after other words. `how` may be NULL. */
-static void enter_with_arguments(struct search *x, enum stage stage, const char *name, const char *how)
+/* The client's arguments after `n` other words. */
+static void enter_with_arguments(struct search *x, enum stage stage, const struct iovec *words, unsigned n)
 {
-    struct iovec *argv = malloc((x->wait.argc + 1) * sizeof *argv);
-    unsigned n = 0;
+    struct iovec *argv = malloc((n + x->wait.argc) * sizeof *argv);
 
     if (argv == NULL) {
         end(x, ERROR_NO_MEMORY);
         return;
     }
-    argv[n++] = arg_of(name);
-    if (how != NULL) {
-        argv[n++] = arg_of(how);
-    }
+    memcpy(argv, words, n * sizeof *argv);
     memcpy(argv + n, x->wait.argv + 1, (x->wait.argc - 1) * sizeof *argv);
     enter(x, stage, argv, n + x->wait.argc - 1);
     free(argv);
@@ -252,11 +249,11 @@ static void start(struct search *x)
     if (error != NULL) {
         end(x, error);
     } else if (part_command(x) != NULL) {
-        enter_with_arguments(x, QUERYING, part_command(x), NULL);
+        enter_with_arguments(x, QUERYING, (const struct iovec[]){arg_of(part_command(x))}, 1);
     } else if (!is_command(x, "ft.create")) {
-        read_catalog(x, is_command(x, "ft._list") ? LISTING : FINDING);
+        read_catalog(x, is_command(x, "ft._list") ? LISTING : is_command(x, "ft.dropindex") ? FINDING : CHECKING);
     } else if (admit(x, store_index_parse(x->wait.argv, x->wait.argc))) {
-        enter_with_arguments(x, CHANGING, STORE_INDEX_COMMAND, "create");
+        enter_with_arguments(x, CHANGING, (const struct iovec[]){arg_of(STORE_INDEX_COMMAND), arg_of("create")}, 2);
     }
 }
 
@@ -363,7 +360,7 @@ static void found(struct search *x)
 
     for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
         struct store_index *index = store_index_decode(definition.text);
-        if (index == NULL || !arg_equal(index->argv[1], x->wait.argv[1])) {
+        if (index == NULL || !store_index_is_called(index, x->wait.argv[1])) {
             store_index_free(index);
             continue;
         }
@@ -389,8 +386,37 @@ static void purged(struct search *x)
     }
 }
 
+/* An alias that moves needs permissions for both indexes. */
+static void checked(struct search *x)
+{
+    const struct iovec *argv = x->wait.argv, target = argv[x->wait.argc == 3 ? 2 : 1];
+    struct reply_element definition;
+    uint64_t digest = 0;
+    size_t n;
+
+    if (x->wait.session->database != 0) {
+        end(x, STORE_INDEX_UNKNOWN);
+        return;
+    }
+    for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
+        struct store_index *index = store_index_decode(definition.text);
+        digest += index != NULL ? index->digest : 0;
+        if (index == NULL || (!store_index_is_called(index, argv[1]) && !store_index_is_called(index, target))) {
+            store_index_free(index);
+        } else if (!admit(x, index)) {
+            return;
+        }
+    }
+    enter_with_arguments(x, CHANGING,
+                         (const struct iovec[]){arg_of(STORE_ALTER_COMMAND), {&digest, sizeof digest}, argv[0]}, 3);
+}
+
 static void changed(struct search *x)
 {
+    if (take(&x->round.replies[0].value, REPLY_INTEGER, &(struct reply_element){0})) { /* see STORE_ALTER_COMMAND */
+        retry(x, STORE_SEARCH_OTHER_VERSION);
+        return;
+    }
     x->progress = CATALOG_CHANGED;
     read_catalog(x, FETCHING);
 }
@@ -431,7 +457,7 @@ static void copied(struct search *x)
 static void run_cb(struct wait *wait)
 {
     static void (*const stages[])(struct search * x) = {
-        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found,
+        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found, [CHECKING] = checked,
         [PURGING] = purged, [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
     struct search *x = (struct search *)wait;
 
