@@ -19,10 +19,10 @@ static const char *const languages[] = {"english",   "danish",  "dutch",     "fi
                                         "hungarian", "italian", "norwegian", "portuguese", "romanian", "russian",
                                         "spanish",   "swedish", "turkish",   NULL};
 
-void search_location_compile(struct search_location *location, struct search_error *error)
+void search_location_compile(struct search_location *location, unsigned level, struct search_error *error)
 {
     struct json_error reason;
-    if (json_path_init(&location->path, location->identifier, &reason)) {
+    if (json_path_init(&location->path, location->identifier, level, &reason)) {
         return;
     }
     if (reason.status == JSON_NO_MEMORY) {
@@ -98,7 +98,7 @@ static bool parse_field_option(struct search_field *field, struct search_options
     return false;
 }
 
-static void parse_field(struct search_definition *d, struct search_options *o)
+static void parse_field(struct search_definition *d, struct search_options *o, unsigned level)
 {
     struct search_field *field = &d->fields[d->n_fields];
     field->location.identifier = search_option_word(o);
@@ -116,7 +116,7 @@ static void parse_field(struct search_definition *d, struct search_options *o)
     while (parse_field_option(field, o)) {
     }
     if (d->type == KEYSPACE_JSON) {
-        search_location_compile(&field->location, o->error);
+        search_location_compile(&field->location, level, o->error);
     }
 }
 
@@ -246,7 +246,7 @@ static bool parse(struct search_definition *d, struct iovec stored, unsigned lev
         parse_index_option(d, &o);
     }
     while (search_options_left(&o) && d->n_fields < SEARCH_FIELDS_MAX) {
-        parse_field(d, &o);
+        parse_field(d, &o, level);
     }
     if (d->n_fields == 0 || search_options_left(&o)) {
         search_fail(error, "ERR an index needs a SCHEMA of 1 to %u fields", SEARCH_FIELDS_MAX);

@@ -78,6 +78,6 @@ bool search_definition_covers(const struct search_definition *definition, struct
 /* NULL: there is none of that name. */
 const struct search_field *search_definition_field(const struct search_definition *definition, struct iovec name);
 /* Compiles the identifier as a path. The caller calls json_path_fini. */
-void search_location_compile(struct search_location *location, struct search_error *error);
+void search_location_compile(struct search_location *location, unsigned level, struct search_error *error);
 
 #endif

@@ -55,7 +55,7 @@ static char *read_document(const struct store *store)
     struct json_path path;
     json_open_key(&document, keyspace_find(store, arg_of("k")), NULL);
     const struct json_node root = json_root(&document);
-    ck_assert(json_path_init(&path, arg_of("$..*"), &error) && json_select(&document, &path, &all));
+    ck_assert(json_path_init(&path, arg_of("$..*"), STORE_LEVEL_REGEX, &error) && json_select(&document, &path, &all));
     size_t elements = 1u + json_is_split(&root), len = 1;
     for (size_t i = 0; i < all.n; i++) {
         elements += (size_t)(all.at[i].offset == 0) + json_is_split(&all.at[i]);

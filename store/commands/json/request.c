@@ -79,7 +79,7 @@ bool json_request_path(struct json_request *r, struct iovec text)
     struct json_error error;
     json_path_fini(&r->path);
     (void)keyspace_goes_on(r->call->store, KEYSPACE_WORK_ELEMENT * text.iov_len);
-    return json_path_init(&r->path, text, &error) || fail_with(r, &error);
+    return json_path_init(&r->path, text, r->call->level, &error) || fail_with(r, &error);
 }
 
 bool json_request_value(struct json_request *r, struct iovec text)

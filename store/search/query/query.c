@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "store/levels.h"
 #include "store/search/query/clause.h"
 #include "store/search/query/operand.h"
 #include "store/search/query/parse.h"
@@ -154,7 +155,7 @@ void query_resolve_column(struct query *q, struct query_column *column)
         return;
     }
     if (arg_begins_with(location->identifier, arg_of("$"))) {
-        search_location_compile(location, &q->error);
+        search_location_compile(location, STORE_LEVEL_MAX, &q->error);
     } else {
         location->identifier = (struct iovec){0};
     }

@@ -20,6 +20,9 @@
     X(JSON_LONG_TOKEN, "ERR invalid JSON, or a name, number or run of whitespace above 1 MiB")                         \
     X(JSON_TOO_LARGE, "ERR the document would exceed 64 MiB: split it over several keys")                              \
     X(JSON_TOO_LONG, "ERR the result would exceed 256 MiB: use a narrower path")                                       \
+    X(JSON_BAD_REGEX,                                                                                                  \
+      "ERR the regular expression is invalid or too large, or has an unsupported flag, escape or class")               \
+    X(JSON_REGEX_NOT_ASCII, "ERR \\w and \\b are supported only for ASCII text: list the characters in brackets")      \
     X(JSON_TOO_COSTLY, "ERR the path visits too many values: use a narrower path")
 
 enum json_status {

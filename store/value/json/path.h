@@ -1,10 +1,12 @@
-/* Inside store/: paths into JSON documents. They are JSONPath (RFC 9535) without regular expressions, or RedisJSON's
- * legacy paths, which lack the leading `$`. docs/guides/json.md lists what else is accepted. */
+/* Inside store/: paths into JSON documents. They are JSONPath (RFC 9535) with `=~` instead of match() and search(), or
+ * RedisJSON's legacy paths, which lack the leading `$`. docs/guides/json.md lists what else is accepted. */
 #ifndef LOCKSTEP_STORE_VALUE_JSON_PATH_H
 #define LOCKSTEP_STORE_VALUE_JSON_PATH_H
 
 #include "store/value/json/document.h"
 
+/* The feature level that brought `=~`. */
+#define STORE_LEVEL_REGEX 10u
 #define JSON_PATH_BYTES_MAX 65536u
 /* Values that a path may select, or pass through in one step. */
 #define JSON_MATCHES_MAX (1u << 21)
@@ -34,7 +36,7 @@ struct json_path {
 };
 
 /* Keeps nothing of `text`. False: see `error`. json_path_fini is allowed in both cases, and needed after true. */
-bool json_path_init(struct json_path *path, struct iovec text, struct json_error *error);
+bool json_path_init(struct json_path *path, struct iovec text, unsigned level, struct json_error *error);
 void json_path_fini(struct json_path *path);
 /* Much faster than compiling. False: the path is singular, or malformed. */
 bool json_path_may_branch(struct iovec text);

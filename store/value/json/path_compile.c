@@ -22,6 +22,7 @@ struct compiler {
     struct json_path *path;
     const char *begin, *at, *end;
     struct json_error *error;
+    bool has_regex; /* the feature level allows `=~` */
     enum type type; /* of the query or operand that was read last */
     unsigned n_pending;
     struct pending pending[PATH_NESTING_MAX];
@@ -291,7 +292,8 @@ static enum state after_selector(struct compiler *c)
 static const char *const spellings[] = {
     [PATH_LENGTH] = "length(", [PATH_COUNT] = "count(",     [PATH_VALUE] = "value(", [PATH_NOT] = "!",
     [PATH_OR] = "||",          [PATH_AND] = "&&",           [PATH_EQUAL] = "==",     [PATH_UNEQUAL] = "!=",
-    [PATH_LESS_EQUAL] = "<=",  [PATH_GREATER_EQUAL] = ">=", [PATH_LESS] = "<",       [PATH_GREATER] = ">"};
+    [PATH_LESS_EQUAL] = "<=",  [PATH_GREATER_EQUAL] = ">=", [PATH_LESS] = "<",       [PATH_GREATER] = ">",
+    [PATH_MATCHES] = "=~"};
 
 static bool take_operator(struct compiler *c, enum path_op first, enum path_op last, enum path_op *op)
 {
@@ -355,7 +357,8 @@ static enum state read_literal(struct compiler *c)
         }
     }
     if (c->at == literal) {
-        return fail(c, take(c, "match(") || take(c, "search(") ? NO_REGEX : "expected @, $, a literal or a function");
+        const char *refusal = c->has_regex ? "regular expressions are not supported in functions: use =~" : NO_REGEX;
+        return fail(c, take(c, "match(") || take(c, "search(") ? refusal : "expected @, $, a literal or a function");
     }
     emit_json(c, PATH_LITERAL, json_span(literal, (size_t)(c->at - literal)));
     return AFTER_OPERAND;
@@ -381,7 +384,7 @@ static enum state after_operand(struct compiler *c)
 {
     enum path_op op;
     skip_blanks(c);
-    if (take(c, "=~")) {
+    if (!c->has_regex && take(c, "=~")) {
         return fail(c, NO_REGEX);
     }
     if (take_operator(c, PATH_OR, PATH_GREATER, &op)) {
@@ -423,7 +426,7 @@ static enum state at_start(struct compiler *c)
     return sees(c, ".") ? AT_SEGMENT : read_segment(c);
 }
 
-bool json_path_init(struct json_path *path, struct iovec text, struct json_error *error)
+bool json_path_init(struct json_path *path, struct iovec text, unsigned level, struct json_error *error)
 {
     static enum state (*const states[])(struct compiler * c) = {[AT_SEGMENT] = at_segment,
                                                                 [AT_SELECTOR] = at_selector,
@@ -437,7 +440,12 @@ bool json_path_init(struct json_path *path, struct iovec text, struct json_error
         path->is_legacy = *begin == '.';
         return true;
     }
-    struct compiler c = {.path = path, .begin = begin, .at = begin, .end = begin + text.iov_len, .error = error};
+    struct compiler c = {.path = path,
+                         .begin = begin,
+                         .at = begin,
+                         .end = begin + text.iov_len,
+                         .error = error,
+                         .has_regex = level >= STORE_LEVEL_REGEX};
     enum state state = text.iov_len <= JSON_PATH_BYTES_MAX ? at_start(&c) : fail(&c, "longer than 64 KiB");
     while (state != DONE && error->status == JSON_OK) {
         state = states[state](&c);

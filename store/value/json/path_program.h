@@ -38,6 +38,7 @@ enum path_op {
     PATH_OR,
     PATH_AND,
     PATH_EQUAL,
+    PATH_MATCHES,
     PATH_UNEQUAL,
     PATH_LESS_EQUAL,
     PATH_GREATER_EQUAL,

@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "store/value/json/path_program.h"
+#include "store/value/json/regex.h"
 #include "store/value/json/text.h"
 
 #define WORK_STEP 16u
@@ -213,14 +214,32 @@ static bool holds(struct machine *m, enum path_op op, size_t middle)
     return if_equal && top(m) == height(m);
 }
 
+/* The same for `=~`, which holds only between strings. */
+static bool finds_pattern(struct machine *m, size_t middle)
+{
+    struct regex regex;
+
+    for (size_t j = middle; j < height(m); j++) {
+        const bool is_pattern =
+            json_kind(node_at(m, j)) == JSON_STRING && regex_compile(&regex, m->document, node_at(m, j));
+        for (size_t i = top(m); is_pattern && i < middle && json_work(m->document, WORK_COMPARISON); i++) {
+            if (json_kind(node_at(m, i)) == JSON_STRING && regex_search(&regex, m->document, node_at(m, i))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void run_binary(struct machine *m, enum path_op op)
 {
     const size_t middle = top(m);
     m->n_lists--;
     const bool left = middle > top(m), right = height(m) > middle;
-    set_truth(m, op == PATH_OR    ? left || right
-                 : op == PATH_AND ? left && right
-                                  : holds(m, op, middle) != (op == PATH_UNEQUAL));
+    set_truth(m, op == PATH_OR        ? left || right
+                 : op == PATH_AND     ? left && right
+                 : op == PATH_MATCHES ? finds_pattern(m, middle)
+                                      : holds(m, op, middle) != (op == PATH_UNEQUAL));
 }
 
 static uint64_t count_characters(struct json_document *document, const struct json_node *string)

@@ -211,6 +211,10 @@ static bool admit(struct search *x, struct store_index *index)
     const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
     const char *error = NULL;
 
+    if (index != NULL && is_command(x, "ft.create") && !all_have_level(owner_of(x), STORE_LEVEL_DOCUMENTS + 1) &&
+        !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS)) {
+        error = ERROR_NOT_YET; /* some group could not take its copy */
+    }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
         error = rights_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
         if (error == NULL && uses_keys && overlaps_merge_prefix(owner_of(x)->node, index->prefixes[i])) {
