@@ -23,7 +23,7 @@ START_TEST(options_are_kept_even_if_the_cluster_lacks_them)
     }
     ck_assert_str_eq(text, "FT.CREATE i ON JSON PREFIX 2 a: b: FILTER @n>1 SCORE 1 STOPWORDS 0 SCHEMA "
                            "$.t AS SORTABLE TAG CASESENSITIVE SORTABLE UNF "
-                           "$.v AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 ");
+                           "$.v AS v VECTOR HNSW 8 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 M 16 ");
 }
 END_TEST
 

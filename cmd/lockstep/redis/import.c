@@ -74,8 +74,8 @@ static const char usage_text[] =
     "\n"
     "Exit codes:\n"
     "  0  all keys were copied\n" EXIT_TEXT
-    "  3  done, but keys or users were left out, keys differ, the source is only a part,\n"
-    "     or clients still wrote to it after --follow; the messages say which\n"
+    "  3  done, but keys, users or indexes were left out, keys differ, the source is only\n"
+    "     a part, or clients still wrote to it after --follow; the messages say which\n"
     "\n"
     "See also: lockstep backup, and the guide Migrate\n";
 
@@ -175,6 +175,7 @@ void import_note_indexes(struct import *import, bool has_indexes)
         import_fail(
             "warning: the file has search indexes, which are not copied. Create them with FT.CREATE, or use --from");
         import->has_noted_indexes = true;
+        import->incomplete = import->incomplete != NULL ? import->incomplete : "the search indexes were left out";
     }
 }
 

@@ -73,7 +73,7 @@ bool import_no_memory(struct import *import);
 /* The source has only some of the data, for this reason. NULL: nothing says so. */
 void import_is_part(struct import *import, const char *why);
 
-/* If a file has indexes, warns once that they are not copied. */
+/* If a file has indexes, warns once that they are not copied, and makes the import incomplete. */
 void import_note_indexes(struct import *import, bool has_indexes);
 
 /* The replies that follow are those to writes. All earlier commands are answered. */

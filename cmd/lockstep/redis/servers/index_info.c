@@ -74,13 +74,22 @@ static bool add_option(struct index_command *c, const char *keyword, struct repl
     return true;
 }
 
-/* The parameters of approximate search are left out: they would have no effect. */
 static bool add_vector(struct index_command *c, struct reply_cursor field)
 {
+    static const char *const tuning[] = {"M", "EF_CONSTRUCTION", "EF_RUNTIME"};
     const bool has_algorithm = add_option(c, NULL, field, "algorithm");
-    add(c, arg_of("6"));
-    return has_algorithm && add_option(c, "TYPE", field, "data_type") && add_option(c, "DIM", field, "dim") &&
-           add_option(c, "DISTANCE_METRIC", field, "distance_metric");
+    struct element value;
+    int64_t n_words = 6;
+    for (size_t i = 0; i < sizeof tuning / sizeof tuning[0]; i++) {
+        n_words += find(field, tuning[i], &value) ? 2 : 0;
+    }
+    add_number(c, n_words);
+    const bool ok = has_algorithm && add_option(c, "TYPE", field, "data_type") && add_option(c, "DIM", field, "dim") &&
+                    add_option(c, "DISTANCE_METRIC", field, "distance_metric");
+    for (size_t i = 0; i < sizeof tuning / sizeof tuning[0]; i++) {
+        (void)add_option(c, tuning[i], field, tuning[i]);
+    }
+    return ok;
 }
 
 /* Names with values come first, and then flags. */
@@ -116,8 +125,10 @@ bool index_info_read(struct index_command *c, struct reply_cursor info)
                                              {"SCORE", "default_score"},
                                              {"SCORE_FIELD", "score_field"},
                                              {"PAYLOAD_FIELD", "payload_field"}};
-    struct element definition, fields, field;
+    struct element definition, fields, field, aliases;
     c->argc = 0;
+    c->aliases =
+        find(info, "aliases", &aliases) ? aliases.inside : (struct reply_cursor){.at = info.end, .end = info.end};
     bool ok = add_option(c, "FT.CREATE", info, "index_name") && find(info, "index_definition", &definition) &&
               find(info, "attributes", &fields);
     for (size_t i = 0; ok && i < sizeof options / sizeof options[0]; i++) {

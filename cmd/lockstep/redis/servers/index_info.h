@@ -13,6 +13,7 @@
 struct index_command {
     struct iovec argv[INDEX_INFO_WORDS_MAX];
     unsigned argc;
+    struct reply_cursor aliases; /* only Lockstep lists them */
     /* private */
     char numbers[INDEX_INFO_WORDS_MAX][24];
 };

@@ -427,6 +427,9 @@ static bool note_parts(struct live *live)
 static bool copy_all(struct live *live)
 {
     struct import *import = live->import;
+    if (!live_copy_indexes(live)) {
+        return false;
+    }
     import_copy_begin(import);
     if (!live_copy_functions(live) ||
         !(live->mode == LIVE_TRACKING ? pass(live, live_copy_key, "keys") : live_replica_load(live)) ||
@@ -577,6 +580,8 @@ int import_live(struct import *import, const struct topology_query *from)
     names_clear(&live.streams);
     names_clear(&live.ledgers);
     names_clear(&live.libraries);
+    names_clear(&live.indexes);
+    names_clear(&live.definitions);
     unconfirmed_fini(&live.copied);
     return ok ? EXIT_OK : EXIT_FAILED;
 }

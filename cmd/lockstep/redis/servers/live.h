@@ -32,10 +32,12 @@ struct live {
     struct live_server *servers; /* as in the topology */
     const char *part;            /* what the operator was told */
     enum live_mode mode;
-    struct names changed;   /* still to be copied */
-    struct names streams;   /* to be copied again at the end */
-    struct names ledgers;   /* to be copied at the end */
-    struct names libraries; /* that were copied */
+    struct names changed;     /* still to be copied */
+    struct names streams;     /* to be copied again at the end */
+    struct names ledgers;     /* to be copied at the end */
+    struct names libraries;   /* that were copied */
+    struct names indexes;     /* that the source had at the start */
+    struct names definitions; /* hashes of those that the cluster has accepted */
     struct unconfirmed copied;
     uint64_t changes;                /* that were followed */
     bool was_used[SOURCE_DATABASES]; /* at a server */
@@ -48,7 +50,7 @@ struct live {
 /* A source_reader's `each`; `ctx` is the live import. */
 bool live_copy_key(void *ctx, const struct rdb_item *item, unsigned version);
 bool live_copy_functions(struct live *live);
-/* Reports those that it has to leave out. */
+/* Before the first key, and again at the end, for what has changed. Both times it reports what it leaves out. */
 bool live_copy_indexes(struct live *live);
 /* Reports and counts those that it has to leave out. */
 void live_copy_ledgers(struct live *live);

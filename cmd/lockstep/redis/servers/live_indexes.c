@@ -1,47 +1,107 @@
 /* Creates the indexes of a running server in the cluster. No command dumps a definition, so it comes from FT.INFO. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/redis/servers/index_info.h"
 #include "cmd/lockstep/redis/servers/live.h"
 #include "store/arg.h"
 #include "store/search_shared.h"
 
-#define LEFT_OUT "some indexes were left out: create them with FT.CREATE"
+#define LEFT_OUT "some indexes were left out, wholly or in part: the messages name them"
 
 static struct iovec text_of(const struct reply_item *item)
 {
     return (struct iovec){(void *)(uintptr_t)item->text, item->len};
 }
 
-static void leave_out(struct import *import, struct iovec name, struct iovec why)
+static void mark_incomplete(struct import *import, const char *why)
 {
-    import_report(import, 0, name, "left out the index: %.*s", (int)(why.iov_len < 300 ? why.iov_len : 300),
-                  (const char *)why.iov_base);
-    import->incomplete = import->incomplete != NULL ? import->incomplete : LEFT_OUT;
+    import->incomplete = import->incomplete != NULL ? import->incomplete : why;
 }
 
-/* An index of that name is replaced. It may also be this one, if the command was sent twice. */
-static bool create(struct import *import, const struct index_command *command)
+/* Unlike keys, all of these are named. */
+static void leave_out(struct import *import, const char *what, struct iovec name, struct iovec why)
 {
-    const struct iovec drop[] = {arg_of("FT.DROPINDEX"), command->argv[1]};
-    const struct target_request request = {.argv = command->argv, .argc = command->argc};
+    progress_clear();
+    fputs("lockstep import: ", stderr);
+    reply_print_quoted(stderr, name.iov_base, name.iov_len);
+    fprintf(stderr, " in database 0: left out the %s: %.*s\n", what, (int)(why.iov_len < 300 ? why.iov_len : 300),
+            (const char *)why.iov_base);
+    mark_incomplete(import, LEFT_OUT);
+}
+
+static bool call(struct live *live, const struct iovec *argv, unsigned argc, struct reply_item *reply)
+{
+    return target_call(&live->import->target, &(struct target_request){.argv = argv, .argc = argc}, reply);
+}
+
+/* If the name is an alias in the cluster, only that goes, and not its index. */
+static bool drop(struct live *live, struct iovec name)
+{
     struct reply_item reply;
-    bool ok = target_call(&import->target, &request, &reply);
-    if (ok && arg_is(text_of(&reply), "Index already exists")) {
-        struct store_index *valid = store_index_parse(command->argv, command->argc);
-        ok =
-            valid == NULL || (target_call(&import->target, &(struct target_request){.argv = drop, .argc = 2}, &reply) &&
-                              target_call(&import->target, &request, &reply));
-        store_index_free(valid);
-    }
-    if (ok && reply_is_error(&reply)) {
-        leave_out(import, command->argv[1], text_of(&reply));
+    return call(live, (const struct iovec[]){arg_of("FT.ALIASDEL"), name}, 2, &reply) &&
+           call(live, (const struct iovec[]){arg_of("FT.DROPINDEX"), name}, 2, &reply);
+}
+
+static bool copy_aliases(struct live *live, const struct index_command *command)
+{
+    struct reply_item alias, reply;
+    bool ok = true;
+    for (struct reply_cursor aliases = command->aliases; ok && reply_read(&aliases, &alias);) {
+        ok = call(live, (const struct iovec[]){arg_of("FT.ALIASUPDATE"), text_of(&alias), command->argv[1]}, 3, &reply);
+        if (ok && reply_is_error(&reply)) {
+            leave_out(live->import, "alias", text_of(&alias), text_of(&reply));
+        }
     }
     return ok;
 }
 
-static bool copy_index(struct import *import, struct source *source, struct iovec name)
+/* An index of that name is replaced, unless this import has created it with the same definition. */
+static bool create(struct live *live, const struct index_command *command)
 {
+    struct store_index *parsed = store_index_parse(command->argv, command->argc);
+    const bool is_valid = parsed != NULL;
+    uint64_t version = is_valid ? parsed->version : 0;
+    const struct iovec hash = {&version, sizeof version};
+    struct reply_item reply;
+    store_index_free(parsed);
+    bool ok = call(live, command->argv, command->argc, &reply);
+    const bool exists = ok && arg_is(text_of(&reply), "Index already exists");
+    const bool is_current = exists && names_has(&live->definitions, 0, hash);
+    if (exists && is_valid && !is_current) {
+        ok = drop(live, command->argv[1]) && call(live, command->argv, command->argc, &reply);
+    }
+    if (ok && !is_current && reply_is_error(&reply)) {
+        leave_out(live->import, "index", command->argv[1],
+                  exists && !is_valid ? arg_of("its definition is not supported, so the cluster keeps its own")
+                                      : text_of(&reply));
+        return true;
+    }
+    return ok && (names_add(&live->definitions, 0, hash) || import_no_memory(live->import)) &&
+           copy_aliases(live, command);
+}
+
+/* The last scalar in a reply that is an array. False: it has none, or the server refuses the command. */
+static bool ask_last(struct source *source, const char *const *words, struct reply_item *last)
+{
+    struct reply_cursor reply;
+    struct reply_item item;
+    bool has_one = false;
+    for (const bool ok = source_ask_array(source, words, &reply); ok && reply_read(&reply, &item);) {
+        if (!reply_is_aggregate(&item) && !item.is_null) {
+            *last = item;
+            has_one = true;
+        }
+    }
+    source->error[0] = '\0';
+    return has_one;
+}
+
+static bool copy_index(struct live *live, struct source *source, struct iovec name)
+{
+    struct import *import = live->import;
+    struct reply_item synonym;
     struct index_command *command = malloc(sizeof *command);
     char *text = strndup(name.iov_base, name.iov_len);
     struct reply_cursor info;
@@ -49,12 +109,15 @@ static bool copy_index(struct import *import, struct source *source, struct iove
     if (command == NULL || text == NULL) {
         ok = import_no_memory(import);
     } else if (!source_ask_array(source, (const char *const[]){"FT.INFO", text, NULL}, &info)) {
-        leave_out(import, name, arg_of(source->error));
+        leave_out(import, "index", name, arg_of(source->error));
         source->error[0] = '\0';
     } else if (!index_info_read(command, info)) {
-        leave_out(import, name, arg_of("the reply to FT.INFO can't be read"));
+        leave_out(import, "index", name, arg_of("the reply to FT.INFO can't be read"));
     } else {
-        ok = create(import, command);
+        ok = create(live, command);
+    }
+    if (ok && ask_last(source, (const char *const[]){"FT.SYNDUMP", text, NULL}, &synonym)) {
+        leave_out(import, "synonyms", name, arg_of("write them into your queries, as (a | b)"));
     }
     free(command);
     free(text);
@@ -62,16 +125,37 @@ static bool copy_index(struct import *import, struct source *source, struct iove
 }
 
 /* A refusal of FT._LIST does no harm if the server has no search. */
-static void note_refusal(struct source *source)
+static void note_refusal(struct import *import, struct source *source)
 {
     char refusal[SOURCE_ERROR_MAX];
     memcpy(refusal, source->error, sizeof refusal);
     char *info = source_ask_text(source, "INFO", "modules");
     if (info != NULL && strstr(info, "name=search,") != NULL) {
         import_fail("warning: indexes, if there are any, are not copied (%s)", refusal);
+        mark_incomplete(import, "the indexes could not be listed");
     }
     free(info);
     source->error[0] = '\0';
+}
+
+/* Redis 8 has moved the setting from FT.CONFIG to CONFIG. Lockstep has neither. */
+static void check_dialect(struct import *import, struct source *source)
+{
+    struct reply_item dialect;
+    if (!ask_last(source, (const char *const[]){"FT.CONFIG", "GET", "DEFAULT_DIALECT", NULL}, &dialect) &&
+        !ask_last(source, (const char *const[]){"CONFIG", "GET", "search-default-dialect", NULL}, &dialect)) {
+        if (!ask_last(source, (const char *const[]){"CONFIG", "GET", STORE_SEARCH_BUDGET, NULL}, &dialect)) {
+            import_fail("warning: the server does not reveal its DEFAULT_DIALECT. Here it is 1, so pass DIALECT with "
+                        "each query");
+        }
+        return;
+    }
+    import_fail("note: RediSearch does not reveal aliases and PHONETIC, so they are not copied");
+    if (!arg_is(text_of(&dialect), "1")) {
+        import_fail("left out DEFAULT_DIALECT %.*s: here it is 1, so queries without DIALECT can match other documents",
+                    (int)dialect.len, dialect.text);
+        mark_incomplete(import, "DEFAULT_DIALECT was left out: pass DIALECT with each query");
+    }
 }
 
 /* All primaries of a Redis Cluster have the same indexes. */
@@ -83,15 +167,22 @@ bool live_copy_indexes(struct live *live)
     struct reply_item name;
     bool ok = source_select(source, 0);
     if (ok && !source_ask_array(source, (const char *const[]){"FT._LIST", NULL}, &list)) {
-        note_refusal(source);
+        note_refusal(live->import, source);
         return true;
     }
     while (ok && reply_read(&list, &name)) {
         ok = names_add(&names, 0, text_of(&name)) || import_no_memory(live->import);
     }
-    for (size_t i = 0; ok && i < names.n; i++) {
-        ok = copy_index(live->import, source, names.at[i].text);
+    for (size_t i = 0; ok && i < live->indexes.n; i++) {
+        ok = names_has(&names, 0, live->indexes.at[i].text) || drop(live, live->indexes.at[i].text);
     }
-    names_clear(&names);
+    for (size_t i = 0; ok && i < names.n; i++) {
+        ok = copy_index(live, source, names.at[i].text);
+    }
+    if (ok && names.n > 0) {
+        check_dialect(live->import, source);
+    }
+    names_clear(&live->indexes);
+    live->indexes = names;
     return ok;
 }

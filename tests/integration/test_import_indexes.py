@@ -1,0 +1,57 @@
+"""`lockstep import --from` and search indexes."""
+
+import signal
+
+from cluster import Cluster
+from harness import cluster_test, expect, expect_equal
+from test_backup import run
+from test_hostile_server import HostileServer
+from test_import import follow
+from test_shard_tools import address
+
+
+@cluster_test(1)
+def import_creates_indexes_first_and_updates_them_last(cluster):
+    with Cluster(1) as other:
+        source, target = other.nodes[0], cluster.nodes[0]
+        source.call("HSET", "k", "a", "x", "b", "y")
+        for name in ("kept", "altered", "dropped"):
+            source.call("FT.CREATE", name, "SCHEMA", "a", "TAG")
+        source.call("FT.ALIASADD", "current", "altered")
+        job = follow(cluster, source)
+        try:
+            expect_equal(target.call("FT.TAGVALS", "current", "a"), [b"x"], "the tags while the import follows")
+            target.call("FT.ALIASADD", "witness", "kept")  # would go if the index were created again
+            source.call("FT.ALTER", "altered", "SCHEMA", "ADD", "b", "TAG")
+            source.call("FT.DROPINDEX", "dropped")
+        finally:
+            job.signal(signal.SIGINT)
+        expect_equal(job.wait(), 0, "exit status; it printed:\n%s" % job.log_text())
+        expect_equal(target.call("FT._LIST"), [b"altered", b"kept"], "the indexes")
+        expect_equal(target.call("FT.TAGVALS", "current", "b"), [b"y"], "the tags of the added field")
+        expect_equal(target.call("FT.TAGVALS", "witness", "a"), [b"x"], "the tags of the unchanged index")
+
+
+def encoded(value):
+    if isinstance(value, list):
+        return b"*%d\r\n" % len(value) + b"".join(map(encoded, value))
+    return value if isinstance(value, bytes) else b"$%d\r\n%s\r\n" % (len(value), value.encode())
+
+
+def empty_redis_stack(kind="TAG", dialect="1", synonyms=()):
+    replies = {"INFO": "redis_version:7.4.0\r\nredis_mode:standalone\r\nrole:master\r\n# Keyspace\r\n", "PING": b"+PONG\r\n",
+               "SELECT": b"+OK\r\n", "SCAN": ["0", []], "DUMP": b"$-1\r\n", "PTTL": b":-2\r\n", "FT._LIST": ["i"],
+               "FT.CONFIG": [["DEFAULT_DIALECT", dialect]], "FT.SYNDUMP": list(synonyms),
+               "FT.INFO": ["index_name", "i", "index_definition", ["key_type", "HASH"],
+                           "attributes", [["identifier", "a", "attribute", "a", "type", kind]]]}
+    return HostileServer(lambda words: encoded(replies.get(words[0], b"-ERR unknown command\r\n")))
+
+
+@cluster_test(1)
+def import_names_what_it_leaves_out_of_search(cluster):
+    for options, code, words in (({"kind": "GEOSHAPE"}, 3, "left out the index: ERR `GEOSHAPE`"),
+                                 ({"dialect": "2"}, 3, "left out DEFAULT_DIALECT 2"),
+                                 ({"synonyms": ["boy", ["1"]]}, 3, "left out the synonyms"), ({}, 0, "aliases")):
+        with empty_redis_stack(**options) as source:
+            output = run("import", "--from", "127.0.0.1:%d" % source.port, "--addr", address(cluster), code=code)
+            expect(words in output, "no mention of %s in:\n%s", words, output)
