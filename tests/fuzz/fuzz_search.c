@@ -1,12 +1,12 @@
-/* Definitions, queries, documents and partial results. The input is a partial result, or else commands: one per line,
- * with tabs between the arguments. Every reply is whole, and no index ever disagrees with its keys. */
+/* Definitions, queries, aggregations, documents and partial results. The input is a partial result, or else commands:
+ * one per line, with tabs between the arguments. Every reply is whole, and no index ever disagrees with its keys. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "store/arg.h"
 #include "store/command.h"
 #include "store/levels.h"
-#include "store/search.h"
+#include "store/search_shared.h"
 
 #define ARGS_MAX 64u
 
@@ -78,17 +78,46 @@ static void execute_lines(struct store *store, const char *text, size_t size)
     }
 }
 
+static void merge_aggregate(const struct reply_reader *parts, const char *line, struct store_reply *to)
+{
+    struct iovec argv[ARGS_MAX];
+    unsigned argc = 0;
+
+    for (; *line != '\0'; line += argv[argc++].iov_len + 1) {
+        argv[argc] = (struct iovec){(void *)(uintptr_t)line, strcspn(line, " ")};
+    }
+    store_search_merge_aggregate(parts, 2, argv, argc, to);
+}
+
+static void merge(const uint8_t *data, size_t size)
+{
+    static void (*const merges[])(const struct reply_reader *, unsigned, struct store_reply *) = {
+        store_search_merge, store_search_merge_info, store_search_merge_tags};
+    /* Their entries all have four cells. A space ends each word. */
+    static const char *const aggregations[] = {
+        "FT.AGGREGATE i * SORTBY 1 a ", "FT.AGGREGATE i * GROUPBY 1 a REDUCE AVG 1 a ",
+        "FT.AGGREGATE i * GROUPBY 1 a REDUCE TOLIST 1 a ", "FT.AGGREGATE i * GROUPBY 1 a REDUCE QUANTILE 2 a 1 ",
+        "FT.AGGREGATE i * GROUPBY 1 a REDUCE FIRST_VALUE 1 a "};
+    const size_t n = sizeof merges / sizeof *merges;
+    const struct reply_reader parts[] = {{data, size}, {data, size}};
+
+    for (size_t i = 0; i < n + sizeof aggregations / sizeof *aggregations; i++) {
+        struct reply_record reply;
+        reply_record_init(&reply);
+        if (i < n) {
+            merges[i](parts, 2, &reply.reply);
+        } else {
+            merge_aggregate(parts, aggregations[i - n], &reply.reply);
+        }
+        assert(reply_check(reply.data, reply.len));
+        reply_record_fini(&reply);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (reply_check(data, size)) {
-        const struct reply_reader parts[] = {{data, size}, {data, size}};
-        for (unsigned i = 0; i < 2; i++) {
-            struct reply_record reply;
-            reply_record_init(&reply);
-            (i == 0 ? store_search_merge : store_search_merge_info)(parts, 2, &reply.reply);
-            assert(reply_check(reply.data, reply.len));
-            reply_record_fini(&reply);
-        }
+        merge(data, size);
     } else if (size > 0) {
         static struct store *store; /* making one takes much longer than a query, so it stays until it is written */
         if (store == NULL) {
