@@ -310,6 +310,8 @@ START_TEST(score_is_bm25)
         "FT.CREATE i SCHEMA t TEXT; HSET a t x,x,y; HSET b t y; HSET c t y,z; FT.SEARCH i x WITHSCORES NOCONTENT");
     /* ln(1 + 2.5 / 1.5) * 2 * 2.2 / (2 + 1.2 * (0.25 + 0.75 * 3 / 2)) */
     ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.65, 1e-14);
+    reply = probe_script(&probe, "FT.SEARCH i x WITHSCORES NOCONTENT SCORER BM25");
+    ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.2, 1e-14);
     probe_fini(&probe);
 }
 END_TEST

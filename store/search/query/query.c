@@ -123,7 +123,7 @@ static void parse_option(struct query *q, struct search_options *o)
     } else if (search_option_is(o, "GEOFILTER")) {
         q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_GEO));
     } else if (search_option_is(o, "SCORER")) {
-        (void)search_option_choice(o, (const char *const[]){"BM25STD", "BM25", NULL});
+        q->ignores_length = search_option_choice(o, (const char *const[]){"BM25STD", "BM25", NULL}) == 1;
     } else if (search_option_is(o, "LANGUAGE")) {
         (void)search_option_choice(o, (const char *const[]){q->index->definition.language, NULL});
     } else if (search_option_is(o, "TIMEOUT")) { /* the budget protects other clients, so no query may change it */

@@ -125,6 +125,7 @@ struct query {
     struct query_column *columns; /* NULL: the whole document */
     unsigned n_columns;
     struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
+    bool ignores_length;   /* of documents, in scores */
     bool lists_matches;    /* see select_matches */
     /* The query string */
     struct clause *root;

@@ -98,7 +98,8 @@ static void score_leaf(const struct pass *p, const struct clause *clause, struct
     uint64_t n = 0;
 
     WINDOW_EACH (at, p->window, to->bits) {
-        const double frequency = to->scores[at] * weight, length = (double)texts[at].n_words * n_documents / n_words;
+        const double frequency = to->scores[at] * weight;
+        const double length = q->ignores_length ? 1 : (double)texts[at].n_words * n_documents / n_words;
         to->scores[at] = factor * frequency * (BM25_K1 + 1) / (frequency + BM25_K1 * (1 - BM25_B + BM25_B * length));
         n++;
     }
