@@ -149,7 +149,11 @@ enum store_readiness store_search_prepare(struct store *store, const struct stor
         return STORE_QUERY_READY;
     }
     const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
-    if (!is_info && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
+    const bool is_aggregation = arg_is_one_of(
+        arg_of(name),
+        (const char *const[]){"ft.aggregate", "ft.tagvals", STORE_QUERY_AGGREGATE_COMMAND, STORE_QUERY_TAGS_COMMAND},
+        4);
+    if (!is_info && !is_aggregation && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
         return STORE_QUERY_READY;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);
@@ -160,7 +164,8 @@ enum store_readiness store_search_prepare(struct store *store, const struct stor
     if (search_backfill_is_due(store, index)) {
         return STORE_QUERY_LAGS;
     }
-    const bool is_query = may_run_ahead && !is_info && index->state == SEARCH_READY && read->argc > 2;
+    const bool is_query =
+        may_run_ahead && !is_info && !is_aggregation && index->state == SEARCH_READY && read->argc > 2;
     return is_query && !pending_prepare(store, index, read->argv, read->argc) ? STORE_QUERY_RUNS : STORE_QUERY_READY;
 }
 

@@ -98,7 +98,9 @@ static void score_leaf(const struct pass *p, const struct clause *clause, struct
     for (uint32_t i = 0; i < n; i++) {
         const uint32_t at = offsets[i];
         const double frequency = to->scores[at] * weight,
-                     length = (double)texts_length(texts, p->window.base + at) * n_documents / n_words;
+                     length = q->ignores_length
+                                  ? 1
+                                  : (double)texts_length(texts, p->window.base + at) * n_documents / n_words;
         to->scores[at] = factor * frequency * (BM25_K1 + 1) / (frequency + BM25_K1 * (1 - BM25_B + BM25_B * length));
     }
     (void)query_spend(q, (uint64_t)n * SCORE_NS);
