@@ -19,10 +19,13 @@ struct store_index {
     unsigned argc;
     const struct iovec *prefixes; /* at least one; an empty one covers all keys */
     unsigned n_prefixes;
-    uint64_t version; /* a hash of the arguments: equal in all groups with this definition */
+    uint64_t version;     /* a hash of the arguments: equal in all groups with this definition */
+    struct iovec aliases; /* each after its length, for store_index_next_alias */
+    uint64_t digest;      /* a hash of the arguments and the aliases */
 };
 /* In the order of names. False: there are no more. */
 bool store_index_at(const struct store *store, unsigned i, struct store_index *index);
+/* By its name, or by an alias. */
 bool store_index_find(const struct store *store, struct iovec name, struct store_index *index);
 bool store_has_indexes(const struct store *store);
 
@@ -42,26 +45,37 @@ void store_search_merge_info(const struct reply_reader *parts, unsigned n, struc
 
 /* What counts against maxmemory: store_memory, and this replica's postings. Allowed at any time. */
 uint64_t store_charged_memory(const struct store *store);
+/* What indexes that are being built again, as after a restart, will add to it. The estimate errs upward. */
+uint64_t store_search_unbuilt_bytes(const struct store *store);
 /* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
  * limit. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
-/* Call this before a snapshot is loaded into `loading`, to index its keys as they arrive, within the limit of `store`.
- * Otherwise indexes are built when they are first needed. */
-void store_search_load_eagerly(struct store *loading, const struct store *store);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
-/* False: the read is a query whose index is not up to date, even after one more step of backfill. Executing it would
- * finish the backfill first. Allowed when store_read is. */
-bool store_search_prepare(struct store *store, const struct store_request *read);
+/* Runs a function on a thread of its own, which nobody waits for. False: there is none. */
+typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
+/* Without threads the store builds no HNSW graphs, and all vector searches are exact. */
+void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
+
+enum store_readiness {
+    STORE_QUERY_READY, /* or the read is no query */
+    STORE_QUERY_LAGS,  /* its index is not up to date, even after one more step of backfill */
+    STORE_QUERY_RUNS   /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
+};
+/* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is. */
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead);
+/* Does any query run ahead, or wait for its command after that? */
+bool store_search_has_long_queries(const struct store *store);
 enum store_backfill {
     STORE_BACKFILL_IDLE, /* there was nothing to do */
     STORE_BACKFILL_BUSY,
-    STORE_BACKFILL_ENDED /* that of one index; others may go on */
+    STORE_BACKFILL_ENDED /* for one index or query; others may go on */
 };
-/* About a millisecond of backfill. Indexes take turns. Allowed when store_read is. */
+/* About a millisecond of backfill or sweeping, and a slice of a query. They take turns. Allowed when store_read is. */
 enum store_backfill store_search_step(struct store *store);
-/* Compare some postings with their keys, for about 0.2 ms. A corrupt index is rebuilt. Not while work is paused. */
+/* Every 100 ms or so: free what is unused, and compare some postings with their keys, for about 0.2 ms. A corrupt index
+ * is rebuilt. Not while work is paused. */
 void store_search_verify(struct store *store);
 /* Why an index was last discarded, once; else NULL. Borrowed until the next call of the store. */
 const char *store_search_take_warning(struct store *store);

@@ -1,27 +1,25 @@
 #include "store/search/backfill.h"
 
 #include "store/command.h"
+#include "store/search/pending.h"
 #include "store/search_shared.h"
 #include "store/keyspace/pause.h"
 #include "store/search/hidden.h"
 #include "store/search/hooks.h"
 
 #define BACKGROUND_WORK (8 * PAUSE_EVERY)
+#define OVERSHOOT_PART 32u
 
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     store->search_limit_bytes = bytes;
 }
 
-void store_search_load_eagerly(struct store *loading, const struct store *store)
+/* An index that is built again may have been above the limit before, by the writes in flight. */
+static bool has_room(const struct store *store, const struct search_index *index, uint64_t bytes)
 {
-    loading->indexes_eagerly = true;
-    loading->search_limit_bytes = store->search_limit_bytes;
-}
-
-static bool has_room(const struct store *store, uint64_t bytes)
-{
-    return store->search_limit_bytes == 0 || store_charged_memory(store) + bytes <= store->search_limit_bytes;
+    const uint64_t limit = store->search_limit_bytes;
+    return limit == 0 || store_charged_memory(store) + bytes <= limit + (index->is_new ? 0 : limit / OVERSHOOT_PART);
 }
 
 double search_backfill_progress(const struct search_index *index)
@@ -29,30 +27,35 @@ double search_backfill_progress(const struct search_index *index)
     return index->state == SEARCH_READY ? 1 : (double)index->cursor / (double)TABLE_CURSOR_END;
 }
 
+uint64_t store_search_unbuilt_bytes(const struct store *store)
+{
+    double bytes = 0;
+
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        const struct search_index *index = store->search->indexes[i];
+        if (index->state == SEARCH_BUILDING && !index->is_new && index->cursor > 0) {
+            const double margin = 2 + 32.0 / (1 + (double)index->content.names.count); /* for a small sample */
+            bytes += margin * (double)search_index_charged_bytes(index) * (1 / search_backfill_progress(index) - 1);
+        }
+    }
+    return bytes < (double)INT64_MAX ? (uint64_t)bytes : INT64_MAX;
+}
+
 /* The margin keeps a replica at its limit from building the index again and again. */
 static void discard_if_full(struct store *store, struct search_index *index)
 {
-    if (index->content.charged_bytes == 0 || has_room(store, 0)) {
+    if (search_index_charged_bytes(index) == 0 || has_room(store, index, 0)) {
         return;
     }
     const double progress = search_backfill_progress(index);
-    index->needed_bytes = (uint64_t)(1.1 * (double)index->content.charged_bytes / (progress > 0.5 ? progress : 0.5));
+    index->needed_bytes =
+        (uint64_t)(1.1 * (double)search_index_charged_bytes(index) / (progress > 0.5 ? progress : 0.5));
     search_index_clear(index, store->memory);
     index->state = SEARCH_DISCARDED;
     search_fail(&store->search->warning,
-                "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, add "
-                "memory or drop an index: it is built again when there is room",
+                "the index %.*s does not fit into this node's memory, so its queries fail here. Delete keys, raise "
+                "maxmemory or drop an index: it is built again when there is room",
                 SEARCH_QUOTED(search_index_name(index)));
-}
-
-void search_key_loaded(struct store *store, const struct key *key)
-{
-    search_key_changed(store, key_name(key), key, STORE_EVENT_RESTORE);
-    if (store->search != NULL && !has_room(store, 0)) {
-        for (unsigned i = 0; i < store->search->n; i++) {
-            discard_if_full(store, store->search->indexes[i]);
-        }
-    }
 }
 
 static const struct search_record *first_outdated(const struct store *store, const struct search_index *index)
@@ -66,7 +69,7 @@ bool search_backfill_is_due(const struct store *store, const struct search_index
     if (index->state == SEARCH_READY) {
         return first_outdated(store, index) != NULL;
     }
-    return index->state != SEARCH_DISCARDED || has_room(store, index->needed_bytes);
+    return index->state != SEARCH_DISCARDED || has_room(store, index, index->needed_bytes);
 }
 
 static uint64_t refresh(const struct store *store, struct search_index *index, const struct search_record *record)
@@ -122,6 +125,7 @@ void search_backfill_step(struct store *store, struct search_index *index, uint6
             index->state = index->cursor == TABLE_CURSOR_END ? SEARCH_READY : SEARCH_BUILDING;
             walk.work += KEYSPACE_WORK_KEY;
             discard_if_full(store, index);
+            index->is_new = index->is_new && index->state != SEARCH_READY;
         }
     }
 }
@@ -138,35 +142,57 @@ bool search_backfill_finish(struct store *store, struct search_index *index)
     return true;
 }
 
-bool store_search_prepare(struct store *store, const struct store_request *read)
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead)
 {
     const char *name = read->command->name;
     if ((read->command->flags & COMMAND_ALL_KEYS) == 0) {
-        return true;
+        return STORE_QUERY_READY;
     }
     const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
-    if (!is_info && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
-        return true;
+    const bool is_aggregation = arg_is_one_of(
+        arg_of(name),
+        (const char *const[]){"ft.aggregate", "ft.tagvals", STORE_QUERY_AGGREGATE_COMMAND, STORE_QUERY_TAGS_COMMAND},
+        4);
+    if (!is_info && !is_aggregation && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
+        return STORE_QUERY_READY;
     }
     struct search_index *index = search_catalog_find(store, read->argv[1]);
     if (index == NULL || (is_info && index->state != SEARCH_READY)) {
-        return true;
+        return STORE_QUERY_READY;
     }
     search_backfill_step(store, index, PAUSE_EVERY);
-    return !search_backfill_is_due(store, index);
+    if (search_backfill_is_due(store, index)) {
+        return STORE_QUERY_LAGS;
+    }
+    const bool is_query =
+        may_run_ahead && !is_info && !is_aggregation && index->state == SEARCH_READY && read->argc > 2;
+    return is_query && !pending_prepare(store, index, read->argv, read->argc) ? STORE_QUERY_RUNS : STORE_QUERY_READY;
 }
 
-enum store_backfill store_search_step(struct store *store)
+static enum store_backfill step_indexes(struct store *store)
 {
     struct search_catalog *catalog = store->search;
-    for (unsigned i = 0; catalog != NULL && i < catalog->n; i++) {
+    for (unsigned i = 0; i < catalog->n; i++) {
         struct search_index *index = catalog->indexes[catalog->next_built++ % catalog->n];
         if (search_backfill_is_due(store, index)) {
             search_backfill_step(store, index, BACKGROUND_WORK);
             return search_backfill_is_due(store, index) ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
         }
+        if (texts_need_sweep(&index->content.texts) && index->n_readers == 0) {
+            search_index_sweep(index, 2 * PAUSE_EVERY);
+            return STORE_BACKFILL_ENDED; /* no query waits for the sweep */
+        }
     }
     return STORE_BACKFILL_IDLE;
+}
+
+enum store_backfill store_search_step(struct store *store)
+{
+    if (store->search == NULL) {
+        return STORE_BACKFILL_IDLE;
+    }
+    const enum store_backfill indexes = step_indexes(store), queries = pending_step(store);
+    return indexes > queries ? indexes : queries;
 }
 
 const char *store_search_take_warning(struct store *store)

@@ -2,9 +2,11 @@
  * postings, every record has its key, and every posting has its record. */
 #include "store/keyspace/pause.h"
 #include "store/search/backfill.h"
+#include "store/search/upkeep.h"
 
 #define RECORDS_PER_STEP 64u
 #define POSTINGS_PER_STEP 512u
+#define WORD_POSTINGS_PER_STEP 65536u
 
 struct check {
     struct search_index *index;
@@ -17,9 +19,9 @@ static const struct search_record *record_at(const struct search_content *c, uin
     return id < c->n_ids ? c->records[id] : NULL;
 }
 
-static bool agrees_with_draft(const struct search_index *index, uint32_t id)
+static bool agrees_with_draft(struct search_index *index, uint32_t id)
 {
-    const struct search_content *c = &index->content;
+    struct search_content *c = &index->content;
     const struct search_record *record = record_at(c, id), *fresh = index->draft.record;
     uint8_t due[TERM_NUMBER_BYTES];
 
@@ -29,12 +31,13 @@ static bool agrees_with_draft(const struct search_index *index, uint32_t id)
         (fresh->due_ms == KEYSPACE_NO_DEADLINE || postings_contain(&c->deadlines, term_span(due, sizeof due), id));
     for (uint32_t i = 0; agrees && i < fresh->n_terms; i++) {
         const struct iovec term = search_record_term(fresh, i);
-        agrees = !term_has_posting(term) || postings_contain(&c->terms, term, id);
+        agrees = postings_contain(&c->terms, term, id);
     }
     for (unsigned i = 0; agrees && i < index->definition.n_fields; i++) {
         agrees = c->vectors[i] == NULL || term_compare(c->vectors[i][id], index->draft.vectors[i]) == 0;
     }
-    return agrees;
+    return agrees && id_set_has(&c->live, id) != fresh->has_failed &&
+           (c->texts.of == NULL || texts_agree(&c->texts, id, buffer_bytes(&index->draft.words)));
 }
 
 static bool check_key_cb(void *ctx, struct key *key)
@@ -48,7 +51,7 @@ static bool check_key_cb(void *ctx, struct key *key)
         const bool is_there = search_index_find(index, key_name(key), &id);
         const bool belongs = search_draft_make(&index->draft, key, check->time_ms, NULL);
         check->is_sound = check->is_sound && is_there == belongs && (!belongs || agrees_with_draft(index, id));
-        check->work += 2 * index->draft.work;
+        check->work += 4 * index->draft.work;
         search_draft_trim(&index->draft);
     }
     return check->work < PAUSE_EVERY;
@@ -94,12 +97,38 @@ static bool check_postings(struct search_index *index)
     return true;
 }
 
+/* Each document has its postings, so a word has no others if their number is right. */
+static bool check_words(struct search_catalog *catalog, struct search_index *index)
+{
+    const struct dictionary *d = &index->content.texts.dictionary;
+    bool is_sound = true;
+    uint64_t n_read = 0;
+
+    for (; n_read < POSTINGS_PER_STEP && d->terms.count > 0 && is_sound; n_read++) {
+        const struct word *word = dictionary_word(d, (uint32_t)(index->verified_word++ % (dictionary_end(d) - 1)) + 1);
+        struct word_reader r;
+        uint32_t n = 0;
+        for (uint32_t from = 0; word != NULL && word_list_seek(&word->list, from, &r); from = r.posting.id + 1) {
+            for (; word_reader_next(&r); n_read++) {
+                n += id_set_has(&index->content.live, r.posting.id);
+            }
+            if (r.posting.id < from) {
+                return false;
+            }
+        }
+        is_sound = word == NULL || word->is_stop || n == word->n_documents;
+    }
+    catalog->idle_steps += n_read / WORD_POSTINGS_PER_STEP;
+    return is_sound;
+}
+
 void store_search_verify(struct store *store)
 {
     struct search_catalog *catalog = store->search;
     if (catalog == NULL) {
         return;
     }
+    search_upkeep(store);
     if (catalog->idle_steps > 0) {
         catalog->idle_steps--;
         return;
@@ -109,7 +138,8 @@ void store_search_verify(struct store *store)
         search_index_postponed(index, 0) != NULL) {
         return;
     }
-    if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index)) {
+    if (!check_keys(store, index) || !check_records(store, index) || !check_postings(index) ||
+        !check_words(catalog, index)) {
         search_index_clear(index, store->memory);
         search_fail(&catalog->warning,
                     "the index %.*s disagreed with its keys, and is being rebuilt. Test this machine's memory, and "

@@ -1,5 +1,7 @@
 """Indexes in one group of real nodes."""
 
+import select
+
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
 
@@ -27,6 +29,8 @@ def check_protocols(node):
     with node.client() as client:
         expect_equal(client.call(*query), [1, b"k77", [b"n", b"77"]], "RESP2")
         expect_equal(client.call("FT.INFO", "i")[7][0][5:], [b"NUMERIC", "SORTABLE"], "a field in RESP2")
+        expect_equal(client.call("FT.INFO", "i")[44:48:2], ["offset_bits_per_record_avg", "hash_indexing_failures"],
+                     "the items that node-redis 4 reads by position")
         client.hello(3)
         row = {"id": b"k77", "extra_attributes": {b"n": b"77"}, "values": []}
         reply = {"attributes": [], "format": "STRING", "results": [row], "total_results": 1, "warning": []}
@@ -39,7 +43,8 @@ def check_limits(client):
     expect_error(client, "ERR", "EVAL", "return redis.call('FT.SEARCH', 'i', '*')", 0)
     expect_error(client, "ERR", "EVAL", "return redis.call('SWAPDB', 0, 1)", 0)
     client.call("CONFIG", "SET", "search-budget", 100)
-    expect_error(client, "ERR", "FT.SEARCH", "i", "word")
+    expect("work budget" in str(client.pipeline([("MULTI",), ("FT.SEARCH", "i", "word"), ("EXEC",)])[-1]), "no refusal")
+    expect_error(client, "ERR", "FT.SEARCH", "i", "|".join(f"%%%w{i}%%%" for i in range(1000, 1020)))
     client.call("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "noeviction")
     words = " ".join("%x" % i for i in range(1000))  # the keys would fit, but not their postings
     expect_error(client, "OOM", "EVAL", "for i = 1, 500 do redis.call('HSET', 'k' .. i, 't', ARGV[1]) end", 0, words)
@@ -67,3 +72,67 @@ def queries_see_every_write_at_every_node():
             expect_equal(count(client, "word"), DOCUMENTS, "after the restart")
             check_limits(client)
         cluster.wait_converged()
+
+
+@test
+def writes_pass_a_long_query_which_then_finds_them():
+    slow = "|".join(f"%%%w{i}%%%" for i in range(1000, 1400))
+    with Cluster(3) as cluster, cluster.leader().client() as writer:
+        writer.write_all([("HMSET", f"k{i}", "t", f"w{i}") for i in range(DOCUMENTS)])
+        writer.call("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "t", "TEXT")
+        for node in cluster.leader(), cluster.followers()[0]:
+            for mode in "stale", "session":
+                with node.client() as reader:
+                    reader.call("READMODE", mode)
+                    wait_for(lambda: count(reader))
+                    queries = [("FT.SEARCH", "i", f"%%%w1000%%%|{mode}{i}", "LIMIT", 0, 0) for i in range(3)]
+                    expect(all(isinstance(r, list) for r in reader.pipeline(queries)), "a %s query failed", mode)
+            with node.client() as reader:
+                before, written = count(reader), 0
+                reader.send("FT.SEARCH", "i", f"{slow}|-absent{node.id}", "LIMIT", 0, 0)
+                while not select.select([reader.socket], [], [], 0)[0]:
+                    written += writer.call("HSET", f"k{before + written}", "t", "new")
+                found = reader.read()[0] - before
+                expect(2 < found <= written, "%d of %d concurrent writes were found", found, written)
+
+
+@test
+def an_index_above_maxmemory_fails_by_name_and_writes_go_on():
+    with Cluster(1, flags=["--maxmemory", "8mb", "--maxmemory-policy", "noeviction"]) as cluster:
+        node = cluster.nodes[0]
+        with node.client() as client:
+            client.write_all([("HMSET", f"k{i}", "t", " ".join(f"w{i}x{j}" for j in range(100))) for i in range(3000)])
+            client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            wait_for(lambda: "the index i does not fit" in node.log_text(), what="the warning")
+            expect_error(client, "OOM", "FT.SEARCH", "i", "*")
+            client.once("SET", "other", 1)
+            client.call("CONFIG", "SET", "maxmemory", "100mb")
+            expect_equal(wait_for(lambda: count(client)), 3000, "documents, once there is room")
+
+
+@test
+def a_long_query_does_not_ride_on_a_write():
+    with Cluster(1) as cluster, cluster.leader().client() as client:
+        client.write_all([("HMSET", f"k{i}", "t", f"w{i}") for i in range(DOCUMENTS)])
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+        wait_for(lambda: count(client))
+        for query, n_riders in ("w1", 1), ("%%%w1000%%%", 0):
+            before = int(cluster.leader().info()["reads_riding"])
+            client.pipeline([("SET", "a", 1), ("FT.SEARCH", "i", query), ("SET", "a", 2)])
+            expect_equal(int(cluster.leader().info()["reads_riding"]) - before, n_riders, query)
+
+
+@test
+def writes_leave_room_for_an_index_after_a_restart():
+    with Cluster(1, flags=["--maxmemory", "30mb", "--maxmemory-policy", "noeviction"]) as cluster:
+        node, n = cluster.nodes[0], 0
+        with node.client() as client:
+            client.call("FT.CREATE", "i", "SCHEMA", "t", "TEXT")
+            while client.pipeline([("HSET", n, "t", " ".join(f"w{n}x{j}" for j in range(500)))]) == [1]:
+                n += 1
+            client.call("SAVE")
+        node.restart()
+        cluster.wait_serving()
+        with node.client() as client:
+            client.pipeline([("SET", f"s{i}", "x" * 100000) for i in range(100)])
+            expect_equal(wait_for(lambda: count(client)), n, "documents")

@@ -1,5 +1,6 @@
 /* The replies of the search commands, and the syntax of queries. */
 #include "store/arg.h"
+#include "store/search/catalog.h"
 #include "tests/unit/store_probe.h"
 
 /* Four printable bytes are a float: AAAA is 12.08, BBBB 48.56 and CCCC 195.26. */
@@ -68,8 +69,21 @@ static const struct {
     {"shoe)", "2", "-Syntax error at offset 5"},
     {"shoe |", "2", "-Syntax error"},
     {"\"shoe", "2", "-Syntax error"},
-    {"~shoe", "2", "-Syntax error at offset 0: optional terms"},
-    {"w'sh?e'", "2", "-Syntax error at offset 2: wildcard"},
+    {"~ärmel", "2", "*4 :3 $p2 $p1 $p3"},
+    {"leather ~red", "2", "*3 :2 $p1 $p2"},
+    {"~red leather", "2", "*3 :2 $p1 $p2"},
+    {"~red leather", "1", "*4 :3 $p1 $p2 $p3"},
+    {"-@c:{red} @n:[0 10]", "1", "*3 :2 $p2 $p3"},
+    {"-@c:{red} @n:[0 10]", "2", "*2 :1 $p2"},
+    {"-red | ärmel", "1", "*2 :1 $p3"},
+    {"-red -ärmel", "1", "*2 :1 $p3"},
+    {"-red \"leather\"", "1", "*2 :1 $p2"},
+    {"w'SH?E'", "2", "*2 :1 $p2"},
+    {"@t:(w'?rm*l*')", "2", "*2 :1 $p2"},
+    {"w'*n?ng' @c:{x | w'd*k b?u?'}", "2", "*2 :1 $p1"},
+    {"w'sh\\?e' | w'sho' | w'$x'", "2", "*1 :0"},
+    {"w'sh?e", "2", "-Syntax error"},
+    {"w'sh?e'", "1", "-Syntax error at offset 2: wildcard"},
     {"shoe=>{$slop: 1}", "2", "-Syntax error"},
     {"@c:{}", "2", "-Syntax error"},
     {"@c:[1 2]", "2", "-Syntax error at offset 3: a TAG field"},
@@ -185,7 +199,7 @@ END_TEST
 
 static const struct probe_row rows[] = {
     {SHOP "; FT.CREATE i SCHEMA a TAG", "-Index already exists"},
-    {"FT.SEARCH i *", "-Unknown index name"},
+    {"FT.SEARCH i *", "-Unknown index name: i: no such index"},
     {"FT.INFO i", "-Unknown index name"},
     {"FT.DROPINDEX i", "-Unknown index name"},
     {"FT.CREATE i SCHEMA a TAG a TEXT", "-Duplicate field in schema - a"},
@@ -196,6 +210,21 @@ static const struct probe_row rows[] = {
     {"FT.CREATE i SCHEMA a VECTOR FLAT 2 DIM 4097; FT._LIST", "~0"},
     {"SELECT 1; FT.CREATE i SCHEMA a TAG", "-Cannot create index on db != 0"},
     {PEOPLE SHOP "; lockstep.script flush; lockstep.script forget; FT._LIST", "~2 $i $j"},
+    {SHOP "; FT.INFO i; HSET p2 z 7; FT.ALIASADD a i; FT.ALTER a SCHEMA ADD z NUMERIC; FT.SEARCH a @z:[7]shoe RETURN 0",
+     "*2 :1 $p2"},
+    {SHOP "; FT.ALTER i SCHEMA ADD n TAG", "-Duplicate field in schema - n"},
+    {SHOP "; FT.ALTER i SCHEMA ADD n TAG; FT.SEARCH i * LIMIT 0 0", "*1 :3"},
+    {SHOP "; FT.ALTER i SCHEMA ADD INDEXMISSING z TAG",
+     "-ERR expected a field after SCHEMA ADD, but `INDEXMISSING` is an option"},
+    {SHOP "; FT.ALTER i SKIPINITIALSCAN SCHEMA ADD z TAG", "-ERR unknown or unsupported argument `SKIPINITIALSCAN`"},
+    {PEOPLE SHOP "; FT.ALIASADD a i; FT.ALIASADD a j", "-Alias already exists"},
+    {PEOPLE SHOP "; FT.ALIASADD a i; FT.ALIASUPDATE a j; FT.SEARCH a * RETURN 0", "*2 :1 $k"},
+    {PEOPLE SHOP "; FT.ALIASUPDATE i j", "-Alias conflicts with the name of an index"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASADD b a", "-Unknown index name (or name is an alias itself)"},
+    {SHOP "; FT.ALIASADD a i; FT.CREATE a SCHEMA t TAG", "-Index already exists"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASADD b i; FT.ALIASDEL a; FT.DROPINDEX b; FT._LIST", "~0"},
+    {SHOP "; FT.ALIASADD a i; FT.ALIASDEL a; FT.ALIASDEL a", "-Alias does not exist"},
+    {SHOP "; lockstep.alterindex outdated FT.ALIASADD a i", ":0"},
     {SHOP "; FLUSHDB; FT._LIST", "~0"},
     {"FT.CREATE i SCHEMA a TAG; FLUSHALL; FT._LIST", "~0"},
     {SHOP "; FT.INFO i; MOVE p1 1; SELECT 1; HSET p9 n 1; FLUSHDB; SELECT 0; FT.SEARCH i * RETURN 0", "*3 :2 $p2 $p3"},
@@ -204,8 +233,14 @@ static const struct probe_row rows[] = {
     {SHOP "; HSET p1 n x; FT.DROPINDEX i DD; lockstep.types p1 p2 p4 other", "*4 +none +none +string +hash"},
     {SHOP "; FT.SEARCH i * LIMIT 2 5", "*3 :3 $p3 %3 $t $users\\.7 $c $ $v $CCCC"},
     {SHOP "; FT.SEARCH i * LIMIT 0 0", "*1 :3"},
-    {SHOP "; FT.SEARCH i * LIMIT 1 100000",
-     "-ERR offset + LIMIT exceeds the maximum of 100000: page by a range of a field instead"},
+    {SHOP "; FT.SEARCH i * LIMIT 1 2147483647 NOCONTENT", "*3 :3 $p2 $p3"},
+    {SHOP "; FT.SEARCH i * LIMIT 200000 1", "*1 :3"},
+    {SHOP "; FT.SEARCH i * FILTER n -inf 10 FILTER n (0 +inf NOCONTENT", "*2 :1 $p1"},
+    {SHOP "; FT.SEARCH i shoe GEOFILTER g 13 52 99 km NOCONTENT SCORER BM25", "*2 :1 $p1"},
+    {SHOP "; FT.SEARCH i * FILTER c 1 2", "-Unknown field `c`: this filter takes a NUMERIC field"},
+    {SHOP "; FT.SEARCH i @c:{$a}|$b PARAMS 4 a a\\-b\\@c.d b users\\.7 NOCONTENT DIALECT 2", "*3 :2 $p3 $p2"},
+    {SHOP "; HSET p1 c c:\\dir; FT.SEARCH i @c:{$a} PARAMS 2 a c:\\dir NOCONTENT", "*2 :1 $p1"},
+    {PEOPLE "JSON.SET k $ {\"t\":\"x\"}; FT.SEARCH j * SORTBY t", "*3 :1 $k %2 $t $x $$ ${\"t\":\"x\"}"},
     {SHOP "; FT.SEARCH i * SORTBY n RETURN 3 n AS m", "*7 :3 $p2 %1 $m $-0 $p1 %1 $m $10 $p3 %0"},
     {SHOP "; FT.SEARCH i red RETURN 3 n u n", "*3 :1 $p1 %2 $n $10 $u $red"},
     {SHOP "; FT.SEARCH i * SORTBY zz", "-Property `zz` not loaded nor in schema"},
@@ -229,6 +264,43 @@ START_TEST(command_has_its_reply)
 }
 END_TEST
 
+START_TEST(large_limit_fails_only_with_too_many_matches)
+{
+    struct probe probe;
+    char line[64];
+
+    probe_init(&probe);
+    for (int i = 0; i <= 100000; i++) {
+        (void)snprintf(line, sizeof line, "HSET %06d n %d", i, i);
+        probe_script(&probe, line);
+    }
+    probe_script(&probe, "lockstep.settings always search-budget number 1000000; FT.CREATE i SCHEMA n NUMERIC");
+    ck_assert_str_eq(probe_script(&probe, "FT.SEARCH i @n>0 NOCONTENT LIMIT 99999 9"), "*2 :100000 $100000");
+    ck_assert_ptr_nonnull(strstr(probe_script(&probe, "FT.SEARCH i * NOCONTENT LIMIT 99999 9"), "-ERR offset + LIMIT"));
+    probe_fini(&probe);
+}
+END_TEST
+
+START_TEST(copied_alias_needs_its_level_and_keeps_the_postings)
+{
+    static const char stored[] = "\0\2\1a\1i\6SCHEMA\1t\3TAG";
+    const struct iovec copy[] = {arg_of("lockstep.index"), arg_of("copy"), term_span(stored, sizeof stored - 1)};
+    struct probe probe;
+
+    probe_init(&probe);
+    probe.level = STORE_LEVEL_DOCUMENTS;
+    probe_script(&probe, "FT.CREATE i SCHEMA t TAG; HSET k t x; FT.SEARCH i *");
+    ck_assert_str_eq(probe_execute(&probe, copy, 3), "-ERR syntax error");
+    probe.level = STORE_LEVEL_MAX;
+    ck_assert_str_eq(probe_execute(&probe, copy, 3), "+OK");
+    ck_assert_uint_eq(search_catalog_find(probe.store, arg_of("a"))->content.n_documents, 1);
+    const uint64_t revision = store_revision(probe.store);
+    probe_execute(&probe, copy, 3);
+    ck_assert_uint_eq(store_revision(probe.store), revision);
+    probe_fini(&probe);
+}
+END_TEST
+
 START_TEST(score_is_bm25)
 {
     struct probe probe;
@@ -238,6 +310,8 @@ START_TEST(score_is_bm25)
         "FT.CREATE i SCHEMA t TEXT; HSET a t x,x,y; HSET b t y; HSET c t y,z; FT.SEARCH i x WITHSCORES NOCONTENT");
     /* ln(1 + 2.5 / 1.5) * 2 * 2.2 / (2 + 1.2 * (0.25 + 0.75 * 3 / 2)) */
     ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.65, 1e-14);
+    reply = probe_script(&probe, "FT.SEARCH i x WITHSCORES NOCONTENT SCORER BM25");
+    ck_assert_double_eq_tol(strtod(strchr(reply, ',') + 1, NULL), 0.9808292530117262 * 4.4 / 3.2, 1e-14);
     probe_fini(&probe);
 }
 END_TEST
@@ -250,6 +324,9 @@ int main(void)
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof rows / sizeof *rows));
     tcase_add_loop_test(tcase, hyphen_inside_a_word_never_negates, 0, sizeof compounds / sizeof *compounds);
     tcase_add_test(tcase, huge_queries_are_refused);
+    tcase_add_test(tcase, large_limit_fails_only_with_too_many_matches);
+    tcase_set_timeout(tcase, 60);
+    tcase_add_test(tcase, copied_alias_needs_its_level_and_keeps_the_postings);
     tcase_add_test(tcase, score_is_bm25);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

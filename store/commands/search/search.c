@@ -1,21 +1,31 @@
-/* FT.CREATE, FT.DROPINDEX, FT._LIST, FT.SEARCH and FT.INFO in one group. */
+/* Creates, drops and queries indexes in one group. */
 #include "store/commands/call.h"
 #include "store/commands/merge_sort.h"
-#include "store/commands/search/documents.h"
+#include "store/commands/search/search.h"
 #include "store/keyspace/pause.h"
+#include "store/search/aggregate/aggregate.h"
 #include "store/search/backfill.h"
 #include "store/search/hidden.h"
 #include "store/search/part.h"
+#include "store/search/pending.h"
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 
-/* An overlay has no postings. False: the error has been replied. */
-static bool is_allowed(struct store_call *call)
+bool search_is_allowed(struct store_call *call)
 {
     if (call->store->is_trial) {
         reply_error(call, "ERR search commands can't run in scripts, or in transactions with scripts or across shards");
     }
     return !call->store->is_trial;
+}
+
+void search_reply_outcome(struct store_call *call, const struct search_error *error)
+{
+    if (search_ok(error)) {
+        reply_ok(call);
+    } else {
+        reply_error(call, "%s", error->text);
+    }
 }
 
 /* `is_alone`: the client's node knows of no other group, though it may lag. NULL: the error has been replied. */
@@ -24,12 +34,15 @@ static struct search_index *find_index(struct store_call *call, bool is_alone)
     struct iovec group;
     unsigned cursor = 0;
 
-    if (!is_allowed(call)) {
+    if (!search_is_allowed(call)) {
         return NULL;
     }
     struct search_index *index =
         keyspace_selected(call->store) == 0 ? search_catalog_find(call->store, call->argv[1]) : NULL;
-    if (index == NULL) {
+    if (index == NULL && (call->command->flags & COMMAND_READ) != 0 && call->argc > 2) {
+        /* Clients look for RediSearch's words, which differ between queries and other commands. */
+        reply_error(call, STORE_INDEX_UNKNOWN ": %.*s: no such index", SEARCH_QUOTED(call->argv[1]));
+    } else if (index == NULL) {
         reply_error(call, STORE_INDEX_UNKNOWN);
     } else if (is_alone && search_next_gift(call->store, &index->definition.about, &cursor, &group)) {
         reply_error(call, STORE_INDEX_LACKS_GROUP);
@@ -44,7 +57,7 @@ void cmd_ft_create(struct store_call *call)
 {
     struct search_error error = {{0}};
 
-    if (!is_allowed(call)) {
+    if (!search_is_allowed(call)) {
         return;
     }
     if (keyspace_selected(call->store) != 0) {
@@ -52,11 +65,7 @@ void cmd_ft_create(struct store_call *call)
     } else {
         search_catalog_create(call->store, call->argv, call->argc, &error);
     }
-    if (search_ok(&error)) {
-        reply_ok(call);
-    } else {
-        reply_error(call, "%s", error.text);
-    }
+    search_reply_outcome(call, &error);
 }
 
 void cmd_ft_list(struct store_call *call)
@@ -64,7 +73,7 @@ void cmd_ft_list(struct store_call *call)
     struct store_index index;
     unsigned n = 0;
 
-    if (is_allowed(call)) {
+    if (search_is_allowed(call)) {
         reply_array_open(call);
         for (; keyspace_selected(call->store) == 0 && store_index_at(call->store, n, &index); n++) {
             reply_bulk(call, index.argv[1]);
@@ -139,22 +148,12 @@ void cmd_ft_dropindex(struct store_call *call)
 
 /* --- Reads -------------------------------------------------------------------------------------------------------- */
 
-static void search(struct store_call *call, bool is_alone)
+static void reply_rows(struct store_call *call, struct query *query, bool is_alone)
 {
-    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
     struct reply_record part;
-    struct query query;
 
-    if (index == NULL) {
-        return;
-    }
     reply_record_init(&part);
-    if (query_init(&query, call->store, index, call->argv, call->argc) &&
-        (!search_backfill_finish(call->store, index) || index->state != SEARCH_READY)) {
-        search_fail(&query.error,
-                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index");
-    }
-    if (search_ok(&query.error) && part_of_query(&query, is_alone, &part)) {
+    if (search_ok(&query->error) && part_of_query(query, is_alone, &part)) {
         struct reply_reader reader = {part.data, part.len};
         if (is_alone) {
             store_search_merge(&reader, 1, call->reply);
@@ -162,10 +161,43 @@ static void search(struct store_call *call, bool is_alone)
             reply_play(&reader, call->reply);
         }
     } else if (!call->store->given_up) {
-        reply_error(call, "%s", query.error.text);
+        reply_error(call, "%s", query->error.text);
     }
-    query_fini(&query);
     reply_record_fini(&part);
+}
+
+/* False: the query has failed. */
+static bool await_index(struct query *q)
+{
+    if (!search_backfill_finish(q->store, q->index) || q->index->state != SEARCH_READY) {
+        search_fail(&q->error,
+                    "OOM the index does not fit into this node's memory: delete keys, add memory or drop an index "
+                    "(this one is %.*s)",
+                    SEARCH_QUOTED(search_index_name(q->index)));
+    }
+    return search_ok(&q->error);
+}
+
+static void search(struct store_call *call, bool is_alone)
+{
+    struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
+    struct query own;
+
+    if (index == NULL) {
+        return;
+    }
+    const bool is_ready = index->state == SEARCH_READY && search_backfill_finish(call->store, index);
+    struct query *prepared = is_ready ? pending_take(call->store, index, call->argv, call->argc) : NULL;
+    if (prepared != NULL) {
+        reply_rows(call, prepared, is_alone);
+        pending_give_back(prepared);
+        return;
+    }
+    if (query_init(&own, call->store, index, call->argv, call->argc)) {
+        (void)await_index(&own);
+    }
+    reply_rows(call, &own, is_alone);
+    query_fini(&own);
 }
 
 void cmd_ft_search(struct store_call *call)
@@ -208,4 +240,67 @@ void cmd_ft_info(struct store_call *call)
 void cmd_search_info_part(struct store_call *call)
 {
     (void)describe(call, false, call->reply);
+}
+
+/* --- Aggregations ------------------------------------------------------------------------------------------------- */
+
+/* False: there is nothing more to do. Otherwise end_aggregation must follow. */
+static bool begin_aggregation(struct store_call *call, bool is_alone, struct query *q, struct reply_record *reply)
+{
+    *q = (struct query){.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
+    part_record_init(reply);
+    return q->index != NULL;
+}
+
+static void end_aggregation(struct store_call *call, struct query *q, struct reply_record *reply)
+{
+    if (call->store->given_up) {
+        reply_record_fini(reply);
+    } else {
+        part_record_send(reply, &q->error, call->reply);
+    }
+    query_fini(q);
+}
+
+void search_aggregate(struct store_call *call, bool is_alone)
+{
+    struct agg_pipeline pipeline;
+    struct reply_record reply;
+    struct query q;
+
+    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+        return;
+    }
+    if (agg_pipeline_init(&pipeline, call->argv, call->argc, &q.error) &&
+        query_read(&q, (const void *)pipeline.query_argv.data,
+                   (unsigned)(pipeline.query_argv.len / sizeof(struct iovec))) &&
+        await_index(&q)) {
+        agg_run(&q, &pipeline, is_alone, &reply);
+    }
+    end_aggregation(call, &q, &reply);
+    agg_pipeline_fini(&pipeline);
+}
+
+void search_list_tags(struct store_call *call, bool is_alone)
+{
+    struct reply_record reply;
+    struct query q;
+
+    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+        return;
+    }
+    if (await_index(&q)) {
+        agg_list_tags(&q, call->argv[2], is_alone, &reply);
+    }
+    end_aggregation(call, &q, &reply);
+}
+
+void cmd_ft_aggregate(struct store_call *call)
+{
+    search_aggregate(call, true);
+}
+
+void cmd_ft_tagvals(struct store_call *call)
+{
+    search_list_tags(call, true);
 }

@@ -1,10 +1,14 @@
 #include "store/search/query/query.h"
 
-#include "store/keyspace/pause.h"
+#include <stdlib.h>
+
+#include "store/levels.h"
+#include "store/search/query/clause.h"
+#include "store/search/query/operand.h"
 #include "store/search/query/parse.h"
+#include "store/search/query/select.h"
 
 #define LIST_MAX 4096u
-#define WORK_PER_NS 8u
 #define OPEN_NS 300u
 
 int64_t query_budget_ns(const struct store *store)
@@ -14,21 +18,18 @@ int64_t query_budget_ns(const struct store *store)
     return 1000 * (int64_t)(us < UINT32_MAX ? us : UINT32_MAX);
 }
 
-bool query_spend(struct query *q, uint64_t ns)
+void query_interrupt(struct query *q)
 {
-    q->budget_ns -= (int64_t)ns;
     if (q->budget_ns < 0) {
         search_fail(&q->error, "ERR the query exceeds its work budget: make it more selective, ask for fewer results, "
                                "or raise " STORE_SEARCH_BUDGET);
-    } else if (!pause_after(q->store, ns * WORK_PER_NS)) {
+        return;
+    }
+    q->index->n_readers++;
+    if (!pause_ask(q->store)) {
         search_fail(&q->error, "ERR the query was cancelled");
     }
-    return search_ok(&q->error);
-}
-
-bool query_expect(struct query *q, uint64_t ns)
-{
-    return query_spend(q, (int64_t)ns > q->budget_ns ? ns : 0);
+    q->index->n_readers--;
 }
 
 bool query_open(struct query *q, const struct search_record *record)
@@ -46,7 +47,7 @@ void query_close(struct query *q)
     if (q->source.json.status != JSON_OK) {
         search_fail(&q->error, "%s", json_status_text(q->source.json.status));
     }
-    (void)query_spend(q, search_source_work(&q->source) / WORK_PER_NS);
+    (void)query_spend(q, search_source_work(&q->source) / QUERY_WORK_PER_NS);
 }
 
 /* --- Options ------------------------------------------------------------------------------------------------------ */
@@ -117,8 +118,12 @@ static void parse_option(struct query *q, struct search_options *o)
         q->is_verbatim = true;
     } else if (search_option_is(o, "INFIELDS")) {
         parse_infields(q, search_option_list(o, LIST_MAX));
+    } else if (search_option_is(o, "FILTER")) {
+        q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_NUMERIC));
+    } else if (search_option_is(o, "GEOFILTER")) {
+        q->filter = clause_join(q, CLAUSE_AND, q->filter, operand_filter(q, o, SEARCH_GEO));
     } else if (search_option_is(o, "SCORER")) {
-        (void)search_option_choice(o, (const char *const[]){"BM25STD", NULL});
+        q->ignores_length = search_option_choice(o, (const char *const[]){"BM25STD", "BM25", NULL}) == 1;
     } else if (search_option_is(o, "LANGUAGE")) {
         (void)search_option_choice(o, (const char *const[]){q->index->definition.language, NULL});
     } else if (search_option_is(o, "TIMEOUT")) { /* the budget protects other clients, so no query may change it */
@@ -141,6 +146,21 @@ static bool resolve(const struct query *q, struct query_column *column, struct i
     return column->field != NULL;
 }
 
+void query_resolve_column(struct query *q, struct query_column *column)
+{
+    struct search_location *location = &column->location;
+
+    if (!query_spend(q, 200 + 50 * location->identifier.iov_len) || resolve(q, column, location->identifier) ||
+        q->index->definition.type != KEYSPACE_JSON) {
+        return;
+    }
+    if (arg_begins_with(location->identifier, arg_of("$"))) {
+        search_location_compile(location, STORE_LEVEL_MAX, &q->error);
+    } else {
+        location->identifier = (struct iovec){0};
+    }
+}
+
 static void resolve_columns(struct query *q)
 {
     if (q->sort != NULL && !resolve(q, q->sort, q->sort->name) &&
@@ -148,36 +168,32 @@ static void resolve_columns(struct query *q)
         search_fail(&q->error, "Property `%.*s` not loaded nor in schema", SEARCH_QUOTED(q->sort->name));
     }
     for (unsigned i = 0; i < q->n_columns; i++) {
-        struct search_location *location = &q->columns[i].location;
-        if (!query_spend(q, 200 + 50 * location->identifier.iov_len) ||
-            resolve(q, &q->columns[i], location->identifier) || q->index->definition.type != KEYSPACE_JSON) {
-            continue;
-        }
-        if (arg_begins_with(location->identifier, arg_of("$"))) {
-            search_location_compile(location, &q->error);
-        } else {
-            location->identifier = (struct iovec){0};
-        }
+        query_resolve_column(q, &q->columns[i]);
     }
 }
 
-bool query_init(struct query *q, struct store *store, const struct search_index *index, const struct iovec *argv,
+bool query_init(struct query *q, struct store *store, struct search_index *index, const struct iovec *argv,
                 unsigned argc)
 {
-    *q = (struct query){.store = store,
-                        .index = index,
-                        .budget_ns = query_budget_ns(store),
-                        .dialect = 1,
-                        .limit = 10,
-                        .has_content = true,
-                        .text_fields = UINT64_MAX};
+    *q = (struct query){.store = store, .index = index};
+    return query_read(q, argv, argc);
+}
+
+bool query_read(struct query *q, const struct iovec *argv, unsigned argc)
+{
+    q->budget_ns = query_budget_ns(q->store);
+    q->dialect = 1;
+    q->limit = 10;
+    q->has_content = true;
+    q->text_fields = UINT64_MAX;
     for (struct search_options o = {argv + 3, argv + argc, &q->error};
          search_options_left(&o) && query_spend(q, 200);) {
         parse_option(q, &o);
     }
-    if ((uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) {
-        search_fail(&q->error, "ERR offset + LIMIT exceeds the maximum of %u: page by a range of a field instead",
-                    QUERY_ROWS_MAX);
+    if (q->limit > 0 &&
+        (uint64_t)q->offset + q->limit > QUERY_ROWS_MAX) { /* one more row shows that there are too many */
+        q->offset = q->offset < QUERY_ROWS_MAX ? q->offset : QUERY_ROWS_MAX;
+        q->limit = QUERY_ROWS_MAX + 1 - q->offset;
     }
     query_parse(q, argv[2]);
     resolve_columns(q);
@@ -189,6 +205,12 @@ void query_fini(struct query *q)
     for (unsigned i = 0; i < q->n_columns; i++) {
         json_path_fini(&q->columns[i].location.path);
     }
+    for (size_t i = 0; i < q->results.len / sizeof(void *); i++) {
+        free(((void **)(void *)q->results.data)[i]);
+    }
+    select_fini(q);
+    buffer_fini(&q->results);
+    buffer_fini(&q->plan.term);
     search_source_fini(&q->source);
     buffer_fini(&q->word);
     buffer_fini(&q->text);

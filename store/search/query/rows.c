@@ -7,7 +7,6 @@
 #include "store/search/query/select.h"
 #include "store/value/hash.h"
 
-#define RESULT_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PAIR_NS 100u
 #define KEYS_AHEAD 16u
 
@@ -78,6 +77,10 @@ static void put_document(struct writer *w, uint32_t id)
         put_distance(w, &q->yields[i], id);
     }
     if (q->source.is_json) {
+        const struct search_field *sorted = q->sort != NULL ? q->sort->field : NULL;
+        if (sorted != NULL && !arg_is(sorted->name, "$")) {
+            put_column(w, &(struct query_column){.name = sorted->name, .field = sorted}, id);
+        }
         const struct json_node root = json_root(&q->source.json);
         const struct iovec text = json_as_text(&q->source.json, &root, &w->scratch);
         put_pair(w, arg_of("$"), &text);
@@ -112,13 +115,12 @@ static void put_row(struct writer *w, const struct selected *row, bool has_conte
 {
     struct query *q = w->query;
     struct store_reply *to = w->to;
-    const bool has_score = q->has_scores && q->root->has_score && match_document(q, row->id, row->id, NULL);
     const struct order_key key = q->knn != NULL && q->sort != NULL ? select_sort_key(q, row->id) : row->key;
 
     to->ops->aggregate(to, STORE_ARRAY, PART_ROW_ITEMS);
-    part_put_text(to, search_record_name(q->index->content.records[row->id]));
+    part_put_text(to, row->name);
     to->ops->integer(to, q->knn != NULL ? (int64_t)row->key.rank : 0);
-    to->ops->integer(to, (int64_t)term_rank(has_score ? q->root->score : 0));
+    to->ops->integer(to, (int64_t)term_rank(q->has_scores ? row->score : 0));
     to->ops->integer(to, (int64_t)key.rank);
     if (key.is_missing) {
         to->ops->null(to);
@@ -138,7 +140,7 @@ static void prefetch_keys(const struct query *q, const struct selection *selecti
     struct iovec names[KEYS_AHEAD];
     unsigned n = 0;
     for (; n < KEYS_AHEAD && first + n < selection->n; n++) {
-        names[n] = search_record_name(q->index->content.records[selection->rows[first + n].id]);
+        names[n] = selection->rows[first + n].name;
     }
     store_prefetch(q->store, 0, names, n);
 }
@@ -157,7 +159,10 @@ bool part_of_query(struct query *q, bool is_alone, struct reply_record *record)
         [PART_TOTAL] = selection.total};
     struct writer w = {.query = q, .to = &record->reply};
 
-    record->max = RESULT_BYTES_MAX;
+    if (selection.n > QUERY_ROWS_MAX) {
+        search_fail(&q->error, QUERY_TOO_MANY_ROWS);
+    }
+    record->max = PART_BYTES_MAX;
     w.to->ops->aggregate(w.to, STORE_ARRAY, PART_HEAD_ITEMS + 1);
     for (unsigned i = 0; i < PART_HEAD_ITEMS; i++) {
         w.to->ops->integer(w.to, (int64_t)head[i]);

@@ -18,11 +18,12 @@
 
 /* Each stage but the first waits for one round.
  *
- *   FT.SEARCH, FT.INFO   STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
+ *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
+ *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING -> CHANGING [-> STARTING] -> FETCHING -> COPYING
  *   FT._LIST             STARTING -> LISTING */
-enum stage { STARTING, QUERYING, LISTING, FINDING, PURGING, CHANGING, FETCHING, COPYING };
+enum stage { STARTING, QUERYING, LISTING, FINDING, CHECKING, PURGING, CHANGING, FETCHING, COPYING };
 
 struct search {
     struct wait wait; /* first */
@@ -38,6 +39,37 @@ struct search {
 static bool is_command(const struct search *x, const char *name)
 {
     return strcmp(x->entry->name, name) == 0;
+}
+
+/* The command that asks one group for its part. NULL: this is no query. */
+static const char *part_command(const struct search *x)
+{
+    static const char *const names[][2] = {{"ft.search", STORE_QUERY_COMMAND},
+                                           {"ft.info", STORE_QUERY_INFO_COMMAND},
+                                           {"ft.aggregate", STORE_QUERY_AGGREGATE_COMMAND},
+                                           {"ft.tagvals", STORE_QUERY_TAGS_COMMAND}};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (is_command(x, names[i][0])) {
+            return names[i][1];
+        }
+    }
+    return NULL;
+}
+
+/* False: a group or shard is known to be below this feature level. */
+static bool all_have_level(const struct sessions *owner, unsigned level)
+{
+    bool have = true;
+
+    for (unsigned i = 0; have && i < node_groups(owner->node); i++) {
+        have = replica_feature_level_may_be(group_replica(node_group(owner->node, i)), level);
+    }
+    for (unsigned i = 0; have && owner->is_sharded && i < STORE_SHARDS_MAX; i++) {
+        const struct shard *shard = shards_get(owner->shards, i);
+        have = shard == NULL || shard->level == 0 || shard->level >= level;
+    }
+    return have;
 }
 
 static bool deletes_documents(const struct search *x)
@@ -108,20 +140,16 @@ static void enter(struct search *x, enum stage stage, const struct iovec *argv, 
                        argv, argc);
 }
 
-/* The client's arguments after other words. `how` may be NULL. */
-static void enter_with_arguments(struct search *x, enum stage stage, const char *name, const char *how)
+/* The client's arguments after `n` other words. */
+static void enter_with_arguments(struct search *x, enum stage stage, const struct iovec *words, unsigned n)
 {
-    struct iovec *argv = malloc((x->wait.argc + 1) * sizeof *argv);
-    unsigned n = 0;
+    struct iovec *argv = malloc((n + x->wait.argc) * sizeof *argv);
 
     if (argv == NULL) {
         end(x, ERROR_NO_MEMORY);
         return;
     }
-    argv[n++] = arg_of(name);
-    if (how != NULL) {
-        argv[n++] = arg_of(how);
-    }
+    memcpy(argv, words, n * sizeof *argv);
     memcpy(argv + n, x->wait.argv + 1, (x->wait.argc - 1) * sizeof *argv);
     enter(x, stage, argv, n + x->wait.argc - 1);
     free(argv);
@@ -183,6 +211,10 @@ static bool admit(struct search *x, struct store_index *index)
     const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
     const char *error = NULL;
 
+    if (index != NULL && is_command(x, "ft.create") && !all_have_level(owner_of(x), STORE_LEVEL_DOCUMENTS + 1) &&
+        !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS)) {
+        error = ERROR_NOT_YET; /* some group could not take its copy */
+    }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
         error = rights_check_prefix(wait->session, wait->argv, wait->argc, index->prefixes[i]);
         if (error == NULL && uses_keys && overlaps_merge_prefix(owner_of(x)->node, index->prefixes[i])) {
@@ -220,13 +252,12 @@ static void start(struct search *x)
     }
     if (error != NULL) {
         end(x, error);
-    } else if (is_command(x, "ft.search") || is_command(x, "ft.info")) {
-        enter_with_arguments(x, QUERYING, is_command(x, "ft.info") ? STORE_QUERY_INFO_COMMAND : STORE_QUERY_COMMAND,
-                             NULL);
+    } else if (part_command(x) != NULL) {
+        enter_with_arguments(x, QUERYING, (const struct iovec[]){arg_of(part_command(x))}, 1);
     } else if (!is_command(x, "ft.create")) {
-        read_catalog(x, is_command(x, "ft._list") ? LISTING : FINDING);
+        read_catalog(x, is_command(x, "ft._list") ? LISTING : is_command(x, "ft.dropindex") ? FINDING : CHECKING);
     } else if (admit(x, store_index_parse(x->wait.argv, x->wait.argc))) {
-        enter_with_arguments(x, CHANGING, STORE_INDEX_COMMAND, "create");
+        enter_with_arguments(x, CHANGING, (const struct iovec[]){arg_of(STORE_INDEX_COMMAND), arg_of("create")}, 2);
     }
 }
 
@@ -244,7 +275,15 @@ static void merge(struct search *x)
     }
     render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
     render.reply.has_error = false;
-    (is_command(x, "ft.info") ? store_search_merge_info : store_search_merge)(parts, x->round.n_replies, &render.reply);
+    if (is_command(x, "ft.aggregate")) {
+        store_search_merge_aggregate(parts, x->round.n_replies, x->wait.argv, x->wait.argc, &render.reply);
+    } else if (is_command(x, "ft.tagvals")) {
+        store_search_merge_tags(parts, x->round.n_replies, &render.reply);
+    } else if (is_command(x, "ft.info")) {
+        store_search_merge_info(parts, x->round.n_replies, &render.reply);
+    } else {
+        store_search_merge(parts, x->round.n_replies, &render.reply);
+    }
     count_call(x, render.reply.has_error);
     free(parts);
     wait_end(&x->wait);
@@ -325,7 +364,7 @@ static void found(struct search *x)
 
     for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
         struct store_index *index = store_index_decode(definition.text);
-        if (index == NULL || !arg_equal(index->argv[1], x->wait.argv[1])) {
+        if (index == NULL || !store_index_is_called(index, x->wait.argv[1])) {
             store_index_free(index);
             continue;
         }
@@ -351,8 +390,37 @@ static void purged(struct search *x)
     }
 }
 
+/* An alias that moves needs permissions for both indexes. */
+static void checked(struct search *x)
+{
+    const struct iovec *argv = x->wait.argv, target = argv[x->wait.argc == 3 ? 2 : 1];
+    struct reply_element definition;
+    uint64_t digest = 0;
+    size_t n;
+
+    if (x->wait.session->database != 0) {
+        end(x, STORE_INDEX_UNKNOWN);
+        return;
+    }
+    for (struct reply_reader reader = definitions_of(x, &n); take(&reader, REPLY_BULK, &definition);) {
+        struct store_index *index = store_index_decode(definition.text);
+        digest += index != NULL ? index->digest : 0;
+        if (index == NULL || (!store_index_is_called(index, argv[1]) && !store_index_is_called(index, target))) {
+            store_index_free(index);
+        } else if (!admit(x, index)) {
+            return;
+        }
+    }
+    enter_with_arguments(x, CHANGING,
+                         (const struct iovec[]){arg_of(STORE_ALTER_COMMAND), {&digest, sizeof digest}, argv[0]}, 3);
+}
+
 static void changed(struct search *x)
 {
+    if (take(&x->round.replies[0].value, REPLY_INTEGER, &(struct reply_element){0})) { /* see STORE_ALTER_COMMAND */
+        retry(x, STORE_SEARCH_OTHER_VERSION);
+        return;
+    }
     x->progress = CATALOG_CHANGED;
     read_catalog(x, FETCHING);
 }
@@ -393,7 +461,7 @@ static void copied(struct search *x)
 static void run_cb(struct wait *wait)
 {
     static void (*const stages[])(struct search * x) = {
-        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found,
+        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found, [CHECKING] = checked,
         [PURGING] = purged, [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
     struct search *x = (struct search *)wait;
 
@@ -422,6 +490,9 @@ static const char *begin(struct session *s, const struct client_request *r)
 
     if (!replica_feature_level_may_be(group_replica(owner->first_group), STORE_LEVEL_DOCUMENTS) ||
         (owner->is_sharded && !shards_have_transactions(owner->shards))) { /* they came with the same level */
+        return ERROR_NOT_YET;
+    }
+    if (r->entry->row->level > STORE_LEVEL_DOCUMENTS && !all_have_level(owner, r->entry->row->level)) {
         return ERROR_NOT_YET;
     }
     if (strcmp(r->entry->name, "ft.dropindex") == 0 && r->argc > 2 &&
