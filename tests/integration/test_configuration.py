@@ -178,6 +178,8 @@ def config_of_the_container_takes_secrets_from_files():
             secret.touch()
         secret.write_text('a "b" \\ #c\r\n')
         expect("give either" in run(start, "--check-config", env=env | {"LOCKSTEPD_REQUIREPASS": "x"})[2], "both are taken")
+        text = run(start, "--check-config", env=env | {"LOCKSTEPD_TLS_CRL_FILE": str(folder / "absent")})[2]
+        expect("LOCKSTEPD_TLS_CRL_FILE" not in text, "the option tls-crl-file was taken for a secret: %s", text)
         with running(folder, start, env=env), Client(port) as client:
             expect_error(client, "NOAUTH", "GET", "k")
             client.call("AUTH", 'a "b" \\ #c')
