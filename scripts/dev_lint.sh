@@ -8,7 +8,7 @@
 # clang-tidy every C file, which takes many minutes the first time. Later it checks only the files
 # that a change affects; scripts/tidy.py FILE... checks single ones. --built: ./dev build has just run.
 # With COMMIT, clang-tidy checks only the C files that have changed since the merge base with it, and
-# for each changed header one file that includes it. The operator gets its go vet in ./dev kubernetes.
+# for each changed header one file that includes it. ./dev check lint/operator vets the operator.
 
 # Also the files that are not committed. All of them, if the commit is empty or unknown, or the checks have changed.
 sources_changed_since() ( # COMMIT
@@ -17,10 +17,12 @@ sources_changed_since() ( # COMMIT
         base=$(git hash-object -t tree /dev/null)
     fi
     {
-        git diff --name-only --diff-filter=d "$base" -- '*.c' '*.h'
-        git ls-files --others --exclude-standard '*.c' '*.h'
+        git diff --name-only --diff-filter=d "$base" -- '*.c' '*.cpp' '*.h'
+        git ls-files --others --exclude-standard '*.c' '*.cpp' '*.h'
     } | while read -r file; do
-        if [ -e "${file%.?}.c" ]; then
+        if [[ $file = *.cpp ]]; then
+            echo "$file"
+        elif [ -e "${file%.?}.c" ]; then
             echo "${file%.?}.c"
         else
             git grep -lF "#include \"$file\"" -- '*.c' | sed -n 1p || true

@@ -63,7 +63,7 @@ def quick_checks() -> bool:
 
 
 def go_vet() -> bool:
-    """True if the packages with new files are clean. The operator takes minutes to compile, so its tests vet it."""
+    """True if the packages with new files are clean. The operator needs a newer Go, and has a check of its own."""
     files = [path for path in new_files() if path.endswith(".go") and not path.startswith("deploy/operator/")]
     packages = sorted({(ROOT / path).parent for path in files})
     return all([run(["go", "vet"], ["."], package) for package in packages])

@@ -36,11 +36,10 @@ WRONG_EDITS = [
 
 
 @test
-def operator_passes_go_vet_and_its_unit_tests():
-    for tool in "vet", "test":
-        done = subprocess.run(["go", tool, "./..."], cwd=SOURCE, env=dict(os.environ, CGO_ENABLED="0"), text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-        expect(done.returncode == 0, "go %s: %s", tool, done.stdout)
+def operator_passes_its_unit_tests():
+    done = subprocess.run(["go", "test", "./..."], cwd=SOURCE, env=dict(os.environ, CGO_ENABLED="0"), text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+    expect(done.returncode == 0, "go test: %s", done.stdout)
 
 
 @kubernetes_test(hosts=0)
