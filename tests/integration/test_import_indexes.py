@@ -3,7 +3,7 @@
 import signal
 
 from cluster import Cluster
-from harness import cluster_test, expect, expect_equal
+from harness import cluster_test, expect, expect_equal, expect_error
 from test_backup import run
 from test_hostile_server import HostileServer
 from test_import import follow
@@ -18,10 +18,12 @@ def import_creates_indexes_first_and_updates_them_last(cluster):
         for name in ("kept", "altered", "dropped"):
             source.call("FT.CREATE", name, "SCHEMA", "a", "TAG")
         source.call("FT.ALIASADD", "current", "altered")
+        source.call("FT.ALIASADD", "former", "kept")
         job = follow(cluster, source)
         try:
             expect_equal(target.call("FT.TAGVALS", "current", "a"), [b"x"], "the tags while the import follows")
-            target.call("FT.ALIASADD", "witness", "kept")  # would go if the index were created again
+            target.call("FT.ALIASADD", "own", "altered")
+            source.call("FT.ALIASDEL", "former")
             source.call("FT.ALTER", "altered", "SCHEMA", "ADD", "b", "TAG")
             source.call("FT.DROPINDEX", "dropped")
         finally:
@@ -29,7 +31,10 @@ def import_creates_indexes_first_and_updates_them_last(cluster):
         expect_equal(job.wait(), 0, "exit status; it printed:\n%s" % job.log_text())
         expect_equal(target.call("FT._LIST"), [b"altered", b"kept"], "the indexes")
         expect_equal(target.call("FT.TAGVALS", "current", "b"), [b"y"], "the tags of the added field")
-        expect_equal(target.call("FT.TAGVALS", "witness", "a"), [b"x"], "the tags of the unchanged index")
+        expect_equal(target.call("FT.TAGVALS", "own", "b"), [b"y"], "the tags by the cluster's own alias")
+        expect("cmdstat_ft.dropindex:calls=2," in target.call("INFO", "commandstats").decode(), "`kept` was dropped")
+        with target.client() as client:
+            expect_error(client, "Unknown", "FT.TAGVALS", "former", "a")
 
 
 def encoded(value):

@@ -581,6 +581,7 @@ int import_live(struct import *import, const struct topology_query *from)
     names_clear(&live.ledgers);
     names_clear(&live.libraries);
     names_clear(&live.indexes);
+    names_clear(&live.aliases);
     names_clear(&live.definitions);
     unconfirmed_fini(&live.copied);
     return ok ? EXIT_OK : EXIT_FAILED;

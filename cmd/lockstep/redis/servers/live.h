@@ -37,6 +37,7 @@ struct live {
     struct names ledgers;     /* to be copied at the end */
     struct names libraries;   /* that were copied */
     struct names indexes;     /* that the source had at the start */
+    struct names aliases;     /* that were copied */
     struct names definitions; /* hashes of those that the cluster has accepted */
     struct unconfirmed copied;
     uint64_t changes;                /* that were followed */

@@ -44,16 +44,59 @@ static bool drop(struct live *live, struct iovec name)
            call(live, (const struct iovec[]){arg_of("FT.DROPINDEX"), name}, 2, &reply);
 }
 
+static bool put_alias(struct live *live, struct iovec alias, struct iovec index)
+{
+    struct reply_item reply;
+    const bool ok = call(live, (const struct iovec[]){arg_of("FT.ALIASUPDATE"), alias, index}, 3, &reply);
+    if (ok && reply_is_error(&reply)) {
+        leave_out(live->import, "alias", alias, text_of(&reply));
+    }
+    return ok;
+}
+
 static bool copy_aliases(struct live *live, const struct index_command *command)
 {
-    struct reply_item alias, reply;
+    struct reply_item alias;
     bool ok = true;
     for (struct reply_cursor aliases = command->aliases; ok && reply_read(&aliases, &alias);) {
-        ok = call(live, (const struct iovec[]){arg_of("FT.ALIASUPDATE"), text_of(&alias), command->argv[1]}, 3, &reply);
-        if (ok && reply_is_error(&reply)) {
-            leave_out(live->import, "alias", text_of(&alias), text_of(&reply));
-        }
+        ok = put_alias(live, text_of(&alias), command->argv[1]) &&
+             (names_add(&live->aliases, 0, text_of(&alias)) || import_no_memory(live->import));
     }
+    return ok;
+}
+
+/* The aliases that the cluster's index of this name has. */
+static bool read_aliases(struct live *live, struct iovec name, struct names *to)
+{
+    struct index_command *own = malloc(sizeof *own);
+    struct reply_item item;
+    if (own == NULL) {
+        return import_no_memory(live->import);
+    }
+    bool ok = call(live, (const struct iovec[]){arg_of("FT.INFO"), name}, 2, &item);
+    const bool is_found = ok && reply_is_aggregate(&item) && index_info_read(own, live->import->target.inside) &&
+                          arg_equal(own->argv[1], name);
+    while (ok && is_found && reply_read(&own->aliases, &item)) {
+        ok = names_add(to, 0, text_of(&item)) || import_no_memory(live->import);
+    }
+    free(own);
+    return ok;
+}
+
+static bool replace(struct live *live, const struct index_command *command)
+{
+    const struct iovec name = command->argv[1];
+    struct names aliases = {0};
+    struct reply_item reply;
+    bool ok =
+        read_aliases(live, name, &aliases) && drop(live, name) && call(live, command->argv, command->argc, &reply);
+    if (ok && reply_is_error(&reply)) {
+        leave_out(live->import, "index", name, text_of(&reply));
+    }
+    for (size_t i = 0; ok && i < aliases.n; i++) {
+        ok = put_alias(live, aliases.at[i].text, name);
+    }
+    names_clear(&aliases);
     return ok;
 }
 
@@ -70,9 +113,8 @@ static bool create(struct live *live, const struct index_command *command)
     const bool exists = ok && arg_is(text_of(&reply), "Index already exists");
     const bool is_current = exists && names_has(&live->definitions, 0, hash);
     if (exists && is_valid && !is_current) {
-        ok = drop(live, command->argv[1]) && call(live, command->argv, command->argc, &reply);
-    }
-    if (ok && !is_current && reply_is_error(&reply)) {
+        ok = replace(live, command);
+    } else if (ok && !is_current && reply_is_error(&reply)) {
         leave_out(live->import, "index", command->argv[1],
                   exists && !is_valid ? arg_of("its definition is not supported, so the cluster keeps its own")
                                       : text_of(&reply));
@@ -176,9 +218,16 @@ bool live_copy_indexes(struct live *live)
     for (size_t i = 0; ok && i < live->indexes.n; i++) {
         ok = names_has(&names, 0, live->indexes.at[i].text) || drop(live, live->indexes.at[i].text);
     }
+    struct names copied = live->aliases;
+    live->aliases = (struct names){0};
     for (size_t i = 0; ok && i < names.n; i++) {
         ok = copy_index(live, source, names.at[i].text);
     }
+    for (size_t i = 0; ok && i < copied.n; i++) {
+        ok = names_has(&live->aliases, 0, copied.at[i].text) ||
+             call(live, (const struct iovec[]){arg_of("FT.ALIASDEL"), copied.at[i].text}, 2, &name);
+    }
+    names_clear(&copied);
     if (ok && names.n > 0) {
         check_dialect(live->import, source);
     }
