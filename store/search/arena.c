@@ -12,20 +12,30 @@ struct arena_block {
     char bytes[];
 };
 
-void *arena_alloc(struct arena *arena, size_t bytes)
+void *arena_try_alloc(struct arena *arena, size_t bytes)
 {
     bytes = (bytes + 7) / 8 * 8;
     if (arena->newest == NULL || bytes > arena->left) {
-        arena->left = bytes > BLOCK_BYTES ? bytes : BLOCK_BYTES;
-        struct arena_block *block = malloc(sizeof *block + arena->left);
+        const size_t size = bytes > BLOCK_BYTES ? bytes : BLOCK_BYTES;
+        struct arena_block *block = malloc(sizeof *block + size);
         if (block == NULL) {
-            memory_exhausted(arena->left);
+            return NULL;
         }
+        arena->left = size;
         block->older = arena->newest;
         arena->newest = block;
     }
     arena->left -= bytes;
     return memset(arena->newest->bytes + arena->left, 0, bytes);
+}
+
+void *arena_alloc(struct arena *arena, size_t bytes)
+{
+    void *memory = arena_try_alloc(arena, bytes);
+    if (memory == NULL) {
+        memory_exhausted(bytes);
+    }
+    return memory;
 }
 
 struct iovec arena_copy(struct arena *arena, struct iovec bytes)

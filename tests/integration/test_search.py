@@ -1,9 +1,13 @@
 """Indexes in one group of real nodes."""
 
+import contextlib
+import re
 import select
+import signal
 
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
+from shards import sharded_test
 
 DOCUMENTS = 5000
 
@@ -136,3 +140,41 @@ def writes_leave_room_for_an_index_after_a_restart():
         with node.client() as client:
             client.pipeline([("SET", f"s{i}", "x" * 100000) for i in range(100)])
             expect_equal(wait_for(lambda: count(client)), n, "documents")
+
+
+@contextlib.contextmanager
+def aggregations(holder, asked, n):
+    """Clients of `asked`: n have sent a large aggregation, and then one SET, GET and INFO. The node gets all at once."""
+    with holder.client() as client:
+        client.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.write_all([("HMSET", f"{{a}}{i}", "t", i) for i in range(DOCUMENTS)])
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(asked.client()) for _ in range(n + 1)]
+        for client in clients:
+            client.call("PING")
+        asked.process.signal(signal.SIGSTOP)
+        for client in clients[:n]:
+            client.send("FT.AGGREGATE", "i", "*", "GROUPBY", 1, "@t", "LIMIT", 0, 1)
+        clients[n].send("SET", "k", 1)
+        clients[n].send("GET", "k")
+        clients[n].send("INFO", "commandstats")
+        asked.process.signal(signal.SIGCONT)
+        yield clients
+
+
+@test
+def a_read_passes_queued_aggregations():
+    with Cluster(1) as cluster, aggregations(cluster.leader(), cluster.leader(), 40) as clients:
+        expect_equal([clients[-1].read(), clients[-1].read()], ["OK", b"1"], "the replies")
+        earlier = sum(map(int, re.findall(rb"cmdstat_ft.aggregate:calls=(\d+)", clients[-1].read())))
+        expect(earlier < 20, "GET has waited for %d aggregations", earlier)
+
+
+@sharded_test((1, 1))
+def merges_of_aggregations_outlive_their_clients(cluster):
+    asked, holder = cluster.nodes
+    with aggregations(holder, asked, 12) as clients:
+        for client in clients[:4]:
+            expect_equal(client.read(), [DOCUMENTS, [b"t", b"0"]], "the groups")
+        asked.call("CLIENT", "KILL", "TYPE", "normal")
+    expect_equal(len(asked.call("FT.TAGVALS", "i", "t")), DOCUMENTS, "the tags")

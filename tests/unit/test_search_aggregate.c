@@ -193,6 +193,19 @@ START_TEST(memory_is_bounded)
 }
 END_TEST
 
+START_TEST(repeated_values_take_no_memory)
+{
+    char line[64];
+
+    for (unsigned i = 0; i < 300; i++) {
+        (void)snprintf(line, sizeof line, "HSET m%u c many n %u", i, i % 2);
+        write_key(i, line);
+    }
+    expect("FT.AGGREGATE i @c:{many}" GROW GROW GROW GROW GROW GROW " GROUPBY 0 REDUCE COUNT_DISTINCT 1 n AS r",
+           "*2 :1 %1 $r $2");
+}
+END_TEST
+
 START_TEST(tags_of_deleted_documents_are_gone)
 {
     expect("FT.TAGVALS i c", "~3 $x $y $z");
@@ -210,6 +223,7 @@ int main(void)
     tcase_add_loop_test(tcase, command_has_its_reply, 0, (int)(sizeof commands / sizeof *commands));
     tcase_add_test(tcase, many_rows_are_trimmed_and_grouped_within_the_budget);
     tcase_add_test(tcase, memory_is_bounded);
+    tcase_add_test(tcase, repeated_values_take_no_memory);
     tcase_add_test(tcase, tags_of_deleted_documents_are_gone);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

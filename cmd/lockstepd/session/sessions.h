@@ -105,8 +105,9 @@ struct sessions {
     struct collection *collection; /* of HOTKEYS; NULL: there is none */
     void (*changed)(void *ctx);    /* a leader, a member or a link has changed; NULL: nobody wants to know */
     void *changed_ctx;
-    bool is_syncing; /* a client gets an RDB file: SYNC */
-    bool rewriting;  /* the configuration file: CONFIG REWRITE */
+    bool is_syncing;        /* a client gets an RDB file: SYNC */
+    struct merger *mergers; /* search/merger.h */
+    bool rewriting;         /* the configuration file: CONFIG REWRITE */
     struct ledgers_survey ledgers[CONFIG_GROUPS_MAX];
 };
 

@@ -4,7 +4,7 @@
 
 #include "store/search/aggregate/pipeline.h"
 
-/* What the node that merges partial results may spend. It can't pause, so this is well below an election timeout. */
+/* What the node that merges partial results may spend. Other merges wait meanwhile. */
 #define AGG_MERGE_BUDGET_NS INT64_C(100000000)
 
 /* These record the command's reply if `is_alone`, and else a partial result. The index is ready. They may pause. After

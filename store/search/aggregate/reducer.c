@@ -97,6 +97,15 @@ static void add_distinct(struct agg_work *w, struct agg_pool *pool, struct cell 
         cells_sort_values(w, &state[VALUES], true);
         state[COUNT] = cell_of_number(state[VALUES].len);
     }
+    for (uint32_t low = 0, high = (uint32_t)state[COUNT].number; low < high;) { /* a dropped copy keeps its memory */
+        const uint32_t middle = low + (high - low) / 2;
+        const int order = cell_compare(w, state[VALUES].items[middle], value);
+        if (order == 0) {
+            return;
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
     cell_append(w, pool, &state[VALUES], cell_copy(w, pool, value));
 }
 

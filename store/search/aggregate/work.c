@@ -20,7 +20,11 @@ void *agg_alloc(struct agg_work *w, struct agg_pool *pool, size_t bytes)
     if (pool->bytes > POOL_BYTES_MAX) {
         search_fail(w->error, "ERR a step of the aggregation exceeds 64 MiB: load fewer fields, or use LIMIT");
     }
-    return agg_spend(w, 10 + bytes / 2) ? arena_alloc(&pool->arena, bytes) : NULL;
+    void *memory = agg_spend(w, 10 + bytes / 2) ? arena_try_alloc(&pool->arena, bytes) : NULL;
+    if (memory == NULL) {
+        search_fail(w->error, QUERY_NO_MEMORY);
+    }
+    return memory;
 }
 
 void agg_pool_clear(struct agg_pool *pool)

@@ -166,8 +166,15 @@ static bool advance(struct executor *ex, struct exec_session *s)
     return has_advanced;
 }
 
+static bool is_at_query(const struct exec_session *s)
+{
+    const struct store_command *command = exec_first(&s->reads)->command;
+
+    return command != NULL && (command->categories & CATEGORY_SEARCH) != 0;
+}
+
 /* Sessions take turns, so that the first does not take all the room of a link to another node. */
-void reads_answer(struct executor *ex)
+static void answer_sessions(struct executor *ex, bool skips_queries)
 {
     struct list *sessions = &ex->reads.sessions, unvisited, served;
 
@@ -176,13 +183,22 @@ void reads_answer(struct executor *ex)
     while (!list_empty(&unvisited)) {
         struct exec_session *s = LIST_OWNER(unvisited.next, struct exec_session, reads_link);
         list_move(sessions, &s->reads_link);
-        if (advance(ex, s)) {
+        if (!(skips_queries && is_at_query(s)) && advance(ex, s)) {
             list_move(&served, &s->reads_link);
         }
     }
     while (!list_empty(&served)) {
         list_move(sessions, served.next);
     }
+}
+
+/* A query may hold the store for long, so other reads wait for at most one of them. */
+void reads_answer(struct executor *ex)
+{
+    if (ex->reads.has_indexes) {
+        answer_sessions(ex, true);
+    }
+    answer_sessions(ex, false);
 }
 
 bool reads_are_due(const struct executor *ex)

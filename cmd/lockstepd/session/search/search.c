@@ -5,6 +5,7 @@
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/multi.h"
 #include "cmd/lockstepd/session/rights.h"
+#include "cmd/lockstepd/session/search/merger.h"
 #include "cmd/lockstepd/session/search/round.h"
 #include "cmd/lockstepd/session/session.h"
 #include "cmd/lockstepd/session/shards/forward/forward.h"
@@ -16,14 +17,14 @@
 #define UNEXPECTED "ERR unexpected answer of a group"
 #define QUERY_ELEMENTS 4u
 
-/* Each stage but the first waits for one round.
+/* Each stage but STARTING and MERGING waits for one round.
  *
- *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING]
+ *   queries, FT.INFO     STARTING -> QUERYING [-> FETCHING -> COPYING] [-> STARTING] [-> MERGING]
  *   FT.CREATE            STARTING -> CHANGING -> FETCHING -> COPYING
  *   FT.DROPINDEX         STARTING -> FINDING [-> PURGING [-> STARTING]] -> CHANGING -> FETCHING -> COPYING
  *   FT.ALTER, FT.ALIAS*  STARTING -> CHECKING -> CHANGING [-> STARTING] -> FETCHING -> COPYING
  *   FT._LIST             STARTING -> LISTING */
-enum stage { STARTING, QUERYING, LISTING, FINDING, CHECKING, PURGING, CHANGING, FETCHING, COPYING };
+enum stage { STARTING, QUERYING, MERGING, LISTING, FINDING, CHECKING, PURGING, CHANGING, FETCHING, COPYING };
 
 struct search {
     struct wait wait; /* first */
@@ -34,6 +35,7 @@ struct search {
     uint64_t began_ns;
     enum { NOTHING_DONE, CATALOG_COPIED, DOCUMENTS_PURGED, CATALOG_CHANGED } progress;
     struct iovec *dropped; /* the definition */
+    struct merger *merger;
 };
 
 static bool is_command(const struct search *x, const char *name)
@@ -273,19 +275,40 @@ static void merge(struct search *x)
     for (unsigned i = 0; i < x->round.n_replies; i++) {
         parts[i] = x->round.replies[i].value;
     }
+    if (is_command(x, "ft.aggregate") || is_command(x, "ft.tagvals")) {
+        x->stage = MERGING;
+        x->merger = merger_start(&x->wait, parts, x->round.n_replies, is_command(x, "ft.aggregate"));
+        free(parts);
+        if (x->merger == NULL) {
+            end(x, ERROR_NO_MEMORY);
+        }
+        return;
+    }
     render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
     render.reply.has_error = false;
-    if (is_command(x, "ft.aggregate")) {
-        store_search_merge_aggregate(parts, x->round.n_replies, x->wait.argv, x->wait.argc, &render.reply);
-    } else if (is_command(x, "ft.tagvals")) {
-        store_search_merge_tags(parts, x->round.n_replies, &render.reply);
-    } else if (is_command(x, "ft.info")) {
+    if (is_command(x, "ft.info")) {
         store_search_merge_info(parts, x->round.n_replies, &render.reply);
     } else {
         store_search_merge(parts, x->round.n_replies, &render.reply);
     }
     count_call(x, render.reply.has_error);
     free(parts);
+    wait_end(&x->wait);
+}
+
+static void merged(struct search *x)
+{
+    const struct reply_record *reply = merger_reply(x->merger);
+    struct render render;
+
+    if (reply->failed) {
+        end(x, ERROR_NO_MEMORY);
+        return;
+    }
+    render_init(&render, wait_call(&x->wait).out, x->wait.session->proto);
+    render.reply.has_error = false;
+    reply_play_bytes(reply->data, reply->len, &render.reply);
+    count_call(x, render.reply.has_error);
     wait_end(&x->wait);
 }
 
@@ -461,8 +484,8 @@ static void copied(struct search *x)
 static void run_cb(struct wait *wait)
 {
     static void (*const stages[])(struct search * x) = {
-        [STARTING] = start, [QUERYING] = queried, [LISTING] = listed,   [FINDING] = found, [CHECKING] = checked,
-        [PURGING] = purged, [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
+        [STARTING] = start,   [QUERYING] = queried, [MERGING] = merged,   [LISTING] = listed,   [FINDING] = found,
+        [CHECKING] = checked, [PURGING] = purged,   [CHANGING] = changed, [FETCHING] = fetched, [COPYING] = copied};
     struct search *x = (struct search *)wait;
 
     if (x->round.error[0] == '\0') {
@@ -476,6 +499,7 @@ static void release_cb(struct wait *wait)
 {
     struct search *x = (struct search *)wait;
 
+    merger_close(x->merger);
     search_round_fini(&x->round);
     free(x->dropped);
     wait_free(wait);
