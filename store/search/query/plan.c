@@ -148,7 +148,7 @@ bool plan_collect(struct query *q)
     struct query_plan *plan = &q->plan;
 
     for (; plan->at < 2 * plan->n; plan->at++) {
-        struct clause *clause = plan->clauses[plan->at % plan->n];
+        struct clause *clause = plan->clauses[plan->at < plan->n ? plan->at : plan->at - plan->n];
         if (plan->at < plan->n
                 ? clause->kind > CLAUSE_TERM && clause_is_word(clause) && !collect_from_dictionary(q, clause)
                 : clause->kind >= CLAUSE_TERM && clause->is_of_pairs && clause->sink->is_collected &&
