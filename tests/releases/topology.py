@@ -53,19 +53,20 @@ def live(client, server):
 
 
 def finish_after_upgrade(old, new, before, line, groups):
-    """The restart of node 2 hangs while it opens its log file, a FIFO."""
+    """The restart of a node hangs while it opens its log file, a FIFO."""
     with Merged(binary=os.path.join(old, "lockstepd")) as cluster:
         eu, us, asia = cluster.nodes
         write_keys(eu)
         for earlier in before:
             lockstep(old, cluster, earlier)
         log = Path(cluster.dir, "log")
-        us.restart(["--logfile", log]).wait_up()
+        held = eu if line.startswith("region remove") else us  # after the restart of us, nothing would be left
+        held.restart(["--logfile", log]).wait_up()
         log.unlink()
         os.mkfifo(log)
         if line.startswith("region recover"):
             asia.kill()
-        with us.client() as client:
+        with held.client() as client:
             command = Process([os.path.join(old, "lockstep"), *line.split(), "--addr", f"{HOST}:{eu.port}"],
                               os.path.join(cluster.dir, "command.log"))
             wait_for(lambda: is_closed(client), what="the restart")
