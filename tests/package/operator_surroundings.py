@@ -75,7 +75,8 @@ def an_option_takes_effect_or_is_refused(kube):
     c.edit(options={"election-timeout-ms": "900"})
     c.settle()
     expect_equal(json.loads(c.call("LOCKSTEP", "STATUS"))["election_timeout_next_ms"], 900, "the election timeout")
-    for name, value in ("clock-rate-error-ppm", "20000"), ("heartbeat-ms", "20"), ("sentinel-port", "8379"), ("timeout", "--help"):
+    refused = {"clock-rate-error-ppm": "20000", "heartbeat-ms": "20", "sentinel-port": "8379", "timeout": "--help"}
+    for name, value in refused.items():
         c.edit(options={name: value})
         c.await_step("refused: .*" + name)
         c.edit(options={name: None})
