@@ -68,20 +68,42 @@ def regions_that_would_share_a_merge_group_are_refused():
         expect("no regions" in expect_error(client, "ERR", "LOCKSTEP", "PREFIX", "MERGE", "cart:"), "the reason")
 
 
-@test
-def merge_prefixes_wait_for_the_upgrade():
+def of_a_release():
     """With the data directory of a release."""
     cluster = Merged(regions=stored.GROUPS[:1])
     with tarfile.open(RELEASES / "0.2.0" / "stored.tar.xz") as tar:
         tar.extractall(cluster.dir)
     node = cluster.nodes[0]
     shutil.move(os.path.join(cluster.dir, "groups", "data"), node.dir)
+    return cluster, node
+
+
+@test
+def merge_prefixes_wait_for_the_upgrade():
+    cluster, node = of_a_release()
     with cluster:
         expect("lockstep upgrade" in cluster.run("prefix", "merge", "cart:", code=1), "the advice")
         expect_equal(len(node.status()["groups"]), len(stored.GROUPS), "groups after the refusal")
         cluster.run("upgrade")
         cluster.run("prefix", "merge", "cart:")
         expect_equal(node.call("INCR", "cart:n"), 1, "a write")
+
+
+@test
+def prefix_merge_ignores_a_stranger_at_the_former_address_of_its_node():
+    """Data of this release has no history that would tell the two apart."""
+    cluster, node = of_a_release()
+    with cluster, Merged(regions=stored.GROUPS[:1]) as other:
+        stranger = other.nodes[0]
+        cluster.run("member", "address", 1, f"{HOST}:{node.port}:{node.peer_port}")
+        node.stop()
+        stranger.stop()
+        node.port, stranger.port = stranger.port, node.port
+        for one in cluster, other:
+            one.nodes[0].start()
+            one.wait_serving()
+        expect("lockstep upgrade" in cluster.run("prefix", "merge", "cart:", code=1), "the advice")
+        expect_equal(stranger.call("LOCKSTEP", "JOB", "LIST"), [], "the stranger's jobs")
 
 
 def scan(node):

@@ -47,10 +47,12 @@ static void node_ask_cb(void *ctx, unsigned index)
 }
 
 /* If a node has moved, the members' list has its old address. The new one is known if this very node was asked first.
- */
+ * Another cluster's node with the same id may answer at the old one, and below level 10 no history gives it away. */
 static void seed_note(struct cluster_node *node, const struct node_status *seed, const struct address *at)
 {
-    if (!node->up && node->member.id == seed->id) {
+    const bool is_elsewhere = node->member.address.port != at->port || strcmp(node->member.address.host, at->host) != 0;
+
+    if (node->member.id == seed->id && (!node->up || (is_elsewhere && node->status.process != seed->process))) {
         node->moved = true;
         node->expected = node->member.address;
         node->member.address = *at;
