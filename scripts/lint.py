@@ -47,7 +47,7 @@ LAYERS = {
 # (file pattern, additional libraries, is libc unrestricted)
 EXCEPTIONS = [
     (r"consensus/env/[a-z_]+\.[ch]$", {"uv"}, True),
-    (r"cmd/lockstepd/util/coroutine\.c$", {"setjmp", "ucontext", "valgrind/valgrind"}, False),
+    (r"store/coroutine\.c$", {"setjmp", "ucontext", "valgrind/valgrind"}, False),
     (r"net/http/[a-z_]+\.[ch]$", {"microhttpd", "gnutls/*"}, False),
     (r"cmd/lockstep/storage/(cipher|keys)\.c$", {"sodium"}, False),
     (r"store/value/ledger/ledger_hash\.c$", {"sodium"}, False),

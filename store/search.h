@@ -50,6 +50,9 @@ uint64_t store_search_unbuilt_bytes(const struct store *store);
 /* A backfill that takes store_charged_memory above `bytes` is discarded, and begins again when there is room. 0: no
  * limit. */
 void store_search_set_limit(struct store *store, uint64_t bytes);
+/* May an aggregation that has `held` bytes allocate `more`? Otherwise it fails. NULL: always. */
+typedef bool store_search_reserve(void *ctx, uint64_t held, uint64_t more);
+void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx);
 
 /* --- Background work ---------------------------------------------------------------------------------------------- */
 
@@ -59,12 +62,23 @@ typedef bool store_search_spawn(void *(*run)(void *arg), void *arg);
 void store_search_set_spawn(struct store *store, store_search_spawn *spawn);
 
 enum store_readiness {
-    STORE_QUERY_READY, /* or the read is no query */
-    STORE_QUERY_LAGS,  /* its index is not up to date, even after one more step of backfill */
-    STORE_QUERY_RUNS   /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
+    STORE_QUERY_READY,   /* or the read is no query */
+    STORE_QUERY_LAGS,    /* its index is not up to date, even after one more step of backfill */
+    STORE_QUERY_RUNS,    /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
+    STORE_QUERY_IS_EARLY /* a long aggregation, which runs ahead only once it has a `since` */
 };
-/* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is. */
-enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead);
+/* A query that runs ahead is dropped unless it is prepared again about so often. */
+#define STORE_SEARCH_RENEWAL_MS 200u
+/* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is.
+ *
+ * An aggregation reads a *view*: the documents as of one moment. `since` is the earliest moment that the read accepts,
+ * which is the first at which it could have been executed. 0: only the present one. */
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead,
+                                          uint64_t since);
+/* The present moment. It is above 0, and grows whenever the store's content or time changes. */
+uint64_t store_search_moment(const struct store *store);
+/* Gives that `since` to the next store_read. Set it back to 0 afterwards. */
+void store_search_set_since(struct store *store, uint64_t since);
 /* Does any query run ahead, or wait for its command after that? */
 bool store_search_has_long_queries(const struct store *store);
 enum store_backfill {

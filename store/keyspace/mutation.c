@@ -116,6 +116,9 @@ void mutation_join(struct mutation *m, const struct key *key)
     if (key == NULL) {
         return;
     }
+    if (store->search != NULL) {
+        search_key_will_change(store, key);
+    }
     m->old_revision = key_revision_get(key);
     if (key_has_deadline(key)) {
         m->old_due_ms = mutation_due_ms(key);

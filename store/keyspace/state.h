@@ -127,10 +127,13 @@ struct store {
     struct stamp_table stamps;
     struct parts parts;
     /* Indexes (store/search/catalog.h); not content */
-    struct search_catalog *search;                            /* NULL: there are none */
-    uint64_t search_limit_bytes;                              /* see store_search_set_limit */
-    bool (*search_spawn)(void *(*run)(void *arg), void *arg); /* see store_search_set_spawn */
-    bool has_indexes_beneath;                                 /* of an overlay */
+    struct search_catalog *search;                                   /* NULL: there are none */
+    uint64_t search_limit_bytes;                                     /* see store_search_set_limit */
+    bool (*search_spawn)(void *(*run)(void *arg), void *arg);        /* see store_search_set_spawn */
+    bool (*search_reserve)(void *ctx, uint64_t held, uint64_t more); /* see store_search_set_reserve */
+    void *search_reserve_ctx;
+    uint64_t search_since;    /* see store_search_set_since */
+    bool has_indexes_beneath; /* of an overlay */
     struct known_count {
         uint64_t hash, count;
     } hll_counts[STORE_HLL_COUNTS]; /* see PFCOUNT; not content */

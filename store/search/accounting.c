@@ -12,6 +12,12 @@
 #define VALUE_FACTOR 2u
 #define NEW_WORDS_BYTES 512u /* in the dictionary */
 
+void store_search_set_reserve(struct store *store, store_search_reserve *reserve, void *ctx)
+{
+    store->search_reserve = reserve;
+    store->search_reserve_ctx = ctx;
+}
+
 uint64_t store_charged_memory(const struct store *store)
 {
     uint64_t bytes = store->logical_bytes + store->others.logical_bytes;

@@ -76,6 +76,8 @@ static uint64_t refresh(const struct store *store, struct search_index *index, c
 {
     const struct iovec name = search_record_name(record);
     const struct key *key = keyspace_find_in(store, 0, name);
+
+    search_index_announce(index, name, key);
     const uint64_t work = search_index_strip(index, name, key, store->time_ms);
     return work > 0 ? work : search_index_update(index, name, key, store->time_ms);
 }
@@ -142,31 +144,39 @@ bool search_backfill_finish(struct store *store, struct search_index *index)
     return true;
 }
 
-enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead)
+enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead,
+                                          uint64_t since)
 {
-    const char *name = read->command->name;
-    if ((read->command->flags & COMMAND_ALL_KEYS) == 0) {
-        return STORE_QUERY_READY;
+    static const struct {
+        const char *name;
+        enum pending_kind kind;
+        bool is_info;
+    } commands[] = {{"ft.search", PENDING_SEARCH, false},
+                    {STORE_QUERY_COMMAND, PENDING_SEARCH, false},
+                    {"ft.aggregate", PENDING_AGGREGATION, false},
+                    {STORE_QUERY_AGGREGATE_COMMAND, PENDING_AGGREGATION_PART, false},
+                    {"ft.tagvals", PENDING_NONE, false},
+                    {STORE_QUERY_TAGS_COMMAND, PENDING_NONE, false},
+                    {"ft.info", PENDING_NONE, true},
+                    {STORE_QUERY_INFO_COMMAND, PENDING_NONE, true}};
+    const size_t n = (read->command->flags & COMMAND_ALL_KEYS) != 0 ? sizeof commands / sizeof *commands : 0;
+    size_t i = 0;
+
+    while (i < n && strcmp(read->command->name, commands[i].name) != 0) {
+        i++;
     }
-    const bool is_info = strcmp(name, "ft.info") == 0 || strcmp(name, STORE_QUERY_INFO_COMMAND) == 0;
-    const bool is_aggregation = arg_is_one_of(
-        arg_of(name),
-        (const char *const[]){"ft.aggregate", "ft.tagvals", STORE_QUERY_AGGREGATE_COMMAND, STORE_QUERY_TAGS_COMMAND},
-        4);
-    if (!is_info && !is_aggregation && strcmp(name, "ft.search") != 0 && strcmp(name, STORE_QUERY_COMMAND) != 0) {
-        return STORE_QUERY_READY;
-    }
-    struct search_index *index = search_catalog_find(store, read->argv[1]);
-    if (index == NULL || (is_info && index->state != SEARCH_READY)) {
+    struct search_index *index = i < n ? search_catalog_find(store, read->argv[1]) : NULL;
+    if (index == NULL || (commands[i].is_info && index->state != SEARCH_READY)) {
         return STORE_QUERY_READY;
     }
     search_backfill_step(store, index, PAUSE_EVERY);
     if (search_backfill_is_due(store, index)) {
         return STORE_QUERY_LAGS;
     }
-    const bool is_query =
-        may_run_ahead && !is_info && !is_aggregation && index->state == SEARCH_READY && read->argc > 2;
-    return is_query && !pending_prepare(store, index, read->argv, read->argc) ? STORE_QUERY_RUNS : STORE_QUERY_READY;
+    if (!may_run_ahead || commands[i].kind == PENDING_NONE || index->state != SEARCH_READY || read->argc <= 2) {
+        return STORE_QUERY_READY;
+    }
+    return pending_prepare(store, &(struct pending_call){index, commands[i].kind, read->argv, read->argc, since});
 }
 
 static enum store_backfill step_indexes(struct store *store)

@@ -249,6 +249,13 @@ static void update(struct store *store, struct search_index *index, struct iovec
     }
 }
 
+void search_key_will_change(struct store *store, const struct key *key)
+{
+    for (unsigned i = 0; store->selected == 0 && i < count_indexes(store); i++) {
+        search_index_announce(store->search->indexes[i], key_name(key), key);
+    }
+}
+
 void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event)
 {
     /* One entry may reclaim a thousand documents, and all clients would wait for their postings. */

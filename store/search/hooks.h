@@ -8,6 +8,8 @@
 struct memory;
 struct script_text;
 
+/* A key of the selected database is about to change or to go. */
+void search_key_will_change(struct store *store, const struct key *key);
 /* A key of the selected database has changed; `key` NULL: it is gone. May pause in an entry. */
 void search_key_changed(struct store *store, struct iovec name, const struct key *key, enum store_event event);
 /* At the start of an entry, after its expiry: updates some records of expired keys and fields, more than writes can

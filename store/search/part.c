@@ -56,7 +56,7 @@ void part_record_init(struct reply_record *record)
     record->max = PART_BYTES_MAX;
 }
 
-void part_record_send(struct reply_record *record, struct search_error *error, struct store_reply *to)
+void part_record_send(const struct reply_record *record, struct search_error *error, struct store_reply *to)
 {
     if (record->failed) {
         search_fail(error, record->lacks_memory ? QUERY_NO_MEMORY : "ERR the result exceeds 256 MiB");
@@ -69,5 +69,4 @@ void part_record_send(struct reply_record *record, struct search_error *error, s
         }
         to->ops->error(to, error->text, strlen(error->text));
     }
-    reply_record_fini(record);
 }

@@ -38,8 +38,8 @@ bool part_check(const struct part_reader *part, struct search_error *error);
 /* A reply is recorded first, so that a late failure leaves no partial one. */
 #define PART_BYTES_MAX ((size_t)256 * 1024 * 1024)
 void part_record_init(struct reply_record *record);
-/* Gives the record to the sink, or else the error. Frees the record. */
-void part_record_send(struct reply_record *record, struct search_error *error, struct store_reply *to);
+/* Gives the record to the sink, or else the error. */
+void part_record_send(const struct reply_record *record, struct search_error *error, struct store_reply *to);
 
 static inline void part_put_text(struct store_reply *to, struct iovec text)
 {

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "store/prefixes.h"
+#include "store/search/aggregate/aggregate.h"
 #include "store/search/backfill.h"
+#include "store/search/hidden.h"
 #include "store/search/query/select.h"
 #include "store/slots.h"
 
@@ -19,8 +22,9 @@
 #define REVISIONS_MAX 4u
 /* Rows beyond the wanted ones, which take the place of those that change. */
 #define SPARE_ROWS 32u
-#define TICKS_UNTAKEN 50u
+#define TICKS_UNTAKEN (5 * STORE_SEARCH_RENEWAL_MS / 100)
 #define TICKS_TAKEN 2u /* equal requests that have waited with the first one come meanwhile */
+#define NO_VIEW UINT64_MAX
 
 /* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. One that is QUEUED
  * has only its arguments. */
@@ -31,23 +35,43 @@ struct pending {
     struct pending *next;
     struct search_index *index;
     struct search_watch watch;
+    enum pending_kind kind;
     enum pending_state state;
     bool is_lent;
     unsigned revisions, ticks_left;
-    uint64_t slots; /* their digest, which says what is hidden */
-    uint64_t hash;  /* of the arguments */
+    uint64_t view; /* its moment, once an aggregation has found its matches; else NO_VIEW */
+    uint64_t placement;
+    uint64_t hash; /* of the arguments */
     unsigned argc;
     struct iovec argv[];
 };
+
+uint64_t store_search_moment(const struct store *store)
+{
+    return 1 + store_revision(store) + store_time_ms(store);
+}
+
+void store_search_set_since(struct store *store, uint64_t since)
+{
+    store->search_since = since;
+}
+
+/* A digest of what decides which keys this group answers for. */
+static uint64_t placement_of(const struct store *store, const struct search_index *index)
+{
+    return store_slots_digest(store) + store_prefixes_digest(store) +
+           search_meets_copy(store, &index->definition.about);
+}
 
 static void end_query(struct pending *p)
 {
     if (p->state != QUEUED) {
         search_index_unwatch(p->index, &p->watch);
+        agg_fini(p->query.aggregation);
         query_fini(&p->query);
     }
     p->state = QUEUED;
-    p->ticks_left = TICKS_UNTAKEN;
+    p->view = NO_VIEW;
 }
 
 static void drop(struct search_catalog *catalog, struct pending *p)
@@ -63,15 +87,29 @@ static void drop(struct search_catalog *catalog, struct pending *p)
     free(p);
 }
 
-/* True: no work is left. Paused work may be counting in the store. */
+static void will_change_cb(struct search_watch *watch, uint32_t id, const struct key *key)
+{
+    const struct pending *p = (const void *)((const char *)watch - offsetof(struct pending, watch));
+
+    agg_loader_save(p->query.aggregation->loader, id, key);
+}
+
+/* True: no work is left, except for changed documents. Paused work may be counting in the store. */
 static bool run_slice(struct pending *p)
 {
-    struct store *store = p->query.store;
-    const uint64_t work = store->work;
+    struct query *q = &p->query;
+    const uint64_t work = q->store->work;
 
-    store->work = 0;
-    const bool is_done = select_step(&p->query);
-    store->work = work;
+    q->store->work = 0;
+    bool is_done = select_step(q);
+    if (is_done && q->aggregation != NULL && p->view == NO_VIEW && p->watch.n_changes == 0) {
+        p->view = store_search_moment(q->store);
+    }
+    if (p->view != NO_VIEW) {
+        is_done = agg_step(q->aggregation);
+        p->watch.will_change = is_done ? NULL : will_change_cb;
+    }
+    q->store->work = work;
     return is_done;
 }
 
@@ -80,19 +118,20 @@ static void begin(struct pending *p, struct store *store, uint32_t spare_rows)
     const uint64_t work = store->work;
 
     search_index_watch(p->index, &p->watch);
-    p->slots = store_slots_digest(store);
+    p->placement = placement_of(store, p->index);
     p->revisions = 0;
     p->query = (struct query){.store = store, .index = p->index, .is_sliced = true, .spare_rows = spare_rows};
-    (void)query_read(&p->query, p->argv, p->argc);
+    (void)(p->kind == PENDING_SEARCH ? query_read(&p->query, p->argv, p->argc)
+                                     : agg_read(&p->query, p->argv, p->argc, p->kind == PENDING_AGGREGATION));
     store->work = work;
     p->query.budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(store);
     p->state = run_slice(p) ? BRIEF : RUNNING;
-    p->ticks_left = TICKS_TAKEN;
+    p->ticks_left = p->state == BRIEF ? TICKS_TAKEN : p->ticks_left;
 }
 
 static bool is_valid(const struct pending *p)
 {
-    return !p->watch.is_cleared && p->slots == store_slots_digest(p->query.store) &&
+    return !p->watch.is_cleared && p->placement == placement_of(p->query.store, p->index) &&
            (p->state != BRIEF || p->watch.n_changes == 0);
 }
 
@@ -110,7 +149,7 @@ static void start_over(struct pending *p)
 
 static bool revise(struct pending *p)
 {
-    const bool has_changes = p->watch.n_changes > 0 && search_ok(&p->query.error);
+    const bool has_changes = p->watch.n_changes > 0 && p->view == NO_VIEW && search_ok(&p->query.error);
 
     p->watch.n_changes = 0;
     return !has_changes || select_revise(&p->query, &p->watch.changed);
@@ -125,26 +164,30 @@ static uint64_t hash_of(const struct iovec *argv, unsigned argc)
     return hash;
 }
 
-static struct pending *find(const struct search_catalog *catalog, const struct search_index *index,
-                            const struct iovec *argv, unsigned argc)
+/* The oldest one that will do, so that later requests don't delay earlier ones. */
+static struct pending *find(const struct store *store, const struct pending_call *call)
 {
-    const uint64_t hash = hash_of(argv, argc);
+    const uint64_t hash = hash_of(call->argv, call->argc),
+                   since = call->since != 0 ? call->since : store_search_moment(store);
+    struct pending *found = NULL;
 
-    for (struct pending *p = catalog->pending; p != NULL; p = p->next) {
+    for (struct pending *p = store->search->pending; p != NULL; p = p->next) {
         unsigned i = 2;
-        while (p->hash == hash && p->argc == argc && i < argc && arg_equal(p->argv[i], argv[i])) {
+        while (p->hash == hash && p->argc == call->argc && i < p->argc && arg_equal(p->argv[i], call->argv[i])) {
             i++;
         }
-        if (i == argc && p->index == index && !p->is_lent) {
-            return p;
+        if (i == call->argc && p->index == call->index && p->kind == call->kind && p->view >= since && !p->is_lent) {
+            found = p;
         }
     }
-    return NULL;
+    return found;
 }
 
 /* NULL: the arguments are too long, or memory is exhausted. */
-static struct pending *pending_new(struct search_index *index, const struct iovec *argv, unsigned argc)
+static struct pending *pending_new(const struct pending_call *call)
 {
+    const struct iovec *argv = call->argv;
+    const unsigned argc = call->argc;
     size_t bytes = argc * sizeof *argv;
 
     for (unsigned i = 0; i < argc; i++) {
@@ -154,7 +197,10 @@ static struct pending *pending_new(struct search_index *index, const struct iove
     if (p == NULL) {
         return NULL;
     }
-    p->index = index;
+    p->index = call->index;
+    p->kind = call->kind;
+    p->view = NO_VIEW;
+    p->ticks_left = TICKS_UNTAKEN;
     p->is_lent = false;
     p->hash = hash_of(argv, argc);
     p->argc = argc;
@@ -193,32 +239,36 @@ static bool admit(struct search_catalog *catalog)
     return !is_long;
 }
 
-bool pending_prepare(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc)
+enum store_readiness pending_prepare(struct store *store, const struct pending_call *call)
 {
     struct search_catalog *catalog = store->search;
-    struct pending *p = find(catalog, index, argv, argc);
+    const enum store_readiness unready =
+        call->kind != PENDING_SEARCH && call->since == 0 ? STORE_QUERY_IS_EARLY : STORE_QUERY_RUNS;
+    struct pending *p = find(store, call);
 
-    if (p != NULL && p->state == QUEUED) {
-        p->ticks_left = TICKS_UNTAKEN; /* its client still waits */
-        return false;
-    }
-    if (p != NULL && p->state == READY && is_valid(p) && !select_can_revise(&p->query, &p->watch.changed)) {
+    if (p != NULL && p->state == READY && p->view == NO_VIEW && is_valid(p) &&
+        !select_can_revise(&p->query, &p->watch.changed)) {
         start_over(p);
     }
-    if (p != NULL && is_valid(p)) {
-        return p->state != RUNNING;
-    }
-    if (p != NULL) {
+    for (; p != NULL && p->state != QUEUED && !is_valid(p); p = find(store, call)) {
         drop(catalog, p);
     }
-    p = pending_new(index, argv, argc);
+    if (p != NULL && (p->state == QUEUED || p->state == RUNNING)) {
+        p->ticks_left = TICKS_UNTAKEN; /* its client still waits */
+        return unready;
+    }
+    p = p == NULL ? pending_new(call) : NULL;
     if (p == NULL) {
-        return true;
+        return STORE_QUERY_READY;
     }
     p->next = catalog->pending;
     catalog->pending = p;
     begin(p, store, SPARE_ROWS);
-    return admit(catalog);
+    if (p->state == RUNNING && unready == STORE_QUERY_IS_EARLY) { /* its view may be too old for the request */
+        drop(catalog, p);
+        return unready;
+    }
+    return admit(catalog) ? STORE_QUERY_READY : unready;
 }
 
 bool store_search_has_long_queries(const struct store *store)
@@ -268,6 +318,23 @@ static bool run_share(struct pending *p)
     return is_done;
 }
 
+/* A view needs the matches of one moment, so the last changes are checked with no entry in between. Each attempt at
+ * that gets twice the time of the one before. */
+static void catch_up(struct pending *p)
+{
+    for (unsigned i = 0; i < SLICES_MAX / 2 << p->revisions && p->view == NO_VIEW; i++) {
+        (void)run_slice(p);
+    }
+    p->revisions += p->revisions < REVISIONS_MAX;
+}
+
+/* No work is left. May the command deal with the documents that have changed? */
+static bool is_ready(struct pending *p)
+{
+    return p->kind == PENDING_SEARCH ? p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX
+                                     : p->view != NO_VIEW;
+}
+
 enum store_backfill pending_step(struct store *store)
 {
     struct pending *p = choose(store);
@@ -278,11 +345,13 @@ enum store_backfill pending_step(struct store *store)
     const bool is_done = p->state == RUNNING && is_valid(p) && run_share(p);
     if (p->state == QUEUED) {
         begin(p, store, SPARE_ROWS);
-    } else if (is_done && (p->watch.n_changes <= CHANGES_MAX || p->revisions++ == REVISIONS_MAX)) {
+    } else if (is_done && is_ready(p)) {
         p->state = READY;
         p->ticks_left = TICKS_UNTAKEN;
     } else if (!is_valid(p) || (is_done && !revise(p))) {
         start_over(p);
+    } else if (is_done && p->kind != PENDING_SEARCH) {
+        catch_up(p);
     }
     return p->state == RUNNING ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
 }
@@ -291,7 +360,7 @@ void pending_tick(struct search_catalog *catalog)
 {
     for (struct pending *p = catalog->pending, *next; p != NULL; p = next) {
         next = p->next;
-        if (p->watch.is_cleared || (p->state != RUNNING && --p->ticks_left == 0)) {
+        if (p->watch.is_cleared || --p->ticks_left == 0) {
             drop(catalog, p);
         }
     }
@@ -307,15 +376,15 @@ void pending_drop_all(struct search_catalog *catalog, const struct search_index 
     }
 }
 
-struct query *pending_take(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc)
+struct query *pending_take(struct store *store, const struct pending_call *call)
 {
-    struct pending *p = find(store->search, index, argv, argc);
+    struct pending *p = find(store, call);
 
     if (p == NULL || p->state == RUNNING || p->state == QUEUED) {
         return NULL;
     }
     p->query.budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(store);
-    if (!is_valid(p) || !revise(p)) {
+    if (!is_valid(p) || !revise(p) || (p->view != NO_VIEW && agg_loader_needs_pauses(p->query.aggregation->loader))) {
         drop(store->search, p);
         return NULL;
     }

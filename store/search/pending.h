@@ -1,24 +1,33 @@
 /* Inside store/: queries that run ahead of their commands, in slices between log entries (docs/internals/SEARCH.md,
- * section Long queries). The command takes the result over, and checks only the documents that have changed since. So
- * it replies what it would have found alone at that moment. */
+ * section Long queries). FT.SEARCH takes the result over, and checks only the documents that have changed since. So
+ * it replies what it would have found alone at that moment. FT.AGGREGATE takes a whole reply, of a view. */
 #ifndef LOCKSTEP_STORE_SEARCH_PENDING_H
 #define LOCKSTEP_STORE_SEARCH_PENDING_H
 
 #include "store/search/catalog.h"
 #include "store/search/query/query.h"
 
-/* The index is ready and current. Begins the query, unless an equal one has. True: its command may run now. */
-bool pending_prepare(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc);
+enum pending_kind { PENDING_NONE, PENDING_SEARCH, PENDING_AGGREGATION, PENDING_AGGREGATION_PART };
+
+struct pending_call {
+    struct search_index *index; /* ready and current */
+    enum pending_kind kind;
+    const struct iovec *argv;
+    unsigned argc;
+    uint64_t since; /* see store_search_prepare */
+};
+
+/* Begins the query, unless an equal one has. */
+enum store_readiness pending_prepare(struct store *store, const struct pending_call *call);
 /* One slice of one query. */
 enum store_backfill pending_step(struct store *store);
-/* Every 100 ms or so, and not while work is paused: drops results that nobody has taken. */
+/* Every 100 ms or so, and not while work is paused: drops queries that nobody asks for. */
 void pending_tick(struct search_catalog *catalog);
 /* Before the index is freed. */
 void pending_drop_all(struct search_catalog *catalog, const struct search_index *index);
 
-/* The index is ready and current. Lends the prepared query with these arguments, which may have failed. NULL: there is
- * none. */
-struct query *pending_take(struct store *store, struct search_index *index, const struct iovec *argv, unsigned argc);
+/* Lends the prepared query, which may have failed. NULL: there is none. */
+struct query *pending_take(struct store *store, const struct pending_call *call);
 void pending_give_back(struct query *query);
 
 #endif

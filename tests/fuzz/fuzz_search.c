@@ -49,6 +49,11 @@ static void execute(struct store *store, const struct iovec *argv, unsigned argc
         assert(store_search_take_warning(store) == NULL);
         return;
     }
+    const struct store_request read = {.command = command, .argv = argv, .argc = argc};
+    while (argc > 2 && store_search_prepare(store, &read, argv[2].iov_len % 2 == 1, store_search_moment(store)) !=
+                           STORE_QUERY_READY) {
+        (void)store_search_step(store);
+    }
     reply_record_init(&reply);
     store_read(store, command, argv, argc, &reply.reply);
     assert(reply_check(reply.data, reply.len));

@@ -1,6 +1,7 @@
 """Indexes in one group of real nodes."""
 
 import contextlib
+import random
 import re
 import select
 import signal
@@ -98,6 +99,63 @@ def writes_pass_a_long_query_which_then_finds_them():
                     written += writer.call("HSET", f"k{before + written}", "t", "new")
                 found = reader.read()[0] - before
                 expect(2 < found <= written, "%d of %d concurrent writes were found", found, written)
+
+
+def check_view(writer, reader):
+    """Each transfer keeps the sum of n, and raises that of m."""
+    def transfer():
+        taker, giver = f"{{a}}{random.randrange(4 * DOCUMENTS)}", f"{{a}}{random.randrange(4 * DOCUMENTS)}"
+        return writer.pipeline([("MULTI",), ("HINCRBY", giver, "n", -1), ("HINCRBY", taker, "n", 1),
+                                ("HINCRBY", "{a}0", "m", 1), ("EXEC",)])[-1][-1]
+
+    def sums():
+        return [int(number) for number in reader.read()[1][1::2]]
+
+    query = ["FT.AGGREGATE", "i", "*", *["APPLY", "@n" + "+0" * 20, "AS", "n"] * 6,
+             *"GROUPBY 0 REDUCE SUM 1 n AS n REDUCE SUM 1 m AS m".split()]
+    first = last = transfer()
+    reader.send(*query)
+    while not select.select([reader.socket], [], [], 0)[0]:
+        last = transfer()
+    n, m = sums()
+    expect(n == 0 and first <= m <= last, "sums of %d and %d during the transfers %d to %d", n, m, first, last)
+    reader.socket.sendall(reader.encode(*query) + reader.encode("HINCRBY", "{a}0", "m", 1) + reader.encode(*query))
+    expect_equal([sums(), reader.read(), sums()], [[0, last], last + 1, [0, last + 1]], "a pipeline")
+    return last - m
+
+
+def check_views(holder, nodes):
+    with holder.client() as writer:
+        writer.call("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC", "m", "NUMERIC")
+        writer.write_all([("HMSET", f"{{a}}{i}", "n", 0) for i in range(4 * DOCUMENTS)])
+        for node in nodes:
+            with node.client() as reader:
+                expect(max(check_view(writer, reader) for _ in range(2)) > 1, "no write has passed the aggregation")
+
+
+@test
+def writes_pass_an_aggregation_which_reads_one_moment():
+    for leases in "yes", "no":
+        with Cluster(3, flags=["--leases", leases]) as cluster:
+            check_views(cluster.leader(), [cluster.leader(), cluster.followers()[0]])
+
+
+@sharded_test((1, 1))
+def an_aggregation_reads_one_moment_of_another_shard(cluster):
+    check_views(cluster.nodes[1], cluster.nodes)
+
+
+@sharded_test((1, 1))
+def an_alias_waits_for_a_shard_of_unknown_level(cluster):
+    first, second = cluster.nodes
+    first.call("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+    second.kill()
+    first.restart()
+    wait_for(lambda: first.call("FT._LIST"))
+    with first.client() as client:
+        expect("feature level" in str(client.pipeline([("FT.ALIASADD", "a", "i")])), "the alias was not refused")
+        second.start()
+        client.call("FT.ALIASADD", "a", "i")
 
 
 @test

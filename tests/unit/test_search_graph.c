@@ -55,7 +55,7 @@ static const char *find(const char *filter, unsigned k, uint64_t seed, const cha
                                  arg_of("2"),         arg_of("NOCONTENT")};
     const struct store_request read = {.command = store_command_find("ft.search", 9), .argv = argv, .argc = 10};
 
-    while (store_search_prepare(probe.store, &read, true) != STORE_QUERY_READY) {
+    while (store_search_prepare(probe.store, &read, true, 0) != STORE_QUERY_READY) {
         (void)store_search_step(probe.store);
     }
     probe_execute(&probe, argv, 10);

@@ -44,8 +44,8 @@ static bool is_ready(void)
     const struct iovec argv[] = {arg_of("ft.search"), arg_of("i"), arg_of("*")};
     return store_search_prepare(
                probe.store,
-               &(struct store_request){.command = store_command_find("ft.search", 9), .argv = argv, .argc = 3},
-               true) == STORE_QUERY_READY;
+               &(struct store_request){.command = store_command_find("ft.search", 9), .argv = argv, .argc = 3}, true,
+               0) == STORE_QUERY_READY;
 }
 
 static void backfill(void)

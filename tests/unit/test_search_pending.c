@@ -46,22 +46,30 @@ static void teardown(void)
     probe_fini(&probe);
 }
 
-static bool prepare(const char *query)
+/* Executes the command if it is ready. `since` UINT64_MAX: it does not run ahead. */
+static enum store_readiness offer(const char *name, const char *query, uint64_t since)
 {
     char line[200], *rest = line;
-    struct iovec argv[20];
+    struct iovec argv[40];
     unsigned argc = 0;
 
-    (void)snprintf(line, sizeof line, "FT.SEARCH;i;%s", query);
+    (void)snprintf(line, sizeof line, "%s;i;%s", name, query);
     while (rest != NULL) {
         argv[argc++] = arg_of(strsep(&rest, ";"));
     }
-    const struct store_request read = {.command = store_command_find("ft.search", 9), .argv = argv, .argc = argc};
-    const bool is_ready = store_search_prepare(probe.store, &read, true) == STORE_QUERY_READY;
-    if (is_ready) {
+    const struct store_request read = {.command = store_command_find(name, strlen(name)), .argv = argv, .argc = argc};
+    const enum store_readiness readiness = store_search_prepare(probe.store, &read, since != UINT64_MAX, since);
+    if (readiness == STORE_QUERY_READY) {
+        store_search_set_since(probe.store, since);
         probe_execute(&probe, argv, argc);
+        store_search_set_since(probe.store, 0);
     }
-    return is_ready;
+    return readiness;
+}
+
+static bool prepare(const char *query)
+{
+    return offer("FT.SEARCH", query, 0) == STORE_QUERY_READY;
 }
 
 static void run(const char *query)
@@ -189,6 +197,141 @@ START_TEST(brief_query_passes_a_crowd_of_long_ones)
 }
 END_TEST
 
+START_TEST(query_that_nobody_asks_for_is_dropped)
+{
+    for (unsigned i = 0; i < 100; i++) {
+        ck_assert(!prepare("word*"));
+        store_search_verify(probe.store);
+        ck_assert(store_search_has_long_queries(probe.store));
+    }
+    for (unsigned i = 0; i < 10; i++) {
+        store_search_verify(probe.store);
+    }
+    ck_assert_int_eq(store_search_step(probe.store), STORE_BACKFILL_IDLE);
+}
+END_TEST
+
+#define SUM "*;GROUPBY;0;REDUCE;SUM;1;u;AS;s"
+
+/* Returns the `since` of an aggregation that runs ahead. */
+static uint64_t begin_aggregation(const char *query)
+{
+    say(&probe, BUDGET, STORE_SEARCH_BUDGET_US);
+    const uint64_t since = store_search_moment(probe.store);
+    ck_assert_int_eq(offer("FT.AGGREGATE", query, 0), STORE_QUERY_IS_EARLY);
+    ck_assert_int_eq(offer("FT.AGGREGATE", query, since), STORE_QUERY_RUNS);
+    return since;
+}
+
+static const char *end_aggregation(const char *query, uint64_t since)
+{
+    while (offer("FT.AGGREGATE", query, since) != STORE_QUERY_READY) {
+        ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
+    }
+    return probe.text;
+}
+
+/* Of the newest aggregation. Returns what the command alone replies at that moment: free(). */
+static char *await_view(const char *query, unsigned changes_per_step)
+{
+    while (probe.store->search->indexes[0]->watches->will_change == NULL) {
+        change_documents(changes_per_step);
+        say(&probe, "FT.INFO i");
+        ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
+    }
+    ck_assert_mem_eq(end_aggregation(query, UINT64_MAX), "*", 1);
+    return strdup(probe.text);
+}
+
+static const char *const aggregations[] = {
+    SUM,
+    "word* -some0;GROUPBY;0;REDUCE;COUNT_DISTINCT;1;c;REDUCE;QUANTILE;2;u;0.5;REDUCE;COUNT;0",
+    "@n:[100 4000];LOAD;*;SORTBY;2;@u;DESC;LIMIT;900;20",
+    "*;LOAD;1;extra;GROUPBY;1;@extra;REDUCE;COUNT;0",
+    "some1;ADDSCORES;FILTER;@__score>0;GROUPBY;0;REDUCE;SUM;1;u",
+    "*=>[KNN 9000 @v $v AS d];GROUPBY;0;REDUCE;SUM;1;d;REDUCE;SUM;1;u;PARAMS;2;v;500A;DIALECT;2"};
+
+START_TEST(aggregation_reads_one_moment)
+{
+    const char *query = aggregations[_i];
+    unsigned n_steps = 0;
+
+    for (unsigned i = 0; i < 3000; i++) { /* more expire at once than an entry reclaims */
+        say(&probe, "PEXPIRE k%u 100000", pick(DOCUMENTS));
+        say(&probe, "HSET k%u extra 1; HPEXPIRE k%u 100000 FIELDS 1 %s", 10 * i, 10 * i,
+            (const char *[]){"extra", "u", "v"}[i % 3]);
+    }
+    const uint64_t since = begin_aggregation(query);
+    char *wanted = await_view(query, 20);
+    probe.time_ms += 100000;
+    do {
+        change_documents(20);
+        say(&probe, "RENAME k%u k%u; SET k%u text; FT.INFO i", pick(DOCUMENTS), pick(DOCUMENTS), pick(DOCUMENTS));
+        ck_assert_int_ne(store_search_step(probe.store), STORE_BACKFILL_IDLE);
+        n_steps++;
+    } while (offer("FT.AGGREGATE", query, since) != STORE_QUERY_READY);
+    ck_assert_str_eq(probe.text, wanted);
+    ck_assert_uint_gt(n_steps, 3);
+    ck_assert_str_ne(end_aggregation(query, UINT64_MAX), wanted);
+    free(wanted);
+}
+END_TEST
+
+START_TEST(later_aggregation_gets_no_earlier_view)
+{
+    const uint64_t first = begin_aggregation(SUM);
+    char *before = await_view(SUM, 0);
+
+    say(&probe, "HINCRBY k1 u 1");
+    const uint64_t second = begin_aggregation(SUM);
+    char *after = await_view(SUM, 0);
+    ck_assert_str_ne(before, after);
+    ck_assert_str_eq(end_aggregation(SUM, first), before);
+    ck_assert_str_eq(end_aggregation(SUM, second), after);
+    free(before);
+    free(after);
+}
+END_TEST
+
+START_TEST(aggregation_ends_with_its_index)
+{
+    const uint64_t since = begin_aggregation(SUM);
+
+    free(await_view(SUM, 0));
+    say(&probe, "FT.DROPINDEX i DD; " CREATE "; HSET k1 u 7");
+    ck_assert_str_eq(end_aggregation(SUM, since), "*2 :1 %1 $s $7");
+}
+END_TEST
+
+START_TEST(aggregation_of_a_huge_document_runs_in_its_command)
+{
+    static const char query[] = "*;LOAD;*;LIMIT;0;0";
+
+    for (unsigned i = 0; i < 60000; i++) {
+        say(&probe, "HSET wide field%u 1", i);
+    }
+    ck_assert_str_eq(end_aggregation(query, begin_aggregation(query)), "*1 :30001");
+    ck_assert(!store_search_has_long_queries(probe.store)); /* a result would be kept */
+}
+END_TEST
+
+static bool reserve_cb(void *limit, uint64_t held, uint64_t more)
+{
+    return held + more < *(const uint64_t *)limit;
+}
+
+START_TEST(aggregation_fails_without_memory)
+{
+    static const char query[] = "*;GROUPBY;1;@c;REDUCE;TOLIST;1;t;REDUCE;SUM;1;u;SORTBY;1;@c";
+
+    say(&probe, BUDGET, STORE_SEARCH_BUDGET_US);
+    for (uint64_t limit = 8; limit < 4000000; limit += limit / 4) {
+        store_search_set_reserve(probe.store, reserve_cb, &limit);
+        ck_assert_mem_eq(end_aggregation(query, store_search_moment(probe.store)), "-OOM", 4);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("search_pending");
@@ -199,6 +342,12 @@ int main(void)
     tcase_add_test(tcase, query_starts_over_when_its_result_is_no_use);
     tcase_add_test(tcase, budget_is_larger_between_entries_but_ends_too);
     tcase_add_test(tcase, brief_query_passes_a_crowd_of_long_ones);
+    tcase_add_test(tcase, query_that_nobody_asks_for_is_dropped);
+    tcase_add_loop_test(tcase, aggregation_reads_one_moment, 0, sizeof aggregations / sizeof *aggregations);
+    tcase_add_test(tcase, later_aggregation_gets_no_earlier_view);
+    tcase_add_test(tcase, aggregation_ends_with_its_index);
+    tcase_add_test(tcase, aggregation_of_a_huge_document_runs_in_its_command);
+    tcase_add_test(tcase, aggregation_fails_without_memory);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -238,6 +238,7 @@ struct executor *executor_new(const struct executor_config *config)
     ex->timer = (struct env_timer){.data = ex, .cb = timer_cb};
     ex->timer_us = UINT64_MAX;
     queues_init(&ex->queues);
+    indexes_init(ex);
     timing_init(&ex->timing);
     exec_update_reads_wait(ex);
     exec_session_init(ex, &ex->own);

@@ -9,6 +9,7 @@
 #include "store/conversion.h"
 #include "store/once.h"
 #include "store/reply_record.h"
+#include "store/search.h"
 
 /* A write is given up when so many leaders have lost it: it may be what makes them fail. */
 #define LOSSES_MAX 5u
@@ -477,7 +478,9 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     if (s->away == 0 && list_empty(&s->link)) {
         list_push(&ex->queues.waiting, &s->link);
     }
-    ex->queues.wake_us = deadline_us < ex->queues.wake_us ? deadline_us : ex->queues.wake_us;
+    const uint64_t wake_us =
+        outcome == EXEC_QUERY_RUNS ? now_us + STORE_SEARCH_RENEWAL_MS * UINT64_C(1000) : deadline_us;
+    ex->queues.wake_us = wake_us < ex->queues.wake_us ? wake_us : ex->queues.wake_us;
     if (s->is_proxy && (awaits_shard(outcome) || outcome == EXEC_BACKLOG || outcome == EXEC_QUERY_RUNS)) {
         const uint64_t again_us = proxy_await_shard(request, now_us);
         ex->queues.wake_us = again_us < ex->queues.wake_us ? again_us : ex->queues.wake_us;

@@ -186,6 +186,7 @@ struct exec_request {
     uint64_t patience_us;   /* until when it may be parked for prefixes or users; 0: it never was */
     uint64_t expires_us;    /* with IDMP: later it is not executed, since an earlier try may be forgotten. 0: none */
     uint64_t overdue_ms;    /* a read waits for the holds that are due by this cluster time; 0: it has met none */
+    uint64_t since;         /* of a query: see store_search_prepare */
     uint32_t checksum;      /* with is_answered, at the leader: store_trial_checksum */
     uint32_t calls_counted; /* of its scripts: a trial that runs again does not count these again */
     bool has_met_backlog;   /* in its last trial (writes/reclaim.h) */

@@ -8,6 +8,7 @@
 #include "store/search/hidden.h"
 #include "store/search/part.h"
 #include "store/search/pending.h"
+#include "store/search/query/select.h"
 #include "store/search_shared.h"
 #include "store/slots/table.h"
 
@@ -178,6 +179,17 @@ static bool await_index(struct query *q)
     return search_ok(&q->error);
 }
 
+/* NULL: the query has not run ahead. */
+static struct query *take_prepared(struct store_call *call, struct search_index *index, enum pending_kind kind)
+{
+    struct store *store = call->store;
+    const bool is_ready = index->state == SEARCH_READY && search_backfill_finish(store, index);
+
+    return is_ready
+               ? pending_take(store, &(struct pending_call){index, kind, call->argv, call->argc, store->search_since})
+               : NULL;
+}
+
 static void search(struct store_call *call, bool is_alone)
 {
     struct search_index *index = call->reply != NULL ? find_index(call, is_alone) : NULL;
@@ -186,8 +198,7 @@ static void search(struct store_call *call, bool is_alone)
     if (index == NULL) {
         return;
     }
-    const bool is_ready = index->state == SEARCH_READY && search_backfill_finish(call->store, index);
-    struct query *prepared = is_ready ? pending_take(call->store, index, call->argv, call->argc) : NULL;
+    struct query *prepared = take_prepared(call, index, PENDING_SEARCH);
     if (prepared != NULL) {
         reply_rows(call, prepared, is_alone);
         pending_give_back(prepared);
@@ -244,55 +255,50 @@ void cmd_search_info_part(struct store_call *call)
 
 /* --- Aggregations ------------------------------------------------------------------------------------------------- */
 
-/* False: there is nothing more to do. Otherwise end_aggregation must follow. */
-static bool begin_aggregation(struct store_call *call, bool is_alone, struct query *q, struct reply_record *reply)
+static void send_record(struct store_call *call, struct query *q, const struct reply_record *reply)
 {
-    *q = (struct query){.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
-    part_record_init(reply);
-    return q->index != NULL;
-}
-
-static void end_aggregation(struct store_call *call, struct query *q, struct reply_record *reply)
-{
-    if (call->store->given_up) {
-        reply_record_fini(reply);
-    } else {
+    if (!call->store->given_up) {
         part_record_send(reply, &q->error, call->reply);
     }
-    query_fini(q);
 }
 
 void search_aggregate(struct store_call *call, bool is_alone)
 {
-    struct agg_pipeline pipeline;
-    struct reply_record reply;
-    struct query q;
+    struct query own = {.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
 
-    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+    if (own.index == NULL) {
         return;
     }
-    if (agg_pipeline_init(&pipeline, call->argv, call->argc, &q.error) &&
-        query_read(&q, (const void *)pipeline.query_argv.data,
-                   (unsigned)(pipeline.query_argv.len / sizeof(struct iovec))) &&
-        await_index(&q)) {
-        agg_run(&q, &pipeline, is_alone, &reply);
+    struct query *prepared = take_prepared(call, own.index, is_alone ? PENDING_AGGREGATION : PENDING_AGGREGATION_PART);
+    if (prepared != NULL) {
+        send_record(call, prepared, &prepared->aggregation->reply);
+        pending_give_back(prepared);
+        return;
     }
-    end_aggregation(call, &q, &reply);
-    agg_pipeline_fini(&pipeline);
+    if (agg_read(&own, call->argv, call->argc, is_alone) && await_index(&own)) {
+        (void)select_step(&own);
+        (void)agg_step(own.aggregation);
+    }
+    send_record(call, &own, &own.aggregation->reply);
+    agg_fini(own.aggregation);
+    query_fini(&own);
 }
 
 void search_list_tags(struct store_call *call, bool is_alone)
 {
+    struct query q = {.store = call->store, .index = call->reply != NULL ? find_index(call, is_alone) : NULL};
     struct reply_record reply;
-    struct query q;
 
-    if (!begin_aggregation(call, is_alone, &q, &reply)) {
+    if (q.index == NULL) {
         return;
     }
+    part_record_init(&reply);
     if (await_index(&q)) {
         agg_list_tags(&q, call->argv[2], is_alone, &reply);
     }
-    end_aggregation(call, &q, &reply);
+    send_record(call, &q, &reply);
+    reply_record_fini(&reply);
+    query_fini(&q);
 }
 
 void cmd_ft_aggregate(struct store_call *call)

@@ -2,7 +2,7 @@
  * the other stages. */
 #include "store/search/aggregate/aggregate.h"
 
-#include "store/search/aggregate/load.h"
+#include "store/search/aggregate/table.h"
 #include "store/search/envelope.h"
 #include "store/search_shared.h"
 
@@ -10,6 +10,7 @@
 #define PART_ITEMS 3u
 #define REPLY_TEXT_NS 40u
 #define REPLY_NUMBER_NS 200u
+#define STACK_BYTES ((size_t)256 * 1024)
 
 struct result {
     const struct agg_columns *columns;
@@ -65,6 +66,7 @@ static void write_cb(void *ctx, struct store_reply *to, int proto)
 
     envelope_open(to, proto, r->total, rows.len - first);
     for (uint32_t i = first; i < rows.len; i++) {
+        (void)agg_spend(r->table->work, REPLY_TEXT_NS);
         if (proto > 2) {
             to->ops->aggregate(to, STORE_MAP, 2);
             to->ops->status(to, "extra_attributes");
@@ -114,25 +116,6 @@ static void write_part(const struct query *q, struct agg_table *table, struct st
     }
 }
 
-void agg_run(struct query *q, struct agg_pipeline *pipeline, bool is_alone, struct reply_record *to)
-{
-    struct agg_work work = {.query = q, .error = &q->error};
-    struct agg_table table;
-
-    if (q->knn != NULL) {
-        agg_pipeline_add_knn(pipeline, q->k);
-    }
-    agg_table_init(&table, &work, pipeline, pipeline->first);
-    agg_load(pipeline, &table);
-    if (is_alone) {
-        finish(pipeline, &table, to);
-    } else {
-        write_part(q, &table, &to->reply);
-    }
-    agg_table_fini(&table);
-    agg_pool_clear(&work.scratch);
-}
-
 static uint64_t read_knn(struct part_reader *part)
 {
     part_take_array(part, PART_ITEMS);
@@ -180,6 +163,89 @@ void store_search_merge_aggregate(const struct reply_reader *parts, unsigned n, 
         agg_table_fini(&table);
     }
     part_record_send(&reply, &error, to);
+    reply_record_fini(&reply);
     agg_pipeline_fini(&pipeline);
     agg_pool_clear(&work.scratch);
+}
+
+/* --- One group's work --------------------------------------------------------------------------------------------- */
+
+bool agg_read(struct query *q, const struct iovec *argv, unsigned argc, bool is_alone)
+{
+    struct aggregation *a = q->aggregation = arena_alloc(&q->arena, sizeof *a);
+    const struct buffer *words = &a->pipeline.query_argv;
+
+    a->is_alone = is_alone;
+    a->work = (struct agg_work){.query = q, .error = &q->error};
+    part_record_init(&a->reply);
+    if (agg_pipeline_init(&a->pipeline, argv, argc, &q->error) &&
+        query_read(q, (const void *)words->data, (unsigned)(words->len / sizeof *argv)) && q->knn != NULL) {
+        agg_pipeline_add_knn(&a->pipeline, q->k);
+    }
+    q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
+    a->loader = agg_loader_new(q, &a->pipeline);
+    return search_ok(&q->error);
+}
+
+/* Only the loader reads the store. All else works on copies, so a slice may end anywhere in it. */
+static void run_cb(void *ctx)
+{
+    struct aggregation *a = ctx;
+    struct agg_table table;
+    struct agg_pool pool;
+    struct cell rows;
+
+    agg_loader_begin(a->loader);
+    agg_table_init(&table, &a->work, &a->pipeline, a->pipeline.first);
+    do {
+        rows = agg_loader_next(a->loader, &pool);
+        for (uint32_t i = 0; i < rows.len && search_ok(a->work.error); i++) {
+            agg_table_add_row(&table, rows.items[i].items);
+        }
+        agg_pool_clear(&pool);
+    } while (rows.len > 0);
+    if (a->is_alone) {
+        finish(&a->pipeline, &table, &a->reply);
+    } else {
+        write_part(a->work.query, &table, &a->reply.reply);
+    }
+    agg_table_fini(&table);
+    agg_pool_clear(&a->work.scratch);
+}
+
+/* True: it has ended. */
+static bool begin(struct aggregation *a)
+{
+    if (!a->work.query->is_sliced) {
+        run_cb(a);
+        return true;
+    }
+    a->work.coroutine = coroutine_new(STACK_BYTES);
+    if (a->work.coroutine == NULL) {
+        search_fail(a->work.error, QUERY_NO_MEMORY);
+        return true;
+    }
+    return coroutine_run(a->work.coroutine, run_cb, a);
+}
+
+bool agg_step(struct aggregation *a)
+{
+    if (!a->has_ended) {
+        a->has_ended =
+            a->work.coroutine != NULL ? coroutine_resume(a->work.coroutine) : !search_ok(a->work.error) || begin(a);
+    }
+    return a->has_ended;
+}
+
+void agg_fini(struct aggregation *a)
+{
+    if (a == NULL) {
+        return;
+    }
+    search_fail(a->work.error, QUERY_CANCELLED); /* so the last step only unwinds */
+    (void)agg_step(a);
+    coroutine_free(a->work.coroutine);
+    agg_loader_fini(a->loader);
+    reply_record_fini(&a->reply);
+    agg_pipeline_fini(&a->pipeline);
 }

@@ -1,7 +1,6 @@
 #include "store/search/aggregate/load.h"
 
-#include <stdlib.h>
-
+#include "store/keyspace/keys.h"
 #include "store/search/query/match.h"
 #include "store/search/query/select.h"
 #include "store/value/hash.h"
@@ -9,17 +8,26 @@
 #define KEY_NAME "__key"
 #define SCORE_NAME "__score"
 #define VALUE_NS 60u
+#define SLICED_ROW_NS_MAX INT64_C(5000000)
+#define BATCH_BYTES 3000u
 
 enum input { INPUT_NONE, INPUT_KEY, INPUT_SCORE, INPUT_DISTANCE, INPUT_DOCUMENT };
 
 /* The query's `columns` say where the pipeline's columns come from. */
 struct loader {
     struct query *query;
-    struct agg_work *work;
+    struct agg_work work; /* its scratch holds `rows` */
     const struct agg_pipeline *pipeline;
     enum input inputs[AGG_COLUMNS_MAX];
     bool opens_keys;
+    bool needs_pauses;
     struct json_buffer json;
+    uint64_t time_ms;
+    struct id_set unread;
+    uint32_t next;                  /* no lower id is unread */
+    const struct selected **ranked; /* a hash table by id, of a query that ranks */
+    uint32_t ranked_mask;
+    struct cell rows;
 };
 
 static enum input bind_column(struct loader *l, const struct agg_column *column, struct query_column *to)
@@ -39,7 +47,7 @@ static enum input bind_column(struct loader *l, const struct agg_column *column,
         return INPUT_DISTANCE;
     }
     if (to->field == NULL && column->origin == AGG_IMPLIED && !l->pipeline->loads_all) {
-        search_fail(l->work->error, "Property `%.*s` not loaded nor in schema", SEARCH_QUOTED(column->name));
+        search_fail(l->work.error, "Property `%.*s` not loaded nor in schema", SEARCH_QUOTED(column->name));
     }
     l->opens_keys = true;
     return to->location.identifier.iov_base != NULL ? INPUT_DOCUMENT : INPUT_NONE;
@@ -81,14 +89,14 @@ static struct cell read_value(struct loader *l, unsigned i)
     if (is_folded(l, i) && query_spend(q, 4 * text.iov_len)) {
         text = analyzer_normalize(&q->text, text, ANALYZER_FOLD);
     }
-    return cell_copy(l->work, &l->work->scratch, cell_of_text(text));
+    return cell_copy(&l->work, &l->work.scratch, cell_of_text(text));
 }
 
 /* A map in RESP3 must not have a key twice, so columns, distances and the score hide fields of the same name. */
 static void add_pair(struct loader *l, struct cell *pairs, struct iovec name, struct cell value)
 {
     const struct agg_columns *columns = &l->pipeline->columns;
-    struct agg_work *w = l->work;
+    struct agg_work *w = &l->work;
     bool is_new = agg_spend(w, VALUE_NS + columns->n * (2 + name.iov_len / 16)) && agg_columns_find(columns, name) == 0;
 
     for (uint32_t i = 0; is_new && i < pairs->len && i <= 2 * l->query->n_yields; i += 2) {
@@ -113,7 +121,7 @@ static void add_document(struct loader *l, struct cell *pairs)
     }
     for (bool more = value_at(&q->source.hash, 0, &place); more && query_spend(q, 10); more = place_next(&place)) {
         hash_field_read(&field, place.element);
-        if (field.deadline_ms > store_time_ms(q->store)) {
+        if (field.deadline_ms > l->time_ms) {
             add_pair(l, pairs, field.name, cell_of_text(field.value));
         }
     }
@@ -136,19 +144,44 @@ static struct cell read_pairs(struct loader *l, uint32_t id, double score)
     return pairs;
 }
 
-static void load_row(struct loader *l, struct agg_table *table, uint32_t id, double score)
+static const struct selected **find_ranked(const struct loader *l, uint32_t id)
+{
+    uint32_t at = (uint32_t)(id * UINT64_C(0x9e3779b97f4a7c15) >> 32);
+
+    while (l->ranked[at & l->ranked_mask] != NULL && l->ranked[at & l->ranked_mask]->id != id) {
+        at++;
+    }
+    return &l->ranked[at & l->ranked_mask];
+}
+
+/* The key may have expired since the loader began. False: the query has failed. */
+static bool open_key(struct loader *l, struct iovec name, const struct key *key)
 {
     struct query *q = l->query;
-    const struct search_record *record = q->index->content.records[id];
-    struct cell row[AGG_COLUMNS_MAX];
+    const struct table *table = database_table(q->store, 0);
 
-    if (l->opens_keys) {
-        if (!query_open(q, record)) {
-            return;
-        }
+    if (key == NULL && table->n_keys > 0) {
+        key = table_find(table, keyspace_hash(q->store, name), name.iov_base, name.iov_len);
+    }
+    if (query_open_key(q, key, l->time_ms) && !q->is_sliced) {
         search_source_allow_pauses(&q->source, q->store);
     }
-    row[AGG_POSITION] = cell_of_text(search_record_name(record));
+    return search_ok(&q->error);
+}
+
+static void read_row(struct loader *l, uint32_t id, const struct key *key)
+{
+    struct query *q = l->query;
+    const struct iovec name = search_record_name(q->index->content.records[id]);
+    const struct selected *ranked = l->ranked != NULL ? *find_ranked(l, id) : NULL;
+    const double score = ranked != NULL ? ranked->score : 0;
+    const struct cell list = cell_new_list(&l->work, &l->work.scratch, q->n_columns);
+    struct cell *row = list.items;
+
+    if (row == NULL || (l->opens_keys && !open_key(l, name, key))) {
+        return;
+    }
+    row[AGG_POSITION] = cell_copy(&l->work, &l->work.scratch, cell_of_text(name));
     row[AGG_DISTANCE] = read_distance(l, q->knn, id);
     row[AGG_PAIRS] = l->pipeline->columns.is_grouped ? (struct cell){0} : read_pairs(l, id, score);
     for (unsigned i = AGG_FIRST_NAMED; i < q->n_columns; i++) {
@@ -163,44 +196,91 @@ static void load_row(struct loader *l, struct agg_table *table, uint32_t id, dou
     if (l->opens_keys) {
         query_close(q);
     }
-    agg_table_add_row(table, row);
+    cell_append(&l->work, &l->work.scratch, &l->rows, list);
 }
 
-/* Only selected rows have scores, and only they are the nearest. */
-static void load_ranked(struct loader *l, struct agg_table *table)
+/* No slice can end inside a document, so most of the budget is withheld meanwhile. */
+void agg_loader_save(struct loader *l, uint32_t id, const struct key *key)
 {
     struct query *q = l->query;
 
-    q->limit = QUERY_ROWS_MAX;
-    const struct selection selection = select_rows(q);
-    if (q->knn == NULL && selection.total > QUERY_ROWS_MAX) {
-        search_fail(&q->error, "ERR ADDSCORES takes at most %u matches: use a narrower query", QUERY_ROWS_MAX);
+    if (!id_set_has(&l->unread, id) || !search_ok(&q->error)) {
+        return;
     }
-    for (uint32_t i = 0; i < selection.n && query_spend(q, QUERY_RECORD_NS); i++) {
-        load_row(l, table, selection.rows[i].id, selection.rows[i].score);
-    }
-    free(selection.rows);
+    const int64_t withheld_ns = q->is_sliced && q->budget_ns > SLICED_ROW_NS_MAX ? q->budget_ns - SLICED_ROW_NS_MAX : 0;
+    (void)id_set_put(&l->unread, id, false);
+    q->budget_ns -= withheld_ns;
+    read_row(l, id, key);
+    l->needs_pauses = withheld_ns > 0 && q->budget_ns < 0;
+    q->budget_ns += withheld_ns;
 }
 
-void agg_load(const struct agg_pipeline *pipeline, struct agg_table *table)
+struct cell agg_loader_next(struct loader *l, struct agg_pool *pool)
 {
-    struct query *q = table->work->query;
-    struct loader l = {.query = q, .work = table->work, .pipeline = pipeline, .opens_keys = pipeline->loads_all};
+    while (l->next != ID_NONE && l->work.scratch.bytes < BATCH_BYTES &&
+           (l->rows.len > 0 ? query_goes_on(l->query) : search_ok(&l->query->error))) {
+        l->next = id_set_next(&l->unread, l->next);
+        agg_loader_save(l, l->next, NULL);
+    }
+    const struct cell rows = l->rows;
+    *pool = l->work.scratch;
+    l->rows = (struct cell){0};
+    l->work.scratch = (struct agg_pool){0};
+    return rows;
+}
 
-    q->budget_ns = QUERY_REPLY_BUDGETS * query_budget_ns(q->store);
+bool agg_loader_needs_pauses(const struct loader *l)
+{
+    return l->needs_pauses;
+}
+
+/* Only selected rows have scores, and only they are the nearest. The stage of KNN drops those beyond its count. */
+static void take_ranked(struct loader *l)
+{
+    struct query *q = l->query;
+    const struct selection selection = select_unsorted_rows(q);
+
+    if (q->knn == NULL && selection.total > QUERY_ROWS_MAX) {
+        search_fail(&q->error, "ERR ADDSCORES takes at most %u matches: use a narrower query", QUERY_ROWS_MAX);
+        return;
+    }
+    l->ranked_mask = UINT32_MAX >> __builtin_clz(2 * selection.n + 1);
+    l->ranked = arena_alloc(&q->arena, (l->ranked_mask + (size_t)1) * sizeof *l->ranked);
+    for (uint32_t i = 0; i < selection.n; i++) {
+        (void)id_set_put(&l->unread, selection.rows[i].id, true);
+        *find_ranked(l, selection.rows[i].id) = &selection.rows[i];
+    }
+}
+
+void agg_loader_begin(struct loader *l)
+{
+    l->time_ms = store_time_ms(l->query->store);
+    if (l->query->lists_matches) {
+        l->unread = select_take_matches(l->query);
+    } else {
+        take_ranked(l);
+    }
+}
+
+struct loader *agg_loader_new(struct query *q, const struct agg_pipeline *pipeline)
+{
+    struct loader *l = arena_alloc(&q->arena, sizeof *l);
+
+    *l = (struct loader){
+        .query = q, .work = {.query = q, .error = &q->error}, .pipeline = pipeline, .opens_keys = pipeline->loads_all};
+    q->lists_matches = q->knn == NULL && !q->has_scores;
+    q->limit = q->lists_matches ? 0 : QUERY_ROWS_MAX;
     q->n_columns = pipeline->columns.n;
     q->columns = arena_alloc(&q->arena, q->n_columns * sizeof *q->columns);
-    for (unsigned i = AGG_FIRST_NAMED; i < q->n_columns; i++) {
-        l.inputs[i] = bind_column(&l, &pipeline->columns.at[i], &q->columns[i]);
+    for (unsigned i = AGG_FIRST_NAMED; i < q->n_columns && search_ok(&q->error); i++) {
+        l->inputs[i] = bind_column(l, &pipeline->columns.at[i], &q->columns[i]);
     }
-    if (q->knn != NULL || q->has_scores) {
-        load_ranked(&l, table);
-    } else {
-        const struct id_set *matches = select_matches(q);
-        for (uint32_t id = id_set_next(matches, 0); id != ID_NONE && query_spend(q, QUERY_RECORD_NS);
-             id = id_set_next(matches, id + 1)) {
-            load_row(&l, table, id, 0);
-        }
-    }
-    json_buffer_fini(&l.json);
+    return l;
+}
+
+void agg_loader_fini(struct loader *l)
+{
+    agg_pool_clear(&l->work.scratch);
+    id_set_fini(&l->unread);
+    json_buffer_fini(&l->json);
 }

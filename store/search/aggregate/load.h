@@ -1,10 +1,22 @@
-/* Inside store/search/: reads the documents that match a query as the rows of an aggregation. */
+/* Inside store/search/: reads the documents that match a query as the rows of an aggregation, all as of one moment.
+ * Rows are copies, so the store may change between calls. The loader lives in the query's memory. */
 #ifndef LOCKSTEP_STORE_SEARCH_AGGREGATE_LOAD_H
 #define LOCKSTEP_STORE_SEARCH_AGGREGATE_LOAD_H
 
-#include "store/search/aggregate/table.h"
+#include "store/search/aggregate/pipeline.h"
 
-/* Runs the query of the table's work, and adds a row for each match, in any order. May pause. */
-void agg_load(const struct agg_pipeline *pipeline, struct agg_table *table);
+struct loader;
+
+/* Before the query's first select_step. A failure is the query's. */
+struct loader *agg_loader_new(struct query *query, const struct agg_pipeline *pipeline);
+/* The query has found the present matches. This is the moment. */
+void agg_loader_begin(struct loader *loader);
+/* From then on, before a document or its record changes: reads its row, if that is still to do. `key` may be NULL. */
+void agg_loader_save(struct loader *loader, uint32_t id, const struct key *key);
+/* Gives a list of some rows, in any order, and the pool that holds them. Empty: there are no more. */
+struct cell agg_loader_next(struct loader *loader, struct agg_pool *pool);
+/* True if a sliced query has failed only because one document takes too long to read without a pause. */
+bool agg_loader_needs_pauses(const struct loader *loader);
+void agg_loader_fini(struct loader *loader);
 
 #endif

@@ -2,6 +2,7 @@
 #ifndef LOCKSTEP_STORE_SEARCH_AGGREGATE_WORK_H
 #define LOCKSTEP_STORE_SEARCH_AGGREGATE_WORK_H
 
+#include "store/coroutine.h"
 #include "store/search/query/query.h"
 
 /* All zero: empty. */
@@ -12,6 +13,7 @@ struct agg_pool {
 
 struct agg_work {
     struct query *query; /* has the budget, and may pause. NULL: `budget_ns` is what is left, and nothing pauses */
+    struct coroutine *coroutine; /* pauses at the end of each of the query's slices. NULL: none */
     int64_t budget_ns;
     struct search_error *error;
     struct agg_pool scratch; /* for one row */

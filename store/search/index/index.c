@@ -84,6 +84,22 @@ void search_index_unwatch(struct search_index *index, struct search_watch *watch
     id_set_fini(&watch->changed);
 }
 
+void search_index_announce(struct search_index *index, struct iovec name, const struct key *key)
+{
+    uint32_t id = ID_NONE;
+
+    for (struct search_watch *watch = index->watches; watch != NULL; watch = watch->next) {
+        if (watch->will_change == NULL || watch->is_cleared) {
+            continue;
+        }
+        if (id == ID_NONE &&
+            !(search_definition_covers(&index->definition, name) && search_index_find(index, name, &id))) {
+            return;
+        }
+        watch->will_change(watch, id, key);
+    }
+}
+
 /* --- Ids ---------------------------------------------------------------------------------------------------------- */
 
 static void grow_arrays(struct search_index *index)

@@ -48,6 +48,8 @@ struct search_watch {
     struct id_set changed;
     uint32_t n_changes;
     bool is_cleared;
+    /* See search_index_announce. The watcher may set it at any time. */
+    void (*will_change)(struct search_watch *watch, uint32_t id, const struct key *key);
     struct search_watch *next; /* private */
 };
 
@@ -91,6 +93,8 @@ void search_index_sweep(struct search_index *index, uint64_t work);
 /* Borrows the watch until search_index_unwatch. */
 void search_index_watch(struct search_index *index, struct search_watch *watch);
 void search_index_unwatch(struct search_index *index, struct search_watch *watch);
+/* Tells the watchers that this key, or its record, is about to change. `key` NULL: they have to look it up. */
+void search_index_announce(struct search_index *index, struct iovec name, const struct key *key);
 /* The index covers this name. */
 bool search_index_find(const struct search_index *index, struct iovec name, uint32_t *id);
 /* A record that expiry may have outdated by this time. NULL: there is none. */

@@ -27,16 +27,19 @@ void query_interrupt(struct query *q)
     }
     q->index->n_readers++;
     if (!pause_ask(q->store)) {
-        search_fail(&q->error, "ERR the query was cancelled");
+        search_fail(&q->error, QUERY_CANCELLED);
     }
     q->index->n_readers--;
 }
 
 bool query_open(struct query *q, const struct search_record *record)
 {
-    const struct key *key = keyspace_find_in(q->store, 0, search_record_name(record));
-    if (key == NULL || key_type(key) != q->index->definition.type ||
-        !search_source_open(&q->source, key, q->store->time_ms)) {
+    return query_open_key(q, keyspace_find_in(q->store, 0, search_record_name(record)), q->store->time_ms);
+}
+
+bool query_open_key(struct query *q, const struct key *key, uint64_t time_ms)
+{
+    if (key == NULL || key_type(key) != q->index->definition.type || !search_source_open(&q->source, key, time_ms)) {
         search_fail(&q->error, "ERR this node's index is corrupt, and will be rebuilt: ask another node");
     }
     return query_spend(q, OPEN_NS);

@@ -21,6 +21,7 @@
 /* The least that it costs to take a candidate, and to check it against the clauses. */
 #define QUERY_RECORD_NS 30u
 #define QUERY_CLAUSE_NS 15u
+#define QUERY_CANCELLED "ERR the query was cancelled"
 #define QUERY_NO_MEMORY "OOM not enough memory for this query"
 
 enum clause_kind {
@@ -126,7 +127,7 @@ struct query {
     unsigned n_columns;
     struct clause *filter; /* of FILTER and GEOFILTER; it becomes part of the tree */
     bool ignores_length;   /* of documents, in scores */
-    bool lists_matches;    /* see select_matches */
+    bool lists_matches;    /* select_take_matches will be called */
     /* The query string */
     struct clause *root;
     struct clause *knn; /* NULL: none. Not in the tree */
@@ -136,7 +137,8 @@ struct query {
     struct query_column yields[QUERY_YIELDS_MAX]; /* distances that have names */
     unsigned n_yields;
     struct query_plan plan;
-    struct selector *selector; /* of select.c */
+    struct selector *selector;       /* of select.c */
+    struct aggregation *aggregation; /* NULL: the command is not FT.AGGREGATE */
     /* Scratch */
     struct buffer results; /* pointers to struct window_result */
     struct arena arena;
@@ -177,6 +179,8 @@ static inline bool query_goes_on(const struct query *q)
 
 /* Opens `source` on the key of a record. False: the query has failed. */
 bool query_open(struct query *query, const struct search_record *record);
+/* The same for a key as it was at this time. NULL fails. */
+bool query_open_key(struct query *query, const struct key *key, uint64_t time_ms);
 /* Accounts for what was read since then, and fails the query if a path did. */
 void query_close(struct query *query);
 

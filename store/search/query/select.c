@@ -343,12 +343,18 @@ struct selection select_rows(struct query *q)
                                                          : rows_wanted(q)};
 }
 
-const struct id_set *select_matches(struct query *q)
+struct id_set select_take_matches(struct query *q)
 {
-    q->limit = 0;
-    q->lists_matches = true;
-    (void)select_step(q);
-    return &q->selector->matches;
+    const struct id_set matches = q->selector->matches;
+
+    assert(q->lists_matches);
+    q->selector->matches = (struct id_set){0};
+    return matches;
+}
+
+struct selection select_unsorted_rows(const struct query *q)
+{
+    return (struct selection){q->selector->total, q->selector->best.rows, q->selector->best.n};
 }
 
 void select_fini(struct query *q)

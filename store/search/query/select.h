@@ -13,8 +13,10 @@ struct selection {
 
 /* Does all work that is left. Gives `rows`, also after a failure: free(). */
 struct selection select_rows(struct query *query);
-/* Instead of that, for a query without KNN: all its matches, which borrow from it. */
-const struct id_set *select_matches(struct query *query);
+/* Instead of that, when no work is left. Gives all matches of a query without KNN: id_set_fini. */
+struct id_set select_take_matches(struct query *query);
+/* Likewise lends the selected rows, in any order and perhaps with some more. */
+struct selection select_unsorted_rows(const struct query *query);
 /* A document's key for the query's SORTBY. Its text is borrowed until the query's scratch is used again. */
 struct order_key select_sort_key(struct query *query, uint32_t id);
 

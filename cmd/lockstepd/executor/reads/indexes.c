@@ -1,33 +1,52 @@
 #include "cmd/lockstepd/executor/reads/indexes.h"
 
 #include "cmd/lockstepd/executor/internal.h"
-#include "store/search.h"
+
+static bool reserve_cb(void *account, uint64_t held, uint64_t more)
+{
+    return account_reserve(account, held, more);
+}
+
+void indexes_init(struct executor *ex)
+{
+    store_search_set_reserve(ex->config.store, reserve_cb, ex->config.account);
+}
 
 /* The queries of a transaction don't run ahead: the results of all of them might never be there at once. */
-enum exec_outcome indexes_check(struct executor *ex, const struct store_request *in)
+enum store_readiness indexes_check(struct executor *ex, const struct store_request *in, uint64_t since)
 {
+    enum store_readiness readiness = STORE_QUERY_READY;
+
     if (ex->work.kind == WORK_ENTRY || !store_has_indexes(ex->config.store)) {
-        return EXEC_UNDECIDED;
+        return readiness;
     }
-    for (unsigned i = 0; i < store_request_count(in); i++) {
+    for (unsigned i = 0; i < store_request_count(in) && readiness == STORE_QUERY_READY; i++) {
         const struct store_request one = store_request_at(in, i);
-        const enum store_readiness readiness = one.command != NULL && one.argc > 1
-                                                   ? store_search_prepare(ex->config.store, &one, in->command != NULL)
-                                                   : STORE_QUERY_READY;
-        if (readiness != STORE_QUERY_READY) {
-            ex->reads.await_index = true;
-            executor_turn_again(ex);
-            return readiness == STORE_QUERY_RUNS ? EXEC_QUERY_RUNS : EXEC_INDEX_LAGS;
+        if (one.command != NULL && one.argc > 1) {
+            readiness = store_search_prepare(ex->config.store, &one, in->command != NULL, since);
         }
     }
-    return EXEC_UNDECIDED;
+    if (indexes_obstacle(readiness) != EXEC_UNDECIDED) {
+        ex->reads.await_index = true;
+        executor_turn_again(ex);
+    }
+    return readiness;
 }
 
 enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_request *read,
                                        const struct store_request *in)
 {
-    return read->outcome == EXEC_QUERY_RUNS || read->outcome == EXEC_INDEX_LAGS ? indexes_judge(ex, in)
-                                                                                : EXEC_UNDECIDED;
+    return read->outcome == EXEC_QUERY_RUNS || read->outcome == EXEC_INDEX_LAGS
+               ? indexes_obstacle(indexes_prepare(ex, in, read->since))
+               : EXEC_UNDECIDED;
+}
+
+enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in)
+{
+    const uint64_t now = store_search_moment(ex->config.store);
+
+    read->since = read->since == 0 || read->since > now ? now : read->since;
+    return indexes_obstacle(indexes_check(ex, in, read->since));
 }
 
 /* A long query must not ride on a later write: inside the entry it could not start over. And writes must not take the
@@ -47,7 +66,9 @@ enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec
         ex->route.wakes_each_turn = true;
         return EXEC_INDEX_LAGS;
     }
-    return indexes_judge(ex, in);
+    const enum store_readiness readiness = indexes_prepare(ex, in, request->since);
+    s->has_long_query |= readiness == STORE_QUERY_IS_EARLY;
+    return indexes_obstacle(readiness);
 }
 
 void indexes_turn(struct executor *ex)

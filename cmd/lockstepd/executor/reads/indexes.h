@@ -4,15 +4,31 @@
 
 #include "cmd/lockstepd/executor/request.h"
 #include "store/command.h"
+#include "store/search.h"
 
-enum exec_outcome indexes_check(struct executor *ex, const struct store_request *in);
+void indexes_init(struct executor *ex);
 
-/* Why a query of the request should be parked, or EXEC_UNDECIDED. While an entry is applied nobody can tell,
- * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
-static inline enum exec_outcome indexes_judge(struct executor *ex, const struct store_request *in)
+static inline bool indexes_concern(const struct store_request *in)
 {
-    return in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0 ? indexes_check(ex, in)
-                                                                                   : EXEC_UNDECIDED;
+    return in->command == NULL || (in->command->categories & CATEGORY_SEARCH) != 0;
+}
+
+/* For indexes_prepare. */
+enum store_readiness indexes_check(struct executor *ex, const struct store_request *in, uint64_t since);
+
+/* store_search_prepare for each query of the request. While an entry is applied nobody can tell whether it is ready,
+ * and a query that runs inside an entry has to finish the backfill, which holds up all writes. */
+static inline enum store_readiness indexes_prepare(struct executor *ex, const struct store_request *in, uint64_t since)
+{
+    return indexes_concern(in) ? indexes_check(ex, in, since) : STORE_QUERY_READY;
+}
+
+/* Why the request should be parked, or EXEC_UNDECIDED. An early one goes on to indexes_judge_answer. */
+static inline enum exec_outcome indexes_obstacle(enum store_readiness readiness)
+{
+    return readiness == STORE_QUERY_RUNS   ? EXEC_QUERY_RUNS
+           : readiness == STORE_QUERY_LAGS ? EXEC_INDEX_LAGS
+                                           : EXEC_UNDECIDED;
 }
 
 /* For a read that is routed again. Handing it to this node's copy too early would park and release it without end. */
@@ -21,6 +37,8 @@ enum exec_outcome indexes_judge_parked(struct executor *ex, const struct exec_re
 /* Before a request can get into an entry, or ride on one. */
 enum exec_outcome indexes_judge_at_leader(struct executor *ex, const struct exec_request *request,
                                           const struct store_request *in);
+/* The read concerns indexes, and could be executed now. Sets its `since`. */
+enum exec_outcome indexes_judge_answer(struct executor *ex, struct exec_request *read, const struct store_request *in);
 
 /* Once in each loop iteration. */
 void indexes_turn(struct executor *ex);

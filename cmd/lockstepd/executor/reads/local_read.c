@@ -136,7 +136,7 @@ static inline bool answer_now(struct executor *ex, struct exec_session *s, const
     unsigned slot = STORE_NO_SLOT;
 
     if (!list_empty(&s->queue) || ex->reads_wait || (judges && !is_here(ex, s, &in, &slot)) ||
-        judge(ex, &read) != NOW || indexes_judge(ex, &in) != EXEC_UNDECIDED ||
+        judge(ex, &read) != NOW || indexes_prepare(ex, &in, 0) != STORE_QUERY_READY ||
         !read_execute(ex, s, &in, reply, is_look)) {
         return false;
     }
@@ -203,7 +203,7 @@ bool local_read_submit(struct executor *ex, struct exec_request *request, const 
     if (verdict == NO || !exec_keep_record(request, in)) {
         return false;
     }
-    ++*read.counter;
+    *read.counter += request->since == 0; /* a long query comes again */
     if (verdict == REFUSE) {
         queue_refuse(request, ERROR_TOO_STALE);
         return true;

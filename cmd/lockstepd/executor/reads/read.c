@@ -301,7 +301,7 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
         queue_refuse(request, ERROR_TOO_STALE);
         return;
     }
-    enum exec_outcome obstacle = indexes_judge(ex, in);
+    enum exec_outcome obstacle = indexes_concern(in) ? indexes_judge_answer(ex, request, in) : EXEC_UNDECIDED;
     if (obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed) {
         obstacle = reclaims_judge_answer(ex, request, in);
     }
@@ -316,7 +316,9 @@ void read_answer_now(struct executor *ex, struct exec_request *request)
     struct store_reply *reply = queue_reply(request);
     ex->work.request = request;
     ex->work.shed.sink = reply;
+    store_search_set_since(ex->config.store, request->since);
     (void)read_execute(ex, request->session, in, reply, request->is_look); /* if given up, nobody takes the rest */
+    store_search_set_since(ex->config.store, 0);
     shed_end(ex, &ex->work.shed, request);
     ex->work.request = NULL;
     queue_answered(request, EXEC_EXECUTED);

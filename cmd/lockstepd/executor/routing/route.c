@@ -278,7 +278,8 @@ static void route_one(struct executor *ex, struct exec_request *request, const s
                route_awaits_log(ex)) {
         obstacle = EXEC_NOT_READY; /* proxy_judge has asked, too */
     } else if (obstacle == EXEC_UNDECIDED && leader == ex->config.id) {
-        obstacle = ex->reads.has_indexes ? indexes_judge_at_leader(ex, request, in) : indexes_judge(ex, in);
+        obstacle = ex->reads.has_indexes ? indexes_judge_at_leader(ex, request, in)
+                                         : indexes_obstacle(indexes_prepare(ex, in, request->since));
         obstacle = obstacle == EXEC_UNDECIDED && ex->reclaims.is_needed ? reclaims_judge(ex, request, in) : obstacle;
     }
     if (obstacle != EXEC_UNDECIDED) {

@@ -2,10 +2,10 @@
 
 #include <assert.h>
 
-#include "cmd/lockstepd/util/coroutine.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/work/pause.h"
 #include "cmd/lockstepd/executor/writes/apply.h"
+#include "store/coroutine.h"
 
 #define TURN_US_DEFAULT 5000u
 
@@ -198,7 +198,7 @@ bool work_init(struct executor *ex)
     const struct store_pause pause = {.ask = ask_cb, .ctx = ex};
 
     w->turn_us = TURN_US_DEFAULT;
-    w->coroutine = coroutine_new();
+    w->coroutine = coroutine_new(COROUTINE_COMMAND_BYTES);
     store_set_pause(ex->config.store, &pause);
     return w->coroutine != NULL;
 }

@@ -3,11 +3,11 @@
 #include <assert.h>
 #include <string.h>
 
-#include "cmd/lockstepd/util/coroutine.h"
 #include "cmd/lockstepd/executor/internal.h"
 #include "cmd/lockstepd/executor/transactions/state.h"
 #include "store/address_space.h"
 #include "store/arg.h"
+#include "store/coroutine.h"
 #include "store/cross_admission.h"
 #include "store/parts.h"
 
@@ -592,7 +592,7 @@ bool scripts_init(struct executor *ex)
     if (s->engine != NULL) {
         store_scripts_set_admission(s->engine, &admission_across);
     }
-    s->coroutine = coroutine_new();
+    s->coroutine = coroutine_new(COROUTINE_COMMAND_BYTES);
     return s->engine != NULL && s->coroutine != NULL;
 }
 

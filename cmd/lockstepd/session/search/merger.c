@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/lockstepd/util/account.h"
 #include "store/search_shared.h"
 
 struct merger {
@@ -10,6 +11,7 @@ struct merger {
     struct sessions *owner;
     struct merger *next; /* in the owner's queue, whose first one runs */
     struct wait *wait;   /* NULL: closed while it runs */
+    size_t bytes;        /* of the parts */
     bool is_aggregation;
     struct reply_record reply;
     struct iovec *argv;
@@ -70,10 +72,16 @@ static void done_cb(uv_work_t *work, int status)
 
 struct merger *merger_start(struct wait *wait, const struct reply_reader *parts, unsigned n, bool is_aggregation)
 {
-    size_t bytes = n * sizeof *parts;
+    size_t bytes = n * sizeof *parts, held = 0;
 
     for (unsigned i = 0; i < n; i++) {
         bytes += parts[i].left;
+    }
+    for (const struct merger *queued = wait->session->owner->mergers; queued != NULL; queued = queued->next) {
+        held += queued->bytes;
+    }
+    if (!account_reserve(wait->session->owner->config->account, held, bytes)) {
+        return NULL;
     }
     struct iovec *argv = args_copy(wait->argv, wait->argc);
     struct merger *m = argv != NULL ? malloc(sizeof *m + bytes) : NULL;
@@ -83,6 +91,7 @@ struct merger *merger_start(struct wait *wait, const struct reply_reader *parts,
     }
     *m = (struct merger){.owner = wait->session->owner,
                          .wait = wait,
+                         .bytes = bytes,
                          .is_aggregation = is_aggregation,
                          .argv = argv,
                          .argc = wait->argc,

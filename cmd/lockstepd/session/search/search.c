@@ -74,6 +74,17 @@ static bool all_have_level(const struct sessions *owner, unsigned level)
     return have;
 }
 
+static bool knows_all_levels(const struct sessions *owner)
+{
+    bool knows = true;
+
+    for (unsigned i = 0; knows && owner->is_sharded && i < STORE_SHARDS_MAX; i++) {
+        const struct shard *shard = shards_get(owner->shards, i);
+        knows = shard == NULL || shard->level != 0 || i == shards_own(owner->shards);
+    }
+    return knows;
+}
+
 static bool deletes_documents(const struct search *x)
 {
     return x->wait.argc > 2 && arg_is(x->wait.argv[2], "dd");
@@ -206,15 +217,17 @@ static bool overlaps_merge_prefix(struct node *node, struct iovec prefix)
     return false;
 }
 
-/* Takes the index. NULL stands for none, which the catalog reports by itself. False: the command has ended. */
+/* Takes the index. NULL stands for none, which the catalog reports by itself. False: the command has ended,
+ * or will begin again. */
 static bool admit(struct search *x, struct store_index *index)
 {
     struct wait *wait = &x->wait;
     const bool uses_keys = !is_command(x, "ft.dropindex") || deletes_documents(x);
+    const bool needs_new_level = x->stage == CHECKING || (index != NULL && is_command(x, "ft.create") &&
+                                                          !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS));
     const char *error = NULL;
 
-    if (index != NULL && is_command(x, "ft.create") && !all_have_level(owner_of(x), STORE_LEVEL_DOCUMENTS + 1) &&
-        !store_index_fits_level(index, STORE_LEVEL_DOCUMENTS)) {
+    if (needs_new_level && !all_have_level(owner_of(x), STORE_LEVEL_ALIASES)) {
         error = ERROR_NOT_YET; /* some group could not take its copy */
     }
     for (unsigned i = 0; index != NULL && i < index->n_prefixes && error == NULL; i++) {
@@ -226,6 +239,9 @@ static bool admit(struct search *x, struct store_index *index)
     store_index_free(index);
     if (error != NULL) {
         end(x, error);
+    } else if (needs_new_level && !knows_all_levels(owner_of(x))) {
+        error = ERROR_SHARD_LEVEL_UNKNOWN;
+        retry(x, error);
     }
     return error == NULL;
 }

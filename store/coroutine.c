@@ -3,7 +3,7 @@
  * longjmp only goes to callers, so that check is switched off here. Sanitizers and valgrind have to be told of each
  * stack. */
 #undef _FORTIFY_SOURCE
-#include "cmd/lockstepd/util/coroutine.h"
+#include "store/coroutine.h"
 
 #include <assert.h>
 #include <setjmp.h>
@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <ucontext.h>
-#include <unistd.h>
 
 #if defined(__SANITIZE_ADDRESS__)
 #include <sanitizer/common_interface_defs.h>
@@ -26,9 +25,7 @@
 #define VALGRIND_STACK_DEREGISTER(id) ((void)(id))
 #endif
 
-/* Room for everything that answering a client may call, and for scripts: Lua nests 200 calls of C functions, of which
- * each may have a buffer of 8 KiB and more. Memory is taken only as far as the stack is used. */
-#define STACK_BYTES ((size_t)8 * 1024 * 1024)
+#define GUARD_BYTES ((size_t)64 * 1024) /* a multiple of every page size */
 
 /* One of the two stacks, while it does not run. */
 struct side {
@@ -44,7 +41,7 @@ struct coroutine {
     void *ctx;
     bool running;
     uint8_t *stack; /* below it is a page that can't be touched */
-    size_t guard_bytes;
+    size_t stack_bytes;
     unsigned valgrind_id;
 };
 
@@ -105,8 +102,8 @@ static void stack_begin(struct coroutine *c)
     ucontext_t context;
 
     (void)getcontext(&context);
-    context.uc_stack.ss_sp = c->stack + c->guard_bytes;
-    context.uc_stack.ss_size = STACK_BYTES;
+    context.uc_stack.ss_sp = c->stack + GUARD_BYTES;
+    context.uc_stack.ss_size = c->stack_bytes;
     context.uc_link = NULL;
     makecontext(&context, (void (*)(void))stack_main, 2, (unsigned)(address >> 32), (unsigned)address);
     leave(&c->inside, &fake_stack);
@@ -118,25 +115,25 @@ static void stack_begin(struct coroutine *c)
 
 /* --- Interface ---------------------------------------------------------------------------------------------------- */
 
-struct coroutine *coroutine_new(void)
+struct coroutine *coroutine_new(size_t stack_bytes)
 {
     struct coroutine *c = calloc(1, sizeof *c);
 
     if (c == NULL) {
         return NULL;
     }
-    c->guard_bytes = (size_t)sysconf(_SC_PAGESIZE);
-    c->stack = mmap(NULL, c->guard_bytes + STACK_BYTES, PROT_READ | PROT_WRITE,
+    c->stack_bytes = stack_bytes;
+    c->stack = mmap(NULL, GUARD_BYTES + c->stack_bytes, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (c->stack == MAP_FAILED) {
         free(c);
         return NULL;
     }
-    (void)mprotect(c->stack, c->guard_bytes, PROT_NONE);
-    (void)madvise(c->stack, c->guard_bytes + STACK_BYTES, MADV_NOHUGEPAGE); /* most of it is never used */
-    c->inside.bottom = c->stack + c->guard_bytes;
-    c->inside.bytes = STACK_BYTES;
-    c->valgrind_id = VALGRIND_STACK_REGISTER(c->inside.bottom, c->stack + c->guard_bytes + STACK_BYTES);
+    (void)mprotect(c->stack, GUARD_BYTES, PROT_NONE);
+    (void)madvise(c->stack, GUARD_BYTES + c->stack_bytes, MADV_NOHUGEPAGE); /* most of it is never used */
+    c->inside.bottom = c->stack + GUARD_BYTES;
+    c->inside.bytes = c->stack_bytes;
+    c->valgrind_id = VALGRIND_STACK_REGISTER(c->inside.bottom, c->stack + GUARD_BYTES + c->stack_bytes);
 #if defined(__SANITIZE_THREAD__)
     c->outside.fiber = __tsan_get_current_fiber();
     c->inside.fiber = __tsan_create_fiber(0);
@@ -155,7 +152,7 @@ void coroutine_free(struct coroutine *c)
     __tsan_destroy_fiber(c->inside.fiber);
 #endif
     VALGRIND_STACK_DEREGISTER(c->valgrind_id);
-    (void)munmap(c->stack, c->guard_bytes + STACK_BYTES);
+    (void)munmap(c->stack, GUARD_BYTES + c->stack_bytes);
     free(c);
 }
 
@@ -172,6 +169,9 @@ bool coroutine_resume(struct coroutine *c)
     assert(c->function != NULL);
     assert(!c->running);
     c->running = true;
+#if defined(__SANITIZE_THREAD__)
+    c->outside.fiber = __tsan_get_current_fiber(); /* it may be another coroutine's */
+#endif
     switch_over(&c->outside, &c->inside);
     c->running = false;
     return c->function == NULL;
