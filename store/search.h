@@ -65,14 +65,14 @@ enum store_readiness {
     STORE_QUERY_READY,   /* or the read is no query */
     STORE_QUERY_LAGS,    /* its index is not up to date, even after one more step of backfill */
     STORE_QUERY_RUNS,    /* it takes long, and runs ahead in store_search_step. Its budget ends that at last */
-    STORE_QUERY_IS_EARLY /* a long aggregation, which runs ahead only once it has a `since` */
+    STORE_QUERY_IS_EARLY /* an aggregation, which begins only once it has a `since` */
 };
 /* A query that runs ahead is dropped unless it is prepared again about so often. */
 #define STORE_SEARCH_RENEWAL_MS 200u
 /* Executing a query that is not ready holds up writes, and may exceed the budget. Allowed when store_read is.
  *
  * An aggregation reads a *view*: the documents as of one moment. `since` is the earliest moment that the read accepts,
- * which is the first at which it could have been executed. 0: only the present one. */
+ * which is the first at which it could have been executed. 0: not known yet. */
 enum store_readiness store_search_prepare(struct store *store, const struct store_request *read, bool may_run_ahead,
                                           uint64_t since);
 /* The present moment. It is above 0, and grows whenever the store's content or time changes. */

@@ -11,6 +11,7 @@ struct search_catalog {
     unsigned n;
     uint64_t next_built, next_verified, next_pending;
     struct pending *pending; /* the newest first */
+    unsigned n_begun;        /* long queries, since the last pending_step */
     uint64_t idle_steps;     /* that the verification skips, after a large document */
     struct search_error warning, taken_warning;
 };

@@ -13,7 +13,9 @@
 
 #define RUNNING_MAX 16u
 #define RESULTS_MAX 64u
-#define QUEUED_MAX 1024u /* further queries run inside their commands */
+/* Beyond these, requests wait without a query. */
+#define QUEUED_MAX 1024u
+#define BEGUN_PER_STEP_MAX 4u
 #define UPDATES_PER_SLICE 16u
 #define SLICES_MAX 8u
 #define ARGUMENT_BYTES_MAX ((size_t)128 * 1024)
@@ -22,8 +24,8 @@
 #define REVISIONS_MAX 4u
 /* Rows beyond the wanted ones, which take the place of those that change. */
 #define SPARE_ROWS 32u
-#define TICKS_UNTAKEN (5 * STORE_SEARCH_RENEWAL_MS / 100)
-#define TICKS_TAKEN 2u /* equal requests that have waited with the first one come meanwhile */
+#define TICKS_UNTAKEN 40u /* a request does not renew its query while it waits for a leader or a lock */
+#define TICKS_TAKEN 2u    /* equal requests that have waited with the first one come meanwhile */
 #define NO_VIEW UINT64_MAX
 
 /* A query that ends in its first slice is BRIEF: after any change it is cheaper to run again. One that is QUEUED
@@ -229,23 +231,31 @@ static bool admit(struct search_catalog *catalog)
     if (n[BRIEF] + n[READY] >= RESULTS_MAX && stalest != NULL) {
         drop(catalog, stalest);
     }
-    if (is_long && n[QUEUED] == QUEUED_MAX) {
-        drop(catalog, newest);
-        return true;
-    }
+    catalog->n_begun += is_long;
     if (is_long && n[RUNNING] + n[QUEUED] >= RUNNING_MAX) {
         end_query(newest);
     }
     return !is_long;
 }
 
+static bool is_crowded(const struct search_catalog *catalog)
+{
+    unsigned n = 0;
+
+    for (const struct pending *p = catalog->pending; p != NULL; p = p->next) {
+        n += p->state == QUEUED;
+    }
+    return n >= QUEUED_MAX;
+}
+
 enum store_readiness pending_prepare(struct store *store, const struct pending_call *call)
 {
     struct search_catalog *catalog = store->search;
-    const enum store_readiness unready =
-        call->kind != PENDING_SEARCH && call->since == 0 ? STORE_QUERY_IS_EARLY : STORE_QUERY_RUNS;
-    struct pending *p = find(store, call);
 
+    if (call->kind != PENDING_SEARCH && call->since == 0) {
+        return STORE_QUERY_IS_EARLY;
+    }
+    struct pending *p = find(store, call);
     if (p != NULL && p->state == READY && p->view == NO_VIEW && is_valid(p) &&
         !select_can_revise(&p->query, &p->watch.changed)) {
         start_over(p);
@@ -255,7 +265,10 @@ enum store_readiness pending_prepare(struct store *store, const struct pending_c
     }
     if (p != NULL && (p->state == QUEUED || p->state == RUNNING)) {
         p->ticks_left = TICKS_UNTAKEN; /* its client still waits */
-        return unready;
+        return STORE_QUERY_RUNS;
+    }
+    if (p == NULL && (catalog->n_begun >= BEGUN_PER_STEP_MAX || is_crowded(catalog))) {
+        return STORE_QUERY_RUNS;
     }
     p = p == NULL ? pending_new(call) : NULL;
     if (p == NULL) {
@@ -264,11 +277,7 @@ enum store_readiness pending_prepare(struct store *store, const struct pending_c
     p->next = catalog->pending;
     catalog->pending = p;
     begin(p, store, SPARE_ROWS);
-    if (p->state == RUNNING && unready == STORE_QUERY_IS_EARLY) { /* its view may be too old for the request */
-        drop(catalog, p);
-        return unready;
-    }
-    return admit(catalog) ? STORE_QUERY_READY : unready;
+    return admit(catalog) ? STORE_QUERY_READY : STORE_QUERY_RUNS;
 }
 
 bool store_search_has_long_queries(const struct store *store)
@@ -283,7 +292,7 @@ bool store_search_has_long_queries(const struct store *store)
 
 static bool may_run(const struct store *store, const struct pending *p)
 {
-    return p->index->state == SEARCH_READY && !search_backfill_is_due(store, p->index);
+    return p->index->state == SEARCH_READY && (p->view != NO_VIEW || !search_backfill_is_due(store, p->index));
 }
 
 /* The oldest query that has yet to begin, if there is room. Otherwise those that run take turns. */
@@ -338,7 +347,9 @@ static bool is_ready(struct pending *p)
 enum store_backfill pending_step(struct store *store)
 {
     struct pending *p = choose(store);
+    const bool has_put_off = store->search->n_begun >= BEGUN_PER_STEP_MAX;
 
+    store->search->n_begun = 0;
     if (p == NULL) {
         return STORE_BACKFILL_IDLE;
     }
@@ -353,7 +364,7 @@ enum store_backfill pending_step(struct store *store)
     } else if (is_done && p->kind != PENDING_SEARCH) {
         catch_up(p);
     }
-    return p->state == RUNNING ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
+    return p->state == RUNNING && !has_put_off ? STORE_BACKFILL_BUSY : STORE_BACKFILL_ENDED;
 }
 
 void pending_tick(struct search_catalog *catalog)
@@ -401,7 +412,7 @@ void pending_give_back(struct query *query)
     query->is_sliced = true;
     query->budget_ns = QUERY_SLICED_BUDGETS * query_budget_ns(query->store);
     p->ticks_left = p->ticks_left < TICKS_TAKEN ? p->ticks_left : TICKS_TAKEN;
-    if (p->state == BRIEF || !search_ok(&query->error)) {
+    if (p->state == BRIEF || (p->view == NO_VIEW && !search_ok(&query->error))) {
         drop(query->store->search, p);
     }
 }

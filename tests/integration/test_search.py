@@ -1,14 +1,16 @@
 """Indexes in one group of real nodes."""
 
+import concurrent.futures
 import contextlib
 import random
 import re
 import select
 import signal
+import threading
 
 from cluster import Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
-from shards import sharded_test
+from shards import ShardedCluster, sharded_test
 
 DOCUMENTS = 5000
 
@@ -143,6 +145,32 @@ def writes_pass_an_aggregation_which_reads_one_moment():
 @sharded_test((1, 1))
 def an_aggregation_reads_one_moment_of_another_shard(cluster):
     check_views(cluster.nodes[1], cluster.nodes)
+
+
+@test
+def a_long_aggregation_passes_transactions_across_shards():
+    """Together the aggregations run for longer than a request may wait for a lock."""
+    def transfer():
+        with first.client() as client:
+            while not done.is_set():
+                client.pipeline([("MULTI",), ("INCR", "{a}n"), ("DECR", "{b}n"), ("EXEC",)])
+
+    def aggregate(i):
+        return second.once("FT.AGGREGATE", "i", "*", *["APPLY", "@n" + f"+{i}-{i}" * 10, "AS", "n"] * 20,
+                           *"GROUPBY 0 REDUCE SUM 1 n AS n".split())
+
+    with ShardedCluster((1, 1)) as cluster, concurrent.futures.ThreadPoolExecutor(15) as pool:
+        (first, second), done = cluster.nodes, threading.Event()
+        with second.client() as client:
+            client.call("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+            client.write_all([("HMSET", f"{{a}}{i}", "n", 1) for i in range(4 * DOCUMENTS)])
+        transfers = [pool.submit(transfer) for _ in range(3)]
+        try:
+            expect_equal(list(pool.map(aggregate, range(12))), [[1, [b"n", b"20000"]]] * 12, "the sums")
+        finally:
+            done.set()
+        for each in transfers:
+            each.result()
 
 
 @sharded_test((1, 1))

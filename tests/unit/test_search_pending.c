@@ -188,12 +188,31 @@ START_TEST(brief_query_passes_a_crowd_of_long_ones)
     for (unsigned i = 0; i < 100; i++) {
         (void)snprintf(query, sizeof query, "word*;LIMIT;%u;1", i);
         ck_assert(!prepare(query));
+        (void)store_search_step(probe.store);
     }
     ck_assert(prepare("*;LIMIT;0;0"));
     ck_assert_str_eq(probe.text, "*1 :30000");
     settle();
     run(query); /* also if the others' clients have gone */
     expect_as_at_rest(query);
+}
+END_TEST
+
+START_TEST(few_long_queries_begin_between_two_steps)
+{
+    char query[40];
+    unsigned n_begun = 0;
+
+    for (unsigned i = 0; i < 100; i++) {
+        (void)snprintf(query, sizeof query, "word*;LIMIT;%u;1", i);
+        ck_assert(!prepare(query));
+    }
+    for (const struct search_watch *w = probe.store->search->indexes[0]->watches; w != NULL; w = w->next) {
+        n_begun++;
+    }
+    ck_assert_uint_eq(n_begun, 4);
+    ck_assert_int_eq(store_search_step(probe.store), STORE_BACKFILL_ENDED); /* so the others are prepared again */
+    ck_assert_int_eq(offer("FT.AGGREGATE", "absent", 0), STORE_QUERY_IS_EARLY);
 }
 END_TEST
 
@@ -204,7 +223,7 @@ START_TEST(query_that_nobody_asks_for_is_dropped)
         store_search_verify(probe.store);
         ck_assert(store_search_has_long_queries(probe.store));
     }
-    for (unsigned i = 0; i < 10; i++) {
+    for (unsigned i = 0; i < 40; i++) {
         store_search_verify(probe.store);
     }
     ck_assert_int_eq(store_search_step(probe.store), STORE_BACKFILL_IDLE);
@@ -293,6 +312,24 @@ START_TEST(later_aggregation_gets_no_earlier_view)
 }
 END_TEST
 
+START_TEST(saved_rows_may_exceed_the_size_of_a_table)
+{
+    static const char query[] = "*;LOAD;1;big;GROUPBY;0;REDUCE;COUNT;0;AS;k";
+    static char big[1000000];
+
+    probe_execute(&probe, (const struct iovec[]){arg_of("HSET"), arg_of("big"), arg_of("big"), {big, sizeof big}}, 4);
+    for (unsigned i = 0; i < 80; i++) {
+        say(&probe, "COPY big big%u", i);
+    }
+    const uint64_t since = begin_aggregation(query);
+    free(await_view(query, 0));
+    for (unsigned i = 0; i < 80; i++) {
+        say(&probe, "DEL big%u", i);
+    }
+    ck_assert_str_eq(end_aggregation(query, since), "*2 :1 %1 $k $30081");
+}
+END_TEST
+
 START_TEST(aggregation_ends_with_its_index)
 {
     const uint64_t since = begin_aggregation(SUM);
@@ -328,6 +365,7 @@ START_TEST(aggregation_fails_without_memory)
     for (uint64_t limit = 8; limit < 4000000; limit += limit / 4) {
         store_search_set_reserve(probe.store, reserve_cb, &limit);
         ck_assert_mem_eq(end_aggregation(query, store_search_moment(probe.store)), "-OOM", 4);
+        forget_results();
     }
 }
 END_TEST
@@ -348,6 +386,8 @@ int main(void)
     tcase_add_test(tcase, aggregation_ends_with_its_index);
     tcase_add_test(tcase, aggregation_of_a_huge_document_runs_in_its_command);
     tcase_add_test(tcase, aggregation_fails_without_memory);
+    tcase_add_test(tcase, few_long_queries_begin_between_two_steps);
+    tcase_add_test(tcase, saved_rows_may_exceed_the_size_of_a_table);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -413,7 +413,8 @@ static uint64_t shard_wait_began_us(struct exec_request *request, uint64_t now_u
 static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us)
 {
     const struct executor *ex = request->session->executor;
-    const uint64_t began_us = shard_wait_began_us(request, now_us);
+    const uint64_t first_us = shard_wait_began_us(request, now_us), ran_us = request->session->query_ran_us;
+    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* a long query was not waiting */
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +
@@ -478,6 +479,7 @@ void queue_report(struct exec_request *request, enum exec_outcome outcome)
     if (s->away == 0 && list_empty(&s->link)) {
         list_push(&ex->queues.waiting, &s->link);
     }
+    s->query_ran_us = outcome == EXEC_QUERY_RUNS ? now_us : s->query_ran_us;
     const uint64_t wake_us =
         outcome == EXEC_QUERY_RUNS ? now_us + STORE_SEARCH_RENEWAL_MS * UINT64_C(1000) : deadline_us;
     ex->queues.wake_us = wake_us < ex->queues.wake_us ? wake_us : ex->queues.wake_us;

@@ -112,6 +112,7 @@ struct exec_session {
     uint64_t away, parked;   /* requests in these states */
     size_t kept_bytes;       /* of replies that wait for earlier requests */
     struct exec_route route; /* of the requests that are away */
+    uint64_t query_ran_us;   /* when a request was last parked for its own long query */
     /* reads/read.c */
     struct list reads;      /* requests that wait there, oldest first */
     struct list reads_link; /* in reads.sessions */

@@ -16,7 +16,7 @@ enum input { INPUT_NONE, INPUT_KEY, INPUT_SCORE, INPUT_DISTANCE, INPUT_DOCUMENT 
 /* The query's `columns` say where the pipeline's columns come from. */
 struct loader {
     struct query *query;
-    struct agg_work work; /* its scratch holds `rows` */
+    struct agg_work work; /* its scratch holds `rows`, as many as one entry changes */
     const struct agg_pipeline *pipeline;
     enum input inputs[AGG_COLUMNS_MAX];
     bool opens_keys;
@@ -266,8 +266,10 @@ struct loader *agg_loader_new(struct query *q, const struct agg_pipeline *pipeli
 {
     struct loader *l = arena_alloc(&q->arena, sizeof *l);
 
-    *l = (struct loader){
-        .query = q, .work = {.query = q, .error = &q->error}, .pipeline = pipeline, .opens_keys = pipeline->loads_all};
+    *l = (struct loader){.query = q,
+                         .work = {.query = q, .error = &q->error, .has_no_ceiling = true},
+                         .pipeline = pipeline,
+                         .opens_keys = pipeline->loads_all};
     q->lists_matches = q->knn == NULL && !q->has_scores;
     q->limit = q->lists_matches ? 0 : QUERY_ROWS_MAX;
     q->n_columns = pipeline->columns.n;

@@ -28,7 +28,7 @@ static bool reserve(const struct agg_work *w, const struct agg_pool *pool, size_
 void *agg_alloc(struct agg_work *w, struct agg_pool *pool, size_t bytes)
 {
     pool->bytes += bytes + sizeof(void *);
-    if (pool->bytes > POOL_BYTES_MAX) {
+    if (pool->bytes > POOL_BYTES_MAX && !w->has_no_ceiling) {
         search_fail(w->error, "ERR a step of the aggregation exceeds 64 MiB: load fewer fields, or use LIMIT");
     }
     void *memory =

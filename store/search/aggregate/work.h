@@ -17,6 +17,7 @@ struct agg_work {
     int64_t budget_ns;
     struct search_error *error;
     struct agg_pool scratch; /* for one row */
+    bool has_no_ceiling;     /* only the node's memory limits its pools */
 };
 
 /* Counts work by its estimated time. False: the aggregation has failed, now or before. */
