@@ -5,6 +5,7 @@ import collections
 import concurrent.futures
 import contextlib
 import copy
+import importlib.util
 import itertools
 import json
 import os
@@ -18,6 +19,7 @@ from typing import Any
 
 import cloud
 import cpu_profile
+import documents
 import expiry
 import loads
 import memory_limit
@@ -28,6 +30,7 @@ import report
 import scaling
 import sync_cost
 import systems
+import transactions
 import values
 from cluster import Client, Node, RespError, lockstepd_path, wait_for
 from meters import busy_share, file_system, machine, say
@@ -170,6 +173,15 @@ def measure_expiry(args: Any) -> dict[str, Any]:
     return {"keys": args.expiry_keys, "cases": cases}
 
 
+def measure_search(args: Any) -> dict[str, Any]:
+    """The log is in memory, since queries go on while a write waits for the disk."""
+    import search_scale
+    with tempfile.TemporaryDirectory(prefix="lockstep-bench-", dir=args.memory_dir) as directory, \
+            systems.Lockstep(os.path.join(directory, "search"), flags=args.flag, nodes=1) as system, \
+            system.cluster.leader().client() as client:
+        return search_scale.measure_texts(system.cluster.leader(), client, args.elements)
+
+
 # --- All parts --------------------------------------------------------------------------------------------------------
 
 
@@ -181,7 +193,9 @@ MAIN_PARTS = {"loads": loads.measure_loads, "sizes": loads.measure_sizes, "threa
               "tail": loads.measure_tail, "memory": measure_memory, "failover": measure_failover}
 PARTS = MAIN_PARTS | {"profile": cpu_profile.measure, "memory-limit": measure_memory_limit, "expiry": measure_expiry,
                       "shards": scaling.measure, "move": move.measure, "merge": merge_cost.measure,
-                      "sync": sync_cost.measure, "cloud": cloud.measure, "misses": misses.measure}  # these take minutes
+                      "sync": sync_cost.measure, "cloud": cloud.measure, "misses": misses.measure,
+                      "transactions": transactions.measure, "json": documents.measure,
+                      "search": measure_search}  # these take minutes
 
 
 def conditions(args: Any, part: str) -> dict[str, Any]:
@@ -199,9 +213,12 @@ def run(args: Any) -> int:
         parts.remove("misses")  # keeps the published results of the public traces
     if not set(parts) <= set(PARTS):
         raise RuntimeError(f"--parts takes a list of: main, {', '.join(PARTS)}")
-    if not set(parts) <= {"merge", "sync"}:  # which measure only Lockstep
+    if "search" in parts and not all(map(importlib.util.find_spec, ("numpy", "tantivy"))):
+        raise RuntimeError("the part search needs two Python packages: activate a virtual environment, and run "
+                           "pip install numpy tantivy")
+    if not set(parts) <= {"merge", "sync", "search"}:  # which measure no other server
         args.valkey = systems.find_peer("valkey", args.valkey, required=args.report)
-    if not set(parts) <= {"merge", "sync", "cloud", "misses"}:
+    if not set(parts) <= {"merge", "sync", "search", "cloud", "misses", "transactions", "json"}:
         args.redis = systems.find_peer("redis", args.redis, required=args.report)
     if file_system(args.dir) in ("tmpfs", "ramfs"):
         raise RuntimeError(f"{args.dir} is in memory, where syncing costs nothing: choose a --dir on a disk")

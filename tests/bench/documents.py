@@ -1,14 +1,15 @@
-"""Scenario "documents": what JSON documents cost beside strings, in the leader's CPU time and in memory."""
+"""The part "json" of the comparison: what JSON documents cost beside strings, in the leader's CPU time and in memory."""
 
-import argparse
+import contextlib
+import itertools
 import json
 import os
-import statistics
-import time
-from typing import Any, Callable
+from typing import Any
 
-from cluster import Client
-from values import Own, cost_of, fill, line
+import loads
+import systems
+from meters import say
+from values import fill
 
 KEYS = 10000
 # Enough to outweigh the 2 MB of pages that the allocator has only begun to fill.
@@ -40,37 +41,40 @@ SHAPES = {
 }
 
 
-def measure_speed(args: argparse.Namespace, say: Callable[[str], None]) -> None:
-    small = order(1000)
-    pairs = [("JSON.SET, SET of 1 KB", "JSON.SET j:__rand_int__ $ " + small, "SET s:__rand_int__ " + small, 2),
-             ("JSON.GET, GET of 1 KB", "JSON.GET j:__rand_int__ $", "GET s:__rand_int__", 2),
-             ("a path in 10 MB, in 10 KB", 'JSON.SET large $.items[54321].sku "__rand_int__"',
-              'JSON.SET medium $.items[54].sku "__rand_int__"', 3)]
-    with Own(os.path.join(args.dir, "documents"), 3) as own, Client(own.port, timeout=60) as client:
-        fill(own.port, (("JSON.SET", "j:%012d" % i, "$", small) for i in range(KEYS)))
-        fill(own.port, (("SET", "s:%012d" % i, small) for i in range(KEYS)))
-        client.call("JSON.SET", "medium", "$", order(10 ** 4))
-        large = order(10 ** 7)
-        begin = time.monotonic()
-        client.call("JSON.SET", "large", "$", large)
-        say("JSON.SET of 10 MB: %.0f ms" % (1000 * (time.monotonic() - begin)))
-        for title, first, second, most in pairs:
-            costs = [[cost_of(own, command, args.commands // 5, KEYS) for command in (first, second)]
-                     for _ in range(args.rounds)]
-            say(line(title, "us", *[statistics.median(side) for side in zip(*costs)], most))
+# title -> the command, and the one with a string of the small document
+COMMANDS = {"`JSON.SET` of 1 KB": ("JSON.SET j{key} $ " + order(1000), "SET {key} " + order(1000)),
+            "`JSON.GET` of 1 KB": ("JSON.GET j{key} $", "GET {key}"),
+            "`JSON.GET` of a path in 1 KB": ("JSON.GET j{key} $.customer.name", "GET {key}"),
+            "`JSON.NUMINCRBY` in 1 KB": ("JSON.NUMINCRBY j{key} $.items[5].count 1", "SET {key} " + order(1000)),
+            "`JSON.NUMINCRBY` in 10 MB": ("JSON.NUMINCRBY large $.items[54321].count 1", None)}
 
 
-def measure_memory(args: argparse.Namespace, say: Callable[[str], None]) -> None:
-    for title, make in SHAPES.items():
-        text = make()
-        n = DATASET_BYTES // len(text)
-        with Own(os.path.join(args.dir, "documents"), 1) as own:
-            fill(own.port, (("JSON.SET", "j:%d" % i, "$", text) for i in range(n)))
-            used = int(own.cluster.leader().info()["used_memory_dataset"])
-            say(line(title, "MB", used / 1e6, n * len(text) / 1e6, 1.5))
+def measure_speed(args: Any) -> loads.Results:
+    runs: Any = {}
+    with contextlib.ExitStack() as stack:
+        own = stack.enter_context(systems.Lockstep(os.path.join(args.dir, "json"), flags=args.flag))
+        sides = [("lockstep", own, 0), ("string", own, 1)]
+        if args.valkey:
+            valkey = systems.Redis(os.path.join(args.dir, "json-valkey"), args.valkey, durable=True)
+            sides.append(("valkey", stack.enter_context(valkey), 1))
+        own.cluster.leader().call("JSON.SET", "large", "$", order(10 ** 7))
+        for _, system, kind in sides:
+            loads.fill(args, system, loads.Load("JSON", [], fill=COMMANDS["`JSON.SET` of 1 KB"][kind], keys=KEYS))
+        for number, (title, commands) in itertools.product(range(args.rounds), COMMANDS.items()):
+            for name, system, kind in sides[::-1] if number % 2 else sides:
+                if commands[kind]:
+                    figures = loads.run_load(args, system, loads.Load(title, [commands[kind]], keys=KEYS), False)
+                    runs.setdefault(title, {}).setdefault(name, []).append(figures)
+                    say(f"round {number + 1} of {args.rounds}  {title:<30} {name:<10} {figures['rate']:9.0f}/s")
+    return runs
 
 
-def run(args: argparse.Namespace, say: Callable[[str], None]) -> int:
-    measure_speed(args, say)
-    measure_memory(args, say)
-    return 0
+def memory_ratio(args: Any, text: str) -> float:
+    n = DATASET_BYTES // len(text)
+    with systems.Lockstep(os.path.join(args.dir, "json"), flags=args.flag, nodes=1) as own:
+        fill(own.server()[0], (("JSON.SET", "j:%d" % i, "$", text) for i in range(n)))
+        return round(int(own.cluster.leader().info()["used_memory_dataset"]) / (n * len(text)), 3)
+
+
+def measure(args: Any) -> dict[str, Any]:
+    return {"runs": measure_speed(args), "memory": {title: memory_ratio(args, make()) for title, make in SHAPES.items()}}

@@ -31,6 +31,7 @@ CPU_BESIDE = {"GET, pipelined": "valkey", GET: "floor", "SET, pipelined": "valke
               "SET, one connection": "valkey"}  # load -> the other system
 IO_THREADS = 4
 SHARD_CLIENTS = ("cluster", "plain-slot", "plain-connection", "valkey")
+TRANSACTION_CLIENTS = ("1", "50")
 
 Data = dict[str, Any]
 Runs = dict[str, list[dict[str, float]]]  # of one load: system -> the figures of each round
@@ -149,7 +150,7 @@ def conditions(data: Data) -> str:
     timed = only(data, tuple(part for part in parts if part != "misses" or len(parts) == 1))
     sync_us = median(each["sync_us"] for each in of_parts(timed, "machine"))
     all_runs = [runs for part in LOAD_PARTS for runs in data.get(part, {}).values()]
-    all_runs += [runs for *_, runs in shard_runs(data)]
+    all_runs += [runs for *_, runs in shard_runs(data)] + list(data.get("json", {}).get("runs", {}).values())
     repeated = sum(run["attempts"] - 1 for runs in all_runs for each in runs.values() for run in each)
     return (lines(machine, parts) + lines(versions, parts) + lines(rounds, with_rounds)
             + f"- A synced write of 4 KiB takes {sync_us:.0f} µs.\n"
@@ -427,6 +428,43 @@ def sync(data: Data) -> str:
     return table(["load", "changes/s", "median, ms", "p99, ms", "peak RSS, MB", "destination down, MB"], rows)
 
 
+def transactions(data: Data) -> str:
+    one, many = (data.get("transactions", {}).get(clients, {}) for clients in TRANSACTION_CLIENTS)
+    titles = {"valkey": "one " + name_of(data, "valkey"), "group": "without shards", "shard": "within a shard",
+              "across": "across shards", "contended": "across shards, two accounts"}
+    return table(["", "one client, median ms", "50 clients, transfers/s", "÷ " + name_of(data, "valkey"),
+                  "busiest node, µs", "all nodes, µs"],
+                 [[title, figure(one, name, "p50"), figure(many, name, "rate"),
+                   cell(ratios(many, name, "valkey", "rate"), True) if name != "valkey" else "",
+                   figure(many, name, "cpu"), figure(many, name, "cpu_all")] for name, title in titles.items()])
+
+
+def json_cpu(data: Data) -> str:
+    return table(["pipelined", "leader, µs", "÷ a string", "÷ a string in " + name_of(data, "valkey"), "commands/s"],
+                 [[title, figure(runs, "lockstep", "cpu"), ranged(ratios(runs, "lockstep", "string", "cpu")),
+                   cell(ratios(runs, "lockstep", "valkey", "cpu"), False), figure(runs, "lockstep", "rate")]
+                  for title, runs in data.get("json", {}).get("runs", {}).items()])
+
+
+def json_memory(data: Data) -> str:
+    return table(["documents", "memory ÷ compact text"],
+                 [[title, number(ratio)] for title, ratio in data.get("json", {}).get("memory", {}).items()])
+
+
+def search(data: Data) -> str:
+    if "search" not in data:
+        return ""
+    found = data["search"]
+    return (table(["query", "matches", "CPU time, ms", "÷ Tantivy " + found["tantivy"],
+                   "÷ FTS5 of SQLite " + found["sqlite"]],
+                  [[title, f"{run['matches']:,}", number(run["lockstep"]),
+                    *(cell([run["lockstep"] / run[peer]], False) if run.get(peer) else "" for peer in ("tantivy", "fts5"))]
+                   for title, run in found["queries"].items()])
+            + "\nWith {documents:,} documents the node takes {rss_mib} MiB, and {write_us} µs for a write. Between an "
+            "unrelated `SET` and its reply, it spends\nat most {query_wait_ms:.1f} ms of CPU time beside queries for any of "
+            "100 words, and {aggregation_wait_ms:.1f} ms beside the aggregation.\n".format(**found))
+
+
 def headline(data: Data) -> str:
     def rate(runs: Runs, other: str) -> str:
         return cell([median(ratios(runs, "lockstep", other, "rate"))], True) if other in runs else ""
@@ -491,6 +529,10 @@ SECTIONS = (
     Section(merge_cpu, ("merge",), "Merge keys: CPU time per write"),
     Section(merge_memory, ("merge",), "Merge keys: memory"),
     Section(sync, ("sync",), "The connector"),
+    Section(transactions, ("transactions",), "Transactions"),
+    Section(json_cpu, ("json",), "JSON: CPU time"),
+    Section(json_memory, ("json",), "JSON: memory"),
+    Section(search, ("search",), "Search"),
     Section(baseline, ("loads",), "Beside the baseline"),
 )
 

@@ -18,7 +18,6 @@ import clients  # noqa: E402
 import compare  # noqa: E402
 import compressed  # noqa: E402
 import cost  # noqa: E402
-import documents  # noqa: E402
 import encryption  # noqa: E402
 import expiry  # noqa: E402
 import failover  # noqa: E402
@@ -47,7 +46,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    documents, compressed, encryption, repository_requests)}
+    compressed, encryption, repository_requests)}
 
 
 def arguments():
@@ -60,7 +59,6 @@ def arguments():
                         "a join, restarts and replacement of all nodes with 10 million keys; "
                         "regions: three regions with delayed links, kills and moves; "
                         "values: CPU time of all types; "
-                        "documents: CPU time and memory of JSON beside strings; "
                         "compressed: memory and CPU time with compress-strings, for --corpus; "
                         "encryption: CPU time of backups with and without a key file; "
                         "repository-requests: those of autobackup to object storage, as its repository grows; "
@@ -121,7 +119,8 @@ def arguments():
                         help="for the part misses: a file of keys of equal length, plain or .xz; repeatable")
     parser.add_argument("--parts", default="", help="comma list; of compare: "
                         "main (loads sizes threads tail memory failover) "
-                        "profile memory-limit expiry shards move merge sync cloud misses (default main; with --report all); "
+                        "profile memory-limit expiry shards move merge sync cloud misses transactions json search "
+                        "(default main; with --report all); "
                         "of gigabyte: snapshots join restarts replace; of regions: "
                         "latency survives loaded kills moves killed-moves; of values: speed ranges "
                         "growth scripts; of ledger: set accounts postgres; of jobs: celery rq bullmq; "

@@ -1,11 +1,12 @@
 """The CPU time of searches on one node with default options, beside libraries in this process.
 
-texts needs numpy and tantivy from PyPI, and vectors needs numpy and hnswlib. No query is sent twice."""
+The part "search" of the comparison measures texts. As a program, this measures vectors, and needs numpy and hnswlib."""
 
 import argparse
+import concurrent.futures
+import importlib.metadata
 import sqlite3
 import sys
-import threading
 import time
 from pathlib import Path
 
@@ -34,19 +35,20 @@ def loop_s(node):
 def timed(clock, run, inputs):
     began = clock()
     results = [run(one) for one in inputs]
-    return f"{(clock() - began) / len(inputs) * 1000:.2f}", results
+    return round((clock() - began) / len(inputs) * 1000, 3), results
 
 
 def longest_write_ms(node, work):
     """The most CPU time that the node spends between an unrelated SET and its reply."""
-    thread, worst = threading.Thread(target=work), 0
-    with node.client() as client:
-        thread.start()
-        while thread.is_alive():
+    worst = 0
+    with node.client() as client, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        running = pool.submit(work)
+        while not running.done():
             before = loop_s(node)
             client.once("SET", "other", 1)
             worst = max(worst, loop_s(node) - before)
-    return worst * 1000
+    running.result()
+    return round(worst * 1000, 2)
 
 
 def tantivy_of(texts):
@@ -82,23 +84,30 @@ def measure_texts(node, client, n):
     for first in range(0, n, STEP):
         client.write_all([("HMSET", f"k{i}", "body", texts[i], "colour", f"c{i % 4}", "price", i * 7919 % 997)
                           for i in range(first, min(first + STEP, n))])
-    print(f"{n} documents: {loop_s(node) / n * 1e6:.0f} us per write, {node.process.rss_bytes() >> 20} MiB resident")
+    result = {"documents": n, "write_us": round(loop_s(node) / n * 1e6), "rss_mib": node.process.rss_bytes() >> 20,
+              "tantivy": importlib.metadata.version("tantivy"), "sqlite": sqlite3.sqlite_version, "queries": {}}
     tantivy, fts5 = tantivy_of(texts), fts5_of(texts)
     values = [[*words[i:i + 8], words[5000 + i], i] for i in range(RUNS)]
 
     def search(query):
         return client.once("FT.SEARCH", "i", query, "NOCONTENT", "DIALECT", 2)[0]
 
-    print("| ms | matches | Lockstep | Tantivy | FTS5 |")
+    def group(i):
+        rows = client.once("FT.AGGREGATE", "i", "*", *f"GROUPBY 1 @colour REDUCE COUNT 0 REDUCE AVG 1 price AS a{i}".split())
+        assert sum(int(row[3]) for row in rows[1:]) == n, rows
+
     for name, (own, other) in QUERIES.items():
         ms, totals = timed(lambda: loop_s(node), search, [own.format(*row) for row in values])
         queries = [(other or own).format(*row) for row in values]
-        tantivy_ms, counts = timed(time.process_time, tantivy, queries) if own[0] != "@" else ("", totals)
+        tantivy_ms, counts = timed(time.process_time, tantivy, queries) if own[0] != "@" else (None, totals)
         assert counts == totals, (name, counts, totals)
-        fts5_ms = timed(time.process_time, fts5, queries)[0] if other else ""
-        print(f"| {name} | {sum(totals) // RUNS} | {ms} | {tantivy_ms} | {fts5_ms} |", flush=True)
-    worst = longest_write_ms(node, lambda: [search("|".join(words[i:i + 100])) for i in range(RUNS)])
-    print(f"beside queries for any of 100 words, a SET waits for at most {worst:.1f} ms of CPU time")
+        fts5_ms = timed(time.process_time, fts5, queries)[0] if other else None
+        result["queries"][name] = {"matches": sum(totals) // RUNS, "lockstep": ms, "tantivy": tantivy_ms, "fts5": fts5_ms}
+    result["queries"]["`GROUPBY` with an average"] = {"matches": n,
+                                                      "lockstep": timed(lambda: loop_s(node), group, range(3))[0]}
+    result["query_wait_ms"] = longest_write_ms(node, lambda: [search("|".join(words[i:i + 100])) for i in range(RUNS)])
+    result["aggregation_wait_ms"] = longest_write_ms(node, lambda: [group(i) for i in range(3, 6)])
+    return result
 
 
 def measure_vectors(node, client, n, dimensions):
@@ -140,15 +149,11 @@ def measure_vectors(node, client, n, dimensions):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("kind", choices=("texts", "vectors"))
     parser.add_argument("count", type=int)
     parser.add_argument("--dimensions", type=int, default=768)
     args = parser.parse_args()
     with Cluster(1) as cluster, cluster.nodes[0].client() as client:
-        if args.kind == "texts":
-            measure_texts(cluster.nodes[0], client, args.count)
-        else:
-            measure_vectors(cluster.nodes[0], client, args.count, args.dimensions)
+        measure_vectors(cluster.nodes[0], client, args.count, args.dimensions)
 
 
 if __name__ == "__main__":

@@ -24,7 +24,8 @@ TABLES = {  # part -> the tables that show its figures
     "failover": {"headline", "failover"}, "profile": {"profile"}, "memory-limit": {"memory_limit"}, "expiry": {"expiry"},
     "shards": {"shards", "shard_totals", "shard_capacity"}, "move": {"move"},
     "merge": {"merge_latency", "merge_cpu", "merge_memory"}, "sync": {"sync"}, "cloud": {"cloud"},
-    "misses": {"misses", "expected_misses"},
+    "misses": {"misses", "expected_misses"}, "transactions": {"transactions"}, "json": {"json_cpu", "json_memory"},
+    "search": {"search"},
 }
 RUN = {"p50": 1, "p99": 2, "syncs_per_s": 3, "delay_us": 4}
 
