@@ -13,7 +13,15 @@
 #include <ucontext.h>
 
 #if defined(__SANITIZE_ADDRESS__)
-#include <sanitizer/common_interface_defs.h>
+#define HAS_ASAN 1
+#elif defined(__has_feature) /* clang, which builds the fuzzers */
+#define HAS_ASAN __has_feature(address_sanitizer)
+#else
+#define HAS_ASAN 0
+#endif
+
+#if HAS_ASAN
+#include <sanitizer/asan_interface.h>
 #endif
 #if defined(__SANITIZE_THREAD__)
 #include <sanitizer/tsan_interface.h>
@@ -40,7 +48,7 @@ struct coroutine {
     void (*function)(void *ctx); /* NULL: none is running or paused */
     void *ctx;
     bool running;
-    uint8_t *stack; /* below it is a page that can't be touched */
+    uint8_t *stack; /* begins with GUARD_BYTES that can't be touched */
     size_t stack_bytes;
     unsigned valgrind_id;
 };
@@ -50,7 +58,7 @@ struct coroutine {
 /* To be called before `from` stops to run, and as the first thing when it runs again. */
 static void leave(const struct side *to, void **fake_stack)
 {
-#if defined(__SANITIZE_ADDRESS__)
+#if HAS_ASAN
     __sanitizer_start_switch_fiber(fake_stack, to->bottom, to->bytes);
 #endif
 #if defined(__SANITIZE_THREAD__)
@@ -62,7 +70,7 @@ static void leave(const struct side *to, void **fake_stack)
 
 static void arrive(struct side *from, void *fake_stack)
 {
-#if defined(__SANITIZE_ADDRESS__)
+#if HAS_ASAN
     __sanitizer_finish_switch_fiber(fake_stack, &from->bottom, &from->bytes);
 #endif
     (void)from;
@@ -150,6 +158,9 @@ void coroutine_free(struct coroutine *c)
     assert(c->function == NULL);
 #if defined(__SANITIZE_THREAD__)
     __tsan_destroy_fiber(c->inside.fiber);
+#endif
+#if HAS_ASAN
+    __asan_unpoison_memory_region(c->inside.bottom, c->inside.bytes); /* its outermost frames never return */
 #endif
     VALGRIND_STACK_DEREGISTER(c->valgrind_id);
     (void)munmap(c->stack, GUARD_BYTES + c->stack_bytes);

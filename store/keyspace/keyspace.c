@@ -102,13 +102,15 @@ struct key *keyspace_find(const struct store *store, struct iovec name)
     return found != NULL && !keyspace_is_dead(store, found) ? found : NULL;
 }
 
-const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name)
+const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name)
 {
     const struct table *table = database_table(store, database);
-    if (table->n_keys == 0) {
-        return NULL;
-    }
-    const struct key *found = table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len);
+    return table->n_keys > 0 ? table_find(table, keyspace_hash(store, name), name.iov_base, name.iov_len) : NULL;
+}
+
+const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name)
+{
+    const struct key *found = keyspace_find_any_in(store, database, name);
     return found != NULL && !keyspace_is_dead(store, found) ? found : NULL;
 }
 

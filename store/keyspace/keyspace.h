@@ -44,6 +44,8 @@ struct key *keyspace_peek(const struct store *store, struct iovec name);
 struct key *keyspace_find_read(struct store *store, struct iovec name);
 /* As keyspace_find, in any database. */
 const struct key *keyspace_find_in(const struct store *store, unsigned database, struct iovec name);
+/* The same, but also finds a key that has expired and is not reclaimed yet. */
+const struct key *keyspace_find_any_in(const struct store *store, unsigned database, struct iovec name);
 /* For eviction: a key was used. keyspace_find_read and mutations do it by themselves. */
 void keyspace_note_use(struct store *store, const struct key *key);
 /* How often the key was used, on a scale from 0 to 255 as Redis's. False: the policy does not count that. */

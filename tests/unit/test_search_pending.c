@@ -330,6 +330,23 @@ START_TEST(saved_rows_may_exceed_the_size_of_a_table)
 }
 END_TEST
 
+START_TEST(aggregation_starts_over_when_slots_leave)
+{
+    say(&probe, "lockstep.slots first");
+    const unsigned long long epoch = strtoull(say(&probe, "lockstep.slots begin 1 0-8000") + 1, NULL, 10);
+    const uint64_t since = begin_aggregation(SUM);
+    char *before = await_view(SUM, 0);
+
+    say(&probe, "lockstep.slots freeze %llu %llu; lockstep.slots give %llu", epoch, PROBE_START_MS + 1000, epoch);
+    char *after = strdup(end_aggregation(SUM, UINT64_MAX));
+    ck_assert_mem_eq(after, "*", 1);
+    ck_assert_str_ne(after, before);
+    ck_assert_str_eq(end_aggregation(SUM, since), after);
+    free(before);
+    free(after);
+}
+END_TEST
+
 START_TEST(aggregation_ends_with_its_index)
 {
     const uint64_t since = begin_aggregation(SUM);
@@ -388,6 +405,7 @@ int main(void)
     tcase_add_test(tcase, aggregation_fails_without_memory);
     tcase_add_test(tcase, few_long_queries_begin_between_two_steps);
     tcase_add_test(tcase, saved_rows_may_exceed_the_size_of_a_table);
+    tcase_add_test(tcase, aggregation_starts_over_when_slots_leave);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -414,7 +414,7 @@ static uint64_t deadline_for_shard(struct exec_request *request, uint64_t now_us
 {
     const struct executor *ex = request->session->executor;
     const uint64_t first_us = shard_wait_began_us(request, now_us), ran_us = request->session->query_ran_us;
-    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* a long query was not waiting */
+    const uint64_t began_us = first_us > ran_us ? first_us : ran_us; /* a query's own time does not count */
     const uint64_t open_us = ex->transactions != NULL ? ex->transactions->busy_us : 0;
 
     return (began_us > open_us ? began_us : open_us) +

@@ -1,6 +1,5 @@
 #include "store/search/aggregate/load.h"
 
-#include "store/keyspace/keys.h"
 #include "store/search/query/match.h"
 #include "store/search/query/select.h"
 #include "store/value/hash.h"
@@ -158,11 +157,8 @@ static const struct selected **find_ranked(const struct loader *l, uint32_t id)
 static bool open_key(struct loader *l, struct iovec name, const struct key *key)
 {
     struct query *q = l->query;
-    const struct table *table = database_table(q->store, 0);
 
-    if (key == NULL && table->n_keys > 0) {
-        key = table_find(table, keyspace_hash(q->store, name), name.iov_base, name.iov_len);
-    }
+    key = key != NULL ? key : keyspace_find_any_in(q->store, 0, name);
     if (query_open_key(q, key, l->time_ms) && !q->is_sliced) {
         search_source_allow_pauses(&q->source, q->store);
     }
@@ -245,7 +241,11 @@ static void take_ranked(struct loader *l)
         return;
     }
     l->ranked_mask = UINT32_MAX >> __builtin_clz(2 * selection.n + 1);
-    l->ranked = arena_alloc(&q->arena, (l->ranked_mask + (size_t)1) * sizeof *l->ranked);
+    l->ranked = arena_try_alloc(&q->arena, (l->ranked_mask + (size_t)1) * sizeof *l->ranked);
+    if (l->ranked == NULL) {
+        search_fail(&q->error, QUERY_NO_MEMORY);
+        return;
+    }
     for (uint32_t i = 0; i < selection.n; i++) {
         (void)id_set_put(&l->unread, selection.rows[i].id, true);
         *find_ranked(l, selection.rows[i].id) = &selection.rows[i];

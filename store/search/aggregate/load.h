@@ -9,7 +9,7 @@ struct loader;
 
 /* Before the query's first select_step. A failure is the query's. */
 struct loader *agg_loader_new(struct query *query, const struct agg_pipeline *pipeline);
-/* The query has found the present matches. This is the moment. */
+/* Call it when the query's matches are complete and current. All rows show the documents as they are now. */
 void agg_loader_begin(struct loader *loader);
 /* From then on, before a document or its record changes: reads its row, if that is still to do. `key` may be NULL. */
 void agg_loader_save(struct loader *loader, uint32_t id, const struct key *key);
