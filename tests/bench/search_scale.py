@@ -111,7 +111,8 @@ def measure_texts(node, client, n):
 
 
 def measure_vectors(node, client, n, dimensions):
-    """As with embeddings, the vectors lie near a space of few dimensions."""
+    """As with embeddings, the vectors lie near a space of few dimensions. The library keeps its first graph: replacing half
+    of its vectors would take five times as long as building it."""
     import hnswlib
     basis = RANDOM.standard_normal((24, dimensions), dtype=numpy.float32)
 
@@ -129,21 +130,26 @@ def measure_vectors(node, client, n, dimensions):
         return builder_s[-1] - builder_s[-2] < 0.05
 
     client.call("FT.CREATE", *f"i SCHEMA v VECTOR HNSW 6 TYPE FLOAT32 DIM {dimensions} DISTANCE_METRIC COSINE".split())
-    vectors, library = numpy.empty((n, dimensions), numpy.float32), hnswlib.Index("ip", dimensions)
+    loaded, library = draw(n), hnswlib.Index("ip", dimensions)
+    replaced = loaded.copy()
+    replaced[::2] = draw(len(replaced[::2]))
     library.init_index(n)
     library.set_ef(128)
-    for name, ids in ("loaded", range(n)), ("half replaced", range(0, n, 2)):
-        vectors[ids], builder_s = draw(len(ids)), [-1]
+    began = time.thread_time()
+    library.add_items(loaded, num_threads=1)
+    print(f"hnswlib: built in {time.thread_time() - began:.0f} s", flush=True)
+    for name, vectors, ids in ("loaded", loaded, range(n)), ("half replaced", replaced, range(0, n, 2)):
+        builder_s, began = [-1], node.process.cpu_seconds() - loop_s(node)
         for first in range(0, len(ids), STEP):
             client.write_all([("HMSET", i, "v", vectors[i].tobytes()) for i in ids[first:first + STEP]])
-        library.add_items(vectors[ids], ids, num_threads=1)
-        wait_for(has_stopped_building, timeout=7200, interval=2, what="the graph")
-        queries = draw(10 * RUNS)
+        wait_for(has_stopped_building, timeout=7200, interval=10, what="the graph")
+        print(f"{name}, Lockstep: built in {builder_s[-1] - began:.0f} s")
+        queries = draw(50 * RUNS)
         own = timed(lambda: loop_s(node), search, queries)
         other = timed(time.thread_time, lambda vector: library.knn_query(vector, 10, num_threads=1)[0][0], queries)
-        nearest = numpy.argpartition(queries @ vectors.T, -10)[:, -10:]
-        for who, (ms, found) in ("Lockstep", own), ("hnswlib", other):
-            recall = sum(len(set(a) & set(b)) for a, b in zip(found, nearest, strict=True)) / nearest.size
+        for who, held, (ms, found) in ("Lockstep", vectors, own), ("hnswlib as loaded", loaded, other):
+            nearest = [numpy.argpartition(row, -10)[-10:].tolist() for row in queries @ held.T]
+            recall = numpy.mean([len(set(a) & set(b)) / 10 for a, b in zip(found, nearest, strict=True)])
             print(f"{name}, {who}: {ms} ms, recall {recall:.3f}", flush=True)
 
 

@@ -13,19 +13,20 @@ static struct probe probe;
 static float vector[DIMENSIONS];
 static void *(*held)(void *), *held_arg;
 
-static bool hold_cb(void *(*run)(void *), void *arg)
-{
-    ck_assert(held == NULL);
-    held = run;
-    held_arg = arg;
-    return true;
-}
-
 static bool run_held(void)
 {
     void *(*run)(void *) = held;
     held = NULL;
     return run != NULL && run(held_arg) == NULL;
+}
+
+static bool hold_cb(void *(*run)(void *), void *arg)
+{
+    ck_assert(held != run);
+    (void)run_held(); /* frees an earlier graph */
+    held = run;
+    held_arg = arg;
+    return true;
 }
 
 static struct iovec draw(uint64_t seed)
@@ -150,6 +151,45 @@ START_TEST(copies_of_a_vector_are_scanned)
 }
 END_TEST
 
+/* Replaces the first vectors while a batch is inserted. */
+static void replace_first(unsigned n, unsigned seed)
+{
+    for (unsigned i = 0; i < n; i++) {
+        put(i, seed + i);
+    }
+    (void)run_held();
+    store_search_verify(probe.store);
+}
+
+START_TEST(graph_is_built_anew_only_after_many_replacements)
+{
+    const bool are_many = _i == 1;
+
+    build();
+    replace_first(are_many ? DOCUMENTS * 3 / 4 : DOCUMENTS / 10, 100000);
+    ck_assert(run_held());
+    store_search_verify(probe.store);
+    store_search_verify(probe.store);
+    ck_assert_uint_eq(content()->graphs[0].n_nodes, are_many ? 0 : DOCUMENTS);
+    ck_assert_str_eq(find("*", 1, 100007, ""), "*2 :1 $k7");
+    build();
+    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS);
+    expect_recall("*");
+}
+END_TEST
+
+START_TEST(vectors_that_keep_changing_keep_no_others_out)
+{
+    build();
+    put(DOCUMENTS, DOCUMENTS);
+    for (unsigned round = 1; round <= 3; round++) {
+        replace_first(DOCUMENTS / 2, round * 100000);
+        ck_assert(id_set_has(&content()->graphs[0].current, DOCUMENTS - 1));
+    }
+    ck_assert(id_set_has(&content()->graphs[0].current, DOCUMENTS));
+}
+END_TEST
+
 START_TEST(graph_gives_way_to_data)
 {
     build();
@@ -182,6 +222,8 @@ int main(void)
     tcase_add_test(tcase, writes_are_found_and_deletes_are_not_whatever_the_graph_has);
     tcase_add_test(tcase, graph_is_used_only_beyond_the_budget);
     tcase_add_test(tcase, copies_of_a_vector_are_scanned);
+    tcase_add_loop_test(tcase, graph_is_built_anew_only_after_many_replacements, 0, 2);
+    tcase_add_test(tcase, vectors_that_keep_changing_keep_no_others_out);
     tcase_add_test(tcase, graph_gives_way_to_data);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);

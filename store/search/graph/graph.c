@@ -27,9 +27,41 @@ void graph_note(struct graph *g, uint32_t id, bool has_vector)
     g->n_present += (uint32_t)has_vector - id_set_has(&g->present, id);
     (void)id_set_put(&g->present, id, has_vector);
     if (g->builder != NULL) {
+        g->n_replaced += has_vector && id_set_has(&g->nodes, id);
         (void)id_set_put(&g->current, id, false);
         (void)id_set_put(&g->unsent, id, true);
     }
+}
+
+static uint64_t count_nodes_to_move(const struct graph *g)
+{
+    uint64_t n = 0;
+
+    for (uint32_t id = 0; id < g->nodes.n_pages * ID_PAGE_IDS; id += 64) {
+        n += (uint64_t)__builtin_popcountll(id_set_word(&g->nodes, id) & id_set_word(&g->unsent, id) &
+                                            id_set_word(&g->present, id));
+    }
+    return n;
+}
+
+/* Moving a node costs ten insertions or more, so a new graph is ready much sooner than a quarter of the nodes is moved.
+ * But while vectors are replaced faster than the builder takes them, a new graph would fall behind as well. */
+static bool pays_to_build_anew(const struct graph *g, const struct builder_batch *last)
+{
+    return g->n_replaced < last->ids.len / sizeof(uint32_t) && count_nodes_to_move(g) > g->n_present / 4;
+}
+
+/* Returns ID_NONE if all are sent. */
+static uint32_t take_unsent(struct graph *g)
+{
+    uint32_t id = id_set_next(&g->unsent, g->next_id);
+
+    id = id != ID_NONE ? id : id_set_next(&g->unsent, 0);
+    g->next_id = id != ID_NONE ? id + 1 : 0;
+    if (id != ID_NONE) {
+        (void)id_set_put(&g->unsent, id, false);
+    }
+    return id;
 }
 
 /* A document that has changed since it was sent is unsent again. One with several vectors stays out of the graph. */
@@ -48,11 +80,13 @@ void graph_feed(struct graph *g, const struct search_field *field, const struct 
             (void)id_set_put(&g->current, id, !id_set_has(&g->unsent, id));
         }
     }
-    batch->ids.len = batch->vectors.len = 0;
-    uint32_t id = id_set_next(&g->unsent, 0);
-    for (unsigned n = 0; id != ID_NONE && n < BATCH_IDS_MAX && batch->vectors.len < BATCH_BYTES;
-         n++, id = id_set_next(&g->unsent, id)) {
-        (void)id_set_put(&g->unsent, id, false);
+    g->is_outdated = pays_to_build_anew(g, batch);
+    g->n_replaced = batch->ids.len = batch->vectors.len = 0;
+    for (unsigned n = 0; !g->is_outdated && n < BATCH_IDS_MAX && batch->vectors.len < BATCH_BYTES; n++) {
+        const uint32_t id = take_unsent(g);
+        if (id == ID_NONE) {
+            break;
+        }
         if (column[id].iov_len == distance_stride(field) * sizeof(float)) {
             buffer_add_fixed(&batch->ids, id, sizeof id);
             buffer_add(&batch->vectors, column[id]);
@@ -69,7 +103,8 @@ static void drop(struct graph *g)
         builder_close(g->builder);
     }
     g->builder = NULL;
-    g->n_nodes = 0;
+    g->n_nodes = g->next_id = 0;
+    g->is_outdated = false;
     id_set_fini(&g->current);
     id_set_fini(&g->unsent);
     id_set_fini(&g->nodes);
@@ -107,6 +142,9 @@ void graph_tick(struct graph *g, const struct search_field *field, uint64_t budg
         drop(g);
     } else if (scan_ns < budget_ns / 2 || g->n_present < g->n_nodes / 3) {
         drop(g);
+    } else if (g->is_outdated) {
+        drop(g);
+        begin(g, field, spawn);
     } else {
         builder_unlock(g->builder); /* the query that has asked for it may be gone */
     }

@@ -17,6 +17,9 @@ struct graph {
     uint32_t n_nodes;
     /* private */
     struct id_set unsent, nodes;
+    uint32_t next_id;    /* to send: ids take turns, however often some of them change */
+    uint64_t n_replaced; /* vectors of nodes, since the last batch began */
+    bool is_outdated;
     unsigned rest_ticks; /* after a failure */
 };
 
