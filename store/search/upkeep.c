@@ -35,7 +35,7 @@ void search_upkeep(struct store *store)
             if (field->is_hnsw) {
                 graph_tick(graph, field, (uint64_t)query_budget_ns(store), room, store->search_spawn);
                 graph_feed(graph, field, index->content.vectors[k]);
-                const uint64_t bytes = graph_bytes(field, graph->n_nodes);
+                const uint64_t bytes = graph_bytes(graph, field);
                 room -= bytes < room ? bytes : room;
             }
         }

@@ -114,7 +114,7 @@ START_TEST(writes_are_found_and_deletes_are_not_whatever_the_graph_has)
     ck_assert_str_eq(find("*", 1, 500001, ""), "*2 :1 $k1");
     expect_recall("*");
     build();
-    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS);
+    ck_assert_uint_eq(content()->graphs[0].searched.n_nodes, DOCUMENTS);
     say(&probe, "DEL k2; HDEL k3 v");
     put(4, 500004);
     put(DOCUMENTS, 500005);
@@ -145,7 +145,7 @@ START_TEST(copies_of_a_vector_are_scanned)
         put(i, 500000);
     }
     build();
-    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS - DOCUMENTS / 10 + 3);
+    ck_assert_uint_eq(content()->graphs[0].searched.n_nodes, DOCUMENTS - DOCUMENTS / 10 + 3);
     ck_assert_str_eq(find("*", 4, 500000, ""), "*5 :4 $k0 $k10 $k100 $k1000");
     expect_recall("*");
 }
@@ -161,32 +161,79 @@ static void replace_first(unsigned n, unsigned seed)
     store_search_verify(probe.store);
 }
 
+static void expect_in_graph(unsigned from, unsigned to)
+{
+    while (from < to && id_set_has(&content()->graphs[0].searched.current, from)) {
+        from++;
+    }
+    ck_assert_uint_eq(from, to);
+}
+
+static void leave_room_for_one_graph(void)
+{
+    const uint64_t bytes =
+        graph_bytes(&content()->graphs[0], &search_catalog_find(probe.store, arg_of("i"))->definition.fields[0]);
+    store_search_set_limit(probe.store, store_charged_memory(probe.store) + bytes * 3 / 2);
+}
+
+/* The node of a deleted vector is gone only from a new graph. */
 START_TEST(graph_is_built_anew_only_after_many_replacements)
 {
-    const bool are_many = _i == 1;
+    enum { FEW, MANY, MANY_AND_THEN_NO_ROOM };
+    const unsigned n = _i == FEW ? DOCUMENTS / 10 : DOCUMENTS / 3;
 
     build();
-    replace_first(are_many ? DOCUMENTS * 3 / 4 : DOCUMENTS / 10, 100000);
-    ck_assert(run_held());
-    store_search_verify(probe.store);
-    store_search_verify(probe.store);
-    ck_assert_uint_eq(content()->graphs[0].n_nodes, are_many ? 0 : DOCUMENTS);
-    ck_assert_str_eq(find("*", 1, 100007, ""), "*2 :1 $k7");
+    say(&probe, "DEL k11999");
+    replace_first(n, 100000);
+    if (_i == MANY_AND_THEN_NO_ROOM) {
+        leave_room_for_one_graph();
+    }
+    while (run_held()) {
+        store_search_verify(probe.store);
+        expect_in_graph(n, DOCUMENTS - 1);
+        ck_assert_str_eq(find("*", 1, 100007, ""), "*2 :1 $k7");
+    }
     build();
-    ck_assert_uint_eq(content()->graphs[0].n_nodes, DOCUMENTS);
+    expect_in_graph(0, DOCUMENTS - 1);
+    ck_assert_uint_eq(content()->graphs[0].searched.n_nodes, _i == MANY ? DOCUMENTS - 1 : DOCUMENTS);
     expect_recall("*");
+}
+END_TEST
+
+START_TEST(graph_of_mostly_deleted_vectors_serves_until_it_is_replaced)
+{
+    const unsigned kept = DOCUMENTS * 2 / 3 - 1;
+
+    for (unsigned i = DOCUMENTS; i < 2 * DOCUMENTS; i++) {
+        put(i, i);
+    }
+    build();
+    for (unsigned i = kept; i < 2 * DOCUMENTS; i++) {
+        char command[20];
+        (void)snprintf(command, sizeof command, "DEL k%u", i);
+        say(&probe, command);
+    }
+    do {
+        store_search_verify(probe.store);
+        expect_in_graph(0, kept);
+    } while (run_held());
+    ck_assert_uint_eq(content()->graphs[0].searched.n_nodes, kept);
 }
 END_TEST
 
 START_TEST(vectors_that_keep_changing_keep_no_others_out)
 {
     build();
-    put(DOCUMENTS, DOCUMENTS);
-    for (unsigned round = 1; round <= 3; round++) {
-        replace_first(DOCUMENTS / 2, round * 100000);
-        ck_assert(id_set_has(&content()->graphs[0].current, DOCUMENTS - 1));
+    if (_i == 1) {
+        leave_room_for_one_graph();
     }
-    ck_assert(id_set_has(&content()->graphs[0].current, DOCUMENTS));
+    replace_first(DOCUMENTS / 2, 100000);
+    put(DOCUMENTS, DOCUMENTS);
+    for (unsigned round = 2; round <= 4; round++) {
+        replace_first(DOCUMENTS / 2, round * 100000);
+        expect_in_graph(DOCUMENTS / 2, DOCUMENTS);
+    }
+    expect_in_graph(DOCUMENTS, DOCUMENTS + 1);
 }
 END_TEST
 
@@ -195,7 +242,7 @@ START_TEST(graph_gives_way_to_data)
     build();
     store_search_set_limit(probe.store, store_charged_memory(probe.store) + 100000);
     build();
-    ck_assert_ptr_null(content()->graphs[0].builder);
+    ck_assert_ptr_null(content()->graphs[0].searched.builder);
     ck_assert_str_eq(find("*", 1, 7, ""), "*2 :1 $k7");
 }
 END_TEST
@@ -203,7 +250,7 @@ END_TEST
 START_TEST(queries_run_while_a_thread_builds)
 {
     store_search_set_spawn(probe.store, detached_run);
-    for (unsigned i = 0; !id_set_has(&content()->graphs[0].current, DOCUMENTS - 1); i++) {
+    for (unsigned i = 0; !id_set_has(&content()->graphs[0].searched.current, DOCUMENTS - 1); i++) {
         store_search_verify(probe.store);
         put(0, 500000 + i);
         ck_assert_str_eq(find("*", 1, 500000 + i, ""), "*2 :1 $k0");
@@ -222,8 +269,9 @@ int main(void)
     tcase_add_test(tcase, writes_are_found_and_deletes_are_not_whatever_the_graph_has);
     tcase_add_test(tcase, graph_is_used_only_beyond_the_budget);
     tcase_add_test(tcase, copies_of_a_vector_are_scanned);
-    tcase_add_loop_test(tcase, graph_is_built_anew_only_after_many_replacements, 0, 2);
-    tcase_add_test(tcase, vectors_that_keep_changing_keep_no_others_out);
+    tcase_add_loop_test(tcase, graph_is_built_anew_only_after_many_replacements, 0, 3);
+    tcase_add_test(tcase, graph_of_mostly_deleted_vectors_serves_until_it_is_replaced);
+    tcase_add_loop_test(tcase, vectors_that_keep_changing_keep_no_others_out, 0, 2);
     tcase_add_test(tcase, graph_gives_way_to_data);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);

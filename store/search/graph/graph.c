@@ -15,143 +15,190 @@ unsigned graph_links(const struct search_field *field)
     return field->m < LINKS_MIN ? LINKS_MIN : field->m < LINKS_MAX ? field->m : LINKS_MAX;
 }
 
-uint64_t graph_bytes(const struct search_field *field, uint64_t n)
+static uint64_t bytes_for(const struct search_field *field, uint64_t n)
 {
     return n == 0 ? 0
                   : FIXED_BYTES + n * (NODE_BYTES + distance_stride(field) * sizeof(float) +
                                        2 * sizeof(uint32_t) * graph_links(field));
 }
 
+uint64_t graph_bytes(const struct graph *g, const struct search_field *field)
+{
+    return bytes_for(field, g->searched.n_nodes) + bytes_for(field, g->successor.n_nodes);
+}
+
+static void note(struct graph_build *b, uint32_t id)
+{
+    if (b->builder != NULL) {
+        (void)id_set_put(&b->current, id, false);
+        (void)id_set_put(&b->unsent, id, true);
+    }
+}
+
 void graph_note(struct graph *g, uint32_t id, bool has_vector)
 {
     g->n_present += (uint32_t)has_vector - id_set_has(&g->present, id);
     (void)id_set_put(&g->present, id, has_vector);
-    if (g->builder != NULL) {
-        g->n_replaced += has_vector && id_set_has(&g->nodes, id);
-        (void)id_set_put(&g->current, id, false);
-        (void)id_set_put(&g->unsent, id, true);
+    note(&g->searched, id);
+    note(&g->successor, id);
+}
+
+static void drop(struct graph_build *b)
+{
+    if (b->builder != NULL) {
+        builder_close(b->builder);
     }
+    id_set_fini(&b->current);
+    id_set_fini(&b->unsent);
+    id_set_fini(&b->nodes);
+    *b = (struct graph_build){0};
 }
 
-static uint64_t count_nodes_to_move(const struct graph *g)
+/* Returns the batch, emptied, once it is in the graph. A document that has changed since it was sent is unsent again.
+ */
+static struct builder_batch *collect(struct graph_build *b)
 {
-    uint64_t n = 0;
-
-    for (uint32_t id = 0; id < g->nodes.n_pages * ID_PAGE_IDS; id += 64) {
-        n += (uint64_t)__builtin_popcountll(id_set_word(&g->nodes, id) & id_set_word(&g->unsent, id) &
-                                            id_set_word(&g->present, id));
-    }
-    return n;
-}
-
-/* Moving a node costs ten insertions or more, so a new graph is ready much sooner than a quarter of the nodes is moved.
- * But while vectors are replaced faster than the builder takes them, a new graph would fall behind as well. */
-static bool pays_to_build_anew(const struct graph *g, const struct builder_batch *last)
-{
-    return g->n_replaced < last->ids.len / sizeof(uint32_t) && count_nodes_to_move(g) > g->n_present / 4;
-}
-
-/* Returns ID_NONE if all are sent. */
-static uint32_t take_unsent(struct graph *g)
-{
-    uint32_t id = id_set_next(&g->unsent, g->next_id);
-
-    id = id != ID_NONE ? id : id_set_next(&g->unsent, 0);
-    g->next_id = id != ID_NONE ? id + 1 : 0;
-    if (id != ID_NONE) {
-        (void)id_set_put(&g->unsent, id, false);
-    }
-    return id;
-}
-
-/* A document that has changed since it was sent is unsent again. One with several vectors stays out of the graph. */
-void graph_feed(struct graph *g, const struct search_field *field, const struct iovec *column)
-{
-    struct builder_batch *batch = g->builder != NULL ? builder_idle_batch(g->builder) : NULL;
+    struct builder_batch *batch = b->builder != NULL ? builder_idle_batch(b->builder) : NULL;
 
     if (batch == NULL) {
-        return;
+        return NULL;
     }
     for (struct reader r = reader_of(buffer_bytes(&batch->ids)); reader_has_more(&r);) {
         const uint32_t id = (uint32_t)take_fixed(&r, sizeof id);
         if (id != BUILDER_LEFT_OUT) {
-            g->n_nodes += !id_set_has(&g->nodes, id);
-            (void)id_set_put(&g->nodes, id, true);
-            (void)id_set_put(&g->current, id, !id_set_has(&g->unsent, id));
+            b->n_nodes += !id_set_has(&b->nodes, id);
+            (void)id_set_put(&b->nodes, id, true);
+            (void)id_set_put(&b->current, id, !id_set_has(&b->unsent, id));
         }
     }
-    g->is_outdated = pays_to_build_anew(g, batch);
-    g->n_replaced = batch->ids.len = batch->vectors.len = 0;
-    for (unsigned n = 0; !g->is_outdated && n < BATCH_IDS_MAX && batch->vectors.len < BATCH_BYTES; n++) {
-        const uint32_t id = take_unsent(g);
-        if (id == ID_NONE) {
-            break;
-        }
-        if (column[id].iov_len == distance_stride(field) * sizeof(float)) {
+    batch->ids.len = batch->vectors.len = 0;
+    return batch;
+}
+
+static uint32_t next_unsent(const struct graph_build *b)
+{
+    const uint32_t id = id_set_next(&b->unsent, b->next_id);
+    return id != ID_NONE ? id : id_set_next(&b->unsent, 0);
+}
+
+/* A document with several vectors stays out of the graph. */
+static void send_batch(struct graph_build *b, struct builder_batch *batch, size_t vector_bytes,
+                       const struct iovec *column)
+{
+    uint32_t id = next_unsent(b);
+
+    for (unsigned n = 0; id != ID_NONE && n < BATCH_IDS_MAX && batch->vectors.len < BATCH_BYTES;
+         n++, id = id_set_next(&b->unsent, id)) {
+        (void)id_set_put(&b->unsent, id, false);
+        b->next_id = id + 1;
+        if (column[id].iov_len == vector_bytes) {
             buffer_add_fixed(&batch->ids, id, sizeof id);
             buffer_add(&batch->vectors, column[id]);
         }
     }
     if (batch->ids.len > 0) {
-        builder_start(g->builder);
+        builder_start(b->builder);
     }
 }
 
-static void drop(struct graph *g)
+/* A successor takes over when it has every current vector of the searched graph, so no query has more to scan. */
+void graph_feed(struct graph *g, const struct search_field *field, const struct iovec *column)
 {
-    if (g->builder != NULL) {
-        builder_close(g->builder);
+    struct graph_build *fed = &g->searched;
+    struct builder_batch *batch = collect(fed);
+
+    if (batch != NULL && g->successor.builder != NULL) {
+        fed = &g->successor;
+        batch = collect(fed);
+        if (batch != NULL && id_set_next(&g->searched.current, fed->next_id) == ID_NONE) {
+            drop(&g->searched);
+            g->searched = g->successor;
+            g->successor = (struct graph_build){0};
+            fed = &g->searched;
+        }
     }
-    g->builder = NULL;
-    g->n_nodes = g->next_id = 0;
-    g->is_outdated = false;
-    id_set_fini(&g->current);
-    id_set_fini(&g->unsent);
-    id_set_fini(&g->nodes);
+    if (batch != NULL) {
+        send_batch(fed, batch, distance_stride(field) * sizeof(float), column);
+    }
 }
 
-static void begin(struct graph *g, const struct search_field *field, store_search_spawn *spawn)
+static void begin(struct graph_build *b, const struct id_set *present, const struct search_field *field,
+                  store_search_spawn *spawn)
 {
     const struct hnsw_config config = {distance_kernel_at(field->metric, 0), distance_stride(field), graph_links(field),
                                        field->ef_construction < EF_CONSTRUCTION_MAX ? field->ef_construction
                                                                                     : EF_CONSTRUCTION_MAX};
 
-    g->builder = builder_new(&config, spawn);
-    for (uint32_t i = 0; g->builder != NULL && i < g->present.n_pages; i++) {
-        if (g->present.pages[i] != NULL) {
-            *id_set_make_page(&g->unsent, i * ID_PAGE_IDS) = *g->present.pages[i];
+    b->builder = builder_new(&config, spawn);
+    for (uint32_t i = 0; b->builder != NULL && i < present->n_pages; i++) {
+        if (present->pages[i] != NULL) {
+            *id_set_make_page(&b->unsent, i * ID_PAGE_IDS) = *present->pages[i];
         }
     }
 }
 
-/* The margins keep a field at a limit from being built again and again. A graph of mostly deleted vectors is built
- * anew. */
+/* Moving a node costs ten insertions or more, so a new graph is ready much sooner than a quarter of the nodes is moved.
+ * Insertions whose turn has come go first. */
+static bool has_many_to_move(const struct graph *g)
+{
+    const struct graph_build *b = &g->searched;
+    uint64_t n = 0;
+
+    if (!id_set_has(&b->nodes, next_unsent(b))) {
+        return false;
+    }
+    for (uint32_t id = 0; id < b->nodes.n_pages * ID_PAGE_IDS; id += 64) {
+        n += (uint64_t)__builtin_popcountll(id_set_word(&b->nodes, id) & id_set_word(&b->unsent, id) &
+                                            id_set_word(&g->present, id));
+    }
+    return n > g->n_present / 4;
+}
+
+static uint64_t bytes_when_built(const struct graph *g, const struct graph_build *b, const struct search_field *field)
+{
+    return b->builder != NULL ? bytes_for(field, g->n_present > b->n_nodes ? g->n_present : b->n_nodes) : 0;
+}
+
+/* Drops a graph that has failed or doesn't fit. Returns the room that is left. */
+static uint64_t keep_within(struct graph *g, struct graph_build *b, const struct search_field *field,
+                            uint64_t room_bytes)
+{
+    if (b->builder != NULL && (builder_has_failed(b->builder) || bytes_when_built(g, b, field) > room_bytes)) {
+        g->rest_ticks = REST_TICKS;
+        drop(b);
+    }
+    return room_bytes - bytes_when_built(g, b, field);
+}
+
+/* The margins keep a field at a limit from being built again and again. */
 void graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
                 store_search_spawn *spawn)
 {
-    const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field));
-    const uint64_t bytes = graph_bytes(field, g->n_present > g->n_nodes ? g->n_present : g->n_nodes);
+    const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field)), bytes = bytes_for(field, g->n_present);
 
-    if (g->builder == NULL) {
-        g->rest_ticks -= g->rest_ticks > 0;
-        if (g->rest_ticks == 0 && scan_ns > budget_ns && bytes + bytes / 4 <= room_bytes) {
-            begin(g, field, spawn);
+    g->rest_ticks -= g->rest_ticks > 0;
+    room_bytes = keep_within(g, &g->searched, field, room_bytes);
+    room_bytes = keep_within(g, &g->successor, field, room_bytes);
+    const bool may_begin = g->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
+    const bool is_mostly_deleted = g->n_present < g->searched.n_nodes / 3;
+    if (g->searched.builder == NULL) {
+        drop(&g->successor);
+        if (may_begin && scan_ns > budget_ns) {
+            begin(&g->searched, &g->present, field, spawn);
         }
-    } else if (builder_has_failed(g->builder) || bytes > room_bytes) {
-        g->rest_ticks = REST_TICKS;
-        drop(g);
-    } else if (scan_ns < budget_ns / 2 || g->n_present < g->n_nodes / 3) {
-        drop(g);
-    } else if (g->is_outdated) {
-        drop(g);
-        begin(g, field, spawn);
+    } else if (scan_ns < budget_ns / 2 || (is_mostly_deleted && g->successor.builder == NULL && !may_begin)) {
+        drop(&g->searched);
     } else {
-        builder_unlock(g->builder); /* the query that has asked for it may be gone */
+        builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
+        if (g->successor.builder == NULL && may_begin && (is_mostly_deleted || has_many_to_move(g))) {
+            begin(&g->successor, &g->present, field, spawn);
+        }
     }
 }
 
 void graph_fini(struct graph *g)
 {
-    drop(g);
+    drop(&g->searched);
+    drop(&g->successor);
     id_set_fini(&g->present);
 }

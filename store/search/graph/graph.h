@@ -7,19 +7,24 @@
 #include "store/search/graph/builder.h"
 #include "store/search/index/id_set.h"
 
-/* All zero: no document has a vector. */
-struct graph {
+struct graph_build {
     /* public, read only */
-    struct id_set present; /* documents with a vector */
-    uint32_t n_present;
     struct builder *builder; /* NULL: there is no graph */
     struct id_set current;   /* documents whose one vector is in the graph */
     uint32_t n_nodes;
     /* private */
     struct id_set unsent, nodes;
-    uint32_t next_id;    /* to send: ids take turns, however often some of them change */
-    uint64_t n_replaced; /* vectors of nodes, since the last batch began */
-    bool is_outdated;
+    uint32_t next_id; /* to send: ids take turns, however often some of them change */
+};
+
+/* All zero: no document has a vector. */
+struct graph {
+    /* public, read only */
+    struct id_set present; /* documents with a vector */
+    uint32_t n_present;
+    struct graph_build searched;
+    struct graph_build successor; /* while it is built, the searched graph gets no vectors */
+    /* private */
     unsigned rest_ticks; /* after a failure */
 };
 
@@ -30,8 +35,8 @@ void graph_feed(struct graph *graph, const struct search_field *field, const str
 /* Every 100 ms or so: begins or drops the graph. An exact scan may take `budget_ns`, and the graph `room_bytes`. */
 void graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
                 store_search_spawn *spawn);
-/* An estimate for a graph of `n` vectors. */
-uint64_t graph_bytes(const struct search_field *field, uint64_t n);
+/* An estimate. */
+uint64_t graph_bytes(const struct graph *graph, const struct search_field *field);
 /* The links of a node, on its upper layers. */
 unsigned graph_links(const struct search_field *field);
 void graph_fini(struct graph *graph);

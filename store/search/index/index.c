@@ -211,7 +211,7 @@ uint64_t search_index_array_bytes(const struct search_index *index)
                     (c->texts.of != NULL ? sizeof *c->texts.of + 1 : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
-        graphs += graph_bytes(&index->definition.fields[i], c->graphs[i].n_nodes);
+        graphs += graph_bytes(&c->graphs[i], &index->definition.fields[i]);
     }
     return graphs + each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
 }

@@ -11,7 +11,7 @@
 const struct graph *nearest_graph(const struct query *q)
 {
     const struct graph *graph = q->knn != NULL ? &q->index->content.graphs[q->knn->field->number] : NULL;
-    return graph != NULL && graph->builder != NULL && !q->is_exact ? graph : NULL;
+    return graph != NULL && graph->searched.builder != NULL && !q->is_exact ? graph : NULL;
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -28,7 +28,7 @@ static struct counts add_outsiders(const struct graph *graph, const struct id_se
     struct counts n = {0};
 
     for (uint32_t id = 0; id < matches->n_pages * ID_PAGE_IDS; id += 64) {
-        const uint64_t all = id_set_word(matches, id), outside = all & ~id_set_word(&graph->current, id);
+        const uint64_t all = id_set_word(matches, id), outside = all & ~id_set_word(&graph->searched.current, id);
         n.inside += all != 0 ? (uint64_t)__builtin_popcountll(all & ~outside) : 0;
         if (outside != 0) {
             n.outside += (uint64_t)__builtin_popcountll(outside);
@@ -45,7 +45,7 @@ static size_t keep_matches(const struct graph *graph, const struct id_set *match
 
     for (size_t i = 0; i < n; i++) {
         ids[kept] = ids[i];
-        kept += id_set_has(&graph->current, ids[i]) && id_set_has(matches, ids[i]);
+        kept += id_set_has(&graph->searched.current, ids[i]) && id_set_has(matches, ids[i]);
     }
     return kept;
 }
@@ -64,17 +64,19 @@ enum nearest nearest_propose(struct query *q, const struct id_set *matches, uint
     }
     const uint64_t ef =
         larger(larger(EF_MIN, 2 * (uint64_t)wanted), q->ef_runtime > 0 ? q->ef_runtime : field->ef_runtime);
-    const uint64_t width = ef * graph->n_nodes / n.inside, visit_ns = graph_links(field) * (VISIT_NS + each_ns);
+    const uint64_t width = ef * graph->searched.n_nodes / n.inside,
+                   visit_ns = graph_links(field) * (VISIT_NS + each_ns);
     if (width > larger(SEARCH_NS_MAX / visit_ns, UINT64_C(2) * EF_MIN)) {
         return NEAREST_SCAN;
     }
-    if (!builder_lock(graph->builder, !q->is_sliced)) {
+    if (!builder_lock(graph->searched.builder, !q->is_sliced)) {
         return NEAREST_BUSY;
     }
     uint32_t *ids = malloc(width * sizeof *ids);
-    const size_t found =
-        ids != NULL ? keep_matches(graph, matches, ids, builder_search(graph->builder, q->knn->vector, width, ids)) : 0;
-    builder_unlock(graph->builder);
+    const size_t found = ids != NULL ? keep_matches(graph, matches, ids,
+                                                    builder_search(graph->searched.builder, q->knn->vector, width, ids))
+                                     : 0;
+    builder_unlock(graph->searched.builder);
     for (size_t i = 0; i < found && i < wanted; i++) {
         (void)id_set_put(to, ids[i], true);
     }
