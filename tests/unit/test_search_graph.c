@@ -209,9 +209,7 @@ START_TEST(graph_of_mostly_deleted_vectors_serves_until_it_is_replaced)
     }
     build();
     for (unsigned i = kept; i < 2 * DOCUMENTS; i++) {
-        char command[20];
-        (void)snprintf(command, sizeof command, "DEL k%u", i);
-        say(&probe, command);
+        say(&probe, "DEL k%u", i);
     }
     do {
         store_search_verify(probe.store);
