@@ -15,13 +15,16 @@ fuzz_names() {
 }
 
 dev_fuzz() {
-    local names=${1:-} seconds=${2:-60} name
+    local names=${1:-} seconds=${2:-60} name targets=()
     case $names in
     '') names=$(fuzz_names) ;;
     *[!0-9]*) [ -e "$ROOT/tests/fuzz/fuzz_$names.c" ] || die "no fuzzer '$names'; there are: $(fuzz_names | tr '\n' ' ')" ;;
     *) seconds=$names names=$(fuzz_names) ;;
     esac
-    run_command build fuzz
+    for name in $names; do
+        targets+=("fuzz_$name")
+    done
+    run_command build fuzz "${targets[@]}"
     for name in $names; do
         say "fuzzing $name for $seconds s"
         mkdir -p "$BUILD/fuzz/found/$name"

@@ -128,7 +128,8 @@ CHECKS = [
     bare_run("13-demo", "demo", gate=True),
 
     # No build runs beside other checks: its writes would hold up the tests of the disk.
-    *(Check(f"build/{preset}", f"./dev build {preset}", CODE) for preset in ("clang", "debug", "asan", "tsan", "fuzz")),
+    *(Check(f"build/{preset}", f"./dev build {preset}", CODE) for preset in ("clang", "debug", "asan", "tsan")),
+    Check("build/fuzz", "./dev build fuzz $(basename -s .c tests/fuzz/fuzz_*.c)", CODE),
     Check("asan/unit", "./dev test --preset asan unit fuzz conformance", TESTS, after="build/asan"),
     *clusters("asan/quick", "--preset asan", "asan", parts=2),
     *clusters("asan/slow", "--preset asan --slow", "asan", parts=4),
