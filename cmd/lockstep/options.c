@@ -278,6 +278,7 @@ static const struct {
     {NULL, "encryption-key-file"},
     {"lockstep ledger", "head"},
     {"lockstep ledger", "hold-seconds"},
+    {"lockstep prefix", "without"},
 };
 
 /* The lowest rank gets an abbreviation. */

@@ -123,6 +123,8 @@ CHECKS = [
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
+    Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,
+          gate=True, after="build/release"),
     Check("build/asan-server", "./dev build asan lockstepd lockstep", PROGRAMS, gate=True),
     Check("asan/server", SANITIZED_PART, CLUSTERS, gate=True, after="build/asan-server"),
     bare_run("13-demo", "demo", gate=True),
