@@ -1,6 +1,7 @@
 """Headless Chromium, driven by chromedriver over the WebDriver protocol. Standard library only."""
 
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -51,8 +52,11 @@ class Browser:
     def __enter__(self):
         return self
 
-    def __exit__(self, *unused):
+    def __exit__(self, _kind, error, _traceback):
         try:
+            if isinstance(error, Exception):
+                with contextlib.suppress(BrowserError, OSError):
+                    error.add_note(f"the page: {self.text()!r}\nthe browser's errors: {self.complaints()}")
             self._call("DELETE", self.session)
         finally:
             self.driver.terminate()
