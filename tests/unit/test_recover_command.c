@@ -50,7 +50,8 @@ bool cluster_view_get(struct cluster_view *view, const struct seeds *seeds, unsi
         nodes[0].status.groups[0].leader = nodes[2].status.groups[0].leader = 2;
     }
     if (looks == elected_at) {
-        nodes[0].status.groups[1].leader = 1;
+        nodes[0].status.groups[1] = nodes[0].status.groups[0];
+        (void)snprintf(nodes[0].status.groups[1].name, NODE_GROUP_NAME_MAX, "orders");
     }
     *view = (struct cluster_view){.nodes = nodes, .n = NODES, .leader = &nodes[0]};
     return true;
@@ -284,13 +285,34 @@ START_TEST(a_damaged_copy_of_another_group_is_repaired_first)
 }
 END_TEST
 
-/* Otherwise the command would refuse because a leader is missing for a moment. */
+/* Such a node knows its term, but no members. */
+static void let_load_orders(unsigned i)
+{
+    nodes[i].status.groups[1] = (struct node_group){.name = "orders", .role = "loading", .cluster = NEW, .term = 4};
+}
+
+START_TEST(a_node_that_loads_hides_no_voters)
+{
+    struct regions regions;
+
+    (void)snprintf(nodes[0].status.groups[1].role, sizeof nodes[0].status.groups[1].role, "follower");
+    let_load_orders((unsigned)_i);
+    regions_of(&(struct cluster_view){.nodes = nodes, .n = NODES}, &regions);
+    ck_assert_uint_eq(regions.groups[1].n_voters, NODES);
+    ck_assert(regions.groups[1].is_served);
+}
+END_TEST
+
+/* Otherwise the command would refuse because a leader is missing for a moment. The first `_i` nodes are loading. */
 START_TEST(the_removal_of_a_region_waits_for_an_election)
 {
     struct pursuit removal = {.wait_s = 5, .job.request = {.kind = JOB_REGION_REMOVE, .region = "eu"}};
 
     for (unsigned i = 0; i < NODES; i++) {
         nodes[i].status.groups[1].leader = 0;
+    }
+    for (unsigned i = 0; i < (unsigned)_i; i++) {
+        let_load_orders(i);
     }
     elected_at = 3;
     ck_assert(!pursuit_run(&removal)); /* since it is the home of both groups */
@@ -336,7 +358,8 @@ int main(void)
     tcase_add_loop_test(cases, only_the_operator_gives_up_a_node_that_may_be_alive, 0, EVIDENCES);
     tcase_add_test(cases, a_copy_that_is_being_loaded_is_waited_for);
     tcase_add_test(cases, a_damaged_copy_of_another_group_is_repaired_first);
-    tcase_add_test(cases, the_removal_of_a_region_waits_for_an_election);
+    tcase_add_loop_test(cases, a_node_that_loads_hides_no_voters, 0, NODES);
+    tcase_add_loop_test(cases, the_removal_of_a_region_waits_for_an_election, 0, NODES + 1);
     tcase_add_test(cases, a_command_ends_when_it_gets_no_further);
     suite_add_tcase(suite, cases);
     return suite_run(suite);

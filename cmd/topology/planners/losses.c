@@ -18,7 +18,7 @@ bool losses_is_awaited(const struct plan *p, const struct region_group *group)
 
     for (unsigned i = 0; i < p->view->n && !is_loading; i++) {
         const struct node_group *said = plan_said(p, i, group->state->name);
-        is_loading = (said != NULL && strcmp(said->role, "loading") == 0);
+        is_loading = said != NULL && node_group_is_loading(said);
     }
     return !is_loading && group->n_voters == 0 && !copy_any_is_retired(p->view, group) && !is_deserted(p, group);
 }
@@ -51,7 +51,7 @@ static bool is_loading(struct plan *p, const struct region_group *group, unsigne
     const struct node_group *said = plan_said(p, i, group->state->name);
     const uint64_t id = p->view->nodes[i].member.id;
 
-    if (said == NULL || strcmp(said->role, "loading") != 0 || plan_is_without(p, id)) {
+    if (said == NULL || !node_group_is_loading(said) || plan_is_without(p, id)) {
         return false;
     }
     (void)plan_wait(p, JOB_AWAITS_OPERATOR,

@@ -50,10 +50,10 @@ static enum verdict await_leaders(struct plan *p, bool is_resumed)
         }
     }
     for (const struct region_group *g = p->regions.groups; g < p->regions.groups + p->regions.n_groups; g++) {
-        if (g->leader == 0 && (g->is_served || is_resumed) && !has_ended(p, g)) {
+        const bool may_elect = g->is_served || node_group_is_loading(g->state);
+        if (g->leader == 0 && (may_elect || is_resumed) && !has_ended(p, g)) {
             return plan_wait(p, JOB_AWAITS_LEADER, "the group %s has no leader yet%s", g->state->name,
-                             g->is_served ? ""
-                                          : ". If its voters don't restart, run this first: lockstep region recover");
+                             may_elect ? "" : ". If its voters don't restart, run this first: lockstep region recover");
         }
     }
     return DONE;

@@ -114,6 +114,11 @@ bool node_groups_read(const json_t *array, struct node_group groups[NODE_GROUPS_
     return true;
 }
 
+bool node_group_is_loading(const struct node_group *group)
+{
+    return strcmp(group->role, "loading") == 0;
+}
+
 const char *node_group_region(const struct node_group *group, uint64_t id)
 {
     for (unsigned i = 0; i < group->n_members; i++) {

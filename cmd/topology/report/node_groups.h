@@ -57,6 +57,7 @@ struct node_group {
 
 /* `array` may be NULL: then there are none. False: it makes no sense. */
 bool node_groups_read(const json_t *array, struct node_group groups[NODE_GROUPS_MAX], unsigned *n);
+bool node_group_is_loading(const struct node_group *group);
 /* The region of node `id`, "": it has none. */
 const char *node_group_region(const struct node_group *group, uint64_t id);
 

@@ -50,7 +50,7 @@ bool regions_has_copy(const struct cluster_view *view, const char *group, uint64
         const struct node_group *said =
             node->member.id == id && node->up ? node_status_group(&node->status, group) : NULL;
         if (said != NULL) {
-            return said->last > 0 || strcmp(said->role, "loading") == 0;
+            return said->last > 0 || node_group_is_loading(said);
         }
     }
     return cluster_view_is_up(view, id);
@@ -161,11 +161,14 @@ static void count_nodes(const struct cluster_view *view, const struct node_group
     }
 }
 
-/* The leader knows most; without a leader, the node with the highest term. */
+/* The leader knows most; without a leader, the node with the highest term. One that loads knows no members. */
 static bool knows_more(const struct node_group *a, const struct node_group *b)
 {
     const bool a_leads = strcmp(a->role, "leader") == 0, b_leads = strcmp(b->role, "leader") == 0;
 
+    if (node_group_is_loading(a) != node_group_is_loading(b)) {
+        return node_group_is_loading(b);
+    }
     return a_leads != b_leads ? a_leads : a->term > b->term;
 }
 
