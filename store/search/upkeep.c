@@ -19,6 +19,30 @@ static void give_back(struct store *store, struct search_index *index)
     }
 }
 
+static uint64_t tick_graphs(struct store *store, struct search_index *index, uint64_t room)
+{
+    for (unsigned k = 0; k < index->definition.n_fields && store->search_spawn != NULL; k++) {
+        const struct search_field *field = &index->definition.fields[k];
+        if (field->is_hnsw) {
+            room = graph_tick(&index->content.graphs[k], field, (uint64_t)query_budget_ns(store), room,
+                              store->search_spawn);
+        }
+    }
+    return room;
+}
+
+static uint64_t feed_graphs(struct store *store, struct search_index *index, uint64_t room)
+{
+    for (unsigned k = 0; k < index->definition.n_fields; k++) {
+        const struct search_field *field = &index->definition.fields[k];
+        if (field->is_hnsw) {
+            room = graph_tick_successor(&index->content.graphs[k], field, room, store->search_spawn);
+            graph_feed(&index->content.graphs[k], field, index->content.vectors[k]);
+        }
+    }
+    return room;
+}
+
 /* Graphs are not charged, so they never cost a write its room. They share what is left, and go when that is needed. */
 void search_upkeep(struct store *store)
 {
@@ -27,17 +51,10 @@ void search_upkeep(struct store *store)
 
     pending_tick(store->search);
     for (unsigned i = 0; i < store->search->n; i++) {
-        struct search_index *index = store->search->indexes[i];
-        give_back(store, index);
-        for (unsigned k = 0; k < index->definition.n_fields && store->search_spawn != NULL; k++) {
-            const struct search_field *field = &index->definition.fields[k];
-            struct graph *graph = &index->content.graphs[k];
-            if (field->is_hnsw) {
-                graph_tick(graph, field, (uint64_t)query_budget_ns(store), room, store->search_spawn);
-                graph_feed(graph, field, index->content.vectors[k]);
-                const uint64_t bytes = graph_bytes(graph, field);
-                room -= bytes < room ? bytes : room;
-            }
-        }
+        give_back(store, store->search->indexes[i]);
+        room = tick_graphs(store, store->search->indexes[i], room);
+    }
+    for (unsigned i = 0; i < store->search->n; i++) {
+        room = feed_graphs(store, store->search->indexes[i], room);
     }
 }

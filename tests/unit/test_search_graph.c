@@ -169,11 +169,11 @@ static void expect_in_graph(unsigned from, unsigned to)
     ck_assert_uint_eq(from, to);
 }
 
-static void leave_room_for_one_graph(void)
+static void leave_room_for_graphs(unsigned n)
 {
     const uint64_t bytes =
         graph_bytes(&content()->graphs[0], &search_catalog_find(probe.store, arg_of("i"))->definition.fields[0]);
-    store_search_set_limit(probe.store, store_charged_memory(probe.store) + bytes * 3 / 2);
+    store_search_set_limit(probe.store, store_charged_memory(probe.store) + n * bytes + bytes / 2);
 }
 
 /* The node of a deleted vector is gone only from a new graph. */
@@ -186,7 +186,7 @@ START_TEST(graph_is_built_anew_only_after_many_replacements)
     say(&probe, "DEL k11999");
     replace_first(n, 100000);
     if (_i == MANY_AND_THEN_NO_ROOM) {
-        leave_room_for_one_graph();
+        leave_room_for_graphs(1);
     }
     while (run_held()) {
         store_search_verify(probe.store);
@@ -223,7 +223,7 @@ START_TEST(vectors_that_keep_changing_keep_no_others_out)
 {
     build();
     if (_i == 1) {
-        leave_room_for_one_graph();
+        leave_room_for_graphs(1);
     }
     replace_first(DOCUMENTS / 2, 100000);
     put(DOCUMENTS, DOCUMENTS);
@@ -232,6 +232,42 @@ START_TEST(vectors_that_keep_changing_keep_no_others_out)
         expect_in_graph(DOCUMENTS / 2, DOCUMENTS);
     }
     expect_in_graph(DOCUMENTS, DOCUMENTS + 1);
+}
+END_TEST
+
+START_TEST(new_vectors_keep_no_replaced_one_out)
+{
+    build();
+    put(7, 500007);
+    for (unsigned i = DOCUMENTS; i < DOCUMENTS + 3; i++) {
+        put(i, i);
+        store_search_verify(probe.store);
+        ck_assert(run_held());
+    }
+    expect_in_graph(0, DOCUMENTS);
+}
+END_TEST
+
+static bool run_at_once_cb(void *(*run)(void *), void *arg)
+{
+    return run(arg) == NULL;
+}
+
+START_TEST(successor_takes_no_room_from_another_index)
+{
+    store_search_set_spawn(probe.store, run_at_once_cb);
+    say(&probe,
+        "FT.CREATE j SCHEMA v VECTOR HNSW 8 TYPE FLOAT32 DIM 8 DISTANCE_METRIC L2 EF_CONSTRUCTION 10; FT.INFO j");
+    const struct graph *other = &search_catalog_find(probe.store, arg_of("j"))->content.graphs[0];
+    while (other->searched.n_nodes < DOCUMENTS) {
+        (void)store_search_step(probe.store);
+        store_search_verify(probe.store);
+    }
+    leave_room_for_graphs(2);
+    replace_first(DOCUMENTS / 3, 100000);
+    store_search_verify(probe.store);
+    ck_assert_uint_eq(content()->graphs[0].searched.n_nodes, DOCUMENTS);
+    ck_assert_uint_eq(other->searched.n_nodes, DOCUMENTS);
 }
 END_TEST
 
@@ -270,6 +306,8 @@ int main(void)
     tcase_add_loop_test(tcase, graph_is_built_anew_only_after_many_replacements, 0, 3);
     tcase_add_test(tcase, graph_of_mostly_deleted_vectors_serves_until_it_is_replaced);
     tcase_add_loop_test(tcase, vectors_that_keep_changing_keep_no_others_out, 0, 2);
+    tcase_add_test(tcase, new_vectors_keep_no_replaced_one_out);
+    tcase_add_test(tcase, successor_takes_no_room_from_another_index);
     tcase_add_test(tcase, graph_gives_way_to_data);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);

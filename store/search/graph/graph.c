@@ -54,8 +54,7 @@ static void drop(struct graph_build *b)
     *b = (struct graph_build){0};
 }
 
-/* Returns the batch, emptied, once it is in the graph. A document that has changed since it was sent is unsent again.
- */
+/* Returns the emptied batch, or NULL while it is inserted. A document that has changed meanwhile is not current. */
 static struct builder_batch *collect(struct graph_build *b)
 {
     struct builder_batch *batch = b->builder != NULL ? builder_idle_batch(b->builder) : NULL;
@@ -90,12 +89,12 @@ static void send_batch(struct graph_build *b, struct builder_batch *batch, size_
     for (unsigned n = 0; id != ID_NONE && n < BATCH_IDS_MAX && batch->vectors.len < BATCH_BYTES;
          n++, id = id_set_next(&b->unsent, id)) {
         (void)id_set_put(&b->unsent, id, false);
-        b->next_id = id + 1;
         if (column[id].iov_len == vector_bytes) {
             buffer_add_fixed(&batch->ids, id, sizeof id);
             buffer_add(&batch->vectors, column[id]);
         }
     }
+    b->next_id = id;
     if (batch->ids.len > 0) {
         builder_start(b->builder);
     }
@@ -170,30 +169,44 @@ static uint64_t keep_within(struct graph *g, struct graph_build *b, const struct
     return room_bytes - bytes_when_built(g, b, field);
 }
 
-/* The margins keep a field at a limit from being built again and again. */
-void graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
-                store_search_spawn *spawn)
+/* The margin keeps a field at the limit from being built again and again. */
+static bool may_begin(const struct graph *g, const struct search_field *field, uint64_t room_bytes)
 {
-    const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field)), bytes = bytes_for(field, g->n_present);
+    const uint64_t bytes = bytes_for(field, g->n_present);
+    return g->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
+}
+
+uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
+                    store_search_spawn *spawn)
+{
+    const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field));
 
     g->rest_ticks -= g->rest_ticks > 0;
-    room_bytes = keep_within(g, &g->searched, field, room_bytes);
-    room_bytes = keep_within(g, &g->successor, field, room_bytes);
-    const bool may_begin = g->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
+    if (scan_ns < budget_ns / 2) {
+        drop(&g->searched);
+    } else if (g->searched.builder != NULL) {
+        builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
+    } else if (scan_ns > budget_ns && may_begin(g, field, room_bytes)) {
+        begin(&g->searched, &g->present, field, spawn);
+    }
+    return keep_within(g, &g->searched, field, room_bytes);
+}
+
+uint64_t graph_tick_successor(struct graph *g, const struct search_field *field, uint64_t room_bytes,
+                              store_search_spawn *spawn)
+{
     const bool is_mostly_deleted = g->n_present < g->searched.n_nodes / 3;
+
     if (g->searched.builder == NULL) {
         drop(&g->successor);
-        if (may_begin && scan_ns > budget_ns) {
-            begin(&g->searched, &g->present, field, spawn);
-        }
-    } else if (scan_ns < budget_ns / 2 || (is_mostly_deleted && g->successor.builder == NULL && !may_begin)) {
-        drop(&g->searched);
-    } else {
-        builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
-        if (g->successor.builder == NULL && may_begin && (is_mostly_deleted || has_many_to_move(g))) {
+    } else if (g->successor.builder == NULL) {
+        if (may_begin(g, field, room_bytes) && (is_mostly_deleted || has_many_to_move(g))) {
             begin(&g->successor, &g->present, field, spawn);
+        } else if (is_mostly_deleted) {
+            drop(&g->searched);
         }
     }
+    return keep_within(g, &g->successor, field, room_bytes);
 }
 
 void graph_fini(struct graph *g)
