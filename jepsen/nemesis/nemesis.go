@@ -105,6 +105,7 @@ type Planned struct {
 	At, For time.Duration
 	Fault   *Fault
 	Seed    int64
+	Nemesis int // which of the selected ones
 }
 
 // Plan draws the schedule: per nemesis its own sequence of faults and quiet times, so that several overlap at random. The
@@ -121,7 +122,7 @@ func Plan(seed int64, selected [][]*Fault, length time.Duration) []Planned {
 			if at+length4+fault.Aftermath > length-time.Second && i > 0 {
 				break
 			}
-			plan = append(plan, Planned{At: at, For: length4, Fault: fault, Seed: r.Int63()})
+			plan = append(plan, Planned{At: at, For: length4, Fault: fault, Seed: r.Int63(), Nemesis: n})
 			at += length4 + fault.Aftermath + time.Second + time.Duration(r.Int63n(int64(2*time.Second)))
 			if at > length-2*time.Second {
 				break
@@ -167,18 +168,24 @@ func (r *Runner) event(name string, start bool, detail string) {
 }
 
 // Run the plan; returns when the last fault is taken back. A cancelled context takes all back at once.
+// The faults of one nemesis never overlap: one that takes longer than planned delays the next.
 func (r *Runner) Run(ctx context.Context, plan []Planned) {
+	sequences := map[int][]Planned{}
+	for _, planned := range plan {
+		sequences[planned.Nemesis] = append(sequences[planned.Nemesis], planned)
+	}
 	var wait sync.WaitGroup
 	begin := time.Now()
-	for _, planned := range plan {
-		if !sleep(ctx, time.Until(begin.Add(planned.At))) {
-			break
-		}
+	for _, sequence := range sequences {
 		wait.Add(1)
-		go func(planned Planned) {
+		go func(sequence []Planned) {
 			defer wait.Done()
-			r.one(ctx, planned)
-		}(planned)
+			for _, planned := range sequence {
+				if sleep(ctx, time.Until(begin.Add(planned.At))) {
+					r.one(ctx, planned)
+				}
+			}
+		}(sequence)
 	}
 	wait.Wait()
 }

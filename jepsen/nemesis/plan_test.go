@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"context"
 	"reflect"
 	"testing"
 	"time"
@@ -45,5 +46,26 @@ func TestSelectRefusesUnknownFaults(t *testing.T) {
 	}
 	if selected, err := Select("none"); err != nil || len(selected) != 0 {
 		t.Fatalf("none: %v %v", selected, err)
+	}
+}
+
+func TestALateFaultDelaysOnlyItsOwnNemesis(t *testing.T) {
+	otherRuns := make(chan struct{})
+	fault := func(name string, stop func()) *Fault {
+		return &Fault{Name: name, Start: func(context.Context, *Env) (Running, error) {
+			return Running{Stop: func(context.Context) (string, bool) { stop(); return "", true }}, nil
+		}}
+	}
+	late, other := fault("late", func() { <-otherRuns }), fault("other", func() { close(otherRuns) })
+	runner := &Runner{Since: func() int64 { return 0 }, Log: t.Logf}
+	runner.Run(context.Background(), []Planned{{Fault: late}, {Fault: late}, {At: 50 * time.Millisecond, Fault: other, Nemesis: 1}})
+	var starts []bool
+	for _, event := range runner.Events {
+		if event.F == "late" {
+			starts = append(starts, event.Start)
+		}
+	}
+	if !reflect.DeepEqual(starts, []bool{true, false, true, false}) {
+		t.Fatal(runner.Events)
 	}
 }
