@@ -185,6 +185,18 @@ def a_removed_shard_sends_cluster_clients_to_the_first(cluster):
             expect_error(plain, "CLUSTERDOWN", "INCR", key)
 
 
+@sharded_test([1, 1])
+def a_redirected_exec_ends_its_transaction(cluster):
+    shard = cluster.shards[1]
+    key, node = cluster.key_in(shard), shard.leader()
+    with node.redirect_client() as client:
+        expect_equal(client.pipeline([["MULTI"], ["INCR", key]]), ["OK", "QUEUED"], "replies")
+        cluster.remove_shard(shard)
+        wait_for(lambda: "this shard was removed" in node.log_text(), what="the node to learn of it")
+        expect_equal(texts(client.pipeline([["EXEC", "FENCE", key, 1], ["PING"], ["MULTI"]])),
+                     [moved(key, cluster.first), "PONG", "OK"], "replies")
+
+
 def wait_blocked(node, count):
     wait_for(lambda: int(node.info()["blocked_clients"]) == count, what="%d blocked clients at %r" % (count, node))
 

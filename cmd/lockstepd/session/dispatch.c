@@ -332,7 +332,7 @@ static void reject(struct session *s, const struct client_request *r)
     if (r->entry != NULL) {
         s->owner->observer.meter.rows[command_leaf(r->entry, r->argv, r->argc)->number].rejected++;
     }
-    multi_abort(s);
+    multi_reject(s, r->argv[0]);
 }
 
 static inline bool misses_group(const struct session *s, const struct command_entry *entry, const struct iovec *argv,

@@ -107,7 +107,7 @@ struct group *multi_group(const struct session *s)
     return watched != NULL ? watched : used != NULL ? used : s->owner->first_group;
 }
 
-void multi_abort(struct session *s)
+static void multi_abort(struct session *s)
 {
     if (s->in_multi) {
         clear(s->multi); /* EXEC will refuse, so nobody needs the commands */
@@ -123,6 +123,15 @@ void multi_discard(struct session *s)
         clear(s->multi);
     }
     watch_clear(s);
+}
+
+void multi_reject(struct session *s, struct iovec name)
+{
+    if (s->in_multi && arg_is(name, "exec")) {
+        multi_discard(s);
+    } else {
+        multi_abort(s);
+    }
 }
 
 void multi_refuse_exec(struct session *s, const char *why, struct resp_buffer *out)

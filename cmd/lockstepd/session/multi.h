@@ -14,8 +14,8 @@ struct session;
 /* Queue a command of the open transaction, or refuse it. */
 void multi_queue(struct session *session, const struct command_entry *entry, const struct iovec *argv, unsigned argc,
                  struct resp_buffer *out);
-/* A command was refused: if a transaction is open, its EXEC will be refused too. */
-void multi_abort(struct session *session);
+/* The command of this name was refused. An open transaction will not be executed, and a refused EXEC ends it. */
+void multi_reject(struct session *session, struct iovec name);
 #define MULTI_EXEC_ARITY "wrong number of arguments for 'exec' command"
 /* EXEC is refused by itself: ends the transaction in Redis's words. */
 void multi_refuse_exec(struct session *session, const char *why, struct resp_buffer *out);

@@ -566,7 +566,7 @@ bool search_takes(struct session *s, const struct client_request *r, struct resp
     const char *error = is_alone ? begin(s, r) : s->owner->is_sharded ? ERROR_ALL_SHARDS_ALONE : ERROR_ALL_GROUPS;
     if (error != NULL) {
         resp_write_error(out, error, strlen(error));
-        multi_abort(s);
+        multi_reject(s, r->argv[0]);
     }
     return true;
 }

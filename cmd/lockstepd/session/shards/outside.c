@@ -50,7 +50,7 @@ static void run_cb(struct wait *wait)
     if (is_ready_cb(wait)) {
         dispatch_again(wait);
     } else {
-        multi_abort(wait->session);
+        multi_reject(wait->session, wait->argv[0]);
         wait_fail(wait, ERROR_CLUSTERDOWN);
     }
 }
