@@ -66,6 +66,7 @@ void store_footprint(const struct store *store, struct store_footprint *footprin
     *footprint =
         (struct store_footprint){.bytes = held,
                                  .overhead_bytes = used > logical ? used - logical : 0,
+                                 .spare_bytes = search_graph_bytes(store),
                                  .has_garbage = store->cut != NULL || store->nodes.dead != NULL || store->applying};
 }
 

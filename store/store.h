@@ -245,6 +245,7 @@ void store_plan_compaction(struct store *store, bool is_short);
 struct store_footprint {
     uint64_t bytes;          /* held from the system, with holes */
     uint64_t overhead_bytes; /* of live blocks beyond store_memory: indexes, rounding, room to grow */
+    uint64_t spare_bytes;    /* the part of `bytes` that is given up when data needs the room */
     bool has_garbage;        /* these may include deleted data that is not freed yet, or a half-applied entry */
 };
 /* Allowed at any time. Takes about a microsecond. */

@@ -37,6 +37,19 @@ void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint6
             *used_bytes += memory_used(memory) + search_index_array_bytes(index);
         }
     }
+    *held_bytes += search_graph_bytes(store);
+}
+
+uint64_t search_graph_bytes(const struct store *store)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; store->search != NULL && i < store->search->n; i++) {
+        const struct search_index *index = store->search->indexes[i];
+        for (unsigned k = 0; k < index->definition.n_fields; k++) {
+            bytes += graph_bytes(&index->content.graphs[k], &index->definition.fields[k]);
+        }
+    }
+    return bytes;
 }
 
 uint64_t search_key_bytes(const struct store *store, struct iovec name)

@@ -29,6 +29,8 @@ void search_replace(struct store *store, struct store *loaded);
 
 /* Adds the real memory of indexes: held from the system, and in live blocks. */
 void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes);
+/* Vector graphs count as held, but not as used: they give way to data. */
+uint64_t search_graph_bytes(const struct store *store);
 /* The sum of a figure of memory.h over all indexes. */
 uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *));
 /* Continues the store's compaction pass in the indexes, with a budget as for nodes_gather. True: all are done. */

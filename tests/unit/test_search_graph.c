@@ -271,6 +271,45 @@ START_TEST(successor_takes_no_room_from_another_index)
 }
 END_TEST
 
+START_TEST(graph_is_no_overhead_of_the_data)
+{
+    struct store_footprint before, after;
+
+    store_footprint(probe.store, &before);
+    build();
+    store_footprint(probe.store, &after);
+    ck_assert_uint_eq(after.overhead_bytes, before.overhead_bytes);
+    ck_assert_uint_gt(after.spare_bytes, DOCUMENTS * sizeof vector);
+    ck_assert_uint_eq(after.bytes, before.bytes + after.spare_bytes);
+}
+END_TEST
+
+static bool refuse_cb(void *(*run)(void *), void *arg)
+{
+    (void)run, (void)arg;
+    return false;
+}
+
+START_TEST(failed_successor_delays_no_first_graph)
+{
+    build();
+    store_search_set_spawn(probe.store, refuse_cb);
+    replace_first(DOCUMENTS / 3, 100000);
+    store_search_set_spawn(probe.store, hold_cb);
+    ck_assert(builder_has_failed(content()->graphs[0].successor.builder));
+    store_search_verify(probe.store);
+    ck_assert_ptr_null(content()->graphs[0].successor.builder);
+    expect_in_graph(DOCUMENTS / 3, DOCUMENTS);
+
+    say(&probe, "lockstep.settings always " STORE_SEARCH_BUDGET " number 10");
+    for (unsigned i = DOCUMENTS / 4; i < DOCUMENTS; i++) {
+        say(&probe, "DEL k%u", i);
+    }
+    build();
+    expect_in_graph(0, DOCUMENTS / 4);
+}
+END_TEST
+
 START_TEST(graph_gives_way_to_data)
 {
     build();
@@ -308,6 +347,8 @@ int main(void)
     tcase_add_loop_test(tcase, vectors_that_keep_changing_keep_no_others_out, 0, 2);
     tcase_add_test(tcase, new_vectors_keep_no_replaced_one_out);
     tcase_add_test(tcase, successor_takes_no_room_from_another_index);
+    tcase_add_test(tcase, graph_is_no_overhead_of_the_data);
+    tcase_add_test(tcase, failed_successor_delays_no_first_graph);
     tcase_add_test(tcase, graph_gives_way_to_data);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);

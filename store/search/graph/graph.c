@@ -51,7 +51,7 @@ static void drop(struct graph_build *b)
     id_set_fini(&b->current);
     id_set_fini(&b->unsent);
     id_set_fini(&b->nodes);
-    *b = (struct graph_build){0};
+    *b = (struct graph_build){.rest_ticks = b->rest_ticks};
 }
 
 /* Returns the emptied batch, or NULL while it is inserted. A document that has changed meanwhile is not current. */
@@ -159,21 +159,23 @@ static uint64_t bytes_when_built(const struct graph *g, const struct graph_build
 }
 
 /* Drops a graph that has failed or doesn't fit. Returns the room that is left. */
-static uint64_t keep_within(struct graph *g, struct graph_build *b, const struct search_field *field,
+static uint64_t keep_within(const struct graph *g, struct graph_build *b, const struct search_field *field,
                             uint64_t room_bytes)
 {
+    b->rest_ticks -= b->rest_ticks > 0;
     if (b->builder != NULL && (builder_has_failed(b->builder) || bytes_when_built(g, b, field) > room_bytes)) {
-        g->rest_ticks = REST_TICKS;
+        b->rest_ticks = REST_TICKS;
         drop(b);
     }
     return room_bytes - bytes_when_built(g, b, field);
 }
 
 /* The margin keeps a field at the limit from being built again and again. */
-static bool may_begin(const struct graph *g, const struct search_field *field, uint64_t room_bytes)
+static bool may_begin(const struct graph *g, const struct graph_build *b, const struct search_field *field,
+                      uint64_t room_bytes)
 {
     const uint64_t bytes = bytes_for(field, g->n_present);
-    return g->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
+    return b->rest_ticks == 0 && bytes + bytes / 4 <= room_bytes;
 }
 
 uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
@@ -181,12 +183,11 @@ uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t 
 {
     const uint64_t scan_ns = g->n_present * distance_ns(distance_stride(field));
 
-    g->rest_ticks -= g->rest_ticks > 0;
     if (scan_ns < budget_ns / 2) {
         drop(&g->searched);
     } else if (g->searched.builder != NULL) {
         builder_unlock(g->searched.builder); /* the query that has asked for it may be gone */
-    } else if (scan_ns > budget_ns && may_begin(g, field, room_bytes)) {
+    } else if (scan_ns > budget_ns && may_begin(g, &g->searched, field, room_bytes)) {
         begin(&g->searched, &g->present, field, spawn);
     }
     return keep_within(g, &g->searched, field, room_bytes);
@@ -200,7 +201,7 @@ uint64_t graph_tick_successor(struct graph *g, const struct search_field *field,
     if (g->searched.builder == NULL) {
         drop(&g->successor);
     } else if (g->successor.builder == NULL) {
-        if (may_begin(g, field, room_bytes) && (is_mostly_deleted || has_many_to_move(g))) {
+        if (may_begin(g, &g->successor, field, room_bytes) && (is_mostly_deleted || has_many_to_move(g))) {
             begin(&g->successor, &g->present, field, spawn);
         } else if (is_mostly_deleted) {
             drop(&g->searched);

@@ -14,7 +14,8 @@ struct graph_build {
     uint32_t n_nodes;
     /* private */
     struct id_set unsent, nodes;
-    uint32_t next_id; /* to send: ids take turns, however often some of them change */
+    uint32_t next_id;    /* to send: ids take turns, however often some of them change */
+    unsigned rest_ticks; /* after a failure */
 };
 
 /* All zero: no document has a vector. */
@@ -24,8 +25,6 @@ struct graph {
     uint32_t n_present;
     struct graph_build searched;
     struct graph_build successor; /* while it is built, the searched graph gets no vectors */
-    /* private */
-    unsigned rest_ticks; /* after a failure */
 };
 
 /* The vectors of a document have changed. */

@@ -206,14 +206,12 @@ uint64_t search_index_charge(const struct search_index *index, uint32_t id)
 uint64_t search_index_array_bytes(const struct search_index *index)
 {
     const struct search_content *c = &index->content;
-    uint64_t graphs = 0;
     uint64_t each = sizeof *c->records + sizeof *c->slots + sizeof *c->free_ids +
                     (c->texts.of != NULL ? sizeof *c->texts.of + 1 : 0);
     for (unsigned i = 0; i < index->definition.n_fields; i++) {
         each += c->vectors[i] != NULL ? sizeof(struct iovec) : 0;
-        graphs += graph_bytes(&c->graphs[i], &index->definition.fields[i]);
     }
-    return graphs + each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
+    return each * c->capacity + c->live.bytes + dictionary_array_bytes(&c->texts.dictionary);
 }
 
 /* `by` is 1 or -1. */

@@ -112,7 +112,7 @@ static inline uint64_t search_index_charged_bytes(const struct search_index *ind
 {
     return index->content.charged_bytes + index->content.texts.charged_bytes;
 }
-/* The memory outside `nodes`: arrays and graphs. */
+/* The memory outside `nodes`, without graphs. */
 uint64_t search_index_array_bytes(const struct search_index *index);
 
 #endif

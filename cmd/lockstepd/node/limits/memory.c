@@ -312,7 +312,7 @@ static void measure(struct node_memory *m, unsigned i)
     store_footprint(group_store(group), &footprint);
     g->logical_bytes = store_charged_memory(group_store(group));
     g->held_bytes = footprint.bytes + (m->budget.counts_mappings ? store_mapped_holes(group_store(group)) : 0);
-    const uint64_t used = g->logical_bytes + footprint.overhead_bytes;
+    const uint64_t used = g->logical_bytes + footprint.overhead_bytes + footprint.spare_bytes;
     g->hole_bytes = g->held_bytes > used ? g->held_bytes - used : 0;
     if (!footprint.has_garbage || footprint.overhead_bytes < g->overhead_bytes) {
         g->overhead_bytes = footprint.overhead_bytes;
