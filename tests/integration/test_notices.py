@@ -50,7 +50,8 @@ def warns(node):
 
 @test
 def a_notice_shows_everywhere_and_changes_no_data():
-    with health_port() as port, Cluster(1, flags=["--health-port", port]) as cluster:
+    """Without the slow log: the console shows its arguments to a user who may read it."""
+    with health_port() as port, Cluster(1, flags=["--health-port", port, "--slowlog-log-slower-than", -1]) as cluster:
         node = cluster.nodes[0]
         expect_equal((metrics(port)["lockstep_restore_point_age_seconds"], warns(node)), (-1, False), "without a service")
         expect("restore point" not in run("status", "--addr", addr(cluster), *PATIENT), "status names a point")
