@@ -6,7 +6,7 @@ import re
 import threading
 import time
 
-from cluster import HOST, SLOWDOWN, Cluster, free_ports, release_ports, wait_for
+from cluster import HOST, SLOWDOWN, Cluster, free_ports, release_ports, sanitizer, wait_for
 from faults import ONLY_LOG, FaultyDisks
 from harness import Load, expect, expect_equal, expect_refuses_start, test, undisturbed
 
@@ -276,7 +276,8 @@ def a_scrape_holds_up_no_client():
             for _ in range(100):
                 page(cluster.health_ports[1], "/metrics")
             costs.append((node.process.cpu_seconds() - before) * 1000 / 100)
-        expect(min(costs) <= 2 * SLOWDOWN, "one scrape takes %.2f ms of processor time", min(costs))
+        slowdown = 4 if sanitizer() == "asan" else SLOWDOWN
+        expect(min(costs) <= 2 * slowdown, "one scrape takes %.2f ms of processor time", min(costs))
         return "%.2f ms" % min(costs)
 
 
