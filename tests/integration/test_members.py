@@ -9,7 +9,7 @@ import time
 from types import SimpleNamespace
 
 from cluster import Cluster, Node, free_ports, lockstep_path, release_ports, wait_for
-from harness import CALM_S, TRIES, TimedLoad, attempts, expect, expect_error, test, undisturbed
+from harness import CALM_S, TRIES, TimedLoad, attempts, expect, expect_equal, expect_error, test, undisturbed
 
 LOCKSTEP = lockstep_path()
 
@@ -103,6 +103,25 @@ def a_node_that_joins_refuses_nothing_for_good():
             joiner.stop()
     finally:
         release_ports(ports)
+
+
+@test
+def a_transaction_stays_atomic_while_its_node_joins():
+    """A pipelining client sends the rest of its transaction whatever the first replies are."""
+    with Cluster(1) as cluster:
+        joiner = Joiner(cluster, 2, free_ports(2))
+        joiner.seed = cluster.wait_leader()
+        joiner.start()
+        cluster.nodes.append(joiner)
+        wait_for(joiner.status, what="the node to answer")
+        with joiner.client() as client, joiner.client() as discarding:
+            client.pipeline([["MULTI"], ["DECR", "debit"]])
+            discarding.pipeline([["MULTI"], ["DECR", "debit"], ["DISCARD"]])
+            member(cluster, "add", 2, f"127.0.0.1:{joiner.port}:{joiner.peer_port}")
+            wait_for(lambda: joiner.call("SET", "joined", 1), what="the node to serve")
+            replies = client.pipeline([["INCR", "credit"], ["EXEC"]])
+            expect_equal(discarding.call("MGET", "debit", "credit"), [None, None], "the accounts")
+            expect_equal(replies[1].code, "EXECABORT", "the reply to EXEC")
 
 
 @test

@@ -221,10 +221,12 @@ static bool is_plain(const struct command_entry *entry, const struct iovec *argv
            !block_is_wanted(entry->row, argv, argc) && !follow_is_wanted(entry, argv, argc);
 }
 
-/* May a client give this command before the node knows the users of the cluster? Operators see how far the node is. */
+/* May a client give this command before the node knows the users of the cluster? Operators see how far the node is.
+ * If MULTI were refused, the rest of its pipeline could run outside a transaction once the users are known. */
 static bool needs_no_users(const struct command_entry *leaf)
 {
-    return strcmp(leaf->name, "lockstep|status") == 0 ||
+    return strcmp(leaf->name, "lockstep|status") == 0 || strcmp(leaf->name, "multi") == 0 ||
+           strcmp(leaf->name, "discard") == 0 ||
            ((leaf->row->flags & COMMAND_NO_AUTH) != 0 && strcmp(leaf->name, "auth") != 0 &&
             strcmp(leaf->name, "hello") != 0);
 }
