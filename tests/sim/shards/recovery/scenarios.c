@@ -223,6 +223,17 @@ static void shards_recover_old_nodes(struct sim_cluster *first)
     shard_step_expect(s, lost, "GET {m}key", "new");
 }
 
+static bool are_confirmed(struct sharded *s, void *unused)
+{
+    (void)unused;
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        if (confirmation_is_awaited(s->processes[TARGET * s->n_nodes + i].shards)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* For all that it knows, it was recovered elsewhere. */
 static void shards_recover_unconfirmed(struct sim_cluster *first)
 {
@@ -241,6 +252,8 @@ static void shards_recover_unconfirmed(struct sim_cluster *first)
         pipeline_expect(&s->processes[TARGET * s->n_nodes + i], "SET {m}key lost", "CLUSTERDOWN");
     }
     pipeline_expect(&s->processes[TARGET * s->n_nodes], "LOCKSTEP SHARD CONFIRM", "OK");
+    pipeline_expect(&s->processes[TARGET * s->n_nodes], "GET {m}key", "new");
+    (void)sharded_until(s, are_confirmed, NULL, "the other nodes learn of the confirmation");
     shard_step_expect(s, TARGET, "GET {m}key", "new");
     shard_step_cut(s, false);
 }
