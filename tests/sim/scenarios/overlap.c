@@ -53,6 +53,7 @@ struct hold {
     enum { HOLD_FIRST, HOLD_ALL, HOLD_LATER /* than those that were held so far */ } kind;
     const struct env_file *file;
     uint64_t offset;
+    bool has_ended; /* HOLD_LATER: the write at `offset`. If it was not padded, the next one begins there too */
 };
 
 static bool holds_cb(void *ctx, const struct env_disk_req *req)
@@ -60,7 +61,12 @@ static bool holds_cb(void *ctx, const struct env_disk_req *req)
     struct hold *hold = ctx;
 
     if (hold->kind == HOLD_LATER) {
-        return req->file != hold->file || req->offset > hold->offset;
+        if (req->file != hold->file || req->offset != hold->offset) {
+            return req->file != hold->file || req->offset > hold->offset;
+        }
+        const bool is_later = hold->has_ended;
+        hold->has_ended = true;
+        return is_later;
     }
     if (hold->file == NULL || (hold->kind == HOLD_ALL && req->offset > hold->offset)) {
         hold->file = req->file;
