@@ -148,6 +148,24 @@ def strangers_get_nothing_but_a_refusal():
 
 
 @test
+def a_transaction_from_before_the_join_queues_nothing_without_the_password():
+    with Cluster(1) as cluster:
+        new = Joiner(cluster, 2, free_ports(2))
+        new.seed = cluster.nodes[0]
+        new.seed.call("CONFIG", "SET", "requirepass", "sesame")
+        new.start()
+        wait_for(new.status, what="the node to answer")
+        with new.client() as client:
+            client.once("MULTI")
+            run = lockstep(new.seed, "sesame", "member", "add", "2", f"{HOST}:{new.port}:{new.peer_port}")
+            expect_equal(run.returncode, 0, run.stdout + run.stderr)
+            wait_for(lambda: asks_for_password(new), what="the new node to know the password", check=new.check_alive)
+            expect_equal(refusal(client, "AUTH", "wrong"), "NOAUTH Authentication required.", "AUTH inside MULTI")
+            expect_equal(client.pipeline([["DISCARD"], ["AUTH", "sesame"], ["PING"]]), ["OK", "OK", "PONG"], "replies")
+        new.kill()
+
+
+@test
 def nodes_join_and_tools_work():
     """A cluster with a password grows. `lockstep bench` gives the password, and `lockstep import` gives the source its
     own one only."""

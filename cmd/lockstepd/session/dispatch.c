@@ -226,7 +226,6 @@ static bool is_plain(const struct command_entry *entry, const struct iovec *argv
 static bool needs_no_users(const struct command_entry *leaf)
 {
     return strcmp(leaf->name, "lockstep|status") == 0 || strcmp(leaf->name, "multi") == 0 ||
-           strcmp(leaf->name, "discard") == 0 ||
            ((leaf->row->flags & COMMAND_NO_AUTH) != 0 && strcmp(leaf->name, "auth") != 0 &&
             strcmp(leaf->name, "hello") != 0);
 }
@@ -238,6 +237,11 @@ static const char *distrust(const struct session *s, const struct command_entry 
 {
     const struct command_entry *leaf = entry->is_container ? command_leaf(entry, argv, argc) : entry;
 
+    if (!s->is_trusted && s->in_multi) { /* it may leave its transaction, but not fill it */
+        const bool leaves = strcmp(leaf->name, "discard") == 0 ||
+                            ((leaf->row->flags & COMMAND_NO_AUTH) != 0 && (leaf->row->flags & COMMAND_IN_MULTI) != 0);
+        return leaves ? NULL : s->owner->rights->is_ignorant ? ERROR_LOADING : ERROR_NOAUTH;
+    }
     if (s->owner->rights->is_ignorant) {
         return needs_no_users(leaf) ? NULL : ERROR_LOADING;
     }
