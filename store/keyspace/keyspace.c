@@ -14,6 +14,7 @@
 #include "store/keyspace/put.h"
 #include "store/keyspace/relocate.h"
 #include "store/keyspace/state.h"
+#include "store/search/hooks.h"
 #include "store/slots/table.h"
 #include "store/snapshot/shared_string.h"
 #include "store/value/compressed.h"
@@ -231,6 +232,7 @@ static struct key *block_new(struct store *store, unsigned type, struct iovec na
     const size_t bytes = header + name.iov_len + value_len;
     if (bytes > PAUSE_EVERY) {
         pause_give_back(store, 2 * bytes); /* memory_alloc would do so in one go */
+        search_make_room(store, bytes);
     }
     struct key *key = memory_alloc(store->memory, MEMORY_KEY, bytes);
     key_header_write(key, type, name.iov_len, value_len, has_deadline);

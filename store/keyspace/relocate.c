@@ -4,6 +4,7 @@
 
 #include "store/keyspace/mapping.h"
 #include "store/keyspace/pause.h"
+#include "store/search/hooks.h"
 
 #define STEP_BYTES (4 * MAPPING_PAGE_BYTES)
 
@@ -28,6 +29,7 @@ struct key *relocate(struct store *store, struct key *key, size_t offset, size_t
     assert(view.value_len >= RELOCATE_BYTES_MIN);
     assert(offset + view.value_len <= bytes);
     pause_give_back(store, 2 * bytes);
+    search_make_room(store, bytes);
     const struct iovec unused = memory_split(store->memory, key, view.bytes);
     if (unused.iov_len > 0) {
         mapping_unmap(unused.iov_base, unused.iov_len);

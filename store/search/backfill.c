@@ -13,6 +13,7 @@
 void store_search_set_limit(struct store *store, uint64_t bytes)
 {
     store->search_limit_bytes = bytes;
+    search_make_room(store, 0);
 }
 
 /* An index that is built again may have been above the limit before, by the writes in flight. */

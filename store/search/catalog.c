@@ -261,6 +261,7 @@ void search_key_changed(struct store *store, struct iovec name, const struct key
     /* One entry may reclaim a thousand documents, and all clients would wait for their postings. */
     const bool is_reclaimed = store->running == NULL && (event == STORE_EVENT_EXPIRED || event == STORE_EVENT_HEXPIRED);
 
+    search_make_room(store, 0);
     if (STORE_PLANT(STORE_PLANT_MOVE_UNINDEXED) && slots_hide(store, name) && key != NULL) {
         return;
     }

@@ -13,6 +13,7 @@ struct search_catalog {
     struct pending *pending; /* the newest first */
     unsigned n_begun;        /* long queries, since the last pending_step */
     uint64_t idle_steps;     /* that the verification skips, after a large document */
+    uint64_t graph_bytes;    /* the room that vector graphs were last given */
     struct search_error warning, taken_warning;
 };
 

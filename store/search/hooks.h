@@ -31,6 +31,9 @@ void search_replace(struct store *store, struct store *loaded);
 void search_add_footprint(const struct store *store, uint64_t *held_bytes, uint64_t *used_bytes);
 /* Vector graphs count as held, but not as used: they give way to data. */
 uint64_t search_graph_bytes(const struct store *store);
+/* Drops the graphs whose room the data needs, together with a block of `bytes` that is about to be allocated. Allowed
+ * at any time. */
+void search_make_room(struct store *store, uint64_t bytes);
 /* The sum of a figure of memory.h over all indexes. */
 uint64_t search_sum_memory(const struct store *store, size_t (*measure)(const struct memory *));
 /* Continues the store's compaction pass in the indexes, with a budget as for nodes_gather. True: all are done. */

@@ -2,6 +2,7 @@
 #include <sched.h>
 
 #include "cmd/lockstepd/util/detached.h"
+#include "store/keyspace/relocate.h"
 #include "store/search/catalog.h"
 #include "tests/unit/search_probe.h"
 
@@ -320,6 +321,48 @@ START_TEST(graph_gives_way_to_data)
 }
 END_TEST
 
+START_TEST(graphs_give_way_between_ticks)
+{
+    const struct graph *graph = &content()->graphs[0];
+    struct store_footprint one;
+
+    build();
+    store_footprint(probe.store, &one);
+    const uint64_t limit = store_charged_memory(probe.store) + 5 * one.spare_bytes / 2;
+    store_search_set_limit(probe.store, limit);
+    replace_first(DOCUMENTS / 3, 100000);
+    for (unsigned i = 1; i <= 2; i++) {
+        ck_assert_ptr_nonnull(i == 1 ? graph->successor.builder : graph->searched.builder);
+        ck_assert_ptr_null(store_search_take_warning(probe.store));
+        if (_i == 0) {
+            for (unsigned k = 0; k < 100; k++) {
+                say(&probe, "SETRANGE small%u:%u %u x", i, k, (unsigned)one.spare_bytes / 100);
+            }
+        } else { /* another group of the node has grown */
+            store_search_set_limit(probe.store, limit - i * one.spare_bytes);
+        }
+        ck_assert_ptr_null(i == 1 ? graph->successor.builder : graph->searched.builder);
+    }
+    ck_assert_ptr_nonnull(strstr(store_search_take_warning(probe.store), "field v of the index i"));
+    ck_assert_str_eq(find("*", 1, DOCUMENTS - 1, ""), "*2 :1 $k11999");
+}
+END_TEST
+
+START_TEST(large_block_waits_until_the_graph_is_freed)
+{
+    uint32_t id = 0;
+
+    say(&probe, "SETRANGE large %u x", _i == 0 ? 0 : (unsigned)RELOCATE_BYTES_MIN);
+    build();
+    leave_room_for_graphs(1);
+    const struct builder *builder = content()->graphs[0].searched.builder; /* lives until run_held */
+    ck_assert_uint_eq(builder_search(builder, vector, 1, &id), 1);
+    say(&probe, "SETRANGE large %u x", 2 * (unsigned)RELOCATE_BYTES_MIN + 8000000);
+    ck_assert_uint_eq(builder_search(builder, vector, 1, &id), 0);
+    ck_assert_str_eq(find("*", 1, 7, ""), "*2 :1 $k7");
+}
+END_TEST
+
 START_TEST(queries_run_while_a_thread_builds)
 {
     store_search_set_spawn(probe.store, detached_run);
@@ -350,6 +393,8 @@ int main(void)
     tcase_add_test(tcase, graph_is_no_overhead_of_the_data);
     tcase_add_test(tcase, failed_successor_delays_no_first_graph);
     tcase_add_test(tcase, graph_gives_way_to_data);
+    tcase_add_loop_test(tcase, graphs_give_way_between_ticks, 0, 2);
+    tcase_add_loop_test(tcase, large_block_waits_until_the_graph_is_freed, 0, 2);
     tcase_add_test(tcase, queries_run_while_a_thread_builds);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);

@@ -80,6 +80,13 @@ static void *insert_cb(void *ctx)
     return exchange(b, &b->is_running, false, &b->is_closed) ? free_cb(b) : NULL;
 }
 
+void builder_free_graph(struct builder *b)
+{
+    (void)builder_lock(b, true);
+    hnsw_free(b->graph);
+    b->graph = NULL;
+}
+
 void builder_close(struct builder *b)
 {
     if (!exchange(b, &b->is_closed, true, &b->is_running) && !b->spawn(free_cb, b)) {

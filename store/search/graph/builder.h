@@ -17,6 +17,8 @@ struct builder_batch {
 
 /* NULL: out of memory. */
 struct builder *builder_new(const struct hnsw_config *config, store_search_spawn *spawn);
+/* Waits for at most one insertion. Only builder_close may follow. */
+void builder_free_graph(struct builder *builder);
 /* Does not wait: another thread frees the graph. */
 void builder_close(struct builder *builder);
 

@@ -158,16 +158,28 @@ static uint64_t bytes_when_built(const struct graph *g, const struct graph_build
     return b->builder != NULL ? bytes_for(field, g->n_present > b->n_nodes ? g->n_present : b->n_nodes) : 0;
 }
 
-/* Drops a graph that has failed or doesn't fit. Returns the room that is left. */
-static uint64_t keep_within(const struct graph *g, struct graph_build *b, const struct search_field *field,
-                            uint64_t room_bytes)
+bool graph_fit(const struct graph *g, struct graph_build *b, const struct search_field *field, struct graph_room *room)
 {
-    b->rest_ticks -= b->rest_ticks > 0;
-    if (b->builder != NULL && (builder_has_failed(b->builder) || bytes_when_built(g, b, field) > room_bytes)) {
+    if (b->builder != NULL && (builder_has_failed(b->builder) || bytes_when_built(g, b, field) > room->bytes)) {
+        if (room->is_urgent) {
+            builder_free_graph(b->builder);
+        }
         b->rest_ticks = REST_TICKS;
         drop(b);
+        return false;
     }
-    return room_bytes - bytes_when_built(g, b, field);
+    room->bytes -= bytes_when_built(g, b, field);
+    return true;
+}
+
+/* Returns the room that is left. */
+static uint64_t end_tick(const struct graph *g, struct graph_build *b, const struct search_field *field,
+                         uint64_t room_bytes)
+{
+    const uint64_t bytes = bytes_when_built(g, b, field);
+
+    b->rest_ticks -= b->rest_ticks > 0;
+    return room_bytes > bytes ? room_bytes - bytes : 0;
 }
 
 /* The margin keeps a field at the limit from being built again and again. */
@@ -190,7 +202,7 @@ uint64_t graph_tick(struct graph *g, const struct search_field *field, uint64_t 
     } else if (scan_ns > budget_ns && may_begin(g, &g->searched, field, room_bytes)) {
         begin(&g->searched, &g->present, field, spawn);
     }
-    return keep_within(g, &g->searched, field, room_bytes);
+    return end_tick(g, &g->searched, field, room_bytes);
 }
 
 uint64_t graph_tick_successor(struct graph *g, const struct search_field *field, uint64_t room_bytes,
@@ -207,7 +219,7 @@ uint64_t graph_tick_successor(struct graph *g, const struct search_field *field,
             drop(&g->searched);
         }
     }
-    return keep_within(g, &g->successor, field, room_bytes);
+    return end_tick(g, &g->successor, field, room_bytes);
 }
 
 void graph_fini(struct graph *g)

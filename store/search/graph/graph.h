@@ -27,17 +27,26 @@ struct graph {
     struct graph_build successor; /* while it is built, the searched graph gets no vectors */
 };
 
+struct graph_room {
+    uint64_t bytes;
+    bool is_urgent; /* a graph that doesn't fit is freed at once, not by another thread */
+};
+
 /* The vectors of a document have changed. */
 void graph_note(struct graph *graph, uint32_t id, bool has_vector);
 /* Hands the next vectors of the field's column to the builder, if that is idle. */
 void graph_feed(struct graph *graph, const struct search_field *field, const struct iovec *column);
-/* Every 100 ms or so: begins or drops the graph. An exact scan may take `budget_ns`, and the graph `room_bytes`.
+/* Every 100 ms or so: begins or drops the graph. An exact scan may take `budget_ns`, and a new graph `room_bytes`.
  * Returns the room that is left. */
 uint64_t graph_tick(struct graph *graph, const struct search_field *field, uint64_t budget_ns, uint64_t room_bytes,
                     store_search_spawn *spawn);
 /* The same for the successor, with the room that the searched graphs of all fields have left. */
 uint64_t graph_tick_successor(struct graph *graph, const struct search_field *field, uint64_t room_bytes,
                               store_search_spawn *spawn);
+/* Takes the final size of one of the graph's builds from the room. False: it had failed or did not fit, and is dropped.
+ */
+bool graph_fit(const struct graph *graph, struct graph_build *build, const struct search_field *field,
+               struct graph_room *room);
 /* An estimate. */
 uint64_t graph_bytes(const struct graph *graph, const struct search_field *field);
 /* The links of a node, on its upper layers. */
