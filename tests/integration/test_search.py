@@ -8,7 +8,7 @@ import select
 import signal
 import threading
 
-from cluster import Cluster, wait_for
+from cluster import PATIENCE, Cluster, wait_for
 from harness import expect, expect_equal, expect_error, test
 from shards import ShardedCluster, sharded_test
 
@@ -156,8 +156,9 @@ def a_long_aggregation_passes_transactions_across_shards():
                 client.pipeline([("MULTI",), ("INCR", "{a}n"), ("DECR", "{b}n"), ("EXEC",)])
 
     def aggregate(i):
-        return second.once("FT.AGGREGATE", "i", "*", *["APPLY", "@n" + f"+{i}-{i}" * 10, "AS", "n"] * 20,
-                           *"GROUPBY 0 REDUCE SUM 1 n AS n".split())
+        with second.client(timeout=4 * PATIENCE) as client:  # all twelve share one thread, and end together
+            return client.once("FT.AGGREGATE", "i", "*", *["APPLY", "@n" + f"+{i}-{i}" * 10, "AS", "n"] * 20,
+                               *"GROUPBY 0 REDUCE SUM 1 n AS n".split())
 
     with ShardedCluster((1, 1)) as cluster, concurrent.futures.ThreadPoolExecutor(15) as pool:
         (first, second), done = cluster.nodes, threading.Event()
