@@ -350,15 +350,16 @@ END_TEST
 
 START_TEST(large_block_waits_until_the_graph_is_freed)
 {
+    static const float padded[16]; /* the kernels read whole strides */
     uint32_t id = 0;
 
     say(&probe, "SETRANGE large %u x", _i == 0 ? 0 : (unsigned)RELOCATE_BYTES_MIN);
     build();
     leave_room_for_graphs(1);
     const struct builder *builder = content()->graphs[0].searched.builder; /* lives until run_held */
-    ck_assert_uint_eq(builder_search(builder, vector, 1, &id), 1);
+    ck_assert_uint_eq(builder_search(builder, padded, 1, &id), 1);
     say(&probe, "SETRANGE large %u x", 2 * (unsigned)RELOCATE_BYTES_MIN + 8000000);
-    ck_assert_uint_eq(builder_search(builder, vector, 1, &id), 0);
+    ck_assert_uint_eq(builder_search(builder, padded, 1, &id), 0);
     ck_assert_str_eq(find("*", 1, 7, ""), "*2 :1 $k7");
 }
 END_TEST
