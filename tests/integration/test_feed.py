@@ -11,7 +11,7 @@ import threading
 
 from cluster import Cluster, Process, RespError, wait_for
 from harness import cluster_test, expect, expect_equal, expect_error, test
-from test_backup import LOCKSTEP, RestoredCluster, addr, run
+from test_backup import LOCKSTEP, RestoredCluster, addr, run, wait_settings
 from test_import import Redis, content
 from test_prefixes import FIRST, REGIONS, give, wait_prefixes
 from test_snapshots import take
@@ -38,6 +38,12 @@ def figures(node):
 
 
 def begin(cluster):
+    """As wait_feed, for a new cluster. The settings that its nodes store at their start are changes, too."""
+    wait_settings(cluster)
+    return wait_feed(cluster)
+
+
+def wait_feed(cluster):
     """Wait until all nodes note changes. Gives a revision from which each of them can be followed."""
     wait_for(lambda: all(node.info("lockstep")["feed_on"] == "1" for node in cluster.nodes), what="the feed of all nodes")
     cluster.wait_converged()
@@ -334,7 +340,7 @@ def a_place_from_before_a_restore_is_refused():
         entry, = read_to(cluster.nodes[0], place + 1, place)
         with RestoredCluster(1, path) as restored:
             restored.wait_leader()
-            begin(restored)
+            wait_feed(restored)
             with restored.nodes[0].client() as client:
                 for i in range(9):
                     client.call("SET", "new:%d" % i, i)

@@ -13,7 +13,7 @@ from shards import ShardedCluster, insist
 from sync import Connector, run_once
 from test_backup import RestoredCluster, addr, run
 from test_continuity import set_up_anew
-from test_feed import begin, files_of, is_gone
+from test_feed import begin, files_of, is_gone, wait_feed
 from test_snapshots import take
 from test_transfer import transfer as move_leadership
 
@@ -422,7 +422,7 @@ def sync_notices_lost_history():
             os.remove(path)
         lacking.start()
         cluster.wait_serving()
-        begin(cluster)
+        wait_feed(cluster)
         if cluster.wait_leader() is not lacking:
             move_leadership(cluster)
         with lacking.client() as client:
