@@ -4,4 +4,4 @@ resources: [lockstep.internal_lockstepclusters.yaml, rbac.yaml, operator.yaml]
 images:
   - name: lockstep-operator
     newName: registry.example.com/lockstep-operator # where you have pushed it
-    newTag: 0.5.0
+    newTag: 0.6.0

@@ -34,7 +34,13 @@ check_image() {
     local version level_max
     lockstep-start --check-config || refuse "lockstepd does not accept these options."
     version=$(lockstepd --version)
-    case $version in *' 0.3.'*) level_max=8 ;; *' 0.4.'*) level_max=9 ;; *' 0.5.'*) level_max=10 ;; *) return ;; esac
+    case $version in
+    *' 0.3.'*) level_max=8 ;;
+    *' 0.4.'*) level_max=9 ;;
+    *' 0.5.'*) level_max=10 ;;
+    *' 0.6.'*) level_max=11 ;;
+    *) return ;;
+    esac
     if [[ $status =~ \"feature_level\":([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -gt $level_max ]; then
         refuse "the cluster has feature level ${BASH_REMATCH[1]}, at which $version can't start."
     fi
