@@ -23,7 +23,7 @@
 # secured upgrades two shards of 0.4.0 with a password, certificates and spares under writes. Then
 # each shard replaces a node, and the new nodes must ask for the password.
 #
-# repository continues a backup repository of the last release, in a directory and in a bucket,
+# repository continues a backup repository of each release from 0.4.0 on, in a directory and in a bucket,
 # through an upgrade of the service and of the cluster. All its points must restore.
 #
 # ledger lets 0.4.0 and today's program take turns at a ledger's archive, through an upgrade.

@@ -24,9 +24,11 @@ sys.path.insert(0, str(RELEASES))
 import offers  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
+import stored_features  # noqa: E402
 import stored_histories  # noqa: E402
 
 PROGRAMS = os.path.dirname(lockstepd_path())
+LEVEL_OF_HISTORIES = 10
 
 
 def releases():
@@ -221,17 +223,18 @@ def releases_repositories_restore() -> None:
 
 @test
 def releases_archives_continue() -> None:
-    """Before the upgrade by their last entry. Afterwards they get the history id, once."""
+    """Those without a history id by their last entry. After the upgrade they get the id, once."""
     for folder, answers in each_stored("plain"):
         cluster = Cluster(1, flags=stored.SMALL_FILES)
         with cleaned_up(cluster):
             shutil.move(folder / "data", cluster.nodes[0].dir)
             node = cluster.start()
             archive = functools.partial(run, "archive", folder / "archive", "--once", "--addr", addr(cluster))
-            expect("has no history id that could prove it" in archive(), "%s: no word before the upgrade", folder)
+            lacks_id = node.status()["feature_level"] < LEVEL_OF_HISTORIES
+            expect_equal("has no history id that could prove it" in archive(), lacks_id, f"{folder}: a word of the id")
             upgrade(node)
             node.call("SET", "new", "v")
-            expect(history_of(node) in archive(), "%s: no word of the adoption", folder)
+            expect_equal(history_of(node) in archive(), lacks_id, f"{folder}: a word of the adoption")
             expect("history" not in archive(), "%s is adopted twice", folder)
             with restored(folder / "archive", [1]) as (new,):
                 expect_answers_at(new.nodes, [*answers["end"][1:], (0, "GET new", "b'v'")], folder)
@@ -270,6 +273,78 @@ def releases_expiry_replays_to_the_same_digests() -> None:
         with cleaned_up(cluster):
             shutil.move(folder / "data", cluster.nodes[0].dir)
             expect_answers(cluster, answers["end"], folder)
+
+
+@test
+def releases_compressed_strings_open() -> None:
+    """From the data directory, the backup and the archive. They stay compressed."""
+    for folder, answers in each_stored("compressed"):
+        cluster = Cluster(1, flags=stored.SMALL_FILES)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            node = cluster.start()
+            expect_answers_at([node], answers["end"], folder)
+            expect_equal(stored_features.compressed_strings(node), answers["compressed"]["end"], "compressed strings")
+        for form, moment in (("backup", "backup"), ("archive", "end")):
+            with restored(folder / form, [1]) as (new,):
+                expect_answers_at(new.nodes, answers[moment], folder / form)
+                expect_equal(stored_features.compressed_strings(new.nodes[0]), answers["compressed"][moment],
+                             f"compressed strings of the {form}")
+
+
+@test
+def releases_jobs_finish() -> None:
+    """A job that was past its commit point, and one in the queue. No command is repeated."""
+    for folder, answers in each_stored("job"):
+        expect_equal([(job["state"], job["committed"]) for job in answers["jobs"]], [("running", True), ("running", False)],
+                     "the stored jobs")
+        with stored_features.job_cluster(PROGRAMS) as cluster:
+            for node in cluster.nodes:
+                shutil.move(folder / str(node.id), node.dir)
+                node.start()
+            for node in cluster.nodes:
+                wait_for(lambda node=node: {group["name"] for group in node.status()["groups"]} ==
+                         {stored_features.JOB_REGION, *stored_features.JOB_GROUPS}, what=f"the new groups at {node}")
+            for job in answers["jobs"]:
+                run("job", "wait", job["job"], "--addr", addr(cluster))
+            cluster.wait_serving()
+            expect_equal([(job["command"], job["state"]) for job in stored_features.jobs(PROGRAMS, cluster.leader())],
+                         [(job["command"], "done") for job in answers["jobs"]], "the jobs")
+            expect_answers_at(cluster.nodes, answers["end"], folder)
+
+
+@test
+def releases_encrypted_repositories_restore() -> None:
+    """To each of their points, and only with their keys."""
+    for folder, answers in each_stored("encrypted"):
+        keys = ["--encryption-key-file", folder / "keys"]
+        expect("it is encrypted with the key" in run("verify", folder / "repository", code=4), "%s is plain", folder)
+        run("verify", folder / "repository", *keys)
+        expect_equal(len(answers), 2, "restore points")
+        for time_ms, expected in answers.items():
+            with restored(folder / "repository", [1], options=["--to-time", time_ms, *keys]) as (cluster,):
+                expect_answers_at(cluster.nodes, expected, f"{folder} at {time_ms}")
+
+
+@test
+def releases_ledger_chains_continue() -> None:
+    """The audit finds the head that the release showed, also after the archive has grown."""
+    for folder, answers in each_stored("chain"):
+        cluster = Cluster(1, flags=stored.SMALL_FILES)
+        with cleaned_up(cluster):
+            shutil.move(folder / "data", cluster.nodes[0].dir)
+            node = cluster.start()
+            ledger, archive = functools.partial(stored_histories.ledger, PROGRAMS, node), ("--archive", folder / "archive")
+            expect_answers_at([node], answers["end"], folder)
+            expect_equal(stored_features.audited_head(PROGRAMS, node, *archive), answers["head"], "the head")
+            expect_equal(json.loads(ledger(*stored_histories.STATEMENT, *archive)), json.loads(answers["statement"]),
+                         "the statement")
+            node.call("LEDGER.TRANSFER", "books", "new", "bank", "ann", 1)
+            ledger("archive", "books", folder / "archive", "--once")
+            for transfer in ("t0-0", "unarchived", "new"):
+                ledger("find", "books", transfer, "--offline", *archive)
+            expect(stored_features.audited_head(PROGRAMS, node, *archive, "--head", answers["head"]) != answers["head"],
+                   "the chain has not grown")
 
 
 @test

@@ -20,6 +20,7 @@ import rolling  # noqa: E402
 import secured_upgrade  # noqa: E402
 import stored  # noqa: E402
 import stored_clusters  # noqa: E402
+import stored_features  # noqa: E402
 import stored_histories  # noqa: E402
 import topology  # noqa: E402
 import walk  # noqa: E402
@@ -28,6 +29,7 @@ from cluster import ROOT  # noqa: E402
 # Lines of offers.txt. Merge prefixes and the connector came with shards.
 HAS_GROUPS, HAS_SHARDS = "flag backup --group", "flag restore --shard"
 HAS_HISTORIES = "flag autobackup --once"  # came with transactions across shards, and archives of ledgers
+HAS_ENCRYPTION = "flag backup --encryption-key-file"  # came with compression, jobs and hash chains
 WITHOUT_ADMISSION = "0.4.0"  # the one release whose spares answer no challenge
 NEEDS = {"regions": HAS_GROUPS, "shards": HAS_SHARDS, "merge": HAS_SHARDS}
 
@@ -63,6 +65,8 @@ def record(commit, prebuilt):
             stored_clusters.make(programs, made)
         if HAS_HISTORIES in lines:
             stored_histories.make(programs, made)
+        if HAS_ENCRYPTION in lines:
+            stored_features.make(programs, made)
         folder.mkdir()
         with tarfile.open(folder / "stored.tar.xz", "w:xz") as tar:
             tar.add(made, ".", filter=anonymous)
@@ -84,13 +88,17 @@ def recorded():
     return sorted(path.parent.name for path in HERE.glob("*/commit"))
 
 
+def offers_line(version: str, line: str) -> bool:
+    return line in (HERE / version / "offers.txt").read_text(encoding="utf-8").splitlines()
+
+
 def programs_of(prebuilt: dict[str, str], version: str) -> str:
     return prebuilt.get(version) or build((HERE / version / "commit").read_text(encoding="utf-8").strip())
 
 
 def upgrade(prebuilt, versions, topologies):
     runs = [(version, name) for version in versions for name in topologies
-            if name not in NEEDS or NEEDS[name] in (HERE / version / "offers.txt").read_text(encoding="utf-8").splitlines()]
+            if name not in NEEDS or offers_line(version, NEEDS[name])]
     if not runs:
         sys.exit("these releases have none of these topologies")
     for version, name in runs:
@@ -117,7 +125,8 @@ def main():
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
     elif args.action == "repository":
-        print(f"ok   from {recorded()[-1]}: {repository_upgrade.upgrade(programs_of(prebuilt, recorded()[-1]))}")
+        for version in (version for version in recorded() if offers_line(version, HAS_HISTORIES)):
+            print(f"ok   from {version}: {repository_upgrade.upgrade(programs_of(prebuilt, version))}", flush=True)
     elif args.action == "ledger":
         print(f"ok   from {ledger_upgrade.RELEASE}: {ledger_upgrade.upgrade(programs_of(prebuilt, ledger_upgrade.RELEASE))}")
     elif args.action == "log":
