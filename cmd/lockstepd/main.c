@@ -29,6 +29,8 @@
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/node/node_dir.h"
 #include "cmd/lockstepd/node/own_id.h"
+#include "cmd/lockstepd/node/small_files/scrubber.h"
+#include "cmd/lockstepd/node/spare/lost_vote.h"
 #include "cmd/lockstepd/node/spare/spare.h"
 #include "cmd/lockstepd/sentinel/sentinel.h"
 #include "cmd/lockstepd/session/shards/redirect_port.h"
@@ -54,6 +56,7 @@ struct program {
     uv_signal_t signals[3];
     uv_async_t shutdown;
     uv_timer_t identity_check;
+    struct small_files_scrubber scrubber;
     struct leave leave;
     bool becomes_spare;
     struct config_member claimant; /* who has shown that it must */
@@ -348,6 +351,7 @@ static int run(struct program *program)
         }
         log_write(program->log, LOG_LEVEL_INFO, replica_term(group_replica(node_first_group(program->node))), "ready");
         watch_identity(program);
+        small_files_scrubber_start(&program->scrubber, &program->loop, program->config.dir, program->log);
     }
     if (program->config.audit != NULL) {
         audit_file_attach(program->config.audit, &program->loop);
@@ -390,6 +394,9 @@ static int prepare(struct program *program)
     const char *regions[REPLICA_SERVERS_MAX];
     char error[CONFIG_ERROR_MAX];
     enum start_error status = node_dir_open(program->config.dir, program->log, &program->dir);
+    if (status == START_OK) {
+        status = lost_vote_set_aside(&program->config, &program->dir);
+    }
     if (status == START_OK && !spare_prepare(&program->config, program->dir, error)) {
         fprintf(stderr, "lockstepd: %s\n", error);
         return EXIT_CONFIG;

@@ -69,7 +69,7 @@ def verify_says_what_it_did_not_look_at():
 
 @test
 def verify_reads_the_list_of_known_nodes():
-    """The file `nodes`, without which a node does not start, is checked like the others."""
+    """The file `nodes` is checked like the others. If it is damaged and has no mirror, the node does not start."""
     with Cluster(3) as cluster:
         node = cluster.nodes[0]
         names = os.path.join(node.files, "nodes")
@@ -83,8 +83,10 @@ def verify_reads_the_list_of_known_nodes():
             file.write(b"0" if byte != b"0" else b"1")
         for path in (node.dir, names):
             expect("nodes" in run("verify", path, code=1)[0], "damage of `nodes` is not told")
-        node.start()
-        expect_refuses_start(node, "nodes is damaged")
+        os.remove(os.path.join(node.files, "mirror-nodes"))
+        expect_refuses_start(node.start(), "nodes is damaged")
+        os.remove(names)  # as the message says
+        cluster.start()
 
 
 @test

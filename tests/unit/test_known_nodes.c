@@ -30,6 +30,8 @@ static void teardown(void)
 {
     char path[128];
 
+    path_of(path, sizeof path, "mirror-nodes");
+    (void)unlink(path);
     path_of(path, sizeof path, "nodes");
     (void)unlink(path);
     path_of(path, sizeof path, "nodes.new");

@@ -391,8 +391,9 @@ static void nodes_row(struct verify *v, const char *file)
     if (end == NULL || sscanf(end, "\nend %16" SCNx64, &sum) != 1 ||
         XXH3_64bits(text, (size_t)(end + 1 - text)) != sum) {
         row(v, RESULT_DAMAGED, ARTIFACT_NODES, file,
-            "its checksum is wrong, and the node does not start with it. If no other node has lost its data since this "
-            "one ran, delete the file. Otherwise replace this node");
+            "its checksum is wrong. At its next start the node restores it from mirror-nodes. Without that file it "
+            "does not start: if no other node has lost its data since this one ran, delete `nodes`. Otherwise replace "
+            "this node");
         return;
     }
     unsigned n = 0;

@@ -8,11 +8,13 @@
 #include "cmd/lockstepd/node/dir_claim.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/node/small_files/check.h"
+#include "cmd/lockstepd/node/small_files/lock_tag.h"
+#include "cmd/lockstepd/util/staged_file.h"
 #include "consensus/env/data_dir.h"
 
 struct claim {
@@ -20,6 +22,7 @@ struct claim {
     char group[PATH_MAX + DATA_DIR_NAME_BYTES + 1];      /* the folder for the files of an older version ... */
     char unfinished[PATH_MAX + DATA_DIR_NAME_BYTES + 8]; /* ... and its name while they are moved there */
     int lock_fd;
+    bool was_tagged; /* the last process here kept the mirrors up to date */
     struct log *log;
 };
 
@@ -93,13 +96,7 @@ static int move_all(const struct claim *d)
 
 static int sync_dir(const char *path)
 {
-    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int error = fd >= 0 && fsync(fd) == 0 ? 0 : errno;
-
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return error;
+    return staged_file_sync_dir(path) ? 0 : errno;
 }
 
 /* All moves are durable before the folder gets its name. */
@@ -126,14 +123,16 @@ static int convert_files(const struct claim *d)
     return error != 0 ? error : finish(d);
 }
 
-/* Does the directory itself hold only a file `state` of an older version? Beside a group it is a damaged mark. */
+/* Does the directory itself hold only a file `state` of an older version? Beside a group, or where this version ran
+ * last, it is a damaged mark. */
 static bool has_only_state(const struct claim *d)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];
     char path[PATH_MAX + sizeof "/state"];
 
     (void)snprintf(path, sizeof path, "%s/state", d->path);
-    return access(path, F_OK) == 0 && !data_dir_is_marked(d->path) && data_dir_groups(d->path, numbers) == 0;
+    return !d->was_tagged && access(path, F_OK) == 0 && !data_dir_is_marked(d->path) &&
+           data_dir_groups(d->path, numbers) == 0;
 }
 
 static enum start_error convert(const struct claim *d)
@@ -175,19 +174,40 @@ static enum start_error lock(struct claim *d)
     if (error != 0) {
         return fail(d, error);
     }
+    d->was_tagged = lock_tag_is_set(d->path); /* locking removes the tag */
     d->lock_fd = data_dir_lock(d->path, DATA_DIR_WRITE, holder);
     if (d->lock_fd < 0 && errno == EWOULDBLOCK) {
         log_printf(d->log, LOG_LEVEL_ERROR, "the data directory %s is in use by another process (pid %s)", d->path,
                    holder);
         return START_BUSY;
     }
-    return d->lock_fd < 0 ? fail(d, errno) : START_OK;
+    if (d->lock_fd < 0) {
+        return fail(d, errno);
+    }
+    if (d->was_tagged) {
+        (void)lock_tag_set(d->path);
+    }
+    return START_OK;
 }
 
-static enum start_error mark(const struct claim *d)
+/* The directory is new, or an older version may have changed files without their mirrors. */
+static enum start_error adopt(const struct claim *d)
 {
     const int error = data_dir_is_marked(d->path) ? 0 : data_dir_mark(d->path);
 
+    if (error != 0 || !small_files_drop_mirrors(d->path)) {
+        return fail(d, error != 0 ? error : errno);
+    }
+    (void)lock_tag_set(d->path); /* otherwise the next start drops the mirrors again */
+    return START_OK;
+}
+
+static enum start_error repair(const struct claim *d)
+{
+    struct small_files_check check = {.dir = d->path, .round = SMALL_FILES_AT_START};
+
+    small_files_check(&check);
+    const int error = small_files_log(&check, d->log);
     return error != 0 ? fail(d, error) : START_OK;
 }
 
@@ -202,7 +222,10 @@ enum start_error dir_claim(const char *path, struct log *log, int *lock_fd)
     if (error == START_OK) {
         error = convert(&d);
     }
-    return error == START_OK ? mark(&d) : error;
+    if (error != START_OK) {
+        return error;
+    }
+    return d.was_tagged ? repair(&d) : adopt(&d);
 }
 
 void dir_release(int lock_fd)

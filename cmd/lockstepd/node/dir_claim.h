@@ -1,5 +1,5 @@
-/* Makes a data directory this process's own: creates it if it is missing, locks it, and brings the layout of an older
- * version up to date (consensus/env/data_dir.h). Blocking. */
+/* Makes a data directory this process's own: creates it if it is missing, locks it, brings the layout of an older
+ * version up to date (consensus/env/data_dir.h), and restores damaged small files (small_files/check.h). Blocking. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_DIR_CLAIM_H
 #define LOCKSTEP_LOCKSTEPD_NODE_DIR_CLAIM_H
 

@@ -3,10 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 bool folder_make(const char *path)
@@ -36,24 +33,37 @@ unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX])
     return data_dir_groups(path, numbers);
 }
 
-void *folder_map(const char *path, const char *name, size_t bytes)
+static int open_in(const char *path, const char *name, int flags)
 {
-    char file[PATH_MAX + NAME_MAX + 2];
-    void *memory = MAP_FAILED;
+    const int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-    (void)snprintf(file, sizeof file, "%s/%s", path, name);
-    const int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0) {
-        return NULL;
+    if (dir_fd < 0) {
+        return -1;
     }
-    if (posix_fallocate(fd, 0, (off_t)bytes) == 0) { /* a write to a page without disk space would be a crash */
-        memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    }
-    (void)close(fd);
-    return memory != MAP_FAILED ? memory : NULL;
+    const int fd = openat(dir_fd, name, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+    (void)close(dir_fd);
+    return fd;
 }
 
-void folder_unmap(void *memory, size_t bytes)
+void folder_read_record(const char *path, const char *name, void *record, size_t bytes)
 {
-    (void)munmap(memory, bytes);
+    const int fd = open_in(path, name, O_RDONLY);
+
+    memset(record, 0, bytes);
+    if (fd >= 0) {
+        (void)!read(fd, record, bytes);
+        (void)close(fd);
+    }
+}
+
+bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes)
+{
+    const int fd = open_in(path, name, O_WRONLY | O_CREAT);
+
+    if (fd < 0) {
+        return false;
+    }
+    const bool ok = write(fd, record, bytes) == (ssize_t)bytes;
+    (void)close(fd);
+    return ok;
 }

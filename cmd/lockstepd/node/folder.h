@@ -15,9 +15,9 @@ bool folder_make(const char *path);
 bool folder_remove(const char *path);
 /* The numbers of the groups' folders in the data directory `path`, as data_dir_groups returns them. */
 unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX]);
-/* Gives (folder_unmap) the first `bytes` of a file as memory whose changes outlive the process. A missing file is
- * created with zeros. NULL: that has failed. */
-void *folder_map(const char *path, const char *name, size_t bytes);
-void folder_unmap(void *memory, size_t bytes);
+/* Reads the first `bytes` of a file. What is missing or unreadable becomes zeros. */
+void folder_read_record(const char *path, const char *name, void *record, size_t bytes);
+/* Writes them in place, without a sync, and creates a missing file. A signal handler may call it. */
+bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes);
 
 #endif

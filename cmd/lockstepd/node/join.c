@@ -285,6 +285,11 @@ bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned pat
         return false;
     }
     if (small_file_read(dir, file_name, text, sizeof text)) {
+        if (small_file_is_newer(text, "lockstep-join ", 2)) {
+            (void)snprintf(error, CONFIG_ERROR_MAX, "a newer version wrote %.400s/%s: start that version", dir,
+                           file_name);
+            return false;
+        }
         if (!join_parse(text, config)) {
             (void)snprintf(error, CONFIG_ERROR_MAX, "%.400s/%s is damaged: remove it and start with --join", dir,
                            file_name);

@@ -46,11 +46,13 @@ static enum start_error find_groups(struct node_dir *d)
         return START_OK;
     case GROUP_LIST_IO:
         return dir_refuse(d->path, d->log, errno);
+    case GROUP_LIST_NEWER:
+        log_printf(d->log, LOG_LEVEL_ERROR, "a newer version wrote the file %s/groups: start that version", d->path);
+        return START_CORRUPT;
     case GROUP_LIST_DAMAGED:
-        log_printf(
-            d->log, LOG_LEVEL_ERROR,
-            "the file %s/groups is damaged, or a newer version wrote it: copy it from another node of the cluster",
-            d->path);
+        log_printf(d->log, LOG_LEVEL_ERROR,
+                   "the file %s/groups is damaged, and has no intact mirror: copy it from another node of the cluster",
+                   d->path);
         return START_CORRUPT;
     case GROUP_LIST_ABSENT:
         break;

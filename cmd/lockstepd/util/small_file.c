@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cmd/lockstepd/util/mirror.h"
+#include "cmd/lockstepd/util/staged_file.h"
 #include "consensus/env/data_dir.h"
 
 #define PATH_MAX_BYTES 4200u
@@ -22,8 +24,12 @@ FILE *small_file_open(const char *dir, const char *name)
 
 bool small_file_remove(const char *dir, const char *name)
 {
+    const struct mirrored_file *file = mirror_find(name);
     char path[PATH_MAX_BYTES];
 
+    if (file != NULL) {
+        return mirror_remove(dir, file);
+    }
     (void)snprintf(path, sizeof path, "%s/%s", dir, name);
     return unlink(path) == 0 || errno == ENOENT;
 }
@@ -50,59 +56,20 @@ bool small_file_exists(const char *dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* Give the file the permissions of the one that it will replace. The owner may be another user: then it can't be kept.
- */
-static void keep_permissions(int fd, const char *old_path)
-{
-    struct stat old;
-
-    if (stat(old_path, &old) == 0) {
-        const int ignored = fchown(fd, old.st_uid, old.st_gid);
-        (void)ignored;
-        (void)fchmod(fd, old.st_mode & 0777);
-    }
-}
-
-static bool write_synced(const char *path, const char *text, const char *old_path)
-{
-    const size_t len = strlen(text);
-    const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-
-    if (fd < 0) {
-        return false;
-    }
-    keep_permissions(fd, old_path);
-    const ssize_t n = write(fd, text, len);
-    if (n >= 0 && (size_t)n < len) {
-        errno = ENOSPC;
-    }
-    const bool ok = n == (ssize_t)len && fsync(fd) == 0;
-    const int why = errno;
-    (void)close(fd);
-    errno = why;
-    return ok;
-}
-
-static bool dir_sync(const char *dir)
-{
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool ok = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0) {
-        const int why = errno;
-        (void)close(fd);
-        errno = why;
-    }
-    return ok;
-}
-
 bool small_file_write(const char *dir, const char *name, const char *text)
 {
-    char path[PATH_MAX_BYTES], fresh[PATH_MAX_BYTES + 4];
+    const struct mirrored_file *file = mirror_find(name);
 
-    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
-    (void)snprintf(fresh, sizeof fresh, "%s.new", path);
     errno = data_dir_make(dir);
-    return errno == 0 && write_synced(fresh, text, path) && rename(fresh, path) == 0 && dir_sync(dir);
+    if (errno != 0) {
+        return false;
+    }
+    return file != NULL ? mirror_write(dir, file, text) : small_file_replace(dir, name, text);
+}
+
+bool small_file_replace(const char *dir, const char *name, const char *text)
+{
+    return staged_file_replace(dir, name, text, strlen(text));
 }
 
 /* Writes the text in one call. If the old one is longer, empty lines cover its rest until the file is cut. */

@@ -174,17 +174,25 @@ unsigned folder_groups(const char *path, unsigned numbers[DATA_DIR_GROUPS_MAX])
     return n;
 }
 
-void *folder_map(const char *path, const char *name, size_t bytes)
+void folder_read_record(const char *path, const char *name, void *record, size_t bytes)
+{
+    const struct folder_entry *file = find(path, name);
+
+    if (file != NULL) {
+        memcpy(record, file->text, bytes);
+    } else {
+        memset(record, 0, bytes);
+    }
+}
+
+bool folder_write_record(const char *path, const char *name, const void *record, size_t bytes)
 {
     struct folder_entry *file = find_or_add(path, name);
 
-    file->text = file->text != NULL ? file->text : calloc(1, bytes);
-    return file->text;
-}
-
-void folder_unmap(void *memory, size_t bytes)
-{
-    (void)memory, (void)bytes;
+    file->text = file->text != NULL ? file->text : malloc(bytes);
+    assert(file->text != NULL);
+    memcpy(file->text, record, bytes);
+    return true;
 }
 
 /* --- cmd/lockstepd/util/small_file.h ------------------------------------------------------------------------------ */
@@ -218,6 +226,11 @@ bool small_file_write(const char *dir, const char *name, const char *text)
         assert(file->text != NULL);
     }
     return true;
+}
+
+bool small_file_replace(const char *dir, const char *name, const char *text)
+{
+    return small_file_write(dir, name, text);
 }
 
 bool small_file_overwrite(const char *dir, const char *name, const char *text)

@@ -55,7 +55,7 @@ static int rewrite_file(struct rewrite *r, const char *dir, const char *name)
         error = errno;
     } else {
         text = config_rewrite(old, &r->changes);
-        error = text == NULL ? ENOMEM : small_file_write(dir, name, text) ? 0 : errno;
+        error = text == NULL ? ENOMEM : small_file_replace(dir, name, text) ? 0 : errno;
         if (error == EACCES || error == EPERM) {
             error = write_in_place(r, dir, name, text) ? 0 : errno;
         }

@@ -615,6 +615,13 @@ static bool find_next(FILE *file, long start)
     return ungetc(fgetc(file), file) != EOF;
 }
 
+static bool is_newer(const char *dir)
+{
+    char text[2 * sizeof first_line];
+
+    return small_file_read(dir, order_name, text, sizeof text) && small_file_is_newer(text, "lockstep-renewal ", 1);
+}
+
 enum start_error renewal_run(struct node_dir *dir, uint64_t id, struct log *log)
 {
     FILE *file = small_file_open(node_dir_path(dir), order_name);
@@ -629,6 +636,12 @@ enum start_error renewal_run(struct node_dir *dir, uint64_t id, struct log *log)
         log_printf(log, LOG_LEVEL_ERROR, "can't read %s/%s: %s. Repair that, and start this node again",
                    node_dir_path(dir), order_name, strerror(errno));
         return error;
+    }
+    if (is_newer(node_dir_path(dir))) {
+        log_printf(log, LOG_LEVEL_ERROR, "a newer version wrote %s/%s: start that version", node_dir_path(dir),
+                   order_name);
+        (void)fclose(file);
+        return START_CONFIG;
     }
     do {
         struct renewal r = {.dir = dir, .log = log, .id = id, .order = file};

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/groups/lost/failures.h"
 #include "cmd/lockstepd/node/groups/fsm_snapshot.h"
 #include "cmd/lockstepd/node/groups/history_file.h"
+#include "cmd/lockstepd/node/small_files/damage.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/node/groups/share.h"
 #include "consensus/env/uv.h"
@@ -388,7 +389,9 @@ static enum start_error open_identity(struct group *group)
 /* A group that has ended the process again and again is left alone. */
 static enum start_error open_failures(struct group *group)
 {
-    failures_open(&group->failures, group->config.dir);
+    if (!failures_open(&group->failures, group->config.dir)) {
+        small_files_report(group->config.log, group->config.dir, "failures", "was damaged: the count begins anew");
+    }
     group->opened_ms = uv_now(group->config.loop);
     if (!group->config.gives_up || failures_count(&group->failures) < FAILURES_MAX) {
         return judge_unreadable(group);

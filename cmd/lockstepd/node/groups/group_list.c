@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/lockstepd/util/small_file.h"
+#include "consensus/env/data_dir.h"
 #include "consensus/members/region.h"
 
 #define LINE_BYTES_MAX (11u + CONFIG_REGION_MAX + 1)
@@ -54,7 +55,26 @@ enum group_list_status group_list_read(const char *dir, struct group_list *list)
     if (!small_file_read(dir, file_name, text, sizeof text)) {
         return errno == ENOENT ? GROUP_LIST_ABSENT : GROUP_LIST_IO;
     }
+    if (small_file_is_newer(text, "lockstep-groups ", 1)) {
+        return GROUP_LIST_NEWER;
+    }
     return parse(text, list) ? GROUP_LIST_OK : GROUP_LIST_DAMAGED;
+}
+
+bool group_list_is_edit(const char *dir, const char *before, const char *after)
+{
+    struct group_list old, new;
+    char folder[DATA_DIR_NAME_BYTES];
+    bool is_edit = parse(before, &old) && parse(after, &new) && old.n == new.n;
+    bool has_other_folder = false;
+
+    for (unsigned i = 0; is_edit && i < new.n; i++) {
+        const bool differs = new.groups[i].number != old.groups[i].number;
+        data_dir_group_name(new.groups[i].number, folder);
+        is_edit = strcmp(old.groups[i].name, new.groups[i].name) == 0 && (!differs || small_file_exists(dir, folder));
+        has_other_folder = has_other_folder || differs;
+    }
+    return is_edit && has_other_folder;
 }
 
 bool group_list_write(const char *dir, const struct group_list *list)

@@ -16,10 +16,19 @@ struct group_list {
     unsigned n;
 };
 
-enum group_list_status { GROUP_LIST_OK, GROUP_LIST_ABSENT, GROUP_LIST_DAMAGED, GROUP_LIST_IO /* errno says why */ };
+enum group_list_status {
+    GROUP_LIST_OK,
+    GROUP_LIST_ABSENT,
+    GROUP_LIST_NEWER,
+    GROUP_LIST_DAMAGED,
+    GROUP_LIST_IO /* errno says why */
+};
 
 enum group_list_status group_list_read(const char *dir, struct group_list *list);
 /* Durable when it returns true. False: errno says why, and the old list is still there. */
 bool group_list_write(const char *dir, const struct group_list *list);
+/* True if the text `after` is the list `before`, but with other folders of `dir` for some groups. That is how an
+ * operator puts back an older copy of a group. */
+bool group_list_is_edit(const char *dir, const char *before, const char *after);
 
 #endif

@@ -470,7 +470,7 @@ static void try_unreadable_again(const struct groups *groups, unsigned i)
     struct failures failures;
 
     if (groups->ran && groups->places[i].stand_in_dir != NULL) {
-        failures_open(&failures, node_dir_group(groups->config.dir, i));
+        (void)failures_open(&failures, node_dir_group(groups->config.dir, i));
         if (failures_unreadable_s(&failures) >= FAILURES_UNREADABLE_S) {
             failures_try_once_more(&failures);
         }

@@ -106,6 +106,10 @@ enum known_nodes_status known_nodes_open(struct known_nodes **known, const char 
             free(k);
             return KNOWN_NODES_IO;
         }
+    } else if (small_file_is_newer(text, "lockstep-nodes ", 1)) {
+        (void)snprintf(error, KNOWN_NODES_ERROR_MAX, "a newer version wrote %s/%s: start that version", dir, file_name);
+        free(k);
+        return KNOWN_NODES_DAMAGED;
     } else if (!parse(k, text)) {
         (void)snprintf(error, KNOWN_NODES_ERROR_MAX,
                        "%s/%s is damaged: it says which disk each other node had. If no other node has lost its data "

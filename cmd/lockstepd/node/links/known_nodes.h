@@ -26,7 +26,7 @@ enum known_nodes_status {
     KNOWN_NODES_NEW,      /* this node or this copy was not met before */
     KNOWN_NODES_OTHER,    /* it had another disk */
     KNOWN_NODES_REPLACED, /* a newer copy was met before */
-    KNOWN_NODES_DAMAGED,  /* the file can't be trusted */
+    KNOWN_NODES_DAMAGED,  /* the file can't be trusted, or has a newer format */
     KNOWN_NODES_IO,       /* it can't be read or written: errno */
     KNOWN_NODES_NO_MEMORY
 };

@@ -356,3 +356,8 @@ bool spare_become(const struct node_dir *dir, const struct config_member *claima
     }
     return small_file_remove(path, "groups") && small_file_write(path, spare_file, members);
 }
+
+bool spare_begin_waiting(const char *dir)
+{
+    return small_file_write(dir, spare_file, "\n");
+}

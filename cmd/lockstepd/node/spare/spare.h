@@ -19,5 +19,7 @@ bool spare_is_due(struct node *node, uint64_t now_ms);
 /* After such a node has stopped: set its folders aside, so that it starts as a spare. It will also offer itself to
  * `claimant`, unless that has no host. False: errno says why. */
 bool spare_become(const struct node_dir *dir, const struct config_member *claimant);
+/* As soon as the data directory `dir` has no first group, spare_prepare waits as a spare. False: errno says why. */
+bool spare_begin_waiting(const char *dir);
 
 #endif

@@ -8,92 +8,110 @@
 
 #define STACK_BYTES (64u * 1024) /* for the handler: the crash may be that a stack was too small */
 
-/* The file, docs/internals/FORMATS.md, section Data directory. Former versions know the first numbers only. */
-struct failures_record {
-    uint32_t count;
-    uint32_t unreadable_s;
-    uint64_t tried_s; /* wall clock of the last start that found the files unreadable */
-    uint64_t copies;  /* enum failures_copies */
-};
-static_assert(sizeof(struct failures_record) == 24, "this is on disk");
+static const char file_name[] = "failures";
+static_assert(sizeof(struct failures_record) == 32, "this is on disk");
 
 /* A signal belongs to the whole process, so this can't be part of an object. */
-static volatile struct failures_record *volatile blamed;
+static struct failures *volatile blamed;
 
-void failures_open(struct failures *f, const char *dir)
+static uint64_t check_of(const struct failures_record *r)
 {
-    f->record = folder_map(dir, "failures", sizeof *f->record);
+    return ~(r->copies + r->count);
+}
+
+/* The record changes only if the file does: a failure that the next start won't see must not count. */
+static void store(struct failures *f, struct failures_record record)
+{
+    record.check = check_of(&record);
+    if (f->dir != NULL && folder_write_record(f->dir, file_name, &record, sizeof record)) {
+        f->record = record;
+    }
+}
+
+bool failures_open(struct failures *f, const char *dir)
+{
+    struct failures_record *r = &f->record;
+
+    f->dir = dir;
+    folder_read_record(dir, file_name, r, sizeof *r);
+    const bool is_intact = (r->check == 0 || r->check == check_of(r)) && (r->unreadable_s == 0 || r->tried_s != 0);
+    if (!is_intact) {
+        *r = (struct failures_record){0};
+    }
+    if (r->check == 0) {
+        store(f, *r);
+    }
+    return is_intact;
 }
 
 void failures_close(struct failures *f)
 {
-    if (f->record != NULL) {
-        blamed = blamed == f->record ? NULL : blamed;
-        folder_unmap((void *)(uintptr_t)f->record, sizeof *f->record);
-    }
-    f->record = NULL;
+    blamed = blamed == f ? NULL : blamed;
+    *f = (struct failures){0};
 }
 
 uint32_t failures_count(const struct failures *f)
 {
-    return f->record != NULL ? f->record->count : 0;
+    return f->record.count;
 }
 
 void failures_add(struct failures *f)
 {
-    if (f->record != NULL) {
-        ++f->record->count;
-    }
+    struct failures_record r = f->record;
+
+    r.count++;
+    store(f, r);
 }
 
 uint32_t failures_add_unreadable(struct failures *f, uint64_t now_s)
 {
-    if (f->record == NULL) {
-        return 0;
-    }
-    const uint64_t tried_s = f->record->tried_s;
-    const uint64_t pause_s = tried_s != 0 && now_s > tried_s ? now_s - tried_s : 0;
-    f->record->unreadable_s += pause_s < FAILURES_PAUSE_S ? (uint32_t)pause_s : FAILURES_PAUSE_S;
-    f->record->tried_s = now_s;
-    return f->record->unreadable_s;
+    struct failures_record r = f->record;
+    const uint64_t pause_s = r.tried_s != 0 && now_s > r.tried_s ? now_s - r.tried_s : 0;
+
+    r.unreadable_s += pause_s < FAILURES_PAUSE_S ? (uint32_t)pause_s : FAILURES_PAUSE_S;
+    r.tried_s = now_s;
+    store(f, r);
+    return f->record.unreadable_s;
 }
 
 uint32_t failures_unreadable_s(const struct failures *f)
 {
-    return f->record != NULL ? f->record->unreadable_s : 0;
+    return f->record.unreadable_s;
 }
 
 void failures_try_once_more(struct failures *f)
 {
-    if (f->record != NULL) {
-        f->record->unreadable_s = FAILURES_UNREADABLE_S - 1;
-    }
+    struct failures_record r = f->record;
+
+    r.unreadable_s = FAILURES_UNREADABLE_S - 1;
+    store(f, r);
 }
 
 void failures_forget(struct failures *f)
 {
-    if (f->record != NULL && (f->record->count != 0 || f->record->tried_s != 0)) {
-        *f->record = (struct failures_record){.copies = f->record->copies};
+    if (f->record.count != 0 || f->record.tried_s != 0) {
+        store(f, (struct failures_record){.copies = f->record.copies});
     }
 }
 
 void failures_note_copies(struct failures *f, enum failures_copies copies)
 {
-    if (f->record != NULL && f->record->copies != copies) {
-        f->record->copies = copies;
+    struct failures_record r = f->record;
+
+    if (r.copies != copies) {
+        r.copies = copies;
+        store(f, r);
     }
 }
 
 enum failures_copies failures_copies(const struct failures *f)
 {
-    const uint64_t copies = f->record != NULL ? f->record->copies : FAILURES_COPIES_UNKNOWN;
-
-    return copies < FAILURES_COPIES_HERE ? (enum failures_copies)copies : FAILURES_COPIES_HERE;
+    return f->record.copies < FAILURES_COPIES_HERE ? (enum failures_copies)f->record.copies : FAILURES_COPIES_HERE;
 }
 
 void failures_blame(struct failures *f)
 {
-    blamed = f != NULL ? f->record : NULL;
+    blamed = f;
 }
 
 /* The signal has its default action again. It comes back when this returns, and ends the process. */
@@ -101,7 +119,7 @@ static void crashed(int signal)
 {
     (void)signal;
     if (blamed != NULL) {
-        ++blamed->count;
+        failures_add(blamed);
         blamed = NULL;
     }
 }

@@ -5,11 +5,12 @@
  * - The disk reports errors when the group's files are read: for FAILURES_UNREADABLE_S seconds. Most such errors pass.
  *   This copy must not be the only one with all that the group has acknowledged.
  *
- * Lack of memory or disk space does not count. The record is the mapped file `failures` of the group's folder, so that
- * a signal handler can change it. */
+ * Lack of memory or disk space does not count. The record is the file `failures` of the group's folder. It is written
+ * in place, so that a signal handler can change it. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_FAILURES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_GROUPS_LOST_FAILURES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* The node starts without a group that has ended the process so often. */
@@ -28,15 +29,24 @@ enum failures_copies {
     FAILURES_COPIES_HERE, /* only this node */
 };
 
-struct failures_record;
+/* The file: docs/internals/FORMATS.md, section Data directory. Former versions know the first numbers only. */
+struct failures_record {
+    uint32_t count;
+    uint32_t unreadable_s;
+    uint64_t tried_s; /* wall clock of the last start that found the files unreadable */
+    uint64_t copies;  /* enum failures_copies */
+    uint64_t check;   /* covers `count` and `copies`; 0: a former version made the file */
+};
 
 struct failures {
     /* private */
-    volatile struct failures_record *record; /* NULL: nothing is counted */
+    const char *dir; /* NULL: not open */
+    struct failures_record record;
 };
 
-/* `dir` exists. Without memory or disk space nothing is counted. */
-void failures_open(struct failures *failures, const char *dir);
+/* Borrows `dir`, which exists, until failures_close. Without disk space nothing is counted. False: the file was
+ * damaged, and counting begins anew. */
+bool failures_open(struct failures *failures, const char *dir);
 void failures_close(struct failures *failures);
 uint32_t failures_count(const struct failures *failures);
 /* The group ends the process on purpose. */

@@ -1,0 +1,39 @@
+#include "cmd/lockstepd/node/small_files/scrubber.h"
+
+#define INTERVAL_MS 10000u
+
+static void check_work_cb(uv_work_t *work)
+{
+    struct small_files_scrubber *s = work->data;
+
+    small_files_check(&s->check);
+}
+
+static void check_done_cb(uv_work_t *work, int status)
+{
+    struct small_files_scrubber *s = work->data;
+
+    (void)status; /* nobody cancels the work */
+    (void)small_files_log(&s->check, s->log);
+    s->check.round = SMALL_FILES_LATER;
+    s->is_working = false;
+}
+
+static void timer_cb(uv_timer_t *timer)
+{
+    struct small_files_scrubber *s = timer->data;
+
+    if (!s->is_working) {
+        s->is_working = uv_queue_work(timer->loop, &s->work, check_work_cb, check_done_cb) == 0;
+    }
+}
+
+void small_files_scrubber_start(struct small_files_scrubber *s, uv_loop_t *loop, const char *dir, struct log *log)
+{
+    *s = (struct small_files_scrubber){.log = log, .check = {.dir = dir, .round = SMALL_FILES_FIRST}};
+    (void)uv_timer_init(loop, &s->timer);
+    s->timer.data = s;
+    s->work.data = s;
+    (void)uv_timer_start(&s->timer, timer_cb, 0, INTERVAL_MS);
+    uv_unref((uv_handle_t *)&s->timer);
+}

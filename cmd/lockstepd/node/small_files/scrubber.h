@@ -1,0 +1,24 @@
+/* Checks the small files of a running node (check.h) at once, and then every 10 seconds, in libuv's thread pool. Loop
+ * thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_NODE_SMALL_FILES_SCRUBBER_H
+#define LOCKSTEP_LOCKSTEPD_NODE_SMALL_FILES_SCRUBBER_H
+
+#include <uv.h>
+
+#include "cmd/lockstepd/node/small_files/check.h"
+
+struct small_files_scrubber {
+    /* private */
+    uv_timer_t timer;
+    uv_work_t work;
+    bool is_working;
+    struct log *log;
+    struct small_files_check check;
+};
+
+/* Borrows all arguments until the loop is closed. The timer does not keep the loop alive; whoever closes the loop
+ * closes it. */
+void small_files_scrubber_start(struct small_files_scrubber *scrubber, uv_loop_t *loop, const char *dir,
+                                struct log *log);
+
+#endif

@@ -1,0 +1,330 @@
+/* A write stages both files, removes the old mirror, and renames first the file, then the mirror. So a crash leaves the
+ * old pair, the new pair, or a file without a mirror, which counts. A file system that reorders these steps may leave
+ * one old and one new file. Then the mirror's text is restored, and either text is right, since the write had not
+ * returned. */
+#include "cmd/lockstepd/util/mirror.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "cmd/lockstepd/util/small_file.h"
+#include "cmd/lockstepd/util/staged_file.h"
+
+#define NAME_BYTES 32u
+#define HEAD_BYTES 64u
+#define SUM_BYTES 17u                     /* 16 hexadecimal digits and a blank */
+#define FILE_BYTES_MAX (16 * 1024 * 1024) /* far more than any small file has */
+#define FORMAT "lockstep-mirror "
+
+const struct mirrored_file mirrored_files[MIRRORED_FILES] = {
+    {.name = "groups"},
+    {.name = "users"},
+    {.name = "password"},
+    {.name = "repositories"},
+    {.name = "renewal"},
+    {.name = "spare", .may_be_removed = true},
+    {.name = "spare-id"},
+    {.name = "nodes", .is_of_group = true},
+    {.name = "joined", .is_of_group = true},
+    {.name = "uuid", .is_of_group = true},
+    {.name = "history", .is_of_group = true},
+    {.name = "lost", .is_of_group = true},
+};
+
+/* Held while a pair is changed. A check takes it only to repair, so that its reads don't delay the event loop. */
+static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
+/* This process has left a file without a mirror, so a missing one says nothing about the disk. */
+static atomic_bool has_left_gap;
+
+const struct mirrored_file *mirror_find(const char *name)
+{
+    for (unsigned i = 0; i < MIRRORED_FILES; i++) {
+        if (strcmp(mirrored_files[i].name, name) == 0) {
+            return &mirrored_files[i];
+        }
+    }
+    return NULL;
+}
+
+/* --- Writing ------------------------------------------------------------------------------------------------------ */
+
+struct pair {
+    const char *dir;
+    const struct mirrored_file *file;
+    char mirror_name[NAME_BYTES];
+    char head[HEAD_BYTES]; /* the mirror's first line after the checksum */
+};
+
+static struct pair pair_of(const char *dir, const struct mirrored_file *file)
+{
+    struct pair p = {.dir = dir, .file = file};
+
+    (void)snprintf(p.mirror_name, sizeof p.mirror_name, MIRROR_PREFIX "%s", file->name);
+    (void)snprintf(p.head, sizeof p.head, FORMAT "1 %s\n", file->name);
+    return p;
+}
+
+static void format_sum(const char *bytes, size_t len, char sum[SUM_BYTES + 1])
+{
+    (void)snprintf(sum, SUM_BYTES + 1, "%016" PRIx64 " ", (uint64_t)XXH3_64bits(bytes, len));
+}
+
+static bool stage_mirror(const struct pair *p, const char *text, size_t len)
+{
+    const size_t head_len = strlen(p->head);
+    char *bytes = malloc(SUM_BYTES + head_len + len);
+    char sum[SUM_BYTES + 1];
+
+    if (bytes == NULL) {
+        return false;
+    }
+    memcpy(bytes + SUM_BYTES, p->head, head_len);
+    memcpy(bytes + SUM_BYTES + head_len, text, len);
+    format_sum(bytes + SUM_BYTES, head_len + len, sum);
+    memcpy(bytes, sum, SUM_BYTES);
+    const bool ok = staged_file_write(p->dir, p->mirror_name, bytes, SUM_BYTES + head_len + len);
+    free(bytes);
+    return ok;
+}
+
+static bool remove_file(const char *dir, const char *name)
+{
+    char path[STAGED_FILE_PATH_BYTES];
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return unlink(path) == 0 || errno == ENOENT;
+}
+
+static bool write_pair(const struct pair *p, const char *text)
+{
+    if (!staged_file_write(p->dir, p->file->name, text, strlen(text))) {
+        return false;
+    }
+    const bool is_staged = stage_mirror(p, text, strlen(text));
+    const bool ok = remove_file(p->dir, p->mirror_name) && staged_file_rename(p->dir, p->file->name);
+    if (!ok || !is_staged || !staged_file_rename(p->dir, p->mirror_name)) {
+        has_left_gap = true;
+    }
+    return ok && staged_file_sync_dir(p->dir);
+}
+
+bool mirror_write(const char *dir, const struct mirrored_file *file, const char *text)
+{
+    const struct pair p = pair_of(dir, file);
+
+    (void)pthread_mutex_lock(&changing);
+    const bool ok = write_pair(&p, text);
+    (void)pthread_mutex_unlock(&changing);
+    return ok;
+}
+
+bool mirror_remove(const char *dir, const struct mirrored_file *file)
+{
+    const struct pair p = pair_of(dir, file);
+
+    (void)pthread_mutex_lock(&changing);
+    const bool ok = remove_file(dir, p.mirror_name) && remove_file(dir, file->name);
+    (void)pthread_mutex_unlock(&changing);
+    return ok;
+}
+
+bool mirror_drop_all(const char *dir)
+{
+    bool has_dropped = false;
+
+    for (unsigned i = 0; i < MIRRORED_FILES; i++) {
+        const struct pair p = pair_of(dir, &mirrored_files[i]);
+        if (!small_file_exists(dir, p.mirror_name) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) {
+            continue;
+        }
+        if (!remove_file(dir, p.mirror_name)) {
+            return false;
+        }
+        has_dropped = true;
+    }
+    return !has_dropped || staged_file_sync_dir(dir);
+}
+
+/* --- Checking ----------------------------------------------------------------------------------------------------- */
+
+struct content {
+    int error;   /* 0, or the errno of the read */
+    char *bytes; /* followed by a NUL */
+    size_t len;
+    struct timespec modified;
+};
+
+struct comparison {
+    struct content file, mirror;
+    const char *text; /* in the mirror, if that is intact */
+    size_t len;
+};
+
+static int open_uncached(const char *dir, const char *name)
+{
+    char path[STAGED_FILE_PATH_BYTES];
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    }
+    return fd;
+}
+
+void mirror_evict(const char *dir, const char *name)
+{
+    const int fd = open_uncached(dir, name);
+
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+}
+
+static int read_all(int fd, struct content *c)
+{
+    struct stat status;
+    ssize_t n = 1;
+
+    if (fstat(fd, &status) != 0) {
+        return errno;
+    }
+    if (status.st_size > FILE_BYTES_MAX) {
+        return EFBIG;
+    }
+    const size_t size = (size_t)status.st_size;
+    c->modified = status.st_mtim;
+    c->bytes = calloc(1, size + 1);
+    if (c->bytes == NULL) {
+        return ENOMEM;
+    }
+    while (c->len < size && (n = read(fd, c->bytes + c->len, size - c->len)) > 0) {
+        c->len += (size_t)n;
+    }
+    return n < 0 ? errno : 0;
+}
+
+static struct content read_content(const char *dir, const char *name)
+{
+    const int fd = open_uncached(dir, name);
+    struct content c = {.error = errno};
+
+    if (fd >= 0) {
+        c.error = read_all(fd, &c);
+        (void)close(fd);
+    }
+    return c;
+}
+
+/* Other errors, such as a lack of permissions or descriptors, say nothing about the file's bytes. */
+static bool is_known(const struct content *c)
+{
+    return c->error == 0 || c->error == ENOENT || c->error == EIO || c->error == EBADMSG || c->error == EUCLEAN ||
+           c->error == EFBIG;
+}
+
+static enum mirror_finding decode(const struct pair *p, struct comparison *c)
+{
+    const struct content *m = &c->mirror;
+    const size_t head_len = strlen(p->head);
+    char sum[SUM_BYTES + 1];
+
+    if (m->error != 0 || m->len < SUM_BYTES) {
+        return m->error == ENOENT ? MIRROR_MISSING : MIRROR_DAMAGED;
+    }
+    format_sum(m->bytes + SUM_BYTES, m->len - SUM_BYTES, sum);
+    if (memcmp(sum, m->bytes, SUM_BYTES) != 0) {
+        return MIRROR_DAMAGED;
+    }
+    if (strncmp(m->bytes + SUM_BYTES, p->head, head_len) != 0) {
+        return small_file_is_newer(m->bytes + SUM_BYTES, FORMAT, 1) ? MIRROR_NEWER : MIRROR_DAMAGED;
+    }
+    c->text = m->bytes + SUM_BYTES + head_len;
+    c->len = m->len - SUM_BYTES - head_len;
+    return MIRROR_NO_FINDING;
+}
+
+static bool is_later(struct timespec a, struct timespec b)
+{
+    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+static enum mirror_finding compare(const struct pair *p, const struct mirror_rules *rules, struct comparison *c)
+{
+    *c = (struct comparison){.file = read_content(p->dir, p->file->name),
+                             .mirror = read_content(p->dir, p->mirror_name)};
+    if (!is_known(&c->file) || !is_known(&c->mirror)) {
+        has_left_gap = true;
+        return MIRROR_NO_FINDING;
+    }
+    const enum mirror_finding of_mirror = decode(p, c);
+    if (of_mirror != MIRROR_NO_FINDING && c->file.error == 0) {
+        return of_mirror;
+    }
+    if (of_mirror != MIRROR_NO_FINDING) { /* whoever needs the file reports that it can't be read */
+        return of_mirror == MIRROR_DAMAGED && c->file.error == ENOENT ? MIRROR_BOTH_LOST : MIRROR_NO_FINDING;
+    }
+    if (c->file.error != 0) {
+        return c->file.error == ENOENT && p->file->may_be_removed ? MIRROR_FILE_EDITED : MIRROR_FILE_DAMAGED;
+    }
+    if (c->file.len == c->len && memcmp(c->file.bytes, c->text, c->len) == 0) {
+        return MIRROR_NO_FINDING;
+    }
+    const bool is_edit = rules->is_edit != NULL && is_later(c->file.modified, c->mirror.modified) &&
+                         rules->is_edit(p->dir, c->text, c->file.bytes);
+    return is_edit ? MIRROR_FILE_EDITED : MIRROR_FILE_DAMAGED;
+}
+
+static void comparison_fini(struct comparison *c)
+{
+    free(c->file.bytes);
+    free(c->mirror.bytes);
+}
+
+static bool repair(const struct pair *p, const struct mirror_rules *rules, const struct comparison *c,
+                   enum mirror_finding finding)
+{
+    if (finding == MIRROR_FILE_DAMAGED) {
+        return staged_file_replace(p->dir, p->file->name, c->text, c->len);
+    }
+    if (!rules->creates || c->file.error != 0) {
+        return remove_file(p->dir, p->mirror_name);
+    }
+    const bool ok = stage_mirror(p, c->file.bytes, c->file.len) && staged_file_rename(p->dir, p->mirror_name) &&
+                    staged_file_sync_dir(p->dir);
+    if (!ok) {
+        has_left_gap = true;
+    }
+    return ok;
+}
+
+enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *file, const struct mirror_rules *rules,
+                                 int *error)
+{
+    const struct pair p = pair_of(dir, file);
+    struct comparison c;
+    enum mirror_finding finding = compare(&p, rules, &c);
+
+    *error = 0;
+    comparison_fini(&c);
+    if (finding == MIRROR_NO_FINDING) {
+        return finding;
+    }
+    (void)pthread_mutex_lock(&changing);
+    finding = compare(&p, rules, &c); /* the first comparison may have overlapped with a write */
+    if (finding != MIRROR_NO_FINDING && !repair(&p, rules, &c, finding)) {
+        *error = errno;
+    }
+    (void)pthread_mutex_unlock(&changing);
+    comparison_fini(&c);
+    return finding == MIRROR_MISSING && has_left_gap ? MIRROR_NO_FINDING : finding;
+}

@@ -1,0 +1,52 @@
+/* A mirror is a second file, `mirror-NAME`, with the text of the small file NAME and a checksum. The file itself keeps
+ * the format that older versions read. If the two differ and the mirror is intact, the file is damaged. Format:
+ * docs/internals/FORMATS.md, section Mirrors. Blocking; any thread. When a function returns false, errno says why. */
+#ifndef LOCKSTEP_LOCKSTEPD_UTIL_MIRROR_H
+#define LOCKSTEP_LOCKSTEPD_UTIL_MIRROR_H
+
+#include <stdbool.h>
+
+#define MIRRORED_FILES 12u
+#define MIRROR_PREFIX "mirror-"
+
+struct mirrored_file {
+    const char *name;
+    bool is_of_group;    /* it is in a group's folder, not in the data directory itself */
+    bool may_be_removed; /* by an operator, so its absence is no damage */
+};
+
+extern const struct mirrored_file mirrored_files[MIRRORED_FILES];
+
+/* NULL: files of this name have no mirror. */
+const struct mirrored_file *mirror_find(const char *name);
+/* Replaces the file and its mirror durably. If there is room only for the file, that succeeds without a mirror. */
+bool mirror_write(const char *dir, const struct mirrored_file *file, const char *text);
+/* Removes the file and its mirror. The removal is not durable yet. */
+bool mirror_remove(const char *dir, const struct mirrored_file *file);
+/* Removes all mirrors in `dir` durably. */
+bool mirror_drop_all(const char *dir);
+
+enum mirror_finding {
+    MIRROR_NO_FINDING,
+    MIRROR_FILE_DAMAGED, /* or missing. It is restored */
+    MIRROR_FILE_EDITED,  /* the file counts, as in the next three cases */
+    MIRROR_DAMAGED,
+    MIRROR_MISSING,
+    MIRROR_NEWER,    /* its format */
+    MIRROR_BOTH_LOST /* the file is missing, and the mirror is damaged */
+};
+
+struct mirror_rules {
+    bool creates; /* a file that counts gets a new mirror; otherwise it is left without one */
+    /* May be NULL. Says whether a file that was modified after its mirror is an operator's work. */
+    bool (*is_edit)(const char *dir, const char *before, const char *after);
+};
+
+/* Compares the file with its mirror, bypassing the page cache, and repairs one from the other. `*error` is 0, or the
+ * errno with which the repair has failed. */
+enum mirror_finding mirror_check(const char *dir, const struct mirrored_file *file, const struct mirror_rules *rules,
+                                 int *error);
+/* Asks the kernel to read `dir`/`name` from the disk the next time. */
+void mirror_evict(const char *dir, const char *name);
+
+#endif
