@@ -21,6 +21,7 @@
 #define READ_BYTES ((size_t)1 << 20)
 
 static const char tmp_suffix[] = ".tmp";
+static const char newer_text[] = "a newer version wrote it: use that version";
 static const char magic[8] = {'L', 'S', 'T', 'P', 'A', 'R', 'C', 'H'};
 
 struct header {
@@ -103,7 +104,7 @@ static const char *header_problem(const struct header *h)
         return "its header is damaged: take the file from a copy, or begin a new archive in an empty directory";
     }
     if (h->version != VERSION || h->reserved != 0) {
-        return "a newer version wrote it: use that version";
+        return newer_text;
     }
     return h->first_index == 0 || h->first_index == UINT64_MAX ? "its header makes no sense" : NULL;
 }
@@ -227,7 +228,7 @@ static bool follows(const struct archive_reader *r, const struct record *record)
         return record->index + 1 == index && record->len == 0;
     }
     return record->index == index && index != UINT64_MAX && record->term >= term && record->term > 0 &&
-           record->type >= WAL_COMMAND && record->type <= WAL_CHANGE;
+           record->type >= WAL_COMMAND;
 }
 
 enum archive_end archive_reader_next(struct archive_reader *r, struct wal_entry *entry)
@@ -242,6 +243,9 @@ enum archive_end archive_reader_next(struct archive_reader *r, struct wal_entry 
             return unreadable(r, strerror(errno));
         }
         return r->unreadable ? r->end : judge_end(r);
+    }
+    if (record.type > WAL_CHANGE && record.type != TYPE_SEAL) {
+        return unreadable(r, newer_text);
     }
     if (!follows(r, &record)) {
         return damaged(r, "an entry does not follow the one before it, although both are intact; report this");
@@ -262,6 +266,12 @@ enum archive_end archive_reader_next(struct archive_reader *r, struct wal_entry 
 const char *archive_reader_error(const struct archive_reader *reader)
 {
     return reader->error;
+}
+
+bool archive_error_is_newer(const char *error)
+{
+    const size_t len = strlen(error);
+    return len >= strlen(newer_text) && strcmp(error + len - strlen(newer_text), newer_text) == 0;
 }
 
 uint64_t archive_reader_offset(const struct archive_reader *reader)

@@ -46,6 +46,8 @@ const struct archive_head *archive_reader_head(const struct archive_reader *read
  */
 enum archive_end archive_reader_next(struct archive_reader *reader, struct wal_entry *entry);
 const char *archive_reader_error(const struct archive_reader *reader);
+/* True if this error, of archive_reader_open or archive_reader_error, says that a newer version wrote the file. */
+bool archive_error_is_newer(const char *error);
 /* Where the last entry ends in the file, in bytes. */
 uint64_t archive_reader_offset(const struct archive_reader *reader);
 void archive_reader_close(struct archive_reader *reader);

@@ -180,6 +180,8 @@ def gaps_and_new_partitions(cluster, kafka):
     head, _, read_ms = position.rpartition(b"/")
     node.call("SET", key, b"%s/%d" % (head, int(read_ms) - 25 * 3600 * 1000))  # tombstones are kept for a day
     expect_stop(run_once(cluster, *reading(kafka, "gaps")), "offsets 2 to", "delete.retention.ms", "--reset")
+    node.call("SET", key, position.replace(b";gaps=", b";gaps=later:"))
+    expect_stop(run_once(cluster, *reading(kafka, "gaps")), "newer version")
     node.call("SET", key, position)
     with Connector(cluster, *reading(kafka, "gaps"), "--max-lag-ms", 3000) as connector:
         wait_for(lambda: health(connector, "/fresh") == (200, "active"), what="a current cache")

@@ -105,6 +105,7 @@ static bool list_parse(FILE *list, struct backup_set *set)
               version <= VERSION_SETS && set->n > 0 &&
               set->n <= (version == VERSION_SHARDS ? STORE_SHARDS_MAX : NODE_GROUPS_MAX);
 
+    set->is_newer = version > VERSION_SETS;
     set->is_sharded = version == VERSION_SHARDS;
     set->has_sets = version == VERSION_SETS;
     for (unsigned i = 0; ok && i < set->n; i++) {
@@ -163,7 +164,8 @@ bool backup_set_read(struct backup_set *set, const char *name, char error[S3_ERR
     FILE *list = text != NULL ? fmemopen(text, len, "r") : NULL;
     if (list != NULL) {
         ok = list_parse(list, set);
-        (void)snprintf(error, S3_ERROR_MAX, "its file " BACKUP_SET_LIST " is damaged, or of a newer version");
+        (void)snprintf(error, S3_ERROR_MAX, "its file " BACKUP_SET_LIST " %s",
+                       set->is_newer ? "was written by a newer version: use that version" : "is damaged");
         (void)fclose(list);
     } else if (has_file(name, UNFINISHED_LIST)) {
         (void)snprintf(error, S3_ERROR_MAX, "this backup is incomplete: run the same lockstep backup again");
@@ -184,7 +186,7 @@ static bool read_for(struct backup_set *set, const char *name, const struct back
     const bool ok = backup_set_read(set, name, error);
 
     if (!ok) {
-        visitor->fault(visitor->ctx, name, error);
+        visitor->fault(visitor->ctx, set, error);
     }
     return ok;
 }

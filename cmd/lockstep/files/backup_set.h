@@ -28,6 +28,7 @@ struct backup_set {
     unsigned n;                                         /* of groups: at most NODE_GROUPS_MAX */
     bool is_sharded;
     bool has_sets; /* its members are groups, and each is a set of all shards */
+    bool is_newer; /* after backup_set_read has failed: a newer version wrote the list */
     struct backup_shard shards[STORE_SHARDS_MAX];
 };
 
@@ -46,7 +47,7 @@ bool backup_set_is_local(const char *name);
 bool backup_set_read(struct backup_set *set, const char *name, char error[S3_ERROR_MAX]);
 struct backup_set_visitor {
     void (*file)(void *ctx, const struct backup_set *set, unsigned i, const char *path);
-    void (*fault)(void *ctx, const char *name, const char *error); /* a list can't be read */
+    void (*fault)(void *ctx, const struct backup_set *set, const char *error); /* its list can't be read */
     void *ctx;
 };
 /* Reads the set `name`, and names each of its files, with the list that has it as member `i`. A partial backup is a

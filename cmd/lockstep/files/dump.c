@@ -526,9 +526,9 @@ static void member_cb(void *ctx, const struct backup_set *set, unsigned i, const
     d->shard = NULL;
 }
 
-static void list_fault_cb(void *ctx, const char *name, const char *error)
+static void list_fault_cb(void *ctx, const struct backup_set *set, const char *error)
 {
-    trouble(ctx, EXIT_FAILED, name, error);
+    trouble(ctx, EXIT_FAILED, set->name, error);
 }
 
 static void set_print(struct dump *d, const char *name)

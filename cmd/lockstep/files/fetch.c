@@ -439,11 +439,12 @@ static bool body_pull(struct pull *p)
     return p->ok;
 }
 
-static bool fail_header(struct pull *p)
+static bool fail_header(struct pull *p, enum snapshot_status status)
 {
     p->damaged = true;
-    return fail(p->fetch, "%s:%u: the header of its snapshot is damaged", p->fetch->address.host,
-                p->fetch->address.port);
+    return fail(p->fetch, "%s:%u: %s", p->fetch->address.host, p->fetch->address.port,
+                status == SNAPSHOT_VERSION ? "its snapshot has the format of a newer version: use that version"
+                                           : "the header of its snapshot is damaged");
 }
 
 static bool pull_to_env(struct pull *p, void *env)
@@ -451,8 +452,8 @@ static bool pull_to_env(struct pull *p, void *env)
     const struct snapshot_receiver_events events = {.opened = opened_cb, .ready = ready_cb, .done = done_cb, .ctx = p};
     const struct snapshot_receiver_config config = {.env = env, .header = p->header, .header_len = p->header_len};
     p->env = env;
-    const bool ok =
-        snapshot_receiver_open(&config, &events, &p->receiver) == SNAPSHOT_OK ? body_pull(p) : fail_header(p);
+    const enum snapshot_status status = snapshot_receiver_open(&config, &events, &p->receiver);
+    const bool ok = status == SNAPSHOT_OK ? body_pull(p) : fail_header(p, status);
     snapshot_receiver_close(p->receiver, true);
     while (file_env_turn(env)) {
     }
@@ -468,8 +469,9 @@ static bool stream_write(struct pull *p, const struct stream *s, const void *byt
 static bool stream_begin(struct pull *p, struct stream *s)
 {
     struct snapshot_meta meta;
-    if (snapshot_header_decode(p->header, p->header_len, &meta, &s->next.check) != SNAPSHOT_OK) {
-        return fail_header(p);
+    const enum snapshot_status status = snapshot_header_decode(p->header, p->header_len, &meta, &s->next.check);
+    if (status != SNAPSHOT_OK) {
+        return fail_header(p, status);
     }
     if (!content_set_header(s->head, &meta)) {
         return fail(p->fetch, "out of memory");

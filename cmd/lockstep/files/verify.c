@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "cmd/files/archive_file.h"
 #include "cmd/files/artifact.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
@@ -46,7 +47,8 @@ static const char usage_text[] =
                          "  torn        a crash cut the last write short; nothing acknowledged is missing\n"
                          "  gap         log entries are missing that only a later backup covers\n"
                          "  absent      there is no such file\n"
-                         "  unreadable  it can't be read, for lack of permission, memory or its key\n"
+                         "  unreadable  it can't be read, for lack of permission, memory or its key,\n"
+                         "              or because a newer version wrote it\n"
                          "  in-use      a running node uses it\n"
                          "  unknown     not a file of Lockstep, or its beginning is destroyed\n"
                          "  damaged     the message says what is wrong\n"
@@ -104,6 +106,18 @@ static void row(struct verify *v, enum result result, enum artifact kind, const 
     }
 }
 
+static enum result result_of_content(const struct content *content)
+{
+    return content->status == SNAPSHOT_NO_MEMORY || content->status == SNAPSHOT_VERSION ? RESULT_UNREADABLE
+                                                                                        : RESULT_DAMAGED;
+}
+
+/* A single segment of a newer version has the same error as such a file of an archive. */
+static enum result result_of_entries(const struct entries *entries)
+{
+    return entries->no_memory || archive_error_is_newer(entries->error) ? RESULT_UNREADABLE : RESULT_DAMAGED;
+}
+
 /* --- Snapshots --------------------------------------------------------------------------------------------------- */
 
 /* A part must not pass for the whole. */
@@ -122,8 +136,7 @@ static bool snapshot_check(struct verify *v, struct content *content, struct env
 {
     const bool good = content_read(content, env, name, v->quick ? CONTENT_BLOCKS : CONTENT_LOADED, NULL);
     if (!good) {
-        row(v, content->status == SNAPSHOT_NO_MEMORY ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_SNAPSHOT, path,
-            "%s", content->error);
+        row(v, result_of_content(content), ARTIFACT_SNAPSHOT, path, "%s", content->error);
         return false;
     }
     char keys[48] = "", part[64] = "", error[S3_ERROR_MAX];
@@ -167,23 +180,25 @@ struct walk {
     uint64_t replayed; /* entries applied to the content */
 };
 
-static bool entry_is_good(const struct wal_entry *entry, char why[200])
+/* Unless the result is RESULT_OK, `why` explains it. */
+static enum result entry_judge(const struct wal_entry *entry, char why[200])
 {
     struct configuration_settings settings;
-    why[0] = '\0';
     if (entry->type == WAL_COMMAND) {
         const enum store_status status = store_entry_check(entry->data, entry->len);
         if (status != STORE_OK) {
             snprintf(why, 200, "entry %" PRIu64 " %s", entry->index,
                      status == STORE_VERSION ? "was written by a newer version: use that version"
                                              : "makes no sense, although its checksum is right: report this");
+            return status == STORE_VERSION ? RESULT_UNREADABLE : RESULT_DAMAGED;
         }
     } else if (entry->type == WAL_CHANGE &&
                !configuration_check(entry->data, entry->len, REPLICA_SERVERS_MAX, REPLICA_ADDRESS_MAX, &settings)) {
         snprintf(why, 200, "the configuration at entry %" PRIu64 " can't be read: use the version that wrote it",
                  entry->index);
+        return RESULT_UNREADABLE;
     }
-    return why[0] == '\0';
+    return RESULT_OK;
 }
 
 /* Checks all entries, and applies those that follow `content` (may be NULL). Calls `passed` after each applied entry,
@@ -201,8 +216,9 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
             content = NULL; /* the entries behind the gap need a later backup */
             continue;
         }
-        if (!entry_is_good(&entry, why)) {
-            row(v, RESULT_DAMAGED, kind, path, "%s", why);
+        const enum result result = entry_judge(&entry, why);
+        if (result != RESULT_OK) {
+            row(v, result, kind, path, "%s", why);
             return false;
         }
         walk->first = walk->n == 0 ? entry.index : walk->first;
@@ -214,7 +230,7 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
             continue;
         }
         if (!content_apply(content, &entry)) {
-            row(v, RESULT_DAMAGED, kind, path, "%s", content->error);
+            row(v, result_of_content(content), kind, path, "%s", content->error);
             return false;
         }
         walk->replayed++;
@@ -225,7 +241,7 @@ static bool walk_entries(struct verify *v, struct entries *entries, enum artifac
     if (state == ENTRIES_TORN) {
         row(v, RESULT_TORN, kind, path, "%s", entries->error);
     } else if (state == ENTRIES_FAILED) {
-        row(v, entries->no_memory ? RESULT_UNREADABLE : RESULT_DAMAGED, kind, path, "%s", entries->error);
+        row(v, result_of_entries(entries), kind, path, "%s", entries->error);
     }
     return state != ENTRIES_FAILED;
 }
@@ -248,7 +264,7 @@ static void single_file(struct verify *v, enum artifact kind, const char *path)
     const bool opened =
         kind == ARTIFACT_SEGMENT ? entries_open_segment(&entries, path) : entries_open_archive_file(&entries, path);
     if (!opened) {
-        row(v, RESULT_DAMAGED, kind, path, "%s", entries.error);
+        row(v, result_of_entries(&entries), kind, path, "%s", entries.error);
     } else if (walk_entries(v, &entries, kind, path, &walk, NULL, NULL, NULL)) {
         walk_row(v, kind, path, &walk,
                  kind == ARTIFACT_SEGMENT ? "; to see whether more is missing, verify the whole directory" : "");
@@ -266,6 +282,7 @@ struct known {
         uint32_t formula; /* of the digest: another version's can't be compared */
     } at[SNAPSHOTS_MAX];  /* good ones, ascending */
     unsigned n, compared;
+    uint64_t newer_index, newer_term; /* of the last snapshot that a newer version wrote; 0: there is none */
     struct verify *v;
     const char *path;
 };
@@ -288,6 +305,15 @@ static bool passed_cb(void *ctx, const struct content *content)
         known->compared++;
     }
     return true;
+}
+
+/* A snapshot that can't be read only for its version still explains why the log begins after it. */
+static void known_add_failed(struct known *known, const struct content *content, uint64_t index, uint64_t term)
+{
+    if (content->status == SNAPSHOT_VERSION && index > known->newer_index) {
+        known->newer_index = index;
+        known->newer_term = term;
+    }
 }
 
 static void known_add(struct known *known, const struct content *content)
@@ -361,11 +387,12 @@ static void slots_row(struct verify *v, const struct datadir *d, const char *pat
     char file[4200];
     (void)join(file, path, "state");
     if (d->slots_status != SLOTS_OK) {
-        row(v, RESULT_DAMAGED, ARTIFACT_SLOTS, file, "%s", d->slots_error);
+        row(v, d->slots_status == SLOTS_VERSION ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_SLOTS, file, "%s",
+            d->slots_error);
         return;
     }
-    /* A message tells of a slot that was repaired from the other one. */
-    if (d->notes[0] != '\0') {
+    /* A message tells of a slot that was repaired from the other one. Snapshots get rows of their own. */
+    if (d->notes[0] != '\0' && strncmp(d->notes, "snapshot: ", strlen("snapshot: ")) != 0) {
         row(v, RESULT_DAMAGED, ARTIFACT_SLOTS, file, "%.*s", (int)strcspn(d->notes, "\n"), d->notes);
         return;
     }
@@ -421,6 +448,8 @@ static void snapshots_rows(struct verify *v, struct datadir *d, const char *path
                 memcmp(content.meta.cluster, d->state.cluster, sizeof d->state.cluster) != 0) {
                 row(v, RESULT_DAMAGED, ARTIFACT_SNAPSHOT, file, "it is of another cluster than the file `state`");
             }
+        } else {
+            known_add_failed(known, &content, info->index, info->term);
         }
         content_fini(&content);
     }
@@ -430,8 +459,9 @@ static void log_rows(struct verify *v, struct datadir *d, const char *path, stru
 {
     char error[DATADIR_ERROR_MAX], file[4200];
     const bool fresh = d->slots_status == SLOTS_EMPTY || (d->slots_status == SLOTS_OK && d->state.starts == 0);
-    const uint64_t index = known->n > 0 ? known->at[known->n - 1].index : 0;
-    const uint64_t term = known->n > 0 ? known->at[known->n - 1].term : 0;
+    const bool is_last_good = known->n > 0 && known->at[known->n - 1].index > known->newer_index;
+    const uint64_t index = is_last_good ? known->at[known->n - 1].index : known->newer_index;
+    const uint64_t term = is_last_good ? known->at[known->n - 1].term : known->newer_term;
     (void)join(file, path, "wal-*");
     if (d->wal_files == 0 && fresh) {
         row(v, RESULT_OK, ARTIFACT_SEGMENT, file, "there is no log yet");
@@ -440,7 +470,8 @@ static void log_rows(struct verify *v, struct datadir *d, const char *path, stru
     d->notes[0] = '\0';
     const enum wal_status status = datadir_open_wal(d, index, term, error);
     if (status != WAL_OK) {
-        row(v, status == WAL_NO_MEMORY ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_SEGMENT, file, "%s", error);
+        row(v, status == WAL_NO_MEMORY || status == WAL_VERSION ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_SEGMENT,
+            file, "%s", error);
         return;
     }
     if (d->notes[0] != '\0') {
@@ -502,6 +533,8 @@ static void archive_base_cb(void *ctx, const char *name, uint64_t size)
     }
     if (snapshot_check(list->v, &content, list->env, name, join(file, list->path, name))) {
         known_add(list->known, &content);
+    } else {
+        known_add_failed(list->known, &content, index, term);
     }
     content_fini(&content);
 }
@@ -521,7 +554,7 @@ static void archive_directory(struct verify *v, const char *path)
         known->path = path;
         (void)env->ops->list(env, archive_base_cb, &list);
         qsort(known->at, known->n, sizeof known->at[0], index_compare);
-        if (known->n == 0) {
+        if (known->n == 0 && known->newer_index == 0) {
             row(v, RESULT_DAMAGED, ARTIFACT_ARCHIVE, path,
                 "it has no good base backup: nothing can be restored from it; run `lockstep archive` on it again");
         }
@@ -627,15 +660,16 @@ static void member_cb(void *ctx, const struct backup_set *set, unsigned i, const
     v->set = NULL;
 }
 
-static void list_fault_cb(void *ctx, const char *name, const char *error)
+static void list_fault_cb(void *ctx, const struct backup_set *set, const char *error)
 {
-    row(ctx, storage_name_is_remote(name) ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_NONE, name, "%s", error);
+    row(ctx, set->is_newer || storage_name_is_remote(set->name) ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_NONE,
+        set->name, "%s", error);
 }
 
 static void repository_cb(void *ctx, enum repository_finding finding, const char *name, const char *text)
 {
     static const enum result results[] = {
-        [FINDING_GOOD] = RESULT_OK, [FINDING_NO_KEY] = RESULT_UNREADABLE, [FINDING_BAD] = RESULT_DAMAGED};
+        [FINDING_GOOD] = RESULT_OK, [FINDING_UNREADABLE] = RESULT_UNREADABLE, [FINDING_BAD] = RESULT_DAMAGED};
 
     row(ctx, results[finding], ARTIFACT_ARCHIVE, name, "%s", text);
 }

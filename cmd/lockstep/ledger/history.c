@@ -69,6 +69,12 @@ static bool ends_with_seal(struct history *h)
            h->segments.storage.failure == STORAGE_ABSENT;
 }
 
+/* After a part of the index could not be read: true if that proves nothing about the archive, and reading must stop. */
+static bool is_stopped_by_index(const struct history *h)
+{
+    return h->books->is_transient || (h->is_strict && h->segments.has_newer_index);
+}
+
 bool history_init(struct history *h, struct books *books, const char *archive, bool is_strict)
 {
     *h = (struct history){.books = books, .is_strict = is_strict, .info.added = UINT64_MAX, .known_ms = UINT64_MAX};
@@ -86,7 +92,7 @@ bool history_init(struct history *h, struct books *books, const char *archive, b
         h->chain = h->info.start;
     }
     h->lacks_index = h->info.seal[0] != '\0' && !index_init(&h->index, &h->segments, h->info.seal);
-    if (h->lacks_index && books->is_transient) {
+    if (h->lacks_index && is_stopped_by_index(h)) {
         return false;
     }
     return archive == NULL || (!is_strict && ends_with_seal(h)) || (segments_list(&h->segments) && check_end(h));
@@ -177,7 +183,7 @@ static enum history_status check_seal(struct history *h)
     const struct index_node *node = index_seek(&h->index, &h->segments, h->segment.number, 0);
     if (node == NULL) {
         h->lacks_node = true;
-        return h->books->is_transient ? HISTORY_FAILED : h->is_strict ? HISTORY_FAULT : HISTORY_ENTRY;
+        return is_stopped_by_index(h) ? HISTORY_FAILED : h->is_strict ? HISTORY_FAULT : HISTORY_ENTRY;
     }
     h->is_sealed = strcmp(node->digest, h->segment.digest) == 0;
     h->checkpoint = h->is_sealed && node->checkpoint == node->number ? node : NULL;

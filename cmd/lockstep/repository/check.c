@@ -10,8 +10,8 @@
 struct check {
     const struct repository_checker *checker;
     struct storage repository;
-    bool lacks_key;
-    json_t *ranges; /* by folder: an array of [first, last], the indexes that can be restored */
+    const char *obstacle; /* why restore points that may be good can't be checked; NULL: there is none */
+    json_t *ranges;       /* by folder: an array of [first, last], the indexes that can be restored */
 };
 
 static void report(const struct check *c, enum repository_finding finding, const char *text)
@@ -23,8 +23,11 @@ static void report(const struct check *c, enum repository_finding finding, const
 static bool expect(struct check *c, bool ok)
 {
     if (!ok) {
-        c->lacks_key = c->lacks_key || c->repository.failure == STORAGE_KEY;
-        report(c, c->repository.failure == STORAGE_KEY ? FINDING_NO_KEY : FINDING_BAD, c->repository.error);
+        const char *obstacle = c->repository.failure == STORAGE_KEY     ? " can't be checked without the right keys"
+                               : c->repository.failure == STORAGE_NEWER ? " can't be checked by this version"
+                                                                        : NULL;
+        c->obstacle = obstacle != NULL ? obstacle : c->obstacle;
+        report(c, obstacle != NULL ? FINDING_UNREADABLE : FINDING_BAD, c->repository.error);
     }
     return ok;
 }
@@ -99,11 +102,11 @@ static void report_tally(const struct check *c, const struct tally *tally, bool 
     point_format_time(first, tally->first_ms);
     point_format_time(last, tally->last_ms);
     (void)snprintf(text, sizeof text, "%" PRIu64 " restore points from %s to %s%s", tally->n, first, last,
-                   is_good        ? ""
-                   : c->lacks_key ? " can't be checked without the right keys"
-                                  : " need files that are missing or damaged");
+                   is_good               ? ""
+                   : c->obstacle != NULL ? c->obstacle
+                                         : " need files that are missing or damaged");
     if (tally->n > 0) {
-        report(c, is_good ? FINDING_GOOD : c->lacks_key ? FINDING_NO_KEY : FINDING_BAD, text);
+        report(c, is_good ? FINDING_GOOD : c->obstacle != NULL ? FINDING_UNREADABLE : FINDING_BAD, text);
     }
 }
 
@@ -141,7 +144,7 @@ static void check_points(struct check *c, const struct listing *times, uint64_t 
     check_sequence(c, found_ms, newest_ms);
     report_tally(c, &bad, false);
     report_tally(c, &good, true);
-    if (good.n == 0 && !c->lacks_key) {
+    if (good.n == 0 && c->obstacle == NULL) {
         report(c, FINDING_BAD, "it has no restore point of the whole cluster: see lockstep autobackup --status");
     }
     free(left.at);

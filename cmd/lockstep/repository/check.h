@@ -5,7 +5,8 @@
 
 #include <stdbool.h>
 
-enum repository_finding { FINDING_GOOD, FINDING_NO_KEY, FINDING_BAD };
+/* FINDING_UNREADABLE: a key is missing, or a newer version wrote a file. */
+enum repository_finding { FINDING_GOOD, FINDING_UNREADABLE, FINDING_BAD };
 
 struct repository_checker {
     bool is_quick; /* only checksums: no data is loaded */

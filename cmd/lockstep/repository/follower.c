@@ -5,6 +5,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "consensus/entries/log_piece.h"
+#include "consensus/little_endian.h"
 
 #define PIECE_BYTES "1048576"
 #define ANSWER_BYTES_MAX ((size_t)80 << 20) /* a piece may hold one entry of the largest size */
@@ -69,7 +70,7 @@ bool follower_resume(struct follower *f, struct log_end *end)
     struct wal_entry entry;
 
     if (reader == NULL) {
-        return path != NULL && storage_fail_file(s, STORAGE_DAMAGED, file, error);
+        return path != NULL && log_files_fail_entries(f->files, file, error);
     }
     struct archive_head next = *archive_reader_head(reader);
     if (!log_files_is_ours(f->files, next.cluster) || next.first_index != listing_last(&f->files->entries)) {
@@ -81,7 +82,11 @@ bool follower_resume(struct follower *f, struct log_end *end)
         next.first_index = entry.index + 1;
         next.prev_term = entry.term;
     }
+    (void)snprintf(error, sizeof error, "%s", archive_reader_error(reader));
     archive_reader_close(reader);
+    if (archive_error_is_newer(error)) {
+        return log_files_fail_entries(f->files, file, error);
+    }
     memcpy(end->uuid, next.cluster, sizeof end->uuid);
     f->next = next;
     f->next.salt = 0;
@@ -147,11 +152,20 @@ static bool append(struct follower *f, const struct wal_entry *entry)
     return archive_writer_bytes(f->writer) < ARCHIVE_FILE_BYTES || follower_seal(f);
 }
 
+/* A piece begins with its magic and its version (docs/internals/FORMATS.md, section Log piece). */
+static bool piece_is_newer(const uint8_t *bytes, size_t len)
+{
+    return len >= 12 && memcmp(bytes, "LSTPLOGP", 8) == 0 && le_get32(bytes + 8) > LOG_PIECE_VERSION;
+}
+
 static enum follower_pulled keep(struct follower *f, const void *bytes, size_t len)
 {
     struct log_piece piece;
     struct wal_entry entry;
 
+    if (piece_is_newer(bytes, len)) {
+        return node_fail(f, "it sends its log in the format of a newer version: use that version", SIZE_MAX);
+    }
     if (!log_piece_open(&piece, bytes, len)) {
         return node_fail(f, "what it sends is damaged", SIZE_MAX);
     }

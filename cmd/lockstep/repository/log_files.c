@@ -93,6 +93,23 @@ static bool fail_damaged(const struct log_files *f, const char *file, const char
     return storage_fail_file(f->repository, STORAGE_DAMAGED, file, why);
 }
 
+static bool fail_content(const struct log_files *f, const char *file, const struct content *content,
+                         enum storage_failure otherwise)
+{
+    const enum storage_failure failure = content->status == SNAPSHOT_VERSION   ? STORAGE_NEWER
+                                         : content->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED
+                                                                               : otherwise;
+
+    return storage_fail_file(f->repository, failure, file, content->error);
+}
+
+bool log_files_fail_entries(const struct log_files *f, const char *file, const char *error)
+{
+    return archive_error_is_newer(error)
+               ? storage_fail_file(f->repository, STORAGE_NEWER, file, "a newer version wrote it: use that version")
+               : fail_damaged(f, file, error);
+}
+
 bool log_files_is_loss(const struct storage *r)
 {
     return r->failure == STORAGE_ABSENT || r->failure == STORAGE_DAMAGED;
@@ -147,17 +164,15 @@ bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth
         return storage_fail_file(f->repository, STORAGE_FAILED, file, error);
     }
     const bool ok =
-        content_read(content, env, "snapshot", depth, progress_show) ||
-        storage_fail_file(f->repository, content->status == SNAPSHOT_DAMAGED ? STORAGE_DAMAGED : STORAGE_FAILED, file,
-                          content->error);
+        content_read(content, env, "snapshot", depth, progress_show) || fail_content(f, file, content, STORAGE_FAILED);
     progress_clear();
     file_env_free(env);
     return ok && ((log_files_is_ours(f, content->meta.cluster) && content->meta.index == f->bases.at[i].key) ||
                   fail_damaged(f, file, "it is of another log, or was renamed"));
 }
 
-/* NULL, or why the entries can't be applied. */
-static const char *apply_all(struct archive_reader *reader, struct content *content, uint64_t last)
+static bool apply_all(const struct log_files *f, const char *file, struct archive_reader *reader,
+                      struct content *content, uint64_t last)
 {
     enum archive_end end = ARCHIVE_MORE;
     struct wal_entry entry;
@@ -167,34 +182,40 @@ static const char *apply_all(struct archive_reader *reader, struct content *cont
             continue;
         }
         if (content->store != NULL && !content_apply(content, &entry)) {
-            return content->error;
+            return fail_content(f, file, content, STORAGE_DAMAGED);
         }
         content->meta.index = entry.index;
         content->meta.term = entry.term;
     }
     if (end == ARCHIVE_MORE || end == ARCHIVE_SEALED) {
-        return NULL;
+        return true;
     }
-    return "it is damaged, cut short or unreadable. Restore points before it, and after the next backup, don't need it";
+    if (archive_error_is_newer(archive_reader_error(reader))) {
+        return log_files_fail_entries(f, file, archive_reader_error(reader));
+    }
+    return fail_damaged(
+        f, file,
+        "it is damaged, cut short or unreadable. Restore points before it, and after the next backup, don't need it");
 }
 
 bool log_files_replay_file(const struct log_files *f, size_t i, struct content *content, uint64_t last)
 {
     char file[STORAGE_FILE_MAX], error[ARCHIVE_ERROR_MAX];
-    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file)), *why = error;
+    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_ENTRIES, i, file));
 
     if (path == NULL) {
         return false;
     }
     struct archive_reader *reader = archive_reader_open(path, error);
-    if (reader != NULL) {
-        const struct archive_head *head = archive_reader_head(reader);
-        why = log_files_is_ours(f, head->cluster) && head->first_index == f->entries.at[i].key
-                  ? apply_all(reader, content, last)
-                  : "it is of another log, or was renamed";
+    if (reader == NULL) {
+        return log_files_fail_entries(f, file, error);
     }
+    const struct archive_head *head = archive_reader_head(reader);
+    const bool ok = log_files_is_ours(f, head->cluster) && head->first_index == f->entries.at[i].key
+                        ? apply_all(f, file, reader, content, last)
+                        : fail_damaged(f, file, "it is of another log, or was renamed");
     archive_reader_close(reader);
-    return why == NULL || fail_damaged(f, file, why);
+    return ok;
 }
 
 bool log_files_replay(const struct log_files *f, struct content *content, uint64_t last)

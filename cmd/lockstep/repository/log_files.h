@@ -29,6 +29,8 @@ const char *log_files_file(const struct log_files *files, enum log_file kind, si
 bool log_files_is_ours(const struct log_files *files, const uint8_t cluster[16]);
 /* Has the last failure shown a file to be missing or damaged? */
 bool log_files_is_loss(const struct storage *repository);
+/* Makes an error of archive_file.h that of the storage: STORAGE_NEWER or STORAGE_DAMAGED. Returns false. */
+bool log_files_fail_entries(const struct log_files *files, const char *file, const char *error);
 
 /* Notes that a run begins with entry `first`, above all that is archived. */
 bool log_files_begin_run(struct log_files *files, uint64_t first);

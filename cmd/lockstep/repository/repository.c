@@ -70,7 +70,7 @@ static bool read_marker(struct storage *r, struct repository_settings *settings)
     const bool ok = marker != NULL &&
                     ((version != 0 && (json_object_size(marker) == 1 || repository_unseal(marker))) ||
                      storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is damaged")) &&
-                    (version <= VERSION || storage_fail_file(r, STORAGE_FAILED, REPOSITORY_MARKER,
+                    (version <= VERSION || storage_fail_file(r, STORAGE_NEWER, REPOSITORY_MARKER,
                                                              "a newer version wrote it: use that version"));
 
     *settings = settings_of(ok ? marker : NULL);

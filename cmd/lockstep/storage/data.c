@@ -42,7 +42,7 @@ static bool judge(struct storage *s, const char *file, enum cipher_status status
                        keys_path());
         return storage_fail_file(s, STORAGE_KEY, file, why);
     case CIPHER_NEWER:
-        return storage_fail_file(s, STORAGE_FAILED, file, "a newer version has encrypted it: use that version");
+        return storage_fail_file(s, STORAGE_NEWER, file, "a newer version has encrypted it: use that version");
     case CIPHER_READ_FAILED:
         return storage_fail_file(s, STORAGE_FAILED, file, strerror(errno));
     case CIPHER_WRITE_FAILED:

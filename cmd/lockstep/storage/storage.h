@@ -24,6 +24,7 @@ enum storage_failure {
     STORAGE_ABSENT,
     STORAGE_EXISTS,
     STORAGE_DAMAGED,
+    STORAGE_NEWER, /* a newer version wrote the file, which may be intact */
     STORAGE_FULL,
     STORAGE_KEY,    /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
     STORAGE_EXPIRED /* the credentials have, and only a new process can get others: a service should end */

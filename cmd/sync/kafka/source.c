@@ -233,7 +233,9 @@ static enum sync_status parse_position(struct source *source, struct topic *topi
         p->next = strtoll(at + 1, &at, 10);
         p->last = *at == '/' ? strtoll(at + 1, &at, 10) : p->next;
         if (*at != '/' || p->next < 0 || p->last >= p->next) {
-            return sync_fail(source->sync, SYNC_STOP, "the stored position is damaged. " RESET_ADVICE);
+            return sync_fail(source->sync, SYNC_STOP,
+                             "this version can't read the stored position: if a newer version stored it, use that "
+                             "version. Otherwise: " RESET_ADVICE);
         }
         p->hash = (uint32_t)strtoul(at + 1, &at, 16);
         p->read_ms = *at == '/' ? strtoull(at + 1, &at, 10) : 0;

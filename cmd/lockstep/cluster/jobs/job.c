@@ -12,6 +12,7 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/topology/planners/planner.h"
 
+#define NEWER_JOBS "the cluster has jobs that only a newer version can show: use that version"
 #define BALANCER "balancer"
 #define POLL_MS 100u
 
@@ -37,7 +38,7 @@ static const char usage[] =
     "  0  done\n"
     "  1  failed; wait: also if the job has failed, is cancelled, or makes no progress\n"
     "  2  wrong command line\n"
-    "  3  list: a shard does not answer\n";
+    "  3  list: a shard does not answer, or has jobs of a newer version\n";
 
 struct job_options {
     struct seeds seeds;
@@ -93,6 +94,7 @@ static int list(const struct job_options *o, const struct census *census)
     char error[CONNECTION_ERROR_MAX];
     json_t *rows = json_array();
     int code = census->is_complete ? EXIT_OK : EXIT_PARTLY;
+    bool has_newer = false;
 
     if (!census->is_complete) {
         (void)fail(census->error);
@@ -100,10 +102,15 @@ static int list(const struct job_options *o, const struct census *census)
     for (const struct census_shard *shard = census->shards; shard < census->shards + census->n; shard++) {
         if (job_records_get(&records, &shard->view, o->timeout_ms, error)) {
             add_rows(rows, &shard->view);
+            has_newer = has_newer || records.has_newer;
         } else {
             fprintf(stderr, "lockstep job: %s%s%s\n", shard->view.shard, census->n > 1 ? ": " : "", error);
             code = census->n > 1 ? EXIT_PARTLY : EXIT_FAILED;
         }
+    }
+    if (has_newer) {
+        (void)fail(NEWER_JOBS);
+        code = EXIT_PARTLY;
     }
     if (shard_text(census->list, "goal")[0] != '\0') {
         const char *command = shard_is(census->list, "goal", "move")     ? "shard move"
@@ -183,7 +190,7 @@ static int control(const struct job_options *o, const struct census *census, con
             return cancels ? cancel(o, &p) : follow(&p);
         }
     }
-    return fail("there is no such job: lockstep job list shows them");
+    return fail(shard != NULL && records.has_newer ? NEWER_JOBS : "there is no such job: lockstep job list shows them");
 }
 
 static int control_balancer(const struct job_options *o, bool cancels)

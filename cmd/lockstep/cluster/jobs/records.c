@@ -38,8 +38,13 @@ static bool ask(struct job_records *records, struct connection *connection, char
         return false;
     }
     for (reply_begin(&cursor, data, len); reply_read(&cursor, &item);) {
-        if (item.type == '$' && item.text != NULL && job_record_read(&job, item.text, item.len)) {
+        if (item.type != '$' || item.text == NULL) {
+            continue;
+        }
+        if (job_record_read(&job, item.text, item.len)) {
             add(records, &job);
+        } else {
+            records->has_newer = true;
         }
     }
     return true;
@@ -51,6 +56,7 @@ bool job_records_get(struct job_records *records, const struct cluster_view *vie
     bool is_known = false;
 
     records->n = 0;
+    records->has_newer = false;
     (void)snprintf(error, CONNECTION_ERROR_MAX, "no node answers");
     for (const struct cluster_node *node = view->nodes; node < view->nodes + view->n; node++) {
         const bool is_old = node->up && node->status.process == 0;

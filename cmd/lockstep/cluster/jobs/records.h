@@ -11,6 +11,7 @@
 struct job_records {
     struct job at[JOB_RECORDS_MAX];
     unsigned n;
+    bool has_newer; /* a node has further jobs, whose kind, state or phase only a newer version knows */
 };
 
 /* Asks all nodes that are up: one that has just started may know little. False: none has answered, and `error` says

@@ -50,9 +50,13 @@ bool index_node_read(struct segments *s, const char *link, struct index_node *no
 {
     struct lines room = {0};
     struct record r;
-    const bool ok = index_file_read(s, link, &node->content) &&
-                    ((record_from_lines(&r, &node->content, &(size_t){0}, &room) && record_has(&r, "type", "node")) ||
-                     books_fail(s->books, "%s: the index is from a newer version of lockstep", s->storage.name));
+    const bool is_intact = index_file_read(s, link, &node->content);
+    const bool ok =
+        is_intact && record_from_lines(&r, &node->content, &(size_t){0}, &room) && record_has(&r, "type", "node");
+    if (is_intact && !ok) {
+        s->has_newer_index = true;
+        books_fail(s->books, "%s: the index is from a newer version of lockstep: use that version", s->storage.name);
+    }
     if (ok) {
         *node = (struct index_node){.number = number_in(link),
                                     .n = record_number(&r, "n"),

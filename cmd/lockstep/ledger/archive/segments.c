@@ -69,8 +69,11 @@ static bool check_label(struct segments *s, const struct record *label)
 {
     struct books *books = s->books;
     const struct iovec key = record_get(label, "ledger"), consumer = record_get(label, "consumer");
+    if (record_number(label, "format") > strtoull(FORMAT, NULL, 10)) {
+        return books_fail(books, "%s/" LABEL " is from a newer version of lockstep: use that version", s->storage.name);
+    }
     if (!record_has(label, "format", FORMAT) || consumer.iov_len == 0) {
-        return books_fail(books, "%s/" LABEL " is damaged, or from a newer version of lockstep", s->storage.name);
+        return books_fail(books, "%s/" LABEL " is damaged: restore it from a copy", s->storage.name);
     }
     if (record_compare(key, books->key) != 0 || record_number(label, "database") != books->database) {
         return books_fail(books, "%s is the archive of \"%.*s\" in database %" PRIu64 ": each ledger needs its own",

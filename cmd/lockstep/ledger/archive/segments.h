@@ -18,6 +18,7 @@ struct segments {
     char consumer[SEGMENTS_CONSUMER_MAX]; /* from the label; "": there is no label */
     uint64_t trimmed;                     /* from the label: so many entries were gone when the archive began */
     uint64_t first, last;                 /* as of segments_list; 0: there are none */
+    bool has_newer_index; /* a newer version wrote a part of the index: that is no fault of the archive */
 };
 
 /* Starts as zeros; free content.data at the end. */
