@@ -1,4 +1,4 @@
-# releases: upgrades from each release under writes, or records a new release
+# releases: upgrades from each release, finds changed behaviour, or records a new release
 #
 # usage: ./dev releases upgrade [--from VERSION]... [--topology NAME]... [--programs DIR]...
 #        ./dev releases walk [--programs DIR]
@@ -7,6 +7,7 @@
 #        ./dev releases ledger [--programs DIR]
 #        ./dev releases log [--programs DIR]
 #        ./dev releases topology [--programs DIR]
+#        ./dev releases behaviour [--suite NAME]... [--quick] [--part K/N] [-k WORD]... [--jobs N] [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
 #
 # upgrade builds each recorded release from its commit, starts a cluster of it, and replaces one
@@ -34,14 +35,31 @@
 # topology changes regions and groups with the command line of 0.4.0 on today's nodes, and the reverse,
 # and compares the output. It also interrupts changes of 0.4.0, and finishes them after an upgrade.
 #
+# behaviour finds what today's programs do otherwise than the last release. It has three suites:
+#   server  The release's own integration tests run today's programs. They expect today's version
+#           number and highest feature level in place of their own.
+#   cli     The same tests, except for the guides, run the release's lockstep and lockstep-sync against
+#           today's server, which stays at the release's feature level.
+#   files   The release's programs open all kinds of data that today's programs have stored at that
+#           level. At today's level, its command line reads the files or says that they are newer.
+# Mend each difference, or list it in tests/releases/VERSION/differences.toml with the wrong result
+# that it corrects. An unlisted difference fails, and so does a listed one that no longer occurs.
+# All tests take hours: --quick, --part, -k and --jobs are those of tests/integration/run.py.
+#
 # record writes tests/releases/VERSION/: the commands, options, flags, fields and metrics of the
 # release, and data directories, backups, repositories and archives that it has written. ./dev test
 # holds today's programs against them. Run it once for each release, and commit the folder.
-# It needs PostgreSQL.
+# Then put its feature level into tests/integration/released_level.c. record and behaviour need PostgreSQL.
 #
 # --programs names a directory with the programs of a release, which is then not built.
 
 dev_releases() {
-    run_command build release lockstepd lockstep lockstep_faults
+    local targets=(lockstepd lockstep lockstep_faults)
+    if [ "${1:-}" = behaviour ]; then
+        targets+=(lockstep-sync lockstepd_{planted,next_level,released_level} manual manual_sync)
+        run_command deps
+        [[ " $* " = *" --quick "* ]] || run_command deps kafka
+    fi
+    run_command build release "${targets[@]}"
     exec python3 "$ROOT/tests/releases/release.py" "$@"
 }

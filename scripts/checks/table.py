@@ -92,6 +92,12 @@ def release_run(name: str, arguments: str, gate: bool = False) -> Check:
     return Check(f"releases/{name}", f"./dev releases {arguments}", UPGRADES, gate=gate, needs=(HISTORY,))
 
 
+def behaviour_run(name: str, options: str, gate: bool = False) -> Check:
+    """The release's guides install today's build, with the files of deploy/."""
+    return Check(f"releases/behaviour/{name}", f"./dev releases behaviour {options}", (*UPGRADES, "deploy/*"), gate=gate,
+                 after="build/release", needs=(HISTORY,))
+
+
 def bare_run(name: str, arguments: str, gate: bool = False) -> Check:
     return Check(f"bare/{name}", f"./dev bare {arguments}", TESTS, gate=gate, needs=(NAMESPACES,))
 
@@ -123,6 +129,7 @@ CHECKS = [
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
+    behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
     Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,
           gate=True, after="build/release"),
     Check("build/asan-server", "./dev build asan lockstepd lockstep", PROGRAMS, gate=True),
@@ -142,6 +149,9 @@ CHECKS = [
     release_run("ledger", "ledger"),
     release_run("topology", "topology"),
     release_run("log", "log"),
+    behaviour_run("files", "--suite files"),
+    *(behaviour_run(f"{suite}/{part}", f"--suite {suite} --part {part}/8") for suite in ("server", "cli")
+      for part in range(1, 9)),
     Check("model/deep", "./dev model --deep", MODELS),
     Check("fuzz", "./dev fuzz 15", FUZZERS, after="build/fuzz"),
     Check("soak", "./dev soak --seed 1", SOAK),

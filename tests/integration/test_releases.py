@@ -32,8 +32,10 @@ LEVEL_OF_HISTORIES = 10
 
 
 def releases():
-    folders = sorted(path.parent for path in RELEASES.glob("*/commit"))
-    expect(folders, "no release is recorded in %s", RELEASES)
+    """tests/releases/behaviour.py names another place, with data that today's programs have stored."""
+    place = Path(os.environ.get("LOCKSTEP_TEST_RELEASES", RELEASES))
+    folders = sorted(path.parent for path in place.glob("*/commit"))
+    expect(folders, "no release is recorded in %s", place)
     return folders
 
 

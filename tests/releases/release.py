@@ -12,6 +12,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "integration"))
 
+import behaviour  # noqa: E402
+import differences  # noqa: E402
 import ledger_upgrade  # noqa: E402
 import offers  # noqa: E402
 import padded_log  # noqa: E402
@@ -34,13 +36,17 @@ WITHOUT_ADMISSION = "0.4.0"  # the one release whose spares answer no challenge
 NEEDS = {"regions": HAS_GROUPS, "shards": HAS_SHARDS, "merge": HAS_SHARDS}
 
 
+def extract(commit: str, to: Path) -> None:
+    files = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    with tarfile.open(fileobj=io.BytesIO(files)) as tar:
+        tar.extractall(to)
+
+
 def build(commit, *more):
     """Builds the programs of a commit; returns their directory."""
     source = Path(ROOT, "build", "releases", commit)
     if not source.exists():
-        files = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
-        with tarfile.open(fileobj=io.BytesIO(files)) as tar:
-            tar.extractall(source.with_suffix(".part"))  # an interrupted run must not leave half a tree
+        extract(commit, source.with_suffix(".part"))  # an interrupted run must not leave half a tree
         source.with_suffix(".part").rename(source)
     subprocess.run([source / "dev", "build", "release", "lockstepd", "lockstep", *more], check=True)
     return str(source / "build")
@@ -51,13 +57,8 @@ def anonymous(member):
     return member
 
 
-def record(commit, prebuilt):
-    commit = subprocess.run(["git", "rev-parse", "--verify", commit + "^{commit}"], cwd=ROOT, stdout=subprocess.PIPE,
-                            text=True, check=True).stdout.strip()
-    programs = next(iter(prebuilt.values()), None) or build(commit, "lockstep-sync")
-    folder = HERE / version_of(programs)
-    if folder.exists():
-        sys.exit(f"{folder} exists: what a release has promised does not change")
+def store(programs: str, folder: Path) -> set[str]:
+    """Writes stored.tar.xz into the folder; returns the offers of the programs."""
     lines = offers.offers(programs)
     with tempfile.TemporaryDirectory() as made:
         stored.make(programs, made, HAS_GROUPS in lines)
@@ -67,9 +68,20 @@ def record(commit, prebuilt):
             stored_histories.make(programs, made)
         if HAS_ENCRYPTION in lines:
             stored_features.make(programs, made)
-        folder.mkdir()
+        folder.mkdir(parents=True)
         with tarfile.open(folder / "stored.tar.xz", "w:xz") as tar:
             tar.add(made, ".", filter=anonymous)
+    return lines
+
+
+def record(commit, prebuilt):
+    commit = subprocess.run(["git", "rev-parse", "--verify", commit + "^{commit}"], cwd=ROOT, stdout=subprocess.PIPE,
+                            text=True, check=True).stdout.strip()
+    programs = next(iter(prebuilt.values()), None) or build(commit, "lockstep-sync")
+    folder = HERE / version_of(programs)
+    if folder.exists():
+        sys.exit(f"{folder} exists: what a release has promised does not change")
+    lines = store(programs, folder)
     (folder / "commit").write_text(commit + "\n", encoding="utf-8")
     (folder / "offers.txt").write_text("".join(line + "\n" for line in sorted(lines)), encoding="utf-8")
     print(f"recorded {folder}")
@@ -92,8 +104,20 @@ def offers_line(version: str, line: str) -> bool:
     return line in (HERE / version / "offers.txt").read_text(encoding="utf-8").splitlines()
 
 
-def programs_of(prebuilt: dict[str, str], version: str) -> str:
-    return prebuilt.get(version) or build((HERE / version / "commit").read_text(encoding="utf-8").strip())
+def commit_of(version: str) -> str:
+    return (HERE / version / "commit").read_text(encoding="utf-8").strip()
+
+
+def programs_of(prebuilt: dict[str, str], version: str, *more: str) -> str:
+    return prebuilt.get(version) or build(commit_of(version), *more)
+
+
+def compare(prebuilt: dict[str, str], args: argparse.Namespace) -> int:
+    version = recorded()[-1]
+    release = behaviour.Release(HERE / version, lambda to: extract(commit_of(version), to),
+                                lambda: programs_of(prebuilt, version, "lockstep-sync"), store)
+    options = ["--jobs", args.jobs, "--part", args.part, *["--quick"] * args.quick, *(f"-k{word}" for word in args.k)]
+    return behaviour.compare(release, args.suite or list(differences.SUITES), options)
 
 
 def upgrade(prebuilt, versions, topologies):
@@ -114,13 +138,21 @@ def main():
     upgrading = actions.add_parser("upgrade")
     upgrading.add_argument("--from", action="append", dest="versions", choices=recorded())
     upgrading.add_argument("--topology", action="append", choices=list(rolling.TOPOLOGIES))
+    comparing = actions.add_parser("behaviour")
+    comparing.add_argument("--suite", action="append", choices=differences.SUITES)
+    comparing.add_argument("--quick", action="store_true")
+    comparing.add_argument("--part", default="1/1", metavar="K/N")
+    comparing.add_argument("--jobs", default=str(min(3 * len(os.sched_getaffinity(0)), 12)), metavar="N")
+    comparing.add_argument("-k", action="append", default=[], metavar="WORD")
     others = ("walk", "secured", "repository", "ledger", "log", "topology")
-    for action in (recording, upgrading, *map(actions.add_parser, others)):
+    for action in (recording, upgrading, comparing, *map(actions.add_parser, others)):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
     prebuilt = {version_of(path): os.path.abspath(path) for path in args.programs}
     if args.action == "record":
         record(args.commit, prebuilt)
+    elif args.action == "behaviour":
+        sys.exit(compare(prebuilt, args))
     elif args.action == "walk":
         version = recorded()[-1]
         print(f"ok   from {version}: {walk.walk(programs_of(prebuilt, version), lambda line: print(line, flush=True))}")
