@@ -34,6 +34,7 @@ enum env_status env_status_of_errno(int error);
 enum env_cause {
     ENV_CAUSE_GROUP,  /* damaged data, or a contradiction in them: after a restart the same may happen again */
     ENV_CAUSE_READ,   /* a file can't be read: if the disk has reported the error, that may pass */
+    ENV_CAUSE_DAMAGE, /* a file is damaged, and the next start repairs it */
     ENV_CAUSE_MACHINE /* a write failed, or too little space, memory or descriptors; or the program is too old */
 };
 
@@ -71,7 +72,9 @@ enum env_disk_op {
 struct env_disk_req {
     /* public */
     enum env_disk_op op;
-    unsigned lane; /* of a write to a file that is not a bulk file; 0 unless open_lanes has succeeded */
+    unsigned lane;      /* of a write to a file that is not a bulk file; 0 unless open_lanes has succeeded */
+    bool is_background; /* such a write runs beside all lanes, so that none of them waits for it */
+    bool is_uncached;   /* of ENV_DISK_BULK_OPEN: the file is only read, from the disk and not from the page cache */
     struct env_file *file;
     uint64_t offset;
     void *buf;

@@ -152,6 +152,15 @@ enum plant {
     PLANT_JOB_IGNORES_QUORUM,       /* a job restarts a voter while its group needs it */
     PLANT_JOB_GIVES_UP,             /* a job goes on without a node that nobody has declared lost */
     PLANT_JOBS_OVERLAP,             /* jobs that exclude each other run together */
+    PLANT_DAMAGE_AS_TORN,           /* a damaged last write is cut like a torn one */
+    PLANT_REUSE_WITHOUT_TABLE,      /* a reused segment has no checksums of its old sectors */
+    PLANT_SPARES_KEEP_SPACE,        /* spare segments stay when a snapshot needs their space */
+    PLANT_NO_CHECKPOINTS,           /* a log that has lost its end passes for a shorter one */
+    PLANT_VOTE_FLOOR_IGNORED,       /* a damaged node votes by what is left of its log */
+    PLANT_VOTE_FLOOR_FROM_REMAINS,  /* the last record that is left counts as the end of a damaged log */
+    PLANT_VOTE_FLOOR_FORGOTTEN,     /* the vote floor ends with a restart */
+    PLANT_VOTE_FLOOR_ENDS_EARLY,    /* ... or with any entry of its term */
+    PLANT_VOTE_FLOOR_STANDS,        /* a node with a vote floor stands for election */
     PLANT_TOKEN_WITHOUT_UUID        /* a session's revision counts in any group (tests/unit/test_session_plants.c) */
 };
 

@@ -175,6 +175,7 @@ struct replica_snapshot_config {
     uint64_t rate;        /* bytes of content written per second, 0: no limit */
     uint64_t ship_rate;   /* bytes of snapshots sent per second, to all nodes together, 0: no limit */
     uint64_t keep_bytes;  /* of log before a snapshot that are kept for followers that are behind */
+    uint64_t scrub_rate;  /* bytes of snapshots and log that are read back per second (repair/scrub.h), 0: none */
     uint32_t slice_bytes; /* of content written per loop turn, default 64 KiB */
 };
 
@@ -190,6 +191,7 @@ struct replica_config {
     uint8_t cluster[16]; /* cluster uuid; the data directory of another cluster is refused */
     /* With an empty data directory this node starts without a configuration, and waits until a leader adds it. */
     bool join;
+    bool is_alone; /* it has never met another node: damage that needs a peer is refused, and nothing is changed */
     enum replica_founding founding;
     bool founds_implicitly; /* no operator has to permit that: recorded in the history, if this node draws its id */
     /* The initial configuration, for an empty data directory: the same on all nodes, in the same order. */

@@ -82,6 +82,14 @@ bool replica_election_is_out_of_touch(const struct replica *r)
     return r->election.out_of_touch && !r->members.is_voter;
 }
 
+bool replica_election_is_leaderless(const struct replica *r)
+{
+    const struct replica_election *e = &r->election;
+    const uint64_t last_us = e->heard_us > e->arriving_us ? e->heard_us : e->arriving_us;
+
+    return !replica_leads(r) && replica_now_us(r) >= last_us + replica_timeout_us(r);
+}
+
 static uint64_t touch_ends_us(const struct replica *r)
 {
     const struct replica_election *e = &r->election;
@@ -250,13 +258,15 @@ static void timer_cb(struct env_timer *timer)
         return;
     }
     replica_leases_watch(r);
-    if (r->members.n_voters == 1 && r->members.is_voter && !replica_leads(r)) {
-        replica_fail_stop(r, ENV_CAUSE_GROUP, "this node is the only voter, and does not lead", "restart it");
-        return;
-    }
     look_back(r, now_us);
     ask_gently(r);
-    (void)replica_step(r, &event, CORE_FROM_CALLER);
+    if (replica_is_repairing(r) && !PLANT(PLANT_VOTE_FLOOR_STANDS)) {
+        replica_append_nothing(r, 0);
+    } else if (r->members.n_voters == 1 && r->members.is_voter && r->core.role == CORE_FOLLOWER) {
+        replica_core_elect_self(r);
+    } else {
+        (void)replica_step(r, &event, CORE_FROM_CALLER);
+    }
     replica_quarantine_tick(r);
     replica_settle(r);
 }

@@ -41,6 +41,8 @@ void replica_election_refresh(struct replica *r);
 /* A learner can't stand, so the core never gives up a leader that has fallen silent. This node does, after two election
  * timeouts: then it knows no leader. */
 bool replica_election_is_out_of_touch(const struct replica *r);
+/* This node does not lead, and no promise to a leader binds it. */
+bool replica_election_is_leaderless(const struct replica *r);
 /* An AppendEntries of the current leader was accepted. */
 void replica_election_heard(struct replica *r);
 /* Part of a large frame has come from the current leader: wait for its next heartbeat as if this were one. Nothing is

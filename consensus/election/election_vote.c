@@ -32,25 +32,19 @@ static bool promise_has_ended(const struct replica *r)
 }
 
 /* Only the candidate knows whose votes count. A learner may have been promoted by an entry that it has not received,
- * and its vote may be the one that is missing. The core looks up in the local configuration whether this node may
- * vote; so for this moment the configuration says yes. */
+ * and its vote may be the one that is missing. A damaged node may have lost the entry that added it. The core looks up
+ * in the local configuration whether this node may vote; so for this moment the configuration says yes. */
 static void receive_as_voter(struct replica *r, struct raft_message *message)
 {
     struct raft_configuration *conf = &core_raft(r)->configuration;
-    struct raft_server *self = NULL;
-    int role = RAFT_VOTER;
+    const struct raft_configuration kept = *conf;
+    struct raft_server self = {.id = r->config.id, .role = RAFT_VOTER};
 
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == r->config.id) {
-            self = &conf->servers[i];
-            role = self->role;
-            self->role = RAFT_VOTER;
-        }
+    if (replica_members_find(r, r->config.id) != NULL || replica_is_repairing(r)) {
+        *conf = (struct raft_configuration){.servers = &self, .n = 1};
     }
     receive(r, message);
-    if (self != NULL && !r->dead) {
-        self->role = role;
-    }
+    *conf = kept;
 }
 
 /* To the core it looks as if `peer` had asked for a vote in that term. With its empty log it does not get the vote, so
@@ -70,7 +64,8 @@ void replica_vote_receive(struct replica *r, struct replica_peer *peer, const st
     struct raft_message message = {.type = RAFT_REQUEST_VOTE, .server_id = peer->id, .server_address = peer->address};
 
     if (m->vote.candidate != peer->id || m->vote.last_term > m->term || replica_is_removed(r) ||
-        replica_now_us(r) < r->election.no_vote_until_us || !replica_founding_permits_vote(r, m->vote.last_index)) {
+        replica_now_us(r) < r->election.no_vote_until_us || !replica_founding_permits_vote(r, m->vote.last_index) ||
+        !replica_floor_permits_vote(r, (struct log_position){m->vote.last_term, m->vote.last_index})) {
         return;
     }
     message.request_vote = (struct raft_request_vote){.version = 2,

@@ -24,6 +24,14 @@ void replica_timeouts_refresh(struct replica *r)
     t->promise_ms = PLANT(PLANT_PROMISE_LOWERED_EARLY) ? s.election_timeout_ms : configuration_promise_ms(&s);
     t->lease_ms = PLANT(PLANT_LEASE_RAISED_EARLY) ? t->promise_ms : configuration_lease_ms(&s);
     t->heartbeat_ms = s.heartbeat_ms;
+    /* Leases may count on a promise whose configuration is lost with a damaged log. So it is stored outside the log. */
+    if (replica_is_repairing(r) && r->votes.state.promise_ms > t->promise_ms) {
+        t->promise_ms = r->votes.state.promise_ms;
+    }
+    if (r->started && !r->dead && r->votes.state.promise_ms != t->promise_ms) {
+        r->votes.state.promise_ms = t->promise_ms;
+        (void)replica_votes_save(r);
+    }
     lease_set_timeout(&r->leases.lease, (uint64_t)t->lease_ms * 1000);
     replica_core_set_timeouts(r);
 }

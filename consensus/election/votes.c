@@ -70,7 +70,7 @@ void replica_votes_close(struct replica *r)
     }
 }
 
-static bool save(struct replica *r)
+bool replica_votes_save(struct replica *r)
 {
     if (slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
         replica_fail_stop(r, ENV_CAUSE_MACHINE, "writing term and vote failed",
@@ -84,17 +84,25 @@ bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote)
 {
     r->votes.state.term = term;
     r->votes.state.vote = PLANT(PLANT_VOTE_TWICE) ? 0 : vote;
-    return save(r);
+    return replica_votes_save(r);
 }
 
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter)
 {
-    if (sole_voter) {
-        r->votes.state.term++;
-        r->votes.state.vote = r->config.id;
+    struct slots_state *state = &r->votes.state;
+
+    /* A leader never goes back behind what a node has acknowledged in its term, and only an entry of a later term ends
+     * a floor whose index is unknown. So a node with a floor makes the leader step down. */
+    if (sole_voter || replica_is_repairing(r)) {
+        state->term++;
+        state->vote = sole_voter ? r->config.id : 0;
     }
-    r->votes.state.starts += has_entries; /* a joining node has not run before it holds an entry */
-    return save(r);
+    state->starts += has_entries; /* a joining node has not run before it holds an entry */
+    state->log = wal_end(r->log.wal);
+    state->is_checked = r->log.checkpoints != NULL;
+    state->is_closed = false;
+    state->promise_ms = r->timeouts.promise_ms;
+    return replica_votes_save(r);
 }
 
 bool replica_votes_joined(struct replica *r)
@@ -103,5 +111,32 @@ bool replica_votes_joined(struct replica *r)
         return true;
     }
     r->votes.state.starts = 1;
-    return save(r);
+    return replica_votes_save(r);
+}
+
+void replica_votes_stop(struct replica *r)
+{
+    r->votes.state.log = wal_end(r->log.wal);
+    r->votes.state.is_closed = true;
+    if (slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+        replica_print(r, 1, "the end of the log can't be recorded: the next start takes this stop for a crash");
+    }
+}
+
+uint64_t replica_votes_seq(const struct replica *r)
+{
+    return slots_seq(r->votes.slots);
+}
+
+bool replica_votes_match(const struct replica *r, const uint8_t *bytes)
+{
+    return slots_match(r->votes.slots, bytes);
+}
+
+/* Without space for a new file, the slots in the old one can still be written. */
+void replica_votes_renew(struct replica *r)
+{
+    if (slots_renew(r->votes.slots, &r->votes.state) != SLOTS_OK) {
+        (void)replica_votes_save(r);
+    }
 }

@@ -21,10 +21,18 @@ bool replica_votes_are_new(const struct replica *r); /* the directory was empty 
 void replica_votes_close(struct replica *r);
 /* These are durable on return. False: this node has stopped. */
 bool replica_votes_write(struct replica *r, uint64_t term, uint64_t vote);
+bool replica_votes_save(struct replica *r); /* after a change of `state` */
 /* The log is open, and the core is about to start. A sole voter elects itself, in a new term. False: this node has
  * stopped. */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);
 /* This joining node has its first entry: from now on its log must not get lost. */
 bool replica_votes_joined(struct replica *r);
+/* The node stops cleanly: record the end of its log. */
+void replica_votes_stop(struct replica *r);
+
+/* For the scrubber: slots_seq, slots_match and slots_renew. */
+uint64_t replica_votes_seq(const struct replica *r);
+bool replica_votes_match(const struct replica *r, const uint8_t *bytes);
+void replica_votes_renew(struct replica *r);
 
 #endif

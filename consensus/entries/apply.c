@@ -155,9 +155,7 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
         return;
     }
     if (status != WAL_OK) {
-        replica_fail_stop(
-            r, ENV_CAUSE_GROUP, "a committed entry can't be read back from the log",
-            "keep the data directory for analysis, and start this node under a fresh id with an empty one");
+        replica_heal_entry(r, read->first);
         return;
     }
     r->apply.entries = entries;

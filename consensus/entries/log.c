@@ -8,6 +8,7 @@
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
 #include "consensus/replica/start.h"
+#include "consensus/wal/damage/checkpoint.h"
 
 /* So many times inflight_bytes_max may wait for the disk. Usually no more than that itself does. */
 #define STUCK_TIMES 4u
@@ -17,6 +18,14 @@ static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
     struct replica *r = ctx;
 
     if (r->dead) {
+        return;
+    }
+    if (r->floor.is_copying) {
+        const char *error = "";
+        const enum replica_status status = replica_floor_copy(r) ? REPLICA_OK : replica_open_core(r, &error);
+        if (status != REPLICA_OK) {
+            replica_fail_start(r, status, error);
+        }
         return;
     }
     if (!r->started) {
@@ -67,12 +76,6 @@ static enum replica_status check_votes(struct replica *r, const char **error)
                                  "forgot its votes must not vote again under its id: remove it from the cluster, and "
                                  "let it join under a fresh id with an empty directory");
     }
-    if (last == 0 && state->starts > 0) {
-        return replica_open_fail(
-            error, REPLICA_CORRUPT,
-            "this node has run before, but its log is missing. A node that lost its log must not vote again under its "
-            "id: remove it from the cluster, and let it join under a fresh id with an empty directory");
-    }
     if (last > 0 && wal_term_of(r->log.wal, last) > state->term) {
         return replica_open_fail(
             error, REPLICA_CORRUPT,
@@ -117,16 +120,15 @@ const char *replica_log_reason(enum wal_status status)
 
 enum replica_status replica_log_open(struct replica *r, const char **error)
 {
-    const struct wal_config config = {.segment_bytes = r->config.segment_bytes,
-                                      .entry_bytes = r->config.entry_bytes_max + REPLICA_CONFIGURATION_BYTES,
-                                      .reserve_bytes = r->config.space_reserve_bytes,
-                                      .start_index = r->snapshots.newest.index,
-                                      .start_term = r->snapshots.newest.term,
-                                      .restored = r->votes.state.starts == 0,
-                                      .persisted = persisted_cb,
-                                      .failed = failed_cb,
-                                      .ctx = r};
-    const enum wal_status status = wal_open(r->env, &config, &r->log.wal, error);
+    struct wal_config config = {.segment_bytes = r->config.segment_bytes,
+                                .entry_bytes = r->config.entry_bytes_max + REPLICA_CONFIGURATION_BYTES,
+                                .reserve_bytes = r->config.space_reserve_bytes,
+                                .start_index = r->snapshots.newest.index,
+                                .start_term = r->snapshots.newest.term,
+                                .persisted = persisted_cb,
+                                .failed = failed_cb,
+                                .ctx = r};
+    const enum wal_status status = replica_floor_open_log(r, &config, error);
 
     if (status == WAL_NO_MEMORY) {
         return replica_open_no_memory(error);
@@ -150,6 +152,12 @@ void replica_log_started(struct replica *r)
     log_tail_init(&r->log.tail, last + 1);
     r->log.stored = last;
     r->log.unannounced = last;
+    const struct wal_end end = wal_end(r->log.wal);
+    if (checkpoints_open(r->env, r->votes.state.incarnation, &end, &r->log.checkpoints) != ENV_OK) {
+        replica_print(r, 1,
+                      "the files checkpoint-* can't be created, so a log that loses its end in a crash may go "
+                      "unnoticed. Check the disk and its free space, then restart this node");
+    }
 }
 
 void replica_log_close(struct replica *r)
@@ -158,6 +166,7 @@ void replica_log_close(struct replica *r)
         wal_close(r->log.wal);
         r->log.wal = NULL;
     }
+    checkpoints_close(r->log.checkpoints);
     log_tail_fini(&r->log.tail);
 }
 
@@ -320,8 +329,13 @@ static bool quorum_is_ahead(const struct replica *r)
     return quorum_reached(reached, n) > r->log.stored;
 }
 
-void replica_log_turn_end(struct replica *r)
+void replica_log_turn_end(struct replica *r, uint64_t now_us)
 {
+    if (now_us >= r->log.checkpoint_us && r->log.checkpoints != NULL) {
+        const struct wal_end end = wal_end(r->log.wal);
+        r->log.checkpoint_us = now_us + CHECKPOINT_INTERVAL_US;
+        checkpoints_store(r->log.checkpoints, &end);
+    }
     if (PLANT(PLANT_ACK_BEFORE_SYNC) && wal_last(r->log.wal) > r->log.stored) {
         persisted_cb(r, wal_last(r->log.wal), wal_term_of(r->log.wal, wal_last(r->log.wal)));
     }

@@ -10,12 +10,17 @@
 /* A configuration entry may be so many bytes larger than any other one. */
 #define REPLICA_CONFIGURATION_BYTES 4096u
 
+/* What an entry takes in the WAL beside its data, at most. */
+#define REPLICA_RECORD_BYTES 128u
+
 struct replica_log {
     /* public: changed by log.c alone */
-    struct wal *wal;      /* NULL: not open yet */
-    struct log_tail tail; /* the newest entries, in memory */
-    uint64_t commit;      /* committed, as of the end of the last step */
-    uint64_t stored;      /* durable, as the core was told */
+    struct wal *wal;                 /* NULL: not open yet */
+    struct checkpoints *checkpoints; /* NULL: the core has not started, or they could not be created */
+    uint64_t checkpoint_us;          /* when the next one is due */
+    struct log_tail tail;            /* the newest entries, in memory */
+    uint64_t commit;                 /* committed, as of the end of the last step */
+    uint64_t stored;                 /* durable, as the core was told */
     uint64_t unannounced; /* newest entry that was not announced to the state machine (fsm->received): recovered, or
                            * proposed here */
     /* So much may wait for the disk before memory is short. 0: it has not been said. */
@@ -55,6 +60,6 @@ bool replica_log_is_stuck(const struct replica *r);
  * which is what a leader may have in flight to a healthy disk. */
 bool replica_log_fills_memory(const struct replica *r);
 /* The end of a loop turn: start writing what was appended. */
-void replica_log_turn_end(struct replica *r);
+void replica_log_turn_end(struct replica *r, uint64_t now_us);
 
 #endif

@@ -42,14 +42,9 @@ static void pump(struct replica *r, struct replica_peer *peer);
 static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t prev_index,
                         const struct message_entry *entries, unsigned n)
 {
-    static const uint8_t zeros[8];
     const uint64_t now_us = replica_now_us(r);
-    struct replica_replicate *f = &r->replicate;
     struct message m = {.type = MESSAGE_APPEND, .term = r->core.term};
-    uint8_t head[MESSAGE_HEAD_MAX];
-    unsigned k = 0;
 
-    assert(n <= MESSAGE_ENTRIES_MAX);
     m.append = (struct message_append){.wants_delays = true,
                                        .prev_index = prev_index,
                                        .prev_term = prev_index == 0 ? 0 : wal_term_of(r->log.wal, prev_index),
@@ -62,19 +57,9 @@ static bool send_append(struct replica *r, struct replica_peer *peer, uint64_t p
     if (m.append.stamp != 0) {
         replica_leases_grant(r, peer, now_us, &m.append);
     }
-    f->pieces[k++] = (struct iovec){head, message_encode(&m, head)};
-    f->pieces[k++] = (struct iovec){f->table, n * MESSAGE_ENTRY_HEAD};
-    for (unsigned i = 0; i < n; i++) {
-        message_encode_entry(&entries[i], f->table + i * MESSAGE_ENTRY_HEAD);
-        f->pieces[k++] = (struct iovec){(void *)(uintptr_t)entries[i].data, entries[i].len};
-        const size_t pad = message_padded(entries[i].len) - entries[i].len;
-        if (pad > 0) {
-            f->pieces[k++] = (struct iovec){(void *)(uintptr_t)zeros, pad};
-        }
-    }
     peer->replicate.frame_us = now_us;
     peer->replicate.announced = prev_index + n < r->exposure.index ? prev_index + n : r->exposure.index;
-    return replica_send_pieces(r, peer->id, f->pieces, k);
+    return replica_send_entries(r, peer->id, &m, entries);
 }
 
 void replica_replicate_heartbeat(struct replica *r, struct replica_peer *peer, uint64_t prev_index)
@@ -85,18 +70,18 @@ void replica_replicate_heartbeat(struct replica *r, struct replica_peer *peer, u
     (void)send_append(r, peer, prev_index, NULL, 0);
 }
 
-/* Send the next `n` entries of the range, which are in r->replicate.entries. False: the frame was dropped. */
+/* Send the next `n` entries of the range, which are in r->send.entries. False: the frame was dropped. */
 static bool send_next(struct replica *r, struct replica_peer *peer, unsigned n)
 {
     struct peer_replicate *p = &peer->replicate;
 
     p->sent_stamp = r->echo.last_stamp;
-    if (!send_append(r, peer, p->next - 1, r->replicate.entries, n)) {
+    if (!send_append(r, peer, p->next - 1, r->send.entries, n)) {
         replica_replicate_forget(peer);
         return false;
     }
     for (unsigned i = 0; i < n; i++) {
-        p->flight_bytes += r->replicate.entries[i].len;
+        p->flight_bytes += r->send.entries[i].len;
     }
     p->next += n;
     p->sent_last = p->next - 1;
@@ -175,7 +160,7 @@ static void read_failed(struct replica *r, struct replica_peer *peer, enum wal_s
     if (now_us >= p->frame_us + replica_heartbeat_us(r) / 2) {
         replica_replicate_heartbeat(r, peer, next - 1); /* or the peer knows no leader, and takes no snapshot */
     }
-    if (p->failed_reads >= FAILED_READS_MAX) {
+    if (status == WAL_CORRUPT || p->failed_reads >= FAILED_READS_MAX) {
         replica_ship_offer_from(r, peer, next);
     }
 }
@@ -191,12 +176,9 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
         return;
     }
     if (status == WAL_CORRUPT) {
-        replica_fail_stop(
-            r, ENV_CAUSE_GROUP, "the log is damaged at a durable entry",
-            "keep the data directory for analysis, and start this node under a fresh id with an empty one");
-        return;
+        replica_heal_entry(r, read->first);
     }
-    if (!replica_leads(r)) {
+    if (r->dead || !replica_leads(r) || (status == WAL_CORRUPT && (!wants(peer) || p->next != read->first))) {
         replica_replicate_forget(peer);
         return;
     }
@@ -209,8 +191,8 @@ static void read_cb(struct wal_read *read, enum wal_status status, const struct 
     if (n > 0 && p->next <= last && entries[0].index == p->next && p->next >= r->compaction.log_start) {
         unsigned k = 0;
         for (; k < n && k < MESSAGE_ENTRIES_MAX && entries[k].index <= last; k++) {
-            r->replicate.entries[k] = (struct message_entry){entries[k].term, (uint8_t)entries[k].type,
-                                                             (uint32_t)entries[k].len, entries[k].data};
+            r->send.entries[k] = (struct message_entry){entries[k].term, (uint8_t)entries[k].type,
+                                                        (uint32_t)entries[k].len, entries[k].data};
         }
         if (!send_next(r, peer, k)) {
             return;
@@ -247,7 +229,7 @@ static unsigned gather(struct replica *r, uint64_t first, uint64_t last, size_t 
         if (e == NULL || (n > 0 && *bytes + e->len > MESSAGE_APPEND_BYTES)) {
             break;
         }
-        r->replicate.entries[n] = (struct message_entry){e->term, e->type, e->len, e->data};
+        r->send.entries[n] = (struct message_entry){e->term, e->type, e->len, e->data};
         *bytes += e->len;
     }
     return n;

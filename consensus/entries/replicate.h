@@ -39,10 +39,6 @@ struct replica_replicate {
     struct env_timer timer; /* large entries wait for the next loop turn, and announcements for theirs */
     bool large_copied;      /* one was copied in this turn */
     bool announces;         /* replica_announce_commits */
-    /* Scratch for one frame. */
-    struct message_entry entries[MESSAGE_ENTRIES_MAX];
-    uint8_t table[MESSAGE_ENTRIES_MAX * MESSAGE_ENTRY_HEAD];
-    struct iovec pieces[2 + 2 * MESSAGE_ENTRIES_MAX];
 };
 
 bool replica_replicate_init(struct replica *r); /* false: out of memory */

@@ -26,6 +26,9 @@ static void measure(struct replica *r)
 {
     const uint64_t room = wal_room(r->log.wal);
 
+    /* The next snapshot may be larger than the last one. */
+    wal_leave_free(r->log.wal,
+                   2 * (r->snapshots.newest.file_bytes + r->config.space_reserve_bytes) + replica_fetch_bytes_left(r));
     r->space.left = room > r->config.space_reserve_bytes ? room - r->config.space_reserve_bytes : 0;
 }
 

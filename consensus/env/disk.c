@@ -102,7 +102,7 @@ static enum env_status run(struct env_uv *env, struct env_disk_req *req)
     case ENV_DISK_BULK_CREATE:
         return env_uv_bulk_create(env, req->name, &req->file);
     case ENV_DISK_BULK_OPEN:
-        return env_uv_bulk_open(env, req->name, &req->file, &req->len);
+        return env_uv_bulk_open(env, req->name, req->is_uncached, &req->file, &req->len);
     case ENV_DISK_SYNC:
         return env_uv_bulk_sync(req->file->fd);
     case ENV_DISK_WORK:
@@ -210,7 +210,7 @@ static enum disk_class class_of(const struct env_disk_req *req)
 {
     switch (req->op) {
     case ENV_DISK_WRITE:
-        return req->file->bulk ? DISK_BULK : DISK_WRITES;
+        return req->file->bulk ? DISK_BULK : req->is_background ? DISK_NAMES : DISK_WRITES;
     case ENV_DISK_READ:
         return req->file->bulk ? DISK_BULK : DISK_READS;
     case ENV_DISK_SYNC:

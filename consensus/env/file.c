@@ -299,9 +299,10 @@ enum env_status env_uv_bulk_create(struct env_uv *env, const char *name, struct 
     return fd < 0 ? env_status_of_errno(errno) : bulk_file(fd, out);
 }
 
-enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, struct env_file **out, size_t *size)
+enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, bool is_uncached, struct env_file **out,
+                                 size_t *size)
 {
-    int fd = openat(env->dir_fd, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    int fd = openat(env->dir_fd, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | (is_uncached && env->direct ? O_DIRECT : 0));
     if (fd < 0) {
         return env_status_of_errno(errno);
     }
@@ -310,7 +311,7 @@ enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, struct en
         close(fd);
         return ENV_IO;
     }
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
+    (void)posix_fadvise(fd, 0, 0, is_uncached && !env->direct ? POSIX_FADV_DONTNEED : POSIX_FADV_SEQUENTIAL);
     *size = (size_t)stat.st_size;
     return bulk_file(fd, out);
 }

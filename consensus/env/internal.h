@@ -114,7 +114,8 @@ enum env_status env_uv_file_create(struct env_uv *env, const char *name, uint64_
                                    struct env_file **file);
 enum env_status env_uv_file_open(struct env_uv *env, const char *name, struct env_file **file, uint64_t *size);
 enum env_status env_uv_bulk_create(struct env_uv *env, const char *name, struct env_file **file);
-enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, struct env_file **file, size_t *size);
+enum env_status env_uv_bulk_open(struct env_uv *env, const char *name, bool is_uncached, struct env_file **file,
+                                 size_t *size);
 enum env_status env_uv_bulk_write(int fd, uint64_t offset, const void *buf, size_t len);
 enum env_status env_uv_bulk_sync(int fd);
 enum env_status env_uv_file_write(const struct env_uv *env, int fd, uint64_t offset, const void *buf, size_t len);

@@ -201,7 +201,8 @@ static void log_line(struct env *base, int level, const char *text)
 static void fail_stop(struct env *base, enum env_cause cause, const char *what, const char *advice)
 {
     const struct env_uv_config *config = &((struct env_uv *)base)->config;
-    bool may_help = cause == ENV_CAUSE_READ && env_uv_read_failed(base); /* another start */
+    bool may_help =
+        cause == ENV_CAUSE_DAMAGE || (cause == ENV_CAUSE_READ && env_uv_read_failed(base)); /* another start */
     char text[1024];
     snprintf(text, sizeof text, "fail-stop: %s. %s", what, advice);
     log_line(base, 0, text);

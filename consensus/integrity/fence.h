@@ -20,7 +20,8 @@ static inline bool replica_awaits_snapshot(const struct replica *r)
 
 static inline bool replica_may_stand(const struct replica *r)
 {
-    return !replica_is_fenced(r) && !replica_install_hinders_leading(r);
+    return !replica_is_fenced(r) && !replica_install_hinders_leading(r) &&
+           (!replica_is_repairing(r) || PLANT(PLANT_VOTE_FLOOR_STANDS));
 }
 
 #endif

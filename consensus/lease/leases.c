@@ -146,7 +146,8 @@ void replica_leases_told(struct replica *r, const struct message_append *append)
     watch_leader(r, append);
     if (drift_is_seen(&r->leases.leader_drift)) {
         grant_drop(&r->leases.grant);
-    } else if (append->grant_us != 0 && !replica_is_removed(r) && !replica_reads_refused(r)) {
+    } else if (append->grant_us != 0 && !replica_is_removed(r) && !replica_reads_refused(r) &&
+               !replica_is_repairing(r)) {
         grant_take(&r->leases.grant, r->core.term, append->instant, append->grant_us, append->needs);
     }
     replica_freshness_told(r, append->instant, append->exposed);

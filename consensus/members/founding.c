@@ -12,7 +12,8 @@
 
 bool replica_is_empty(const struct replica *r)
 {
-    return r->log.wal != NULL && wal_last(r->log.wal) <= FIRST_CONFIGURATION && r->snapshots.newest.index == 0;
+    return r->log.wal != NULL && wal_last(r->log.wal) <= FIRST_CONFIGURATION && r->snapshots.newest.index == 0 &&
+           !replica_is_repairing(r);
 }
 
 void replica_set_founding(struct replica *r, enum replica_founding founding)

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "consensus/snapshot/permit.h"
+#include "consensus/wal/position.h"
 
 /* First byte of every frame between nodes: who reads the rest. Other channels belong to the server. */
 #define MESSAGE_CHANNEL 1u
@@ -17,6 +18,8 @@
 /* Bounds of one APPEND frame. An entry that is larger travels alone. */
 #define MESSAGE_ENTRIES_MAX 1024u
 #define MESSAGE_APPEND_BYTES 262144u
+/* Of one INVENTORY. */
+#define MESSAGE_RANGES_MAX 256u
 /* Bounds of a snapshot file's pieces: its header, and one of its blocks. */
 #define MESSAGE_SNAPSHOT_HEADER_MAX 69632u
 #define MESSAGE_SNAPSHOT_PIECE_MAX 262208u
@@ -39,7 +42,11 @@ enum message_type {
     MESSAGE_SNAPSHOT_REFUSED, /* either side: this file can't be shipped */
     MESSAGE_REMOVED,          /* leader: you were removed from the cluster by this committed configuration */
     MESSAGE_VERDICT,          /* leader: a majority had this content, and you had another */
-    MESSAGE_TIME              /* leader: the cluster time at which your echo arrived */
+    MESSAGE_TIME,             /* leader: the cluster time at which your echo arrived */
+    /* Repairing logs without a leader (repair/exchange.h). */
+    MESSAGE_INVENTORY,   /* I can supply these entries */
+    MESSAGE_ENTRIES_ASK, /* send the first entries of this range */
+    MESSAGE_ENTRIES      /* the answer. Like an APPEND, of which only prev_index, prev_term and the entries count */
 };
 
 struct message_entry {
@@ -190,6 +197,13 @@ struct message_snapshot_refused {
     enum message_refusal why;
 };
 
+struct message_inventory {
+    struct log_position last; /* of the sender's log */
+    bool has_floor;
+    uint32_t n_ranges;
+    const void *ranges; /* struct log_range, not aligned */
+};
+
 struct message {
     enum message_type type;
     uint64_t term;
@@ -210,11 +224,13 @@ struct message {
         struct message_snapshot_piece snapshot_piece;
         struct message_snapshot_done snapshot_done;
         struct message_snapshot_refused snapshot_refused;
+        struct message_inventory inventory;
+        struct log_range entries_ask; /* `prev_term` may be the range's own */
     };
 };
 
 /* The largest head of a message. After it an APPEND has MESSAGE_ENTRY_HEAD bytes per entry and the padded data; a
- * SNAPSHOT_OFFER and a SNAPSHOT_PIECE have their padded data. */
+ * SNAPSHOT_OFFER and a SNAPSHOT_PIECE have their padded data, and an INVENTORY its ranges. */
 #define MESSAGE_HEAD_MAX 96u
 #define MESSAGE_ENTRY_HEAD 16u
 

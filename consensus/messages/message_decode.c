@@ -73,6 +73,30 @@ static bool decode_append(struct cursor *c, const struct wire_head *h, struct me
     return true;
 }
 
+static bool range_is_valid(const struct log_range *range, uint64_t term)
+{
+    return range->term != 0 && range->term <= term && range->prev_term <= range->term && range->first != 0 &&
+           range->last < UINT64_MAX / 2 && range->first <= range->last + 1;
+}
+
+static bool decode_inventory(struct cursor *c, const struct wire_head *h, struct message *m)
+{
+    struct message_inventory *inventory = &m->inventory;
+
+    *inventory = (struct message_inventory){.has_floor = (h->flags & FLAG_FLOOR) != 0, .n_ranges = h->count};
+    if (h->count > MESSAGE_RANGES_MAX || !take(c, &inventory->last, sizeof inventory->last)) {
+        return false;
+    }
+    inventory->ranges = c->at;
+    for (uint32_t i = 0; i < h->count; i++) {
+        struct log_range range;
+        if (!take(c, &range, sizeof range) || !range_is_valid(&range, m->term)) {
+            return false;
+        }
+    }
+    return inventory->last.term <= m->term;
+}
+
 static struct message_position decode_position(const struct wire_position *w)
 {
     return (struct message_position){w->number, w->offset, w->payload, w->check};
@@ -303,6 +327,13 @@ bool message_decode(const void *frame, size_t len, struct message *m, struct mes
     m->type = (enum message_type)h.type;
     m->term = h.term;
     switch (m->type) {
+    case MESSAGE_INVENTORY:
+        return decode_inventory(&c, &h, m) && c.left == 0;
+    case MESSAGE_ENTRIES_ASK:
+        return take(&c, &m->entries_ask, sizeof m->entries_ask) && range_is_valid(&m->entries_ask, m->term) &&
+               m->entries_ask.first <= m->entries_ask.last &&
+               (m->entries_ask.first == 1) == (m->entries_ask.prev_term == 0) && h.count == 0 && c.left == 0;
+    case MESSAGE_ENTRIES:
     case MESSAGE_APPEND:
         return decode_append(&c, &h, m, entries) && c.left == 0;
     case MESSAGE_SNAPSHOT_OFFER:

@@ -23,6 +23,8 @@ static uint8_t encode_flags(const struct message *m)
                          (m->echo.has_delays ? FLAG_DELAYS : 0) | (m->echo.is_idle ? FLAG_IDLE : 0));
     case MESSAGE_VERDICT:
         return m->verdict.disputed ? FLAG_DISPUTED : 0;
+    case MESSAGE_INVENTORY:
+        return m->inventory.has_floor ? FLAG_FLOOR : 0;
     default:
         return 0;
     }
@@ -44,7 +46,10 @@ static uint32_t encode_count(const struct message *m)
     case MESSAGE_SNAPSHOT_ASK:
         return encode_formula(m->snapshot_ask.formula);
     case MESSAGE_APPEND:
+    case MESSAGE_ENTRIES:
         return m->append.n_entries;
+    case MESSAGE_INVENTORY:
+        return m->inventory.n_ranges;
     case MESSAGE_SNAPSHOT_OFFER:
         return m->snapshot_offer.header_len;
     case MESSAGE_SNAPSHOT_PIECE:
@@ -153,6 +158,11 @@ size_t message_encode(const struct message *m, void *head)
     size_t n = put(out, 0, &h, sizeof h);
 
     switch (m->type) {
+    case MESSAGE_INVENTORY:
+        return put(out, n, &m->inventory.last, sizeof m->inventory.last);
+    case MESSAGE_ENTRIES_ASK:
+        return put(out, n, &m->entries_ask, sizeof m->entries_ask);
+    case MESSAGE_ENTRIES:
     case MESSAGE_APPEND: {
         const struct wire_append w = {.prev_index = m->append.prev_index,
                                       .prev_term = m->append.prev_term,

@@ -12,8 +12,8 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "frames are little-endi
 /* Wire structs: naturally aligned, no padding, reserved bytes zero. */
 struct wire_head {
     uint8_t channel, version, type, flags;
-    /* APPEND: number of entries. SNAPSHOT_OFFER, SNAPSHOT_PIECE: bytes of data. ECHO, VERDICT, SNAPSHOT_ASK: number of
-     * the digest's formula, 0 for the first one. Else 0. */
+    /* APPEND, ENTRIES: number of entries. INVENTORY: of ranges. SNAPSHOT_OFFER, SNAPSHOT_PIECE: bytes of data. ECHO,
+     * VERDICT, SNAPSHOT_ASK: number of the digest's formula, 0 for the first one. Else 0. */
     uint32_t count;
     uint64_t term;
 };
@@ -126,6 +126,10 @@ struct wire_verdict {
 };
 static_assert(sizeof(struct wire_verdict) == 16, "wire format");
 
+/* The head of an INVENTORY is a struct log_position. Its ranges, and that of an ENTRIES_ASK, are struct log_range. */
+static_assert(sizeof(struct log_position) == 16, "wire format");
+static_assert(sizeof(struct log_range) == 32, "wire format");
+
 struct wire_entry {
     uint64_t term;
     uint32_t len;
@@ -136,7 +140,8 @@ static_assert(sizeof(struct wire_entry) == MESSAGE_ENTRY_HEAD, "wire format");
 
 enum {
     FLAG_GRANTED = 1,
-    FLAG_IDLE = 1, /* of an ECHO */
+    FLAG_IDLE = 1,  /* of an ECHO */
+    FLAG_FLOOR = 1, /* of an INVENTORY */
     FLAG_PRE_VOTE = 2,
     FLAG_DISRUPT = 4,
     FLAG_ACCEPTED = 8,

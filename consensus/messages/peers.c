@@ -25,6 +25,11 @@ bool replica_is_linked(const struct replica *r, uint64_t id)
     return false;
 }
 
+uint64_t replica_linked_at(const struct replica *r, unsigned i)
+{
+    return i < r->peers.n_linked ? r->peers.linked[i] : 0;
+}
+
 struct replica_peer *replica_peer_add(struct replica *r, uint64_t id)
 {
     struct replica_peers *p = &r->peers;

@@ -52,6 +52,8 @@ struct replica_peers {
 };
 
 struct replica_peer *replica_peer_by_id(struct replica *r, uint64_t id); /* NULL: unknown */
+/* The servers to which a link is up, members or not. 0: there are only `i`. */
+uint64_t replica_linked_at(const struct replica *r, unsigned i);
 /* Add a peer. NULL: there is no place. */
 struct replica_peer *replica_peer_add(struct replica *r, uint64_t id);
 /* The members have changed: so do the peers. */

@@ -68,6 +68,11 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
             replica_quarantine_receive(r, &m->verdict);
         }
         break;
+    case MESSAGE_INVENTORY:
+    case MESSAGE_ENTRIES_ASK:
+    case MESSAGE_ENTRIES:
+        replica_exchange_receive(r, peer->id, m, r->receive.entries);
+        break;
     default:
         receive_snapshot(r, peer, m);
         break;
@@ -79,8 +84,13 @@ static void dispatch(struct replica *r, struct replica_peer *peer, struct messag
  * others are down. A removed server has an id below the next free one, and gets no vote. (Thesis 4.1 and 4.2.3.) */
 static bool may_listen_to(const struct replica *r, uint64_t from, const struct message *m)
 {
-    return from != r->config.id && from != 0 && m->term >= r->core.term &&
-           (m->type == MESSAGE_APPEND || (m->type == MESSAGE_VOTE && from >= r->members.next_id));
+    const bool may_be_member = from >= r->members.next_id;
+
+    if (from == r->config.id || from == 0) {
+        return false;
+    }
+    return (m->term >= r->core.term && (m->type == MESSAGE_APPEND || (m->type == MESSAGE_VOTE && may_be_member))) ||
+           (m->type == MESSAGE_INVENTORY && may_be_member);
 }
 
 bool replica_receive(struct replica *r, uint64_t from, uint64_t connection, const void *frame, size_t len)

@@ -17,6 +17,12 @@ struct replica_receive {
 /* receive_append.c: AppendEntries, with its entries, and the answers to them. */
 void replica_append_receive(struct replica *r, struct replica_peer *peer, struct message *m,
                             const struct message_entry *entries);
+/* The next two are for a node without a leader, which makes no promise and sends no acknowledgement. */
+/* Become a follower of nobody, in `term` if that is later than the present one. Its election timer begins anew. */
+void replica_append_nothing(struct replica *r, uint64_t term);
+/* Append entries of one term, which follow `prev` in a more up-to-date log than this node's. False: not now. */
+bool replica_append_fetched(struct replica *r, struct log_position prev, const struct message_entry *entries,
+                            unsigned n);
 void replica_append_result_receive(struct replica *r, struct replica_peer *peer, const struct message *m);
 
 #endif

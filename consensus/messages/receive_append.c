@@ -1,11 +1,9 @@
 /* AppendEntries from a leader, and the answers to those that this leader has sent. Whatever the core would only assert
  * is checked here: its packaged build has no assertions, and bytes from a peer must never trip one. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "consensus/replica/core_step.h"
-
-/* What an entry takes in the WAL beside its data, at most. */
-#define RECORD_BYTES 128u
 
 /* A run of entries, and the entry before it. */
 struct run {
@@ -193,7 +191,7 @@ static unsigned acceptable(struct replica *r, const struct replica_peer *peer, c
     unsigned good = 0;
 
     while (good < n && check_entry(r, peer, &entries[good])) {
-        bytes += entries[good++].len + RECORD_BYTES;
+        bytes += entries[good++].len + REPLICA_RECORD_BYTES;
     }
     return good > 0 && (wal_room(r->log.wal) < bytes || replica_log_fills_memory(r)) ? 0 : good;
 }
@@ -230,6 +228,42 @@ void replica_append_receive(struct replica *r, struct replica_peer *peer, struct
     if (m->append.stamp != 0) {
         replica_echo_send(r, peer, m->append.stamp, true, m->append.wants_delays);
     }
+}
+
+/* To the core it looks as if this node itself had sent an AppendEntries. Its answers go nowhere. */
+static void append_from_self(struct replica *r, const struct replica_peer *self, const struct message *m,
+                             const struct message_entry *entries)
+{
+    assert(!replica_leads(r));
+    r->log.sender.term = 0;
+    append_all(r, self, m, entries, m->append.n_entries);
+    core_raft(r)->follower_state.current_leader.id = 0;
+    core_raft(r)->follower_state.match = 0; /* or the next leader would be told that this log equals its own */
+}
+
+void replica_append_nothing(struct replica *r, uint64_t term)
+{
+    const struct replica_peer self = {.id = r->config.id};
+    const struct message m = {.term = term > r->core.term ? term : r->core.term};
+
+    append_from_self(r, &self, &m, NULL);
+}
+
+bool replica_append_fetched(struct replica *r, struct log_position prev, const struct message_entry *entries,
+                            unsigned n)
+{
+    const struct replica_peer self = {.id = r->config.id};
+    /* A leader of the present term may count on entries that are replaced, and never goes back behind those. */
+    const uint64_t least = r->core.term + (prev.index < wal_last(r->log.wal));
+    const struct message m = {
+        .term = entries[0].term > least ? entries[0].term : least,
+        .append = {.prev_index = prev.index, .prev_term = prev.term, .n_entries = acceptable(r, &self, entries, n)}};
+
+    if (r->dead || m.append.n_entries == 0) {
+        return false;
+    }
+    append_from_self(r, &self, &m, entries);
+    return !r->dead;
 }
 
 /* For PLANT_LEARNER_COUNTS: the core takes learners for voters. */

@@ -1,9 +1,13 @@
 #include "consensus/messages/send.h"
 
+#include <assert.h>
+
 #include "consensus/integrity/fence.h"
 #include "consensus/replica/core_step.h"
 
-bool replica_send_pieces(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
+static const uint8_t zeros[8];
+
+static bool send_pieces(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n)
 {
     if (!r->env->ops->send(r->env, to, pieces, n)) {
         r->send.dropped++;
@@ -18,18 +22,39 @@ bool replica_send(struct replica *r, uint64_t to, const struct message *message)
     uint8_t head[MESSAGE_HEAD_MAX];
     const struct iovec piece = {head, message_encode(message, head)};
 
-    return replica_send_pieces(r, to, &piece, 1);
+    return send_pieces(r, to, &piece, 1);
 }
 
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len)
 {
-    static const uint8_t zeros[8];
     uint8_t head[MESSAGE_HEAD_MAX];
     const struct iovec pieces[] = {{head, message_encode(message, head)},
                                    {(void *)(uintptr_t)data, len},
                                    {(void *)(uintptr_t)zeros, message_padded(len) - len}};
 
-    return replica_send_pieces(r, to, pieces, 3);
+    return send_pieces(r, to, pieces, 3);
+}
+
+bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
+                          const struct message_entry *entries)
+{
+    struct replica_send *s = &r->send;
+    const unsigned n = message->append.n_entries;
+    uint8_t head[MESSAGE_HEAD_MAX];
+    unsigned k = 0;
+
+    assert(n <= MESSAGE_ENTRIES_MAX);
+    s->pieces[k++] = (struct iovec){head, message_encode(message, head)};
+    s->pieces[k++] = (struct iovec){s->table, n * MESSAGE_ENTRY_HEAD};
+    for (unsigned i = 0; i < n; i++) {
+        message_encode_entry(&entries[i], s->table + i * MESSAGE_ENTRY_HEAD);
+        s->pieces[k++] = (struct iovec){(void *)(uintptr_t)entries[i].data, entries[i].len};
+        const size_t pad = message_padded(entries[i].len) - entries[i].len;
+        if (pad > 0) {
+            s->pieces[k++] = (struct iovec){(void *)(uintptr_t)zeros, pad};
+        }
+    }
+    return send_pieces(r, to, s->pieces, k);
 }
 
 static struct message append_result(const struct raft_append_entries_result *result)

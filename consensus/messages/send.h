@@ -9,14 +9,20 @@ struct raft_message;
 
 struct replica_send {
     /* public */
-    uint64_t sent, dropped; /* frames */
+    uint64_t sent, dropped;                            /* frames */
+    struct message_entry entries[MESSAGE_ENTRIES_MAX]; /* scratch for the callers of replica_send_entries */
+    /* private */
+    uint8_t table[MESSAGE_ENTRIES_MAX * MESSAGE_ENTRY_HEAD];
+    struct iovec pieces[2 + 2 * MESSAGE_ENTRIES_MAX];
 };
 
 /* Send to the server `to`. False: dropped, since the link is down or its queue is full. */
-bool replica_send_pieces(struct replica *r, uint64_t to, const struct iovec *pieces, unsigned n);
 bool replica_send(struct replica *r, uint64_t to, const struct message *message);
 /* ... followed by the message's data, which is padded. */
 bool replica_send_data(struct replica *r, uint64_t to, const struct message *message, const void *data, uint32_t len);
+/* ... followed by the entries of an APPEND or ENTRIES. */
+bool replica_send_entries(struct replica *r, uint64_t to, const struct message *message,
+                          const struct message_entry *entries);
 /* Send a message of the core's. Entries go through replicate.h, snapshots through snapshot/ship.h. */
 void replica_send_core(struct replica *r, const struct raft_message *message);
 

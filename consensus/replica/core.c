@@ -15,8 +15,8 @@
  *    the entry that demotes it. Then it can't stand, and it refuses its vote to the others, whose logs lack the
  *    entry: nobody could be elected. So that voter gets the entry only after it is committed (replicate.c).
  * 4. Sole voter. If this node is the only voter in its newest configuration, it durably raises its term by one and
- *    votes for itself before RAFT_START. So a crash can't lead to two logs of one term. It never gets RAFT_TIMEOUT as a
- *    follower.
+ *    votes for itself before RAFT_START. So a crash can't lead to two logs of one term. It does the same before
+ * RAFT_TIMEOUT as a follower. A node with a vote floor does neither: its configuration may be outdated.
  * 5. Barrier. If an update makes this node leader and no entry of its term is in the log, replica_settle() submits
  *    RAFT_BARRIER. Nothing is proposed or confirmed before an entry of this term is applied.
  * 6. Votes. Pre-vote is on, and the env seeds the core's random numbers. Vote results are dropped unless this node is a
@@ -176,7 +176,8 @@ static bool is_from_leader(const struct replica *r, const struct raft_event *eve
 }
 
 /* Keep what other parts may see of the core. In a new term, the core of a follower still names the leader of the term
- * before, until the new leader is heard. */
+ * before, until the new leader is heard. It names this node itself after entries or a snapshot came without a leader.
+ */
 static void note_state(struct replica *r, const struct raft_event *event)
 {
     struct core_private *core = core_private(r);
@@ -187,9 +188,8 @@ static void note_state(struct replica *r, const struct raft_event *event)
     }
     r->core.role = (enum core_role)raft->state;
     r->core.term = raft->current_term;
-    r->core.leader = raft->state == RAFT_FOLLOWER && core->leader_term == raft->current_term
-                         ? raft->follower_state.current_leader.id
-                         : 0;
+    const uint64_t named = raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
+    r->core.leader = core->leader_term == raft->current_term && named != r->config.id ? named : 0;
 }
 
 int replica_step(struct replica *r, struct raft_event *event, enum core_source source)
@@ -260,6 +260,24 @@ uint64_t replica_core_change(const struct replica *r)
 uint64_t replica_core_configuration(const struct replica *r)
 {
     return core_raft(r)->configuration_committed_index;
+}
+
+void replica_core_elect_self(struct replica *r)
+{
+    struct raft *raft = core_raft(r);
+    struct raft_event event = {.type = RAFT_TIMEOUT};
+
+    if (replica_votes_write(r, ++raft->current_term, raft->voted_for = r->config.id)) {
+        (void)replica_step(r, &event, CORE_FROM_CALLER);
+    }
+}
+
+void replica_core_forget_snapshot(struct replica *r)
+{
+    struct raft_trail *trail = &core_raft(r)->trail;
+
+    assert(trail->snapshot.index > trail->offset);
+    trail->snapshot.index = 0;
 }
 
 void replica_core_forget_change(struct replica *r)

@@ -46,6 +46,12 @@ uint64_t replica_core_change(const struct replica *r);
 /* Index of the newest configuration entry that is known to be committed. */
 uint64_t replica_core_configuration(const struct replica *r);
 
+/* The only voter follows, and its election timer has run out: it leads, in a new term. */
+void replica_core_elect_self(struct replica *r);
+/* The core drops a part of its log only when it hears of a snapshot, and of each one once. Let it hear of the newest
+ * one again, next. The last entry of that one must be in its log. */
+void replica_core_forget_snapshot(struct replica *r);
+
 /* For PLANT_TWO_CHANGES and PLANT_REBUILD_FORGETS. */
 void replica_core_forget_change(struct replica *r);
 void replica_core_forget_log(struct replica *r, uint64_t commit);

@@ -74,10 +74,11 @@ bool replica_core_snapshot(struct replica *r, uint64_t index, uint64_t term, con
 bool replica_core_install(struct replica *r, const struct snapshot_meta *meta)
 {
     struct core_private *core = core_private(r);
-    /* The leader's message, as if it had just arrived. */
+    /* The leader's message, as if it had just arrived. Without a leader, the core's answer goes nowhere. */
     struct raft_message message = {.type = RAFT_INSTALL_SNAPSHOT,
-                                   .server_id = core->raft.follower_state.current_leader.id,
-                                   .server_address = core->raft.follower_state.current_leader.address};
+                                   .server_id = r->core.leader != 0 ? r->core.leader : r->config.id,
+                                   .server_address =
+                                       r->core.leader != 0 ? core->raft.follower_state.current_leader.address : ""};
     struct raft_install_snapshot *args = &message.install_snapshot;
     struct raft_event event = {.type = RAFT_RECEIVE, .receive = {.message = &message}};
 

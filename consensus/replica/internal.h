@@ -14,6 +14,11 @@
 #include "consensus/lease/leases.h"
 #include "consensus/lease/read_index.h"
 #include "consensus/plant.h"
+#include "consensus/repair/damage.h"
+#include "consensus/repair/exchange.h"
+#include "consensus/repair/floor.h"
+#include "consensus/repair/heal.h"
+#include "consensus/repair/scrub.h"
 #include "consensus/replica.h"
 #include "consensus/entries/apply.h"
 #include "consensus/replica/core.h"
@@ -105,9 +110,18 @@ struct replica {
     struct replica_verdicts verdicts;
     struct replica_quarantine quarantine;
     struct replica_rebuild rebuild;
+
+    /* consensus/repair/: damaged files */
+    struct replica_damage damage;
+    struct replica_floor floor;
+    struct replica_exchange exchange;
+    struct replica_heal heal;
+    struct replica_scrub scrub;
 };
 
 #define REPLICA_ADVICE_REPORT "report this with the log of this node"
+#define REPLICA_ADVICE_NEW_ID                                                                                          \
+    "Remove this node from the cluster, and let it join under a fresh id with an empty directory"
 
 /* After any event: do all that has become possible, then tell the owner. May be called from anywhere; inside another
  * call of it, it only asks for one more round. */

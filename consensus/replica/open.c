@@ -9,7 +9,7 @@
 #include "consensus/replica/internal.h"
 #include "consensus/replica/start.h"
 
-static char error_text[512]; /* the text of the last failed replica_open: only start-up uses it */
+static char error_text[1024]; /* the text of the last failed replica_open: only start-up uses it */
 
 enum replica_status replica_open_fail(const char **error, enum replica_status status, const char *format, ...)
 {
@@ -28,23 +28,18 @@ enum replica_status replica_open_no_memory(const char **error)
                              REPLICA_MORE_MEMORY);
 }
 
-enum replica_status replica_open_log(struct replica *r, const char **error)
+enum replica_status replica_open_core(struct replica *r, const char **error)
 {
-    enum replica_status status = replica_log_open(r, error);
+    replica_floor_settle(r);
+    enum replica_status status = r->dead ? REPLICA_IO : replica_recover(r, error);
 
-    if (status == REPLICA_OK) {
-        status = replica_votes_create(r, error);
-    }
-    if (status == REPLICA_OK) {
-        status = replica_recover(r, error);
-    }
     if (status == REPLICA_OK && !replica_core_open(r)) {
         status = replica_open_no_memory(error);
     }
     if (status != REPLICA_OK) {
         return status;
     }
-    if (wal_last(r->log.wal) == 0 && !r->config.join) {
+    if (wal_last(r->log.wal) == 0 && !r->config.join && !replica_is_repairing(r)) {
         return replica_bootstrap(r, error);
     }
     replica_start(r);
@@ -52,40 +47,45 @@ enum replica_status replica_open_log(struct replica *r, const char **error)
     return REPLICA_OK;
 }
 
+enum replica_status replica_open_log(struct replica *r, const char **error)
+{
+    enum replica_status status = replica_log_open(r, error);
+
+    if (status == REPLICA_OK) {
+        status = replica_votes_create(r, error);
+    }
+    return status != REPLICA_OK || replica_floor_copy(r) ? status : replica_open_core(r, error);
+}
+
+/* The parts that have timers. They are closed in the reverse order. */
+static const struct {
+    bool (*init)(struct replica *r);
+    void (*fini)(struct replica *r);
+} timed_parts[] = {
+    {replica_election_init, replica_election_fini},   {replica_leases_init, replica_leases_fini},
+    {replica_replicate_init, replica_replicate_fini}, {replica_take_init, replica_take_fini},
+    {replica_ship_init, replica_ship_fini},           {replica_fetch_init, replica_fetch_fini},
+    {replica_exchange_init, replica_exchange_fini},   {replica_scrub_init, replica_scrub_fini},
+};
+#define TIMED_PARTS (sizeof timed_parts / sizeof *timed_parts)
+
+static void close_timers(struct replica *r, size_t n)
+{
+    while (n-- > 0) {
+        timed_parts[n].fini(r);
+    }
+}
+
 /* All timers, or none. */
 static bool open_timers(struct replica *r)
 {
-    if (!replica_election_init(r)) {
-        return false;
-    }
-    if (!replica_leases_init(r)) {
-        goto err_after_election;
-    }
-    if (!replica_replicate_init(r)) {
-        goto err_after_leases;
-    }
-    if (!replica_ship_init(r)) {
-        goto err_after_replicate;
-    }
-    if (!replica_fetch_init(r)) {
-        goto err_after_ship;
-    }
-    if (!replica_take_init(r)) {
-        goto err_after_fetch;
+    for (size_t i = 0; i < TIMED_PARTS; i++) {
+        if (!timed_parts[i].init(r)) {
+            close_timers(r, i);
+            return false;
+        }
     }
     return true;
-
-err_after_fetch:
-    replica_fetch_fini(r);
-err_after_ship:
-    replica_ship_fini(r);
-err_after_replicate:
-    replica_replicate_fini(r);
-err_after_leases:
-    replica_leases_fini(r);
-err_after_election:
-    replica_election_fini(r);
-    return false;
 }
 
 static enum replica_status open_directory(struct replica *r, const char **error)
@@ -142,16 +142,16 @@ void replica_close(struct replica *r)
         replica_proposals_unknown(r, 0);
         replica_read_index_fail(r);
     }
+    if (r->started && !r->dead) {
+        replica_votes_stop(r);
+    }
     r->dead = true;
+    replica_heal_fini(r);
     replica_install_fini(r);
-    replica_fetch_fini(r);
-    replica_ship_fini(r);
     replica_restore_fini(r);
-    replica_take_fini(r);
+    close_timers(r, TIMED_PARTS);
     replica_snapshots_close(r);
-    replica_replicate_fini(r);
-    replica_leases_fini(r);
-    replica_election_fini(r);
+    replica_floor_fini(r);
     replica_apply_close(r);
     replica_log_close(r);
     replica_votes_close(r);

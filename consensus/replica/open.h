@@ -8,6 +8,8 @@
 enum replica_status replica_config_check(struct replica_config *config, const char **error);
 /* The second half of opening, once the newest snapshot is loaded, or there is none: open the log and start the core. */
 enum replica_status replica_open_log(struct replica *r, const char **error);
+/* The last part of that. If a damaged log was set aside, it waits until the new one has what can be copied. */
+enum replica_status replica_open_core(struct replica *r, const char **error);
 /* Set the error text, which is valid until the next call, and give `status`. */
 enum replica_status replica_open_fail(const char **error, enum replica_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -135,5 +135,6 @@ enum replica_status replica_recover(struct replica *r, const char **error)
 {
     const enum replica_status status = recover_configuration(r, error);
 
+    replica_timeouts_refresh(r); /* also if no configuration is left */
     return status != REPLICA_OK ? status : recover_clock(r, error);
 }

@@ -26,7 +26,7 @@ const char *replica_strerror(enum replica_status status)
 
 void replica_print(struct replica *r, int level, const char *format, ...)
 {
-    char text[512];
+    char text[640];
     va_list args;
 
     va_start(args, format);
@@ -74,6 +74,9 @@ static void send_off(struct replica *r)
 /* One round. Any part may stop this node. */
 static void settle_once(struct replica *r)
 {
+    if (!r->dead) {
+        replica_floor_settle(r);
+    }
     if (!r->dead) {
         replica_rebuild_settle(r);
         replica_fetch_settle(r);
@@ -142,6 +145,9 @@ void replica_turn_end(struct replica *r)
     }
     replica_take_turn_end(r, now_us);
     if (!r->dead) {
+        replica_heal_turn_end(r, now_us);
+    }
+    if (!r->dead) {
         replica_compaction_turn_end(r);
     }
     if (r->dead) {
@@ -154,6 +160,6 @@ void replica_turn_end(struct replica *r)
     if (r->dead) {
         return;
     }
-    replica_log_turn_end(r);
+    replica_log_turn_end(r, now_us);
     replica_replicate_turn_end(r);
 }

@@ -152,7 +152,8 @@ static void start_with(struct replica *r, const struct log_entries *log)
 {
     const bool has_snapshot = r->snapshots.newest.index > 0;
     bool had_others = true;
-    const bool sole_voter = is_sole_voter(r, log, &had_others);
+    const bool may_lead = !replica_is_repairing(r) || PLANT(PLANT_VOTE_FLOOR_STANDS);
+    const bool sole_voter = may_lead && is_sole_voter(r, log, &had_others);
     struct raft_event event = {.type = RAFT_START};
     struct raft_snapshot_metadata metadata;
 
@@ -161,6 +162,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
         return;
     }
     keep_promises(r, sole_voter, had_others);
+    replica_log_started(r);
     if (!replica_votes_start(r, log->n > 0 || has_snapshot, sole_voter)) {
         return;
     }
@@ -168,7 +170,6 @@ static void start_with(struct replica *r, const struct log_entries *log)
         replica_fail_no_memory(r);
         return;
     }
-    replica_log_started(r);
     event.start.term = r->votes.state.term;
     event.start.voted_for = r->votes.state.vote;
     event.start.start_index = log->first;
@@ -179,9 +180,14 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_compaction_started(r);
     replica_replay_started(r);
     r->started = true;
-    if (replica_step(r, &event, CORE_FROM_CALLER) != 0 && !r->dead) {
+    core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* so that it does not find itself the only voter */
+    const int rv = replica_step(r, &event, CORE_FROM_CALLER);
+    core_raft(r)->id = r->config.id;
+    if (rv != 0 && !r->dead) {
         replica_fail_stop(r, ENV_CAUSE_GROUP, "the consensus core refused to start", REPLICA_ADVICE_REPORT);
     }
+    replica_exchange_started(r);
+    replica_scrub_started(r);
     replica_members_refresh(r);
 }
 

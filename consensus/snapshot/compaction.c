@@ -129,28 +129,39 @@ void replica_compaction_hold(struct replica *r, uint64_t index)
     r->compaction.hold = index;
 }
 
+static bool tell_core_again(struct replica *r, uint64_t drop)
+{
+    if (r->snapshots.newest.index == r->compaction.core_index) {
+        replica_core_forget_snapshot(r);
+    }
+    return tell_core(r, &r->snapshots.newest, &r->snapshots.configuration, drop);
+}
+
+void replica_compaction_drop(struct replica *r, uint64_t index)
+{
+    if (index >= r->compaction.log_start && !tell_core_again(r, index)) {
+        return;
+    }
+    drop_log(r, index);
+    wal_drop_prefix(r->log.wal, index); /* after a start, the WAL has not heard of what the core never had */
+}
+
 /* Drop what a hold, now ended, or an earlier run of this node kept beyond the newest snapshot's tail: the next snapshot
- * may never come. The core drops a part of its log only when it hears of a snapshot, and of each index once. So if it
- * knows the newest one, it first hears of a snapshot of the entry before, which costs nothing. That entry stays. */
+ * may never come. The snapshot's last entry stays. */
 void replica_compaction_turn_end(struct replica *r)
 {
     const struct replica_snapshot_info *newest = &r->snapshots.newest;
-    const struct configuration_entry *configuration = &r->snapshots.configuration;
-    const uint64_t before = newest->index - 1;
     const uint64_t dropped = r->compaction.log_start - 1;
     const bool is_known = newest->index == r->compaction.core_index;
 
     if (newest->index == 0 || (!is_known && core_must_wait(r))) {
         return;
     }
-    const uint64_t drop = drop_to(r) < newest->index ? drop_to(r) : before;
+    const uint64_t drop = drop_to(r) < newest->index ? drop_to(r) : newest->index - 1;
     if (is_known && drop <= dropped) {
         return;
     }
-    if (is_known && !replica_core_snapshot(r, before, wal_term_of(r->log.wal, before), configuration, dropped)) {
-        return;
-    }
-    if (tell_core(r, newest, configuration, drop) && drop > dropped) {
+    if (tell_core_again(r, drop) && drop > dropped) {
         drop_log(r, drop);
         replica_print(r, 2, "dropped a part of the log that no node needs any more: it begins at entry %llu",
                       (unsigned long long)r->compaction.log_start);
@@ -160,6 +171,10 @@ void replica_compaction_turn_end(struct replica *r)
 bool replica_compaction_taken(struct replica *r, const struct replica_snapshot_info *info,
                               const struct configuration_entry *configuration, uint64_t log_bytes)
 {
+    if (info->index == r->snapshots.newest.index) { /* in the place of a damaged file */
+        replica_snapshots_taken(r, info);
+        return true;
+    }
     r->compaction.covered = covered_by(r, info->index, log_bytes);
     const bool is_told = !core_must_wait(r);
     const uint64_t drop = drop_to(r);

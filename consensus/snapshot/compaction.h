@@ -44,6 +44,8 @@ uint64_t replica_compaction_bytes_since(const struct replica *r);
 bool replica_compaction_leads_on(const struct replica *r, uint64_t index);
 /* Drop no entry above `index` until the next call. */
 void replica_compaction_hold(struct replica *r, uint64_t index);
+/* Drop the log up to `index`, which the newest snapshot covers, whoever may need it: it is damaged. */
+void replica_compaction_drop(struct replica *r, uint64_t index);
 void replica_compaction_turn_end(struct replica *r);
 
 /* A snapshot was taken that was cut when `log_bytes` had been applied: it is the newest now. Tells the core, and drops

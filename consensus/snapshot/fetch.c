@@ -367,6 +367,13 @@ bool replica_fetch_is_idle(const struct replica *r)
     return r->fetch.phase == FETCH_IDLE;
 }
 
+uint64_t replica_fetch_bytes_left(const struct replica *r)
+{
+    const struct replica_fetch *f = &r->fetch;
+
+    return f->phase != FETCH_IDLE && f->position < f->file_bytes ? f->file_bytes - f->position : 0;
+}
+
 void replica_fetch_info(const struct replica *r, struct replica_info *info)
 {
     static const char *const phases[] = {[FETCH_IDLE] = "none",

@@ -52,6 +52,8 @@ void replica_fetch_fini(struct replica *r);
 void replica_fetch_settle(struct replica *r);
 /* Nothing is being fetched, nor installed. */
 bool replica_fetch_is_idle(const struct replica *r);
+/* What has yet to arrive of the file. */
+uint64_t replica_fetch_bytes_left(const struct replica *r);
 void replica_fetch_info(const struct replica *r, struct replica_info *info);
 
 /* What peers say. */

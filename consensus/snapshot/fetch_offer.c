@@ -47,7 +47,8 @@ static bool has_room(struct replica *r, const struct snapshot_meta *meta, uint64
 {
     struct snapshot_dir *dir = r->snapshots.dir;
     const uint64_t needed = file_bytes + r->config.space_reserve_bytes;
-    const uint64_t room = r->env->ops->free_bytes(r->env) + stopped + snapshot_dir_part_bytes(dir);
+    const uint64_t room =
+        r->env->ops->free_bytes(r->env) + wal_spare_bytes(r->log.wal) + stopped + snapshot_dir_part_bytes(dir);
 
     if (room >= needed || snapshot_dir_has(dir, meta->index, meta->term)) {
         return true;
@@ -109,7 +110,7 @@ void replica_fetch_offered(struct replica *r, const struct replica_peer *peer, c
     const struct message_snapshot_offer *offer = &m->snapshot_offer;
     struct snapshot_meta meta;
 
-    if (r->config.fsm->snapshots == NULL || !replica_follows(r, peer->id, m->term)) {
+    if (r->config.fsm->snapshots == NULL || (!replica_follows(r, peer->id, m->term) && !replica_exchange_is_on(r))) {
         return;
     }
     if (snapshot_header_check(offer->header, offer->header_len, &meta) != SNAPSHOT_OK) {

@@ -152,13 +152,14 @@ void replica_install_settle(struct replica *r)
         return;
     }
     const bool is_logged = replica_log_holds(r, in->index, in->term);
+    const bool has_supplier = r->core.leader != 0 || replica_exchange_is_on(r);
     if (is_logged && !replica_rebuild_is_due(r, in->index)) {
         end(r, (enum message_refusal)0, false); /* the log got there first */
-    } else if (replica_load_needs_room(in->load) && r->core.leader != 0) {
+    } else if (replica_load_needs_room(in->load) && has_supplier) {
         drop_content(r);
     } else if (in->ready && is_logged && replica_rebuild_may_switch(r, in->index, in->term)) {
         rebuild(r);
-    } else if (in->ready && !is_logged && r->core.leader != 0) {
+    } else if (in->ready && !is_logged && has_supplier) {
         switch_over(r);
     }
 }

@@ -2,7 +2,7 @@
  * ahead of the log. Then the log is reset to the snapshot, which must be known to be good by then.
  *
  * If the newest snapshot turns out to be damaged, the one before it is used, if the log still reaches back to it. If
- * not, wal_open refuses. */
+ * not, the log counts as damaged (repair/floor_open.c). */
 #include "consensus/snapshot/restore.h"
 
 #include <string.h>
@@ -114,9 +114,13 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
     if (status == SNAPSHOT_CANCELED) {
         return;
     }
-    if (status == SNAPSHOT_DAMAGED) {
+    if (status == SNAPSHOT_DAMAGED || (status == SNAPSHOT_IO && !r->config.is_alone)) {
+        /* The disk has read header and trailer before. So if it fails twice, the file has a bad sector. */
         replica_print(r, 0, "%s", error);
-        snapshot_dir_mark_bad(r->snapshots.dir, info->index, info->term, status);
+        r->restore.has_failed = status == SNAPSHOT_IO && !r->restore.has_failed;
+        if (!r->restore.has_failed) {
+            snapshot_dir_mark_bad(r->snapshots.dir, info->index, info->term, SNAPSHOT_DAMAGED);
+        }
         replica_load_close(r->restore.load);
         r->restore.load = NULL;
         opened = begin(r, &text);
@@ -136,7 +140,12 @@ static enum replica_status begin(struct replica *r, const char **error)
 
     r->restore.loading = r->restore.loading || info != NULL;
     if (newest != info) {
-        replica_print(r, 0, "%s", snapshot_dir_error(r->snapshots.dir, newest->index, newest->term));
+        const char *what = snapshot_dir_error(r->snapshots.dir, newest->index, newest->term);
+        if (newest->status == SNAPSHOT_DAMAGED) {
+            replica_damage_found(r, "%s", what);
+        } else {
+            replica_print(r, 0, "%s", what);
+        }
         if (info != NULL) {
             replica_print(r, 0, "falling back to the snapshot at entry %llu", (unsigned long long)info->index);
         }
@@ -181,7 +190,7 @@ void replica_restore_fini(struct replica *r)
 
 bool replica_is_loading(const struct replica *r)
 {
-    return r->restore.loading || r->replay.running;
+    return r->restore.loading || r->floor.is_copying || r->replay.running;
 }
 
 void replica_loading_info(const struct replica *r, struct replica_loading_info *info)

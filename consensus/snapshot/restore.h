@@ -11,6 +11,7 @@ struct replica_restore {
     bool loading; /* the log is not open yet */
     /* private */
     struct replica_load *load;
+    bool has_failed;  /* the disk has reported an error for this file once */
     uint64_t told_us; /* when progress was logged last */
 };
 

@@ -94,9 +94,7 @@ static uint64_t age_us_due(const struct replica *r)
 
 static struct snapshot_need need_of(const struct replica *r, uint64_t now_us)
 {
-    const struct replica_snapshot_info *newest = &r->snapshots.newest;
-
-    if (r->snapshots.dir == NULL || replica_snapshot_is_taken(r) || r->apply.index <= newest->index ||
+    if (r->snapshots.dir == NULL || replica_snapshot_is_taken(r) || replica_snapshots_are_current(r) ||
         r->snapshots.configuration.index == 0 || replica_is_fenced(r) || replica_lacks_content(r)) {
         return (struct snapshot_need){0};
     }

@@ -145,7 +145,7 @@ void ship_give_up(struct ship *ship, enum snapshot_status status, const char *er
     ship_refuse(r, ship->peer, ship->asked ? &ship->ask.file : &ship->file,
                 status == SNAPSHOT_DAMAGED ? MESSAGE_REFUSED_DAMAGED : MESSAGE_REFUSED_GONE);
     if (status == SNAPSHOT_DAMAGED) { /* whoever needs a snapshot needs another one */
-        snapshot_dir_mark_bad(r->snapshots.dir, ship->file.index, ship->file.term, status);
+        replica_heal_snapshot(r, (struct log_position){ship->file.term, ship->file.index}, error);
         want_snapshot(r, 0);
     }
     ship_free(ship);

@@ -134,7 +134,7 @@ static void opened_cb(void *ctx, const struct snapshot_meta *meta, const struct 
     ship->file_bytes = end->file_bytes;
     memcpy(ship->file.id, meta->file_id, sizeof ship->file.id);
     if (!ship->asked) {
-        if (replica_leads(r)) {
+        if (replica_leads(r) || replica_exchange_is_on(r)) {
             replica_print(r, 2,
                           "node %llu is too far behind for this log: offering the snapshot of index %llu (%llu bytes)",
                           (unsigned long long)ship->peer, (unsigned long long)ship->file.index,

@@ -88,6 +88,18 @@ bool replica_snapshots_are_newer(const struct replica *r)
     return newer;
 }
 
+bool replica_snapshots_are_good(const struct replica *r)
+{
+    const struct replica_snapshot_info *newest = &r->snapshots.newest;
+
+    return newest->index == 0 || snapshot_dir_has(r->snapshots.dir, newest->index, newest->term);
+}
+
+bool replica_snapshots_are_current(const struct replica *r)
+{
+    return r->apply.index <= r->snapshots.newest.index && replica_snapshots_are_good(r);
+}
+
 void replica_snapshots_close(struct replica *r)
 {
     configuration_entry_fini(&r->snapshots.configuration);

@@ -19,6 +19,10 @@ enum replica_status replica_snapshots_open(struct replica *r);
 bool replica_snapshots_are_unreadable(const struct replica *r);
 /* There is a snapshot whose format this version does not know. */
 bool replica_snapshots_are_newer(const struct replica *r);
+/* The file of the newest one is good, or there is none. */
+bool replica_snapshots_are_good(const struct replica *r);
+/* The newest one is good, and nothing was applied since. */
+bool replica_snapshots_are_current(const struct replica *r);
 void replica_snapshots_close(struct replica *r);
 
 /* This configuration entry was applied: keep a copy. False: out of memory. */

@@ -315,22 +315,6 @@ static void conclude(struct replica *r, uint64_t now_us)
     snapshot_requests_answer(&t->requests, REPLICA_OK, &r->snapshots.newest);
 }
 
-/* A snapshot is asked for, and nothing happened since the newest one. If that one was found to be damaged meanwhile, a
- * leader appends an entry, so that a snapshot of another index can take its place. */
-static void answer_unchanged(struct replica *r)
-{
-    const struct snapshot_info *good = snapshot_dir_newest(r->snapshots.dir);
-    const struct replica_snapshot_info *newest = &r->snapshots.newest;
-
-    if (good != NULL && good->index == newest->index && good->term == newest->term) {
-        snapshot_requests_answer(&r->take.waiting, REPLICA_OK, newest);
-    } else if (replica_leads(r)) {
-        replica_leadership_want_entry(r, newest->index + 1);
-    } else {
-        snapshot_requests_answer(&r->take.waiting, REPLICA_IO, NULL);
-    }
-}
-
 void replica_take_turn_end(struct replica *r, uint64_t now_us)
 {
     struct replica_take *t = &r->take;
@@ -338,9 +322,8 @@ void replica_take_turn_end(struct replica *r, uint64_t now_us)
     if (r->snapshots.dir == NULL) {
         return;
     }
-    if (t->state == TAKE_IDLE && t->waiting != NULL && r->apply.index <= r->snapshots.newest.index &&
-        replica_fetch_is_idle(r)) {
-        answer_unchanged(r);
+    if (t->state == TAKE_IDLE && t->waiting != NULL && replica_snapshots_are_current(r) && replica_fetch_is_idle(r)) {
+        snapshot_requests_answer(&t->waiting, REPLICA_OK, &r->snapshots.newest);
     }
     if (!r->apply.busy && replica_schedule_may_begin(r, now_us)) {
         begin(r, now_us);

@@ -206,6 +206,16 @@ uint64_t wal_index_term(const struct wal_index *index, uint64_t at)
     return runs_at(&index->terms, at);
 }
 
+uint64_t wal_index_term_first(const struct wal_index *index, uint64_t at)
+{
+    size_t i = index->terms.n;
+    assert(at >= index->first);
+    assert(at <= index->last);
+    while (index->terms.items[--i].first > at) {
+    }
+    return index->terms.items[i].first > index->first ? index->terms.items[i].first : index->first;
+}
+
 void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_place *place)
 {
     place->term = wal_index_term(index, at);

@@ -62,6 +62,8 @@ uint64_t wal_index_after(const struct wal_index *index, uint32_t generation);
 /* Add entry last + 1; room was reserved. */
 void wal_index_push(struct wal_index *index, const struct wal_place *place);
 uint64_t wal_index_term(const struct wal_index *index, uint64_t at);
+/* The first held entry of the same term. */
+uint64_t wal_index_term_first(const struct wal_index *index, uint64_t at);
 void wal_index_get(const struct wal_index *index, uint64_t at, struct wal_place *place);
 
 #endif

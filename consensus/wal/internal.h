@@ -1,5 +1,5 @@
 /* What the files of the WAL share: wal.c (interface), write.c (buffers), submit.c (disk writes), segment.c (files),
- * drop.c, recover.c, scan.c and read.c. Nobody else includes this. */
+ * spare.c, drop.c, recover.c, scan.c, read.c, check.c and damage/. Nobody else includes this. */
 #ifndef LOCKSTEP_CONSENSUS_WAL_INTERNAL_H
 #define LOCKSTEP_CONSENSUS_WAL_INTERNAL_H
 
@@ -9,12 +9,15 @@
 #include "consensus/wal/format.h"
 #include "consensus/wal/index.h"
 #include "consensus/wal/overlap.h"
+#include "consensus/wal/sectors.h"
 
 #define WAL_SEGMENT_BYTES_DEFAULT (16u << 20)
 #define WAL_SEGMENT_BYTES_MAX (1u << 30)
 #define WAL_ENTRY_BYTES_DEFAULT (8u << 20) /* of wal_config.entry_bytes */
 /* One disk write carries at most this, unless a single record is larger. */
 #define WAL_CHUNK_BYTES (4u << 20)
+/* Of a segment's capacity, this is no room for entries. */
+#define WAL_SEGMENT_OVERHEAD (WAL_HEADER_BYTES + WAL_MARK_BYTES)
 /* Buffers kept for reuse: one for each write in flight, and the open one. */
 #define WAL_SPARE_CHUNKS (ENV_WRITE_LANES + 1u)
 /* When nothing was appended for this long, one mark is written. It protects the last records against being taken for a
@@ -42,7 +45,10 @@ struct wal_segment {
     uint64_t size;
     uint64_t used;      /* end of the last record, in memory or on disk; 0: no header yet */
     uint64_t index_max; /* highest index of any of its records, also of replaced ones */
+    uint64_t room_end;  /* if READY: the room for records in this and all earlier segments, from an arbitrary origin */
     bool dead;          /* a durable reset follows it */
+    bool is_damaged;    /* wal_condemn */
+    uint32_t *sums;     /* of each sector within its capacity (sectors.h); owned. NULL: unknown, so it is not reused */
 };
 
 /* One disk write: whole blocks of one segment, beginning with the part of a block that was written before. */
@@ -53,6 +59,7 @@ struct wal_chunk {
     size_t used;
     uint64_t offset; /* in the segment, multiple of ENV_BLOCK */
     uint32_t generation;
+    size_t repeated;    /* bytes at the start of buf that are on disk already */
     size_t last_record; /* offset in buf of the last record put here */
     bool has_record;
     bool begins_segment; /* it writes the segment's header for the first time */
@@ -93,24 +100,28 @@ struct wal {
     struct wal_segment *segments;
     size_t n_segments;
     size_t segments_cap;
-    size_t current; /* position of the one being filled */
-    uint64_t segment_bytes;
+    size_t current;                           /* position of the one being filled */
+    uint64_t segment_bytes, segment_capacity; /* of new ones */
     uint64_t disk_bytes;
-    uint64_t n_ready;
+    size_t n_ready;                  /* the first so many are READY */
     uint32_t durable_generation;     /* of the last segment whose header is on stable storage; 0: none */
     uint32_t open_old[WAL_OPEN_MAX]; /* generations of old segments that are open, least recently used first */
     size_t n_open_old;
     struct env_disk_req create_req;
     char create_name[WAL_NAME_BYTES];
-    bool creating;
-    /* The oldest segment is being removed. At most one of `creating` and `dropping` is true. */
-    bool dropping;
+    /* A file operation is under way, one at a time: on a spare segment, or on the oldest one. */
+    bool creating, dropping;
     bool drop_stalled;           /* the last attempt failed; the next wal_drop_prefix tries again */
     uint32_t recycle_generation; /* what it becomes, 0: it is removed */
+    uint32_t cycle_generation;   /* of the current segment at the last wal_drop_prefix */
+    uint32_t cycles[2];          /* segments that were filled between the last such calls */
+    uint64_t free_bytes_min;     /* wal_leave_free */
+    uint32_t checked_generation; /* wal_check_begin; 0: none */
     struct env_disk_req drop_req;
     char drop_name[WAL_NAME_BYTES];
     char recycle_name[WAL_NAME_BYTES];
-    bool no_space; /* the last creation failed: no space, or no permission */
+    bool no_space;               /* the last creation failed: no space, or no permission ... */
+    uint32_t refused_generation; /* ... for this segment */
     struct env_timer retry_timer;
     bool retrying;
     uint64_t retry_us;
@@ -144,7 +155,6 @@ struct wal {
 /* wal.c */
 void wal_destroy_if_done(struct wal *wal);
 void wal_fail(struct wal *wal, enum env_status status);
-enum wal_status wal_status_of(enum env_status status);
 /* Did the system refuse to create, rename or remove a file, without harm to any? Then it can be tried again. */
 bool wal_is_refusal(enum env_status status);
 
@@ -162,8 +172,13 @@ void wal_chunk_free(struct wal_chunk *chunk); /* may be NULL */
 enum wal_status wal_write_reserve(struct wal *wal, const struct wal_entry *entries, unsigned n);
 /* Put a record at the end of the log. Memory was reserved. */
 void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry, struct wal_place *place);
-/* Append a mark. False: no memory, or no room in this segment while `may_roll` forbids to begin another. */
-bool wal_write_mark(struct wal *wal, bool may_roll);
+/* Append a mark. False: no memory. */
+bool wal_write_mark(struct wal *wal);
+/* The same in the next segment, so that the current one gets no more records. */
+bool wal_write_roll(struct wal *wal);
+/* Append a mark in a block of its own, so that it outlives the loss of the block before. It shares that block if space
+ * is short. False: no memory, or no room in this segment. */
+bool wal_write_seal(struct wal *wal);
 /* Append a reset, and forget all entries. False: no memory, and nothing has changed. */
 bool wal_write_reset(struct wal *wal, uint64_t index, uint64_t term);
 /* Fill the open chunk up to the end of a block, if there is room, so that the next chunk shares no block with it. */
@@ -182,21 +197,46 @@ void wal_submit_due_cb(struct env_timer *timer);
 /* drop.c */
 /* Begin to remove the oldest segment, if that is due. True: an operation is under way. */
 bool wal_drop_step(struct wal *wal);
+/* A file that is not needed can't be renamed or removed. */
+void wal_drop_refused(struct wal *wal, enum env_status status, const char *verb, const char *name);
 /* Something became durable. */
 void wal_drop_advance(struct wal *wal);
 
+/* spare.c */
+/* A prefix of the log is dropped. */
+void wal_spares_count_cycle(struct wal *wal);
+/* The segment that the oldest one is to become; NULL: it is not reused. May move the array of segments. */
+struct wal_segment *wal_spares_target(struct wal *wal);
+/* That segment has the file and the `sums` now: make it READY. */
+void wal_spares_adopt(struct wal *wal, struct wal_segment *segment);
+/* It has no file after all. */
+void wal_spares_cancel(struct wal *wal, struct wal_segment *segment);
+/* Begin to remove the last spare, if space is short. True: an operation is under way. */
+bool wal_spares_trim(struct wal *wal);
+
 /* segment.c */
+/* The first segment that is not READY has its file now. */
+void wal_segment_ready(struct wal *wal, struct wal_segment *segment);
+/* Open the file of an unused segment. One that is gone, has the wrong size, or has no `sums` is created anew. */
+enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment);
+void wal_segment_close(struct wal *wal, struct wal_segment *segment);
+/* A file operation has ended: start the next one, and a write that has waited for it. */
+void wal_segments_changed(struct wal *wal);
+/* A file that a write needs can't be created or opened: try again later, or fail. */
+void wal_segments_refused(struct wal *wal, const struct wal_segment *segment, enum env_status status);
 struct wal_segment *wal_segment_of(const struct wal *wal, uint32_t generation);
 bool wal_segments_reserve(struct wal *wal, size_t extra);
 /* Add a segment at the end; memory was reserved. */
 struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint64_t size);
+/* The `sums` of a zero-filled segment. NULL: no memory. */
+uint32_t *wal_sums_new(uint64_t size);
 /* Make new segments large enough for a record of `bytes`. It may be larger than any before. */
 void wal_segments_fit(struct wal *wal, size_t bytes);
 /* Create spare segments and remove old ones, one file operation at a time. */
 void wal_segments_prepare(struct wal *wal);
 /* The first segment without a file, NULL if all have one. */
 struct wal_segment *wal_segments_wanted(struct wal *wal);
-/* Take out the oldest one, whose file was removed or renamed. */
+/* Take out the oldest one, whose file was removed or renamed. Its `sums` are the caller's. */
 void wal_segments_shift(struct wal *wal);
 /* A full disk has room again. */
 void wal_segments_has_space(struct wal *wal);

@@ -72,7 +72,7 @@ static enum wal_status verify(struct wal_read_op *op, unsigned *n)
         const uint8_t *at = op->buf + op->skip + (place->offset - op->places[0].offset);
         struct wal_record record;
         if (!record_matches(wal, place, op->first + i, at, &record)) {
-            return WAL_CORRUPT;
+            return i == 0 ? WAL_CORRUPT : WAL_OK; /* the next read begins with this one */
         }
         op->entries[i] = (struct wal_entry){
             .index = record.index,
@@ -239,6 +239,7 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
     if (op->in_flight) {
         return WAL_BUSY;
     }
+    read->first = first;
     if (last > wal->durable) {
         last = wal->durable;
     }
@@ -258,7 +259,7 @@ enum wal_status wal_read_start(struct wal *wal, struct wal_read *read, uint64_t 
     struct env_file *file;
     enum env_status status = wal_segment_file(wal, wal_segment_of(wal, op->places[0].generation), &file);
     if (status != ENV_OK) {
-        launch_early(op, first, wal_status_of(status));
+        launch_early(op, first, status == ENV_NOT_FOUND ? WAL_CORRUPT : wal_status_of(status));
         return WAL_OK;
     }
     op->skip = (size_t)(op->places[0].offset - from);

@@ -3,20 +3,19 @@
  * The log is a chain: each record names the checksum of the record before it, and has the next sequence number. Let S
  * be the sequence number of the last record that can be reached from the first one. There may be intact records after
  * it, since a disk may write later blocks, or later writes (submit.c), first. They are not part of the log, but
- * they are evidence. Each record says which sequence number was known to be durable when it was written. And a segment
- * is only begun when everything before it is durable. Let M be the highest sequence number that is known to be durable
- * from any record or segment.
+ * they are evidence. Each record says which sequence number was known to be durable when it was written. A segment is
+ * only begun when everything before it is durable. And the caller has recorded a durable one outside the log. Let M be
+ * the highest sequence number that is known to be durable in any of these ways.
  *
- *   M <= S: nothing durable is missing. The records after S were never acknowledged. They are a torn tail, and are cut.
- *   M >  S: a record that was durable can't be read. Nothing is changed, and the node does not start.
+ *   M > S: a record that was durable can't be read. The log is damaged, and nothing is changed.
+ *   Otherwise, if each sector of record S + 1 was written (sectors.h): it was damaged later. The same.
+ *   Otherwise its write was interrupted. The records after S are a torn tail, and are cut.
  *
- * If a durable record is damaged, and no later record says that it was durable, it looks like a torn one. To
- * prevent this, one more record says that everything before it is durable. An idle log writes this record at most
- * WAL_IDLE_MARK_US after its last write. Closing the log writes it, too.
+ * So that M covers the last write soon, one more record says that everything before it is durable. An idle log writes
+ * this mark at most WAL_IDLE_MARK_US after its last write. Closing the log writes it, too.
  *
- * The records after the cut must never become part of the log again. The first new record contains a random number, so
- * no old record refers to its checksum. But the write of that record may be torn too: it could leave the header of the
- * first cut record (the stump), and happen to supply the bytes that its payload lacked. So cutting erases the stump.
+ * Cutting erases all that was written after S. So the torn records can never become part of the log again, and the next
+ * recovery can tell which sectors were written.
  *
  * The records that were read may not be durable yet: after a crash of the process alone, the system may have them only
  * in memory. So the blocks of all records above M are written again before they count as durable.
@@ -29,9 +28,6 @@
 #include <string.h>
 
 #include "consensus/wal/recovery.h"
-
-const char wal_advice[] = "Do not delete or edit the files. Remove this node from the cluster, keep its directory, and "
-                          "start it under a fresh id with an empty directory: it gets everything from its peers.";
 
 void wal_explain(struct wal_recovery *rec, const char *format, ...)
 {
@@ -85,10 +81,8 @@ static enum wal_status find_files(struct wal_recovery *rec)
     for (size_t i = 0; i < rec->n_files; i++) {
         uint32_t expected = rec->files[0].generation + (uint32_t)i;
         if (rec->files[i].generation != expected) {
-            wal_explain(rec,
-                        "wal-%08x is missing from the data directory, but wal-%08x exists. Put the file back if it was "
-                        "moved. Otherwise: %s",
-                        expected, rec->files[i].generation, wal_advice);
+            wal_explain(rec, "wal-%08x is missing from the data directory, but wal-%08x exists", expected,
+                        rec->files[i].generation);
             return WAL_CORRUPT;
         }
     }
@@ -101,18 +95,16 @@ static enum wal_status check_start(struct wal_recovery *rec)
     struct wal *wal = rec->wal;
     uint64_t start = wal->config.start_index;
     if (rec->n_files == 0 && start > 0 && !wal->config.restored) {
-        wal_explain(rec, "there is a snapshot up to entry %llu, but no log at all (no file wal-*). %s",
-                    (unsigned long long)start, wal_advice);
+        wal_explain(rec, "there is a snapshot up to entry %llu, but no log at all (no file wal-*)",
+                    (unsigned long long)start);
         return WAL_CORRUPT;
     }
     if (wal->index.first > start + 1) {
-        wal_explain(
-            rec,
-            "entries from %llu to %llu are missing: the newest good snapshot ends with entry %llu, but the log "
-            "begins with entry %llu, in wal-%08x (wal-%08x is not there). Put snapshot and log files back if they "
-            "were moved. Otherwise: %s",
-            (unsigned long long)start + 1, (unsigned long long)wal->index.first - 1, (unsigned long long)start,
-            (unsigned long long)wal->index.first, rec->files[0].generation, rec->files[0].generation - 1, wal_advice);
+        wal_explain(rec,
+                    "entries from %llu to %llu are missing: the newest good snapshot ends with entry %llu, but the log "
+                    "begins with entry %llu, in wal-%08x (wal-%08x is not there)",
+                    (unsigned long long)start + 1, (unsigned long long)wal->index.first - 1, (unsigned long long)start,
+                    (unsigned long long)wal->index.first, rec->files[0].generation, rec->files[0].generation - 1);
         return WAL_CORRUPT;
     }
     if (wal->index.first == start + 1 && wal->prev_term == 0) {
@@ -121,22 +113,35 @@ static enum wal_status check_start(struct wal_recovery *rec)
     return WAL_OK;
 }
 
+static enum wal_status check_end(struct wal_recovery *rec)
+{
+    const struct wal *wal = rec->wal;
+    const struct log_position logged = {wal_term_of(wal, wal->index.last), wal->index.last};
+    const struct log_position last =
+        log_position_max(logged, (struct log_position){wal->config.start_term, wal->config.start_index});
+
+    if (log_position_reaches(last, wal->config.reaches)) {
+        return WAL_OK;
+    }
+    wal_explain(rec, "this node has stored entry %llu, but its log and its good snapshots end with entry %llu",
+                (unsigned long long)wal->config.reaches.index, (unsigned long long)last.index);
+    return WAL_CORRUPT;
+}
+
 /* Files behind the log: keep the blank ones that fit as spares, remove what a torn write began. */
 static enum wal_status settle_spares(struct wal_recovery *rec)
 {
     struct env *env = rec->wal->env;
     size_t keep = rec->n_used;
-    size_t keep_max = keep + WAL_SPARE_SEGMENTS + rec->wal->config.recycle_max;
-    while (keep < rec->n_files && keep < keep_max && rec->files[keep].blank &&
-           rec->files[keep].size == rec->wal->segment_bytes) {
+    while (keep < rec->n_files && rec->files[keep].blank && rec->files[keep].size == rec->wal->segment_bytes) {
         keep++;
     }
     while (rec->n_files > keep) {
         struct wal_found *found = &rec->files[rec->n_files - 1];
         char name[WAL_NAME_BYTES];
         wal_name_format(name, found->generation);
-        env->ops->close(env, found->file);
-        found->file = NULL;
+        free(found->sums);
+        found->sums = NULL;
         enum env_status status = env->ops->remove_sync(env, name);
         if (status != ENV_OK) {
             wal_explain(rec, "can't remove the unused segment %s", name);
@@ -160,7 +165,8 @@ static enum wal_status first_segment(struct wal_recovery *rec)
                     (unsigned long long)segment->size, status == ENV_NO_SPACE ? ": the disk is full" : "");
         return wal_status_of(status);
     }
-    segment->state = WAL_SEGMENT_READY;
+    segment->sums = wal_sums_new(segment->size);
+    wal_segment_ready(wal, segment);
     return WAL_OK;
 }
 
@@ -179,22 +185,21 @@ static enum wal_status adopt_files(struct wal_recovery *rec)
     for (size_t i = 0; i < rec->n_files; i++) {
         struct wal_found *found = &rec->files[i];
         struct wal_segment *segment = wal_segments_push(wal, found->generation, found->size / ENV_BLOCK * ENV_BLOCK);
-        segment->state = WAL_SEGMENT_READY;
+        wal_segment_ready(wal, segment);
         segment->file = found->file;
+        segment->sums = found->sums;
         found->file = NULL;
+        found->sums = NULL;
         segment->used = i < rec->n_used ? segment->size : 0;
         segment->index_max = found->index_max;
         segment->dead = found->dead;
     }
-    for (size_t i = 0; i < wal->n_segments; i++) {
-        wal->disk_bytes += wal->segments[i].size;
-    }
-    wal->n_ready = wal->n_segments;
     wal->current = rec->n_used > 0 ? rec->n_used - 1 : 0;
     if (rec->n_used > 0) {
         wal->segments[wal->current].used = rec->end_offset;
     }
     wal->writing_generation = wal->segments[wal->current].generation;
+    wal->cycle_generation = wal->segments[0].generation;
     wal->durable_generation = rec->n_used > 0 ? wal->writing_generation : 0;
     return WAL_OK;
 }
@@ -204,20 +209,24 @@ static enum wal_status resume(struct wal_recovery *rec)
 {
     struct wal *wal = rec->wal;
     struct env *env = wal->env;
-    if (rec->behind_bytes > 0) {
+    if (rec->has_remains) {
         char text[160];
         snprintf(text, sizeof text,
-                 "wal: cut a torn tail in wal-%08x, offset %llu: a write that was interrupted and never acknowledged. "
+                 "wal: cut a torn tail in wal-%08x, offset %llu: a write that did not reach the disk in full. "
                  "The log ends with entry %llu",
                  rec->end_generation, (unsigned long long)rec->end_offset, (unsigned long long)wal->index.last);
         env->ops->log(env, 1, text);
     }
-    if (rec->seq > rec->mark || rec->has_stump) {
+    if (rec->seq > rec->mark || rec->erases) {
         struct wal_segment *segment = &wal->segments[wal->current];
         enum env_status status = env->ops->write_sync(env, segment->file, rec->tail_offset, rec->tail, rec->tail_len);
         if (status != ENV_OK) {
             wal_explain(rec, "can't write to wal-%08x", segment->generation);
             return wal_status_of(status);
+        }
+        const uint64_t capacity = wal_capacity(segment->size);
+        if (rec->erases && rec->tail_offset + rec->tail_len <= capacity) {
+            wal_sectors_sum(segment->sums + rec->tail_offset / WAL_SECTOR, rec->tail, rec->tail_len);
         }
     }
     wal->seq = rec->seq;
@@ -237,13 +246,18 @@ static enum wal_status resume(struct wal_recovery *rec)
 
 enum wal_status wal_recover(struct wal *wal, char error[WAL_ERROR_BYTES])
 {
-    struct wal_recovery rec = {.wal = wal, .error = error};
+    const struct wal_end *durable = &wal->config.durable;
+    struct wal_recovery rec = {.wal = wal, .error = error, .mark = durable->seq, .salt_known = durable->seq != 0};
+    wal->salt = durable->salt;
     enum wal_status status = find_files(&rec);
     if (status == WAL_OK) {
         status = wal_scan(&rec);
     }
     if (status == WAL_OK) {
         status = check_start(&rec);
+    }
+    if (status == WAL_OK) {
+        status = check_end(&rec);
     }
     if (status == WAL_OK) {
         status = settle_spares(&rec);
@@ -258,6 +272,7 @@ enum wal_status wal_recover(struct wal *wal, char error[WAL_ERROR_BYTES])
         if (rec.files[i].file != NULL) {
             wal->env->ops->close(wal->env, rec.files[i].file);
         }
+        free(rec.files[i].sums);
     }
     free(rec.files);
     free(rec.buf);

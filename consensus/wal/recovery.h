@@ -11,7 +11,8 @@ struct wal_found {
     struct env_file *file;
     bool blank; /* nothing was written into it since it was created or recycled */
     uint64_t index_max;
-    bool dead; /* a reset follows it */
+    bool dead;      /* a reset follows it */
+    uint32_t *sums; /* as in struct wal_segment */
 };
 
 struct wal_recovery {
@@ -39,21 +40,21 @@ struct wal_recovery {
     uint32_t end_generation;
     uint64_t end_offset;
     uint64_t behind_index; /* highest index among the records behind the end */
-    uint64_t behind_bytes; /* of non-zero 8-byte words behind the end */
+    bool has_remains;      /* something was written behind the end */
+    bool is_unexplained;   /* ... and no power cut can have left it so */
 
-    uint8_t *tail; /* blocks of the last used segment from the first unmarked record on */
+    uint8_t *tail; /* blocks of the last used segment from the first unmarked record on, and up to its last remains */
     size_t tail_cap;
     size_t tail_len;
     uint64_t tail_offset;
-    bool has_stump; /* a torn record may begin at the end of the chain; in `tail` it is erased */
+    bool erases; /* `tail` has zeros in the place of remains */
 };
 
 /* scan.c: read all files, and follow the chain of records to its end. Refuses a log in which anything durable is
  * missing. */
 enum wal_status wal_scan(struct wal_recovery *rec);
 
-/* recover.c: what an operator is to do about damage, and the error's text. */
-extern const char wal_advice[];
+/* recover.c: set the error's text. */
 void wal_explain(struct wal_recovery *rec, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 static inline size_t wal_round_block(uint64_t n)

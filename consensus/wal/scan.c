@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "consensus/little_endian.h"
+#include "consensus/plant.h"
+#include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
 /* Grow a scratch buffer without keeping its content. */
@@ -23,8 +24,7 @@ static bool scratch(uint8_t **buf, size_t *cap, size_t need)
     return true;
 }
 
-/* Read one file whole into rec->buf, zero-filled up to a block's end. */
-static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
+static enum wal_status open_file(struct wal_recovery *rec, struct wal_found *found)
 {
     struct env *env = rec->wal->env;
     char name[WAL_NAME_BYTES];
@@ -36,23 +36,56 @@ static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
         return wal_status_of(status);
     }
     if (found->size > WAL_SEGMENT_BYTES_MAX) {
-        wal_explain(rec, "%s is not a file of a log: it has %llu bytes. %s", name, (unsigned long long)found->size,
-                    wal_advice);
+        wal_explain(rec, "%s is not a file of a log: it has %llu bytes", name, (unsigned long long)found->size);
         return WAL_CORRUPT;
     }
-    size_t len = wal_round_block(found->size);
-    if (!scratch(&rec->buf, &rec->buf_cap, len > 0 ? len : ENV_BLOCK)) {
-        return WAL_NO_MEMORY;
-    }
-    memset(rec->buf, 0, ENV_BLOCK);
-    if (len == 0) {
-        return WAL_OK;
-    }
-    status = env->ops->read_sync(env, found->file, 0, rec->buf, len);
+    found->sums = wal_sums_new(found->size);
+    const size_t len = wal_round_block(found->size > 0 ? found->size : 1);
+    return found->sums != NULL && scratch(&rec->buf, &rec->buf_cap, len) ? WAL_OK : WAL_NO_MEMORY;
+}
+
+static struct wal_image image_of(const struct wal_recovery *rec, const struct wal_found *found)
+{
+    return (struct wal_image){rec->buf, found->size, found->generation, rec->wal->salt};
+}
+
+/* Read the file whole into rec->buf, zero-filled up to a block's end. */
+static enum wal_status load(struct wal_recovery *rec, struct wal_found *found)
+{
+    const size_t len = wal_round_block(found->size > 0 ? found->size : 1);
+    const enum env_status status = wal_file_read(rec->wal->env, found->file, 0, rec->buf, len);
     if (status != ENV_OK) {
-        wal_explain(rec, "can't read %s: the disk reports an error. Check the disk, then start this node again", name);
+        wal_explain(rec, "can't read wal-%08x: the disk reports an error. Check the disk, then start this node again",
+                    found->generation);
+        return wal_status_of(status);
     }
-    return wal_status_of(status);
+    wal_sectors_sum(found->sums, rec->buf, (size_t)wal_capacity(found->size));
+    return WAL_OK;
+}
+
+/* There may be as many spares as used segments. After the first one, it is enough that a spare has its table, and still
+ * begins with the header of its last use. */
+static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
+{
+    struct env *env = rec->wal->env;
+    const struct wal_image image = image_of(rec, found);
+    const size_t capacity = (size_t)wal_capacity(found->size);
+    struct wal_header header;
+
+    return rec->wal->config.is_checked && found > rec->files && found[-1].blank && found->size % ENV_BLOCK == 0 &&
+           capacity > 0 && env->ops->read_sync(env, found->file, 0, rec->buf, ENV_BLOCK) == ENV_OK &&
+           wal_header_decode(rec->buf, &header) == WAL_HEADER_OK && header.generation < found->generation &&
+           env->ops->read_sync(env, found->file, capacity, rec->buf, (size_t)found->size - capacity) == ENV_OK &&
+           wal_table_decode(rec->buf, &image, found->sums);
+}
+
+/* The chain ends at `at`. Is that explained by a power cut, or because nothing more was written? */
+static void judge_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
+{
+    const struct wal_image image = image_of(rec, found);
+
+    rec->is_unexplained = rec->is_unexplained || (rec->wal->config.is_checked && !wal_image_is_torn(&image, at) &&
+                                                  !PLANT(PLANT_DAMAGE_AS_TORN));
 }
 
 static bool note_offset(struct wal_recovery *rec, size_t offset)
@@ -82,8 +115,8 @@ static enum wal_status accept_reset(struct wal_recovery *rec, struct wal_found *
 {
     bool backwards = record->index + 1 < rec->wal->index.first && !rec->began_late;
     if (record->index == UINT64_MAX || backwards || record->term == 0) {
-        wal_explain(rec, "wal-%08x, offset %zu: the log can't continue after entry %llu, as a record there says. %s",
-                    record->generation, offset, (unsigned long long)record->index, wal_advice);
+        wal_explain(rec, "wal-%08x, offset %zu: the log can't continue after entry %llu, as a record there says",
+                    record->generation, offset, (unsigned long long)record->index);
         return WAL_CORRUPT;
     }
     note_index(found, record->index);
@@ -123,9 +156,8 @@ static enum wal_status accept(struct wal_recovery *rec, struct wal_found *found,
     }
     if (record->index < index->first || record->index > index->last + 1 || record->term == 0 ||
         record->len > WAL_INDEX_LEN_MAX) {
-        wal_explain(rec, "wal-%08x, offset %zu: entry %llu does not follow entry %llu, although both are intact. %s",
-                    record->generation, offset, (unsigned long long)record->index, (unsigned long long)index->last,
-                    wal_advice);
+        wal_explain(rec, "wal-%08x, offset %zu: entry %llu does not follow entry %llu, although both are intact",
+                    record->generation, offset, (unsigned long long)record->index, (unsigned long long)index->last);
         return WAL_CORRUPT;
     }
     note_index(found, record->index);
@@ -180,30 +212,21 @@ static enum wal_status walk(struct wal_recovery *rec, struct wal_found *found, s
     return WAL_OK;
 }
 
-/* Look for intact records behind the end of the chain in this segment, since they say what was durable. Gives their
- * number. Before `fresh`, whatever is not zero counts as the rest of a torn write; behind it there may be older bytes.
- */
-static size_t search_behind(struct wal_recovery *rec, const struct wal_found *found, size_t from, size_t fresh)
+/* Look for intact records behind the end of the chain in this segment, since they say what was durable. */
+static void search_behind(struct wal_recovery *rec, const struct wal_found *found, size_t from)
 {
     static const uint8_t zeros[ENV_BLOCK];
-    size_t n = 0;
-    for (size_t at = from; at + 8 <= found->size; at += 8) {
+    for (size_t at = from; at + WAL_RECORD_BYTES <= found->size; at += 8) {
         if (at % ENV_BLOCK == 0 && memcmp(rec->buf + at, zeros, ENV_BLOCK) == 0) {
             at += ENV_BLOCK - 8; /* most of a new segment is empty */
             continue;
         }
-        if (memcmp(rec->buf + at, zeros, 8) == 0) {
-            continue;
-        }
-        rec->behind_bytes += at < fresh ? 8 : 0;
         struct wal_record record;
-        if (at + WAL_RECORD_BYTES > found->size ||
-            !wal_record_maybe(rec->buf + at, found->generation, rec->wal->salt, !rec->salt_known) ||
+        if (!wal_record_maybe(rec->buf + at, found->generation, rec->wal->salt, !rec->salt_known) ||
             !wal_record_decode(rec->buf + at, &record)) {
             continue;
         }
-        n++;
-        rec->behind_bytes += at < fresh ? 0 : 8;
+        rec->has_remains = true;
         if (record.mark > rec->mark) {
             rec->mark = record.mark;
         }
@@ -211,20 +234,21 @@ static size_t search_behind(struct wal_recovery *rec, const struct wal_found *fo
             rec->behind_index = record.index;
         }
     }
-    return n;
 }
 
-/* Keep the blocks that hold records above the mark, and the last, partial block, which the next write continues. A
- * stump may begin a block: then that block is kept too, as zeros. */
-static bool keep_tail(struct wal_recovery *rec, const struct wal_header *header, size_t end)
+/* Keep the blocks that hold records above the mark, and the last, partial block, which the next write continues. What
+ * was written after `end` is kept as zeros. In a segment that an older version has reused, that is all the rest. */
+static bool keep_tail(struct wal_recovery *rec, struct wal_found *found, const struct wal_header *header, size_t end)
 {
+    const struct wal_image image = image_of(rec, found);
+    const size_t to = (size_t)wal_image_written_end(&image, end);
     size_t from = end;
     if (rec->seq > rec->mark) {
         uint64_t first = rec->mark + 1 > header->first_seq ? rec->mark + 1 : header->first_seq;
         from = (size_t)rec->offsets[first - header->first_seq] * 8;
     }
     from = from / ENV_BLOCK * ENV_BLOCK;
-    size_t len = wal_round_block(end - from + (rec->has_stump ? 1 : 0));
+    const size_t len = wal_round_block(to) - from;
     if (!scratch(&rec->tail, &rec->tail_cap, len > 0 ? len : ENV_BLOCK)) {
         return false;
     }
@@ -232,17 +256,20 @@ static bool keep_tail(struct wal_recovery *rec, const struct wal_header *header,
     memset(rec->tail + (end - from), 0, len - (end - from));
     rec->tail_offset = from;
     rec->tail_len = len;
+    rec->erases = to > end;
+    rec->has_remains = rec->has_remains || (rec->erases && rec->wal->config.is_checked) ||
+                       (end % WAL_SECTOR != 0 && !wal_image_is_unwritten(&image, end));
     return true;
 }
 
-/* A file that was renamed for reuse, and has no new header yet: its old bytes mean nothing. */
-static enum wal_status scan_recycled(struct wal_recovery *rec, struct wal_found *found, const struct wal_header *header)
+/* A file without a header of its own. It is a spare if all its sectors can be recognized as unwritten. */
+static enum wal_status scan_unused(struct wal_recovery *rec, struct wal_found *found)
 {
-    if (header->first_seq - 1 > rec->mark) {
-        rec->mark = header->first_seq - 1;
-    }
+    const struct wal_image image = image_of(rec, found);
+
     rec->ended = true;
-    found->blank = search_behind(rec, found, WAL_HEADER_BYTES, 0) == 0;
+    search_behind(rec, found, 0);
+    found->blank = wal_image_written_end(&image, 0) == 0;
     return WAL_OK;
 }
 
@@ -250,7 +277,7 @@ static enum wal_status scan_recycled(struct wal_recovery *rec, struct wal_found 
 static bool begin_late(struct wal_recovery *rec, const struct wal_found *found, const struct wal_header *header)
 {
     if (header->first_seq == 0 || header->next_index == 0) {
-        wal_explain(rec, "wal-%08x has an impossible header. %s", found->generation, wal_advice);
+        wal_explain(rec, "wal-%08x has an impossible header", found->generation);
         return false;
     }
     rec->began_late = true;
@@ -265,16 +292,16 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
 {
     struct wal *wal = rec->wal;
     if (header->generation < found->generation && rec->n_used > 0 && header->salt == wal->salt) {
-        return scan_recycled(rec, found, header);
+        rec->mark = header->first_seq - 1 > rec->mark ? header->first_seq - 1 : rec->mark;
+        return scan_unused(rec, found); /* it was renamed for reuse */
     }
     if (header->generation != found->generation || (rec->salt_known && header->salt != wal->salt)) {
-        wal_explain(rec, "wal-%08x belongs to another log, or was renamed (it says generation %llu). %s",
-                    found->generation, (unsigned long long)header->generation, wal_advice);
+        wal_explain(rec, "wal-%08x belongs to another log, or was renamed (it says generation %llu)", found->generation,
+                    (unsigned long long)header->generation);
         return WAL_CORRUPT;
     }
     if (found->size % ENV_BLOCK != 0) {
-        wal_explain(rec, "wal-%08x was shortened to %llu bytes. %s", found->generation, (unsigned long long)found->size,
-                    wal_advice);
+        wal_explain(rec, "wal-%08x was shortened to %llu bytes", found->generation, (unsigned long long)found->size);
         return WAL_CORRUPT;
     }
     wal->salt = header->salt;
@@ -289,7 +316,7 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     if (rec->ended || header->first_seq != rec->seq + 1 || header->prev != rec->chain) {
         rec->contradicted = true;
         rec->ended = true;
-        (void)search_behind(rec, found, WAL_HEADER_BYTES, 0);
+        search_behind(rec, found, WAL_HEADER_BYTES);
         return WAL_OK;
     }
     if (header->mark > rec->mark) {
@@ -302,17 +329,24 @@ static enum wal_status scan_used(struct wal_recovery *rec, struct wal_found *fou
     }
     rec->end_generation = found->generation;
     rec->end_offset = end;
-    rec->behind_bytes = 0;
-    /* Every write ends with zeros up to the end of a block. What follows may be old bytes of a recycled file. */
-    (void)search_behind(rec, found, end, wal_round_block(end));
-    rec->has_stump = rec->behind_bytes > 0 && end < found->size && le_get64(rec->buf + end) != 0;
+    rec->has_remains = rec->is_unexplained = false;
+    judge_end(rec, found, end);
+    search_behind(rec, found, end);
     rec->n_used++;
-    return keep_tail(rec, header, end) ? WAL_OK : WAL_NO_MEMORY;
+    return keep_tail(rec, found, header, end) ? WAL_OK : WAL_NO_MEMORY;
 }
 
 static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
 {
-    enum wal_status status = load(rec, found);
+    enum wal_status status = open_file(rec, found);
+    if (status != WAL_OK) {
+        return status;
+    }
+    if (is_further_spare(rec, found)) {
+        found->blank = true;
+        return WAL_OK;
+    }
+    status = load(rec, found);
     if (status != WAL_OK) {
         return status;
     }
@@ -329,48 +363,58 @@ static enum wal_status scan(struct wal_recovery *rec, struct wal_found *found)
     }
     if (found == rec->files && found->generation > 1) {
         /* Older segments were removed, which happens only once the header here is durable. */
-        wal_explain(rec, "wal-%08x, the first segment of the log, has a damaged header. %s", found->generation,
-                    wal_advice);
+        wal_explain(rec, "wal-%08x, the first segment of the log, has a damaged header", found->generation);
         return WAL_CORRUPT;
     }
     if (!rec->ended) {
-        rec->ended = true;
-        if (rec->n_used == 0) {
-            rec->end_generation = found->generation;
-        }
+        judge_end(rec, found, 0);
+        rec->end_generation = rec->n_used == 0 ? found->generation : rec->end_generation;
     }
-    uint64_t before = rec->behind_bytes;
-    (void)search_behind(rec, found, 0, (size_t)found->size);
-    found->blank = rec->behind_bytes == before;
-    return WAL_OK;
+    return scan_unused(rec, found);
+}
+
+static void close_file(struct wal_recovery *rec, struct wal_found *found)
+{
+    rec->wal->env->ops->close(rec->wal->env, found->file);
+    found->file = NULL;
+}
+
+static enum wal_status explain_damage(struct wal_recovery *rec)
+{
+    const unsigned long long next = rec->wal->index.last + 1, offset = rec->end_offset;
+    char until[32] = "on";
+
+    if (rec->n_files == 0) {
+        wal_explain(rec, "this node has run before, but its log is missing (no file wal-*)");
+    } else if (rec->mark <= rec->seq && !rec->contradicted) {
+        wal_explain(rec, "wal-%08x is damaged at offset %llu: what was written there after entry %llu can't be read",
+                    rec->end_generation, offset, next - 1);
+    } else {
+        if (rec->behind_index >= next) {
+            snprintf(until, sizeof until, "to %llu", (unsigned long long)rec->behind_index);
+        }
+        wal_explain(rec,
+                    "wal-%08x is damaged at offset %llu: entries from %llu %s, which were on stable storage, can't be "
+                    "read (record %llu is missing, durable mark %llu)",
+                    rec->end_generation, offset, next, until, (unsigned long long)rec->seq + 1,
+                    (unsigned long long)rec->mark);
+    }
+    return WAL_CORRUPT;
 }
 
 enum wal_status wal_scan(struct wal_recovery *rec)
 {
-    struct env *env = rec->wal->env;
     for (size_t i = 0; i < rec->n_files; i++) {
-        size_t used = rec->n_used;
-        enum wal_status status = scan(rec, &rec->files[i]);
+        const size_t used = rec->n_used;
+        const enum wal_status status = scan(rec, &rec->files[i]);
         if (status != WAL_OK) {
             return status;
         }
-        if (rec->n_used > used && used > 0) {
-            env->ops->close(env, rec->files[used - 1].file); /* only the last used one is written again */
-            rec->files[used - 1].file = NULL;
+        if (rec->n_used == used) {
+            close_file(rec, &rec->files[i]);
+        } else if (used > 0) {
+            close_file(rec, &rec->files[used - 1]); /* only the last used one is written again */
         }
     }
-    if (rec->mark <= rec->seq && !rec->contradicted) {
-        return WAL_OK;
-    }
-    uint64_t last = rec->wal->index.last;
-    char until[32] = "on";
-    if (rec->behind_index > last) {
-        snprintf(until, sizeof until, "to %llu", (unsigned long long)rec->behind_index);
-    }
-    wal_explain(rec,
-                "wal-%08x is damaged at offset %llu: entries from %llu %s, which were on stable storage, can't be read "
-                "(record %llu is missing, durable mark %llu). %s",
-                rec->end_generation, (unsigned long long)rec->end_offset, (unsigned long long)last + 1, until,
-                (unsigned long long)rec->seq + 1, (unsigned long long)rec->mark, wal_advice);
-    return WAL_CORRUPT;
+    return rec->mark <= rec->seq && !rec->contradicted && !rec->is_unexplained ? WAL_OK : explain_damage(rec);
 }

@@ -1,5 +1,5 @@
 /* The files of the WAL: their names and states, a spare one that is kept ready, and old ones that are opened for
- * reading. drop.c removes and reuses segments.
+ * reading. drop.c removes old segments, and spare.c reuses them.
  *
  * Records may be put into a segment before its file exists (state WANTED). Their places are fixed then, and the chunk
  * waits in memory. wal_segments_prepare creates one file at a time, in order, until there is a spare one after the
@@ -47,13 +47,19 @@ struct wal_segment *wal_segments_push(struct wal *wal, uint32_t generation, uint
     return segment;
 }
 
+uint32_t *wal_sums_new(uint64_t size)
+{
+    return calloc(wal_capacity(size) / WAL_SECTOR + 1, sizeof(uint32_t));
+}
+
 void wal_segments_fit(struct wal *wal, size_t bytes)
 {
-    if (WAL_HEADER_BYTES + bytes <= wal->segment_bytes) {
+    if (WAL_HEADER_BYTES + bytes <= wal->segment_capacity) {
         return;
     }
-    while (WAL_HEADER_BYTES + bytes > wal->segment_bytes) {
+    while (WAL_HEADER_BYTES + bytes > wal->segment_capacity) {
         wal->segment_bytes *= 2; /* so that growing entries don't lead to a new size each */
+        wal->segment_capacity = wal_capacity(wal->segment_bytes);
     }
     assert(wal->segment_bytes <= WAL_SEGMENT_BYTES_MAX);
     for (size_t i = wal->current + 1; i < wal->n_segments; i++) {
@@ -79,18 +85,24 @@ static const char *refusal_text(enum env_status status)
 
 static void log_space(struct wal *wal, enum env_status status)
 {
-    char text[160];
+    char text[160], name[WAL_NAME_BYTES];
+    wal_name_format(name, wal->refused_generation);
     if (status == ENV_OK) {
-        snprintf(text, sizeof text, "wal: created %s at last", wal->create_name);
+        snprintf(text, sizeof text, "wal: created %s at last", name);
     } else {
-        snprintf(text, sizeof text, "wal: can't create %s: %s. Trying again; writes are refused meanwhile",
-                 wal->create_name, refusal_text(status));
+        snprintf(text, sizeof text, "wal: can't create %s: %s. Trying again; writes are refused meanwhile", name,
+                 refusal_text(status));
     }
     wal->env->ops->log(wal->env, 1, text);
 }
 
-static void retry_later(struct wal *wal, enum env_status status)
+void wal_segments_refused(struct wal *wal, const struct wal_segment *segment, enum env_status status)
 {
+    if (!wal_is_refusal(status)) {
+        wal_fail(wal, status);
+        return;
+    }
+    wal->refused_generation = segment->generation;
     if (!wal->no_space) {
         log_space(wal, status);
         wal->retry_us = WAL_RETRY_MIN_US;
@@ -134,18 +146,64 @@ static void create_done_cb(struct env_disk_req *req, enum env_status status)
     assert(segment->state == WAL_SEGMENT_CREATING);
     if (status != ENV_OK) {
         segment->state = WAL_SEGMENT_WANTED;
-        if (wal_is_refusal(status)) {
-            retry_later(wal, status);
-        } else {
-            wal_fail(wal, status);
-        }
+        wal_segments_refused(wal, segment, status);
         return;
     }
-    segment->state = WAL_SEGMENT_READY;
     segment->file = req->file;
+    segment->sums = wal_sums_new(segment->size);
+    wal_segment_ready(wal, segment);
+    wal_segments_has_space(wal);
+    wal_segments_changed(wal);
+}
+
+void wal_segment_ready(struct wal *wal, struct wal_segment *segment)
+{
+    const uint64_t capacity = wal_capacity(segment->size);
+
+    assert(segment == &wal->segments[wal->n_ready]);
+    segment->state = WAL_SEGMENT_READY;
+    segment->room_end = (wal->n_ready > 0 ? segment[-1].room_end : 0) +
+                        (capacity > WAL_SEGMENT_OVERHEAD ? capacity - WAL_SEGMENT_OVERHEAD : 0);
     wal->disk_bytes += segment->size;
     wal->n_ready++;
-    wal_segments_has_space(wal);
+}
+
+void wal_segment_close(struct wal *wal, struct wal_segment *segment)
+{
+    if (segment->file != NULL) {
+        wal->env->ops->close(wal->env, segment->file);
+        segment->file = NULL;
+    }
+}
+
+enum env_status wal_segment_open(struct wal *wal, struct wal_segment *segment)
+{
+    const struct env_ops *ops = wal->env->ops;
+    char name[WAL_NAME_BYTES];
+    struct env_file *file;
+    uint64_t size;
+
+    if (segment->file != NULL) {
+        return ENV_OK;
+    }
+    wal_name_format(name, segment->generation);
+    enum env_status status = ops->open(wal->env, name, &file, &size);
+    if (status == ENV_OK && (size != segment->size || segment->sums == NULL)) {
+        ops->close(wal->env, file);
+        status = ops->remove_sync(wal->env, name);
+        status = status == ENV_OK ? ENV_NOT_FOUND : status;
+    }
+    if (status == ENV_NOT_FOUND) {
+        free(segment->sums);
+        segment->sums = wal_sums_new(segment->size);
+        status = segment->sums != NULL ? ops->create(wal->env, name, segment->size, &file) : ENV_NO_MEMORY;
+    }
+    segment->file = status == ENV_OK ? file : NULL;
+    return status;
+}
+
+void wal_segments_changed(struct wal *wal)
+{
     wal_segments_prepare(wal);
     if (wal->flush_seq > wal->durable_seq) {
         wal_submit(wal);
@@ -154,17 +212,14 @@ static void create_done_cb(struct env_disk_req *req, enum env_status status)
 
 struct wal_segment *wal_segments_wanted(struct wal *wal)
 {
-    /* All segments before that of the oldest chunk are READY, and there are few behind it. */
-    size_t at = wal->n_segments;
-    while (at > 0 && wal->segments[at - 1].state != WAL_SEGMENT_READY) {
-        at--;
-    }
-    return at == wal->n_segments ? NULL : &wal->segments[at];
+    return wal->n_ready < wal->n_segments ? &wal->segments[wal->n_ready] : NULL;
 }
 
 void wal_segments_shift(struct wal *wal)
 {
     assert(wal->current > 0);
+    wal->disk_bytes -= wal->segments[0].size;
+    wal->n_ready--;
     wal->n_segments--;
     wal->current--;
     memmove(wal->segments, wal->segments + 1, wal->n_segments * sizeof *wal->segments);
@@ -181,7 +236,7 @@ void wal_segments_prepare(struct wal *wal)
         }
         wal_segments_push(wal, wal->segments[wal->n_segments - 1].generation + 1, wal->segment_bytes);
     }
-    if (wal_drop_step(wal) || wal->retrying) {
+    if (wal_spares_trim(wal) || wal_drop_step(wal) || wal->retrying) {
         return;
     }
     struct wal_segment *segment = wal_segments_wanted(wal);
@@ -207,7 +262,7 @@ void wal_segments_retry_cb(struct env_timer *timer)
 {
     struct wal *wal = timer->data;
     wal->retrying = false;
-    wal_segments_prepare(wal);
+    wal_segments_changed(wal);
 }
 
 static void open_old_close(struct wal *wal, size_t at)
@@ -287,6 +342,7 @@ void wal_segments_fini(struct wal *wal)
         if (wal->segments[i].file != NULL) {
             wal->env->ops->close(wal->env, wal->segments[i].file);
         }
+        free(wal->segments[i].sums);
     }
     free(wal->segments);
 }

@@ -14,13 +14,13 @@
  * repaired from the good one, whether a write was torn or the disk has lost the bytes. It is safe to use n+1 even if it
  * was never acknowledged: a vote that was never sent binds only this node.
  *
- * This order of writes leaves no other combination. If there is one, the disk has lost or changed data: the newest
- * state may be gone, and this node could vote twice in a term. So opening fails if one of these is true:
+ * This order of writes leaves no other combination. A slot that is older than that has lost a write, and is repaired
+ * like a bad one. But if the newest state may be gone, this node could vote twice in a term. So opening fails if one of
+ * these is true:
  *
  * - Both slots are bad.
- * - A is older than B, or more than one state ahead of B.
  * - Both have the same sequence number and different content.
- * - A is the newer one, but its term or its count of starts of the node is lower than B's.
+ * - The newer one has a lower term, or a lower count of starts.
  * - The slots belong to different nodes.
  *
  * (This file can't notice that a whole durable write is lost in both slots. So entries/log.c also compares the stored
@@ -39,9 +39,10 @@
 
 #include "consensus/little_endian.h"
 
-#define SLOTS_NAME "state"
 #define SLOTS_NAME_NEW "state.new"
-#define SLOTS_VERSION_MAX 1u
+#define SLOTS_VERSION_PLAIN 1u
+/* The same layout, in a directory that is being repaired. */
+#define SLOTS_VERSION_MAX 3u
 /* Of slots_mark_encode. No format of slots ever has this number. */
 #define SLOTS_VERSION_MARK 2u
 
@@ -58,14 +59,23 @@ enum {
     SLOT_TERM = 64,
     SLOT_VOTE = 72,
     SLOT_COPY = 80, /* 0 stands for 1: slots had no such field at first */
+    SLOT_FLAGS = 88,
+    SLOT_LOG_SALT = 92,
+    SLOT_LOG_SEQ = 96,
+    SLOT_LOG_LAST = 104,
+    SLOT_FLOOR = 120,
+    SLOT_PROMISE = 136,
+    SLOT_REPAIRS = 140,
+    SLOT_REPAIRED = 144,
     SLOT_CHECK = 504
 };
+enum { FLAG_CHECKED = 1, FLAG_CLOSED = 2, FLAG_SETS_ASIDE = 4 };
 static_assert(SLOT_CHECK + 8 == 512, "a slot is one sector");
 
 struct slots {
     struct env *env;
     struct env_file *file;
-    uint8_t *block; /* ENV_BLOCK bytes, aligned */
+    uint8_t *block; /* ENV_BLOCK bytes, aligned: the slot that was written last */
     uint64_t seq;
     bool failed; /* a write failed: what is on disk is unknown until the next open */
 };
@@ -75,15 +85,27 @@ enum slot_condition { SLOT_GOOD, SLOT_BAD, SLOT_NEWER };
 struct slot {
     enum slot_condition condition;
     uint32_t version;
-    uint64_t seq;
+    uint64_t seq, check;
     struct slots_state state;
 };
+
+static void put_position(uint8_t *at, struct log_position position)
+{
+    le_put64(at, position.term);
+    le_put64(at + 8, position.index);
+}
+
+static struct log_position get_position(const uint8_t *at)
+{
+    return (struct log_position){le_get64(at), le_get64(at + 8)};
+}
 
 static void slot_encode(uint8_t *block, uint64_t seq, const struct slots_state *state)
 {
     memset(block, 0, ENV_BLOCK);
     memcpy(block, slot_magic, sizeof slot_magic);
-    le_put64(block + SLOT_VERSION, SLOTS_VERSION_MAX);
+    le_put64(block + SLOT_VERSION,
+             state->sets_aside || state->floor.term != 0 ? SLOTS_VERSION_MAX : SLOTS_VERSION_PLAIN);
     le_put64(block + SLOT_SEQ, seq);
     memcpy(block + SLOT_CLUSTER, state->cluster, sizeof state->cluster);
     le_put64(block + SLOT_ID, state->id);
@@ -92,6 +114,15 @@ static void slot_encode(uint8_t *block, uint64_t seq, const struct slots_state *
     le_put64(block + SLOT_TERM, state->term);
     le_put64(block + SLOT_VOTE, state->vote);
     le_put64(block + SLOT_COPY, state->copy > 1 ? state->copy : 0);
+    le_put32(block + SLOT_FLAGS, (state->is_checked ? FLAG_CHECKED : 0u) | (state->is_closed ? FLAG_CLOSED : 0u) |
+                                     (state->sets_aside ? FLAG_SETS_ASIDE : 0u));
+    le_put32(block + SLOT_LOG_SALT, state->log.salt);
+    le_put64(block + SLOT_LOG_SEQ, state->log.seq);
+    put_position(block + SLOT_LOG_LAST, state->log.last);
+    put_position(block + SLOT_FLOOR, state->floor);
+    le_put32(block + SLOT_PROMISE, state->promise_ms);
+    le_put32(block + SLOT_REPAIRS, state->repairs);
+    le_put64(block + SLOT_REPAIRED, state->repaired_s);
     le_put64(block + SLOT_CHECK, XXH3_64bits(block, SLOT_CHECK));
 }
 
@@ -114,7 +145,7 @@ static void slot_decode(const uint8_t *block, struct slot *slot)
         return;
     }
     slot->version = (uint32_t)le_get64(block + SLOT_VERSION);
-    if (le_get64(block + SLOT_VERSION) > SLOTS_VERSION_MAX) {
+    if (le_get64(block + SLOT_VERSION) > SLOTS_VERSION_MAX || slot->version == SLOTS_VERSION_MARK) {
         slot->condition = SLOT_NEWER;
         return;
     }
@@ -127,6 +158,17 @@ static void slot_decode(const uint8_t *block, struct slot *slot)
     slot->state.vote = le_get64(block + SLOT_VOTE);
     const uint64_t copy = le_get64(block + SLOT_COPY);
     slot->state.copy = copy > 0 ? (uint32_t)copy : 1;
+    const uint32_t flags = le_get32(block + SLOT_FLAGS);
+    slot->state.is_checked = (flags & FLAG_CHECKED) != 0;
+    slot->state.is_closed = (flags & FLAG_CLOSED) != 0;
+    slot->state.sets_aside = (flags & FLAG_SETS_ASIDE) != 0;
+    slot->state.log = (struct wal_end){le_get32(block + SLOT_LOG_SALT), le_get64(block + SLOT_LOG_SEQ),
+                                       get_position(block + SLOT_LOG_LAST)};
+    slot->state.floor = get_position(block + SLOT_FLOOR);
+    slot->state.promise_ms = le_get32(block + SLOT_PROMISE);
+    slot->state.repairs = le_get32(block + SLOT_REPAIRS);
+    slot->state.repaired_s = le_get64(block + SLOT_REPAIRED);
+    slot->check = le_get64(block + SLOT_CHECK);
     slot->condition = slot->seq > 0 && slot->state.id > 0 ? SLOT_GOOD : SLOT_BAD;
 }
 
@@ -136,24 +178,18 @@ static bool state_same_node(const struct slots_state *a, const struct slots_stat
            a->incarnation == b->incarnation;
 }
 
-static bool state_equal(const struct slots_state *a, const struct slots_state *b)
-{
-    return state_same_node(a, b) && a->starts == b->starts && a->term == b->term && a->vote == b->vote;
-}
-
-/* NULL if the order of writes can have led to these two good slots, else what is wrong with them. */
+/* NULL if one of these two good slots can have followed the other, else what is wrong with them. */
 static const char *slots_contradiction(const struct slot *a, const struct slot *b)
 {
+    const struct slot *newer = a->seq > b->seq ? a : b, *older = newer == a ? b : a;
+
     if (!state_same_node(&a->state, &b->state)) {
         return "its two slots belong to different nodes";
     }
     if (a->seq == b->seq) {
-        return state_equal(&a->state, &b->state) ? NULL : "its two slots differ though they have the same number";
+        return a->check == b->check ? NULL : "its two slots differ though they have the same number";
     }
-    if (a->seq != b->seq + 1) {
-        return "one of its two slots lost a write";
-    }
-    if (a->state.term < b->state.term || a->state.starts < b->state.starts) {
+    if (newer->state.term < older->state.term || newer->state.starts < older->state.starts) {
         return "its newer slot holds an older state";
     }
     return NULL;
@@ -216,58 +252,67 @@ static enum env_status write_both(struct slots *slots, uint64_t seq, const struc
     return status;
 }
 
+/* The file appears under its name only when both slots are in it, so an empty or half-written one is never met. */
+enum slots_status slots_renew(struct slots *slots, const struct slots_state *state)
+{
+    struct env *env = slots->env;
+    struct env_file *file;
+
+    enum env_status status = env->ops->remove_sync(env, SLOTS_NAME_NEW);
+    if (status == ENV_OK || status == ENV_NOT_FOUND) {
+        status = env->ops->create(env, SLOTS_NAME_NEW, SLOTS_BYTES, &file);
+    }
+    if (status == ENV_OK) {
+        if (slots->file != NULL) {
+            env->ops->close(env, slots->file);
+        }
+        slots->file = file;
+        status = write_both(slots, ++slots->seq, state);
+        status = status == ENV_OK ? env->ops->rename_sync(env, SLOTS_NAME_NEW, SLOTS_NAME) : status;
+        slots->failed = status != ENV_OK;
+    }
+    return status == ENV_OK ? SLOTS_OK : status == ENV_NO_MEMORY ? SLOTS_NO_MEMORY : SLOTS_IO;
+}
+
 enum slots_status slots_create(struct env *env, const struct slots_state *state, struct slots **out)
 {
     assert(state->id != 0);
     assert(state->incarnation != 0);
     assert(state->copy != 0);
     struct slots *slots = slots_new(env);
-    if (slots == NULL) {
-        return SLOTS_NO_MEMORY;
-    }
-    /* The file appears under its name only when both slots are in it, so an empty or half-written one is never met. */
-    enum env_status status = env->ops->remove_sync(env, SLOTS_NAME_NEW);
-    if (status != ENV_OK && status != ENV_NOT_FOUND) {
-        goto err;
-    }
-    status = env->ops->create(env, SLOTS_NAME_NEW, 2 * ENV_BLOCK, &slots->file);
-    if (status != ENV_OK) {
-        slots->file = NULL;
-        goto err;
-    }
-    slots->seq = 1;
-    status = write_both(slots, slots->seq, state);
-    if (status == ENV_OK) {
-        status = env->ops->rename_sync(env, SLOTS_NAME_NEW, SLOTS_NAME);
-    }
-    if (status != ENV_OK) {
-        goto err;
+    const enum slots_status status = slots != NULL ? slots_renew(slots, state) : SLOTS_NO_MEMORY;
+    if (status != SLOTS_OK) {
+        slots_close(slots);
+        return status;
     }
     *out = slots;
     return SLOTS_OK;
-err:
-    slots_close(slots);
-    return status == ENV_NO_MEMORY ? SLOTS_NO_MEMORY : SLOTS_IO;
 }
 
+uint64_t slots_seq(const struct slots *slots)
+{
+    return slots->seq;
+}
+
+bool slots_match(const struct slots *slots, const uint8_t *bytes)
+{
+    return memcmp(bytes, slots->block, SLOT_CHECK + 8) == 0 && memcmp(bytes + ENV_BLOCK, bytes, SLOT_CHECK + 8) == 0;
+}
+
+/* A slot that the disk can't read counts as bad, if it can read the other one and that is good. */
 static enum slots_status read_slots(struct slots *slots, struct slot pair[2])
 {
+    bool has_failed = false;
+
     for (unsigned i = 0; i < 2; i++) {
-        enum env_status status =
-            slots->env->ops->read_sync(slots->env, slots->file, (uint64_t)i * ENV_BLOCK, slots->block, ENV_BLOCK);
-        if (status != ENV_OK) {
-            return SLOTS_IO;
+        if (slots->env->ops->read_sync(slots->env, slots->file, (uint64_t)i * ENV_BLOCK, slots->block, ENV_BLOCK) !=
+            ENV_OK) {
+            has_failed = true;
+            memset(slots->block, 0, ENV_BLOCK);
         }
         slot_decode(slots->block, &pair[i]);
     }
-    return SLOTS_OK;
-}
-
-/* Bring the other slot up to the one that is taken. */
-static enum slots_status repair(struct slots *slots, const struct slot *from, unsigned to)
-{
-    slot_encode(slots->block, from->seq, &from->state);
-    return write_slot(slots, to) == ENV_OK ? SLOTS_OK : SLOTS_IO;
+    return has_failed && pair[0].condition == SLOT_BAD && pair[1].condition == SLOT_BAD ? SLOTS_IO : SLOTS_OK;
 }
 
 static const char *slots_judge(const struct slot pair[2])
@@ -285,14 +330,16 @@ static enum slots_status settle(struct slots *slots, const struct slot pair[2], 
 {
     const struct slot *other = &pair[1 - take];
     slots->seq = pair[take].seq;
+    slot_encode(slots->block, slots->seq, &pair[take].state);
     if (other->condition == SLOT_GOOD && other->seq == pair[take].seq) {
         return SLOTS_OK;
     }
+    const bool was_interrupted = other->condition == SLOT_GOOD && take == 0 && other->seq + 1 == slots->seq;
     char text[120];
     snprintf(text, sizeof text, "slots: %s slot %c of %s from the other one",
-             other->condition == SLOT_GOOD ? "completing" : "repairing damaged", 'A' + (int)(1 - take), SLOTS_NAME);
-    slots->env->ops->log(slots->env, other->condition == SLOT_GOOD ? 2 : 1, text);
-    return repair(slots, &pair[take], 1 - take);
+             was_interrupted ? "completing" : "repairing damaged", 'A' + (int)(1 - take), SLOTS_NAME);
+    slots->env->ops->log(slots->env, was_interrupted ? 2 : 1, text);
+    return write_slot(slots, 1 - take) == ENV_OK ? SLOTS_OK : SLOTS_IO;
 }
 
 enum slots_status slots_open(struct env *env, struct slots **out, struct slots_state *state, const char **error)
@@ -334,7 +381,8 @@ enum slots_status slots_open(struct env *env, struct slots **out, struct slots_s
         status = SLOTS_CORRUPT;
         goto err;
     }
-    unsigned take = pair[0].condition == SLOT_GOOD ? 0 : 1;
+    const unsigned take =
+        pair[0].condition != SLOT_GOOD || (pair[1].condition == SLOT_GOOD && pair[1].seq > pair[0].seq);
     status = settle(slots, pair, take);
     if (status != SLOTS_OK) {
         goto err;

@@ -5,6 +5,7 @@
 #define LOCKSTEP_CONSENSUS_WAL_SLOTS_H
 
 #include "consensus/env.h"
+#include "consensus/wal/position.h"
 
 struct slots_state {
     uint8_t cluster[16]; /* uuid of the group */
@@ -15,6 +16,16 @@ struct slots_state {
     uint64_t starts; /* number of starts of this directory */
     uint64_t term;
     uint64_t vote; /* 0: none */
+    /* Versions before 0.6.0 write zeros for all that follows. */
+    struct wal_end log; /* as of the last start or clean stop */
+    bool is_checked;    /* wal_config.is_checked, and the log has checkpoints (damage/checkpoint.h) */
+    bool is_closed;     /* the node has stopped cleanly: it has acknowledged nothing after `log` */
+    /* While either of these two is set, those versions refuse the file. */
+    bool sets_aside;           /* the files of a damaged log are being renamed (damage/salvage.h) */
+    struct log_position floor; /* the vote floor (consensus/repair/floor.h); zero: none */
+    uint32_t promise_ms;       /* the election timeout of the newest configuration that was logged */
+    uint32_t repairs;          /* in a row, each soon after the one before ... */
+    uint64_t repaired_s;       /* ... and the last one then, in Unix time */
 };
 
 struct slots;
@@ -22,8 +33,8 @@ struct slots;
 enum slots_status {
     SLOTS_OK = 0,
     SLOTS_EMPTY, /* there is no file `state`: the directory is new, and nothing was opened */
-    /* Both slots are bad, or the order of writes can't explain them. The newest state may be lost, and with an older
-     * one this node could vote twice. (One bad slot next to a good one is repaired: slots.c.) */
+    /* Both slots are bad, or they contradict each other. The newest state may be lost, and with an older one this node
+     * could vote twice. (One bad or outdated slot next to a good one is repaired: slots.c.) */
     SLOTS_CORRUPT,
     SLOTS_VERSION,
     SLOTS_IO,
@@ -39,6 +50,15 @@ enum slots_status slots_open(struct env *env, struct slots **slots, struct slots
 /* Durably replace the state, in both slots, before returning. */
 enum slots_status slots_write(struct slots *slots, const struct slots_state *state) __attribute__((warn_unused_result));
 void slots_close(struct slots *slots);
+
+#define SLOTS_NAME "state"
+#define SLOTS_BYTES (2 * ENV_BLOCK)
+/* Grows with each write. */
+uint64_t slots_seq(const struct slots *slots);
+/* Are these SLOTS_BYTES, read from the file, what was written last? */
+bool slots_match(const struct slots *slots, const uint8_t *bytes);
+/* Replace the file, which is damaged or gone, by a new one with `state`. */
+enum slots_status slots_renew(struct slots *slots, const struct slots_state *state) __attribute__((warn_unused_result));
 
 /* The bytes of a file `state` that holds nothing, and that slots_open refuses with SLOTS_VERSION in every version. It
  * marks a directory that has a folder for each group (consensus/env/data_dir.h). */

@@ -138,7 +138,19 @@ static bool may_overlap(struct wal *wal, const struct wal_chunk *chunk)
     return now_us >= due_us;
 }
 
-static void start_write(struct wal *wal, struct wal_chunk *chunk, struct env_file *file, uint64_t now_us)
+/* Only the sectors with new records are hashed: the others are unchanged, or zeros. */
+static void sum_sectors(struct wal_segment *segment, const struct wal_chunk *chunk, size_t len)
+{
+    const size_t first = chunk->repeated / WAL_SECTOR, end = (chunk->used + WAL_SECTOR - 1) / WAL_SECTOR;
+
+    if (segment->sums != NULL) {
+        uint32_t *sums = segment->sums + chunk->offset / WAL_SECTOR;
+        wal_sectors_sum(sums + first, chunk->buf + first * WAL_SECTOR, (end - first) * WAL_SECTOR);
+        memset(sums + end, 0, (len / WAL_SECTOR - end) * sizeof *sums);
+    }
+}
+
+static void start_write(struct wal *wal, struct wal_chunk *chunk, struct wal_segment *segment, uint64_t now_us)
 {
     const struct wal_chunk *previous = wal->submitted;
     const size_t len = (chunk->used + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
@@ -146,10 +158,11 @@ static void start_write(struct wal *wal, struct wal_chunk *chunk, struct env_fil
     assert(chunk != wal->open);
     assert(wal->n_submitted < ENV_WRITE_LANES);
     memset(chunk->buf + chunk->used, 0, len - chunk->used);
+    sum_sectors(segment, chunk, len);
     chunk->req = (struct env_disk_req){
         .op = ENV_DISK_WRITE,
         .lane = previous == NULL ? 0 : (previous->req.lane + 1) % ENV_WRITE_LANES,
-        .file = file,
+        .file = segment->file,
         .offset = chunk->offset,
         .buf = chunk->buf,
         .len = len,
@@ -182,6 +195,14 @@ void wal_submit(struct wal *wal)
         wal_segments_prepare(wal); /* its creation submits the chunk */
         return;
     }
+    if (segment->file == NULL) {
+        const enum env_status status = wal_segment_open(wal, segment);
+        if (status != ENV_OK) {
+            wal_segments_refused(wal, segment, status);
+            return;
+        }
+        wal_segments_has_space(wal);
+    }
     const uint64_t now_us = wal->env->ops->now_us(wal->env);
     if (chunk == wal->open) {
         if (!chunk->begins_segment && overlap_is_on(wal, chunk, now_us)) {
@@ -193,7 +214,7 @@ void wal_submit(struct wal *wal)
         wal_segments_retire(wal, wal->writing_generation, chunk->generation);
         wal->writing_generation = chunk->generation;
     }
-    start_write(wal, chunk, segment->file, now_us);
+    start_write(wal, chunk, segment, now_us);
 }
 
 void wal_submit_due_cb(struct env_timer *timer)

@@ -38,17 +38,21 @@ static void config_complete(struct wal *wal, const struct wal_config *config)
     if (wal->config.entry_bytes == 0) {
         wal->config.entry_bytes = WAL_ENTRY_BYTES_DEFAULT;
     }
-    if (wal->config.recycle_max == 0) {
-        wal->config.recycle_max = WAL_RECYCLE_DEFAULT;
+    if (wal->config.recycle_min == 0) {
+        wal->config.recycle_min = WAL_RECYCLE_DEFAULT;
     }
     if (wal->config.segment_bytes > WAL_SEGMENT_BYTES_MAX) {
         wal->config.segment_bytes = WAL_SEGMENT_BYTES_MAX;
     }
     assert(wal->config.entry_bytes <= WAL_INDEX_LEN_MAX);
     /* An entry does not span segments: it must fit an empty one. */
-    uint64_t least = WAL_HEADER_BYTES + wal_record_size(wal->config.entry_bytes) + WAL_MARK_BYTES;
-    least = wal->config.segment_bytes > least ? wal->config.segment_bytes : least;
-    wal->segment_bytes = (least + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
+    const uint64_t least = WAL_HEADER_BYTES + wal_record_size(wal->config.entry_bytes) + WAL_MARK_BYTES;
+    const uint64_t bytes = wal->config.segment_bytes > least ? wal->config.segment_bytes : least;
+    wal->segment_bytes = (bytes + ENV_BLOCK - 1) / ENV_BLOCK * ENV_BLOCK;
+    while (wal_capacity(wal->segment_bytes) < least) {
+        wal->segment_bytes += ENV_BLOCK;
+    }
+    wal->segment_capacity = wal_capacity(wal->segment_bytes);
 }
 
 static enum wal_status timers_init(struct wal *wal)
@@ -119,7 +123,7 @@ enum wal_status wal_open(struct env *env, const struct wal_config *config, struc
     }
     /* The random number in this record makes the chain of checksums differ from all earlier ones. So old bytes that a
      * torn write left further on can never continue what is written from now on. */
-    if (!wal_write_mark(wal, true)) {
+    if (!wal_write_mark(wal)) {
         status = WAL_NO_MEMORY;
         goto err;
     }
@@ -159,7 +163,7 @@ static void close_clean(struct wal *wal)
     if (wal->failed || wal_is_writing(wal) || wal->pending_bytes > 0) {
         return;
     }
-    if (!wal->last_is_mark && !wal_write_mark(wal, false)) {
+    if (!wal->last_is_mark && !wal_write_seal(wal)) {
         return;
     }
     struct wal_chunk *chunk = wal->head;
@@ -167,7 +171,7 @@ static void close_clean(struct wal *wal)
         return;
     }
     struct wal_segment *segment = wal_segment_of(wal, chunk->generation);
-    if (segment->state != WAL_SEGMENT_READY) {
+    if (segment->state != WAL_SEGMENT_READY || wal_segment_open(wal, segment) != ENV_OK) {
         return;
     }
     wal_write_close_chunk(wal);
@@ -218,6 +222,16 @@ uint64_t wal_last(const struct wal *wal)
 uint64_t wal_durable(const struct wal *wal)
 {
     return wal->durable;
+}
+
+struct wal_end wal_end(const struct wal *wal)
+{
+    return (struct wal_end){wal->salt, wal->durable_seq, {wal_term_of(wal, wal->durable), wal->durable}};
+}
+
+uint64_t wal_term_first(const struct wal *wal, uint64_t index)
+{
+    return wal_index_term_first(&wal->index, index);
 }
 
 static bool holds(const struct wal *wal, uint64_t index)
@@ -349,27 +363,24 @@ uint64_t wal_pending_bytes(const struct wal *wal)
 
 uint64_t wal_room(struct wal *wal)
 {
-    const uint64_t overhead = WAL_HEADER_BYTES + WAL_MARK_BYTES;
+    const struct wal_segment *current = &wal->segments[wal->current];
     uint64_t room = 0;
     uint64_t owed = 0; /* segments in use that have no file yet */
     if (wal->failed) {
         return 0;
     }
-    for (size_t i = wal->current; i < wal->n_segments; i++) {
-        const struct wal_segment *segment = &wal->segments[i];
-        if (segment->state == WAL_SEGMENT_READY && segment->used + overhead < segment->size) {
-            room += segment->size - segment->used - overhead;
-        }
-    }
-    for (size_t i = wal->current + 1; i > 0 && wal->segments[i - 1].state != WAL_SEGMENT_READY; i--) {
-        owed++;
+    if (wal->current < wal->n_ready) {
+        const uint64_t capacity = wal_capacity(current->size), taken = current->used + WAL_SEGMENT_OVERHEAD;
+        room = wal->segments[wal->n_ready - 1].room_end - current->room_end + (taken < capacity ? capacity - taken : 0);
+    } else {
+        owed = wal->current + 1 - wal->n_ready;
     }
     if (wal->no_space) {
         return room;
     }
     uint64_t creatable = wal->env->ops->free_bytes(wal->env) / wal->segment_bytes;
     if (creatable > owed) {
-        room += (creatable - owed) * (wal->segment_bytes - overhead);
+        room += (creatable - owed) * (wal->segment_capacity - WAL_SEGMENT_OVERHEAD);
     }
     return room;
 }

@@ -8,6 +8,7 @@
 #define LOCKSTEP_CONSENSUS_WAL_WAL_H
 
 #include "consensus/env.h"
+#include "consensus/wal/position.h"
 
 struct wal;
 
@@ -25,6 +26,8 @@ enum wal_status {
     WAL_BUSY /* a read is already in flight on this wal_read */
 };
 
+enum wal_status wal_status_of(enum env_status status);
+
 struct wal_entry {
     uint64_t index;
     uint64_t term;
@@ -38,9 +41,9 @@ struct wal_config {
     /* Segments have room for an entry of this size from the start, default 8 MiB. When a larger entry comes, of
      * less than 256 MiB, new segments are larger from then on, until the next wal_open. */
     uint32_t entry_bytes;
-    /* How many old segments wal_drop_prefix may keep for reuse, besides the one that is always prepared; default 8.
-     * They count in wal_room. */
-    uint32_t recycle_max;
+    /* wal_drop_prefix keeps as many old segments for reuse as the log has lately filled between two such calls, but at
+     * least this many, besides the one that is always prepared; default 8. They count in wal_room. */
+    uint32_t recycle_min;
     /* The part of wal_room that the caller keeps free. With less than twice as much room, writes are not padded. */
     uint64_t reserve_bytes;
     /* Index and term of the newest good snapshot, 0: there is none. A log that begins behind start_index + 1 is
@@ -51,6 +54,13 @@ struct wal_config {
     uint64_t start_term;
     /* The directory was just restored from a backup: there may be a snapshot and no segment. */
     bool restored;
+    /* What is known from outside the log. A log that ends before `durable`, or whose last entry does not reach
+     * `reaches`, is refused (WAL_CORRUPT). */
+    struct wal_end durable;
+    struct log_position reaches;
+    /* No older version has written to the log since it was last opened. So its unused sectors can be recognized, and a
+     * damaged last write be told from a torn one (sectors.h). */
+    bool is_checked;
     /* A write has completed: every record up to and including (index, term) is durable, *and the log still holds that
      * entry*. If entries were replaced while they were written, they are not reported. No index is reported twice,
      * unless it was replaced in between. */
@@ -76,6 +86,10 @@ uint64_t wal_first(const struct wal *wal);
 uint64_t wal_last(const struct wal *wal);
 /* Highest index that is held, and known to be durable. */
 uint64_t wal_durable(const struct wal *wal);
+/* How far the log is durable. */
+struct wal_end wal_end(const struct wal *wal);
+/* The first held entry of the same term as this held one. */
+uint64_t wal_term_first(const struct wal *wal, uint64_t index);
 /* Term and type of an entry. The term is 0 if the entry is not held. The term of the entry before wal_first() is known
  * after wal_drop_prefix and wal_reset, and after wal_open if the log begins with a reset or right behind start_index;
  * otherwise it is 0. */
@@ -113,15 +127,21 @@ bool wal_is_writing(const struct wal *wal);
 uint64_t wal_pending_bytes(const struct wal *wal);
 /* Bytes that can be appended before the disk is full, including prepared segments. The caller keeps a reserve. */
 uint64_t wal_room(struct wal *wal);
+/* Keep spare segments only while this much disk space is free beside them, and at least as much as they take. Removes
+ * spares if there is less. Call it regularly. */
+void wal_leave_free(struct wal *wal, uint64_t bytes);
+/* Bytes of the spare segments that wal_leave_free may remove. */
+uint64_t wal_spare_bytes(const struct wal *wal);
 
 /* Read durable entries [first, last] from disk: at most `bytes_max` of data, but at least one entry, and at most
  * `entries_max`. One read per struct at a time. */
 struct wal_read {
     /* public */
     void *data;
+    uint64_t first; /* set by wal_read_start */
     /* On WAL_OK entries[0..n) are valid until the next wal_read_start or wal_read_fini of this struct. There may be
      * fewer than asked for, since a read covers one segment: ask again. Entries that were replaced meanwhile, or are
-     * not durable, are left out, so n may be 0. WAL_CORRUPT: durable bytes are damaged. */
+     * not durable, are left out, so n may be 0. WAL_CORRUPT: the first entry is damaged, or its file is gone. */
     void (*cb)(struct wal_read *read, enum wal_status status, const struct wal_entry *entries, unsigned n);
     /* private */
     void *impl;
@@ -133,6 +153,32 @@ void wal_read_fini(struct wal *wal, struct wal_read *read);
 /* Read one entry, synchronously, for the start. Gives malloc'd *data. */
 enum wal_status wal_read_sync(struct wal *wal, uint64_t index, void **data, size_t *len)
     __attribute__((warn_unused_result));
+
+/* Whole blocks of a segment. All zero: the place before the first ones. */
+struct wal_span {
+    /* public */
+    char name[16]; /* of the file */
+    uint32_t generation;
+    uint64_t offset;
+    size_t len;
+    /* private */
+    uint64_t used;
+    uint32_t last_generation;
+};
+/* Move `span` to the next written blocks, at most `bytes_max`, of the segments that were in use at the first call.
+ * False: there are none. Otherwise their segment is neither reused nor removed until wal_check_end. One span at a time.
+ */
+bool wal_check_begin(struct wal *wal, struct wal_span *span, size_t bytes_max);
+/* `bytes` were read from the span. Are they what was written there? */
+bool wal_check_compare(const struct wal *wal, const struct wal_span *span, const uint8_t *bytes);
+/* The caller has closed the file. */
+void wal_check_end(struct wal *wal);
+/* The segment of a held entry. */
+uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
+/* This segment is damaged: it gets no more records, and is not reused. False: that was known. */
+bool wal_condemn(struct wal *wal, uint32_t generation);
+/* Is there such a segment? Then all of them go after wal_drop_prefix(*index). */
+bool wal_is_condemned(const struct wal *wal, uint64_t *index);
 
 /* Counters for INFO. Times in microseconds. */
 struct wal_stats {

@@ -29,7 +29,7 @@ static bool fits_segment(uint64_t size, uint64_t used, size_t record)
 
 /* Where the next record would go: the same steps are walked once to reserve memory and once to write. */
 struct cursor {
-    uint64_t segment_size;
+    uint64_t segment_size; /* its capacity */
     uint64_t segment_used;
     bool in_chunk;
     size_t chunk_used;
@@ -40,7 +40,7 @@ struct cursor {
 static struct cursor cursor_now(const struct wal *wal)
 {
     const struct wal_segment *segment = &wal->segments[wal->current];
-    struct cursor cursor = {.segment_size = segment->size, .segment_used = segment->used};
+    struct cursor cursor = {.segment_size = wal_capacity(segment->size), .segment_used = segment->used};
     if (wal->open != NULL) {
         cursor.in_chunk = true;
         cursor.chunk_used = wal->open->used;
@@ -102,7 +102,7 @@ static bool reserve_record(struct wal *wal, struct cursor *cursor, size_t record
     while (cursor_rolls(cursor, record, behind)) {
         ++*rolls;
         size_t next = wal->current + *rolls;
-        cursor->segment_size = next < wal->n_segments ? wal->segments[next].size : wal->segment_bytes;
+        cursor->segment_size = wal_capacity(next < wal->n_segments ? wal->segments[next].size : wal->segment_bytes);
         cursor->segment_used = 0;
         cursor->in_chunk = false;
         if (cursor_rolls(cursor, record, behind) && !reserve_place(wal, cursor, WAL_MARK_BYTES)) {
@@ -144,6 +144,7 @@ static void chunk_start(struct wal *wal, struct wal_segment *segment)
     chunk->generation = segment->generation;
     chunk->offset = segment->used / ENV_BLOCK * ENV_BLOCK;
     chunk->used = prefix;
+    chunk->repeated = segment->used == 0 ? 0 : prefix;
     chunk->has_record = false;
     chunk->begins_segment = segment->used == 0;
     chunk->last_seq = wal->seq;
@@ -253,18 +254,17 @@ static void put_mark(struct wal *wal)
 }
 
 /* Padding is a long mark. Its payload is random: if it were zeros, the zeros that end a later write could complete a
- * torn padding record, and so link the writes after it to the log again. */
-void wal_write_pad(struct wal *wal)
+ * torn padding record, and so link the writes after it to the log again. `behind` more bytes have to fit the chunk. */
+static void pad(struct wal *wal, size_t behind)
 {
     uint64_t payload[(ENV_BLOCK + WAL_NONCE_BYTES) / sizeof(uint64_t)];
     const struct cursor cursor = cursor_now(wal);
-    const size_t rest = ENV_BLOCK - cursor.chunk_used % ENV_BLOCK;
+    const size_t rest = ENV_BLOCK - cursor.segment_used % ENV_BLOCK;
     const size_t size = rest < WAL_MARK_BYTES ? rest + ENV_BLOCK : rest;
     const uint64_t reserve = PLANT(PLANT_PADDING_IN_RESERVE) ? 0 : 2 * wal->config.reserve_bytes;
 
-    assert(cursor.in_chunk);
-    if (rest == ENV_BLOCK || cursor_rolls(&cursor, size, WAL_MARK_BYTES) || cursor_needs_chunk(&cursor, size) ||
-        wal_room(wal) < reserve + size) {
+    if (rest == ENV_BLOCK || cursor_rolls(&cursor, size, WAL_MARK_BYTES) ||
+        (cursor.in_chunk && cursor_needs_chunk(&cursor, size + behind)) || wal_room(wal) < reserve + size) {
         return;
     }
     const struct wal_entry entry = {.data = payload, .len = size - WAL_RECORD_BYTES};
@@ -282,17 +282,28 @@ void wal_write_pad(struct wal *wal)
     assert(wal->open->used % ENV_BLOCK == 0);
 }
 
+void wal_write_pad(struct wal *wal)
+{
+    assert(wal->open != NULL);
+    pad(wal, 0);
+}
+
+static void next_segment(struct wal *wal)
+{
+    wal_write_close_chunk(wal);
+    if (++wal->current == wal->n_segments) {
+        wal_segments_push(wal, wal->segments[wal->current - 1].generation + 1, wal->segment_bytes);
+    }
+    assert(wal->segments[wal->current].used == 0);
+}
+
 /* Go on in the next segment that has room for a record of `size` bytes, and for `behind` more. The steps are those of
  * reserve_record. */
 static void roll(struct wal *wal, size_t size, size_t behind)
 {
     struct cursor cursor = cursor_now(wal);
     while (cursor_rolls(&cursor, size, behind)) {
-        wal_write_close_chunk(wal);
-        if (++wal->current == wal->n_segments) {
-            wal_segments_push(wal, wal->segments[wal->current - 1].generation + 1, wal->segment_bytes);
-        }
-        assert(wal->segments[wal->current].used == 0);
+        next_segment(wal);
         cursor = cursor_now(wal);
         if (cursor_rolls(&cursor, size, behind)) {
             put_mark(wal);
@@ -306,13 +317,10 @@ void wal_write_put(struct wal *wal, uint8_t type, const struct wal_entry *entry,
     put(wal, type, entry, place);
 }
 
-bool wal_write_mark(struct wal *wal, bool may_roll)
+bool wal_write_mark(struct wal *wal)
 {
     struct cursor cursor = cursor_now(wal);
     size_t rolls = 0;
-    if (!may_roll && cursor_rolls(&cursor, WAL_MARK_BYTES, 0)) {
-        return false;
-    }
     if (!reserve_record(wal, &cursor, WAL_MARK_BYTES, 0, &rolls) ||
         !wal_segments_reserve(wal, rolls + WAL_SPARE_SEGMENTS)) {
         wal_chunk_unreserve(wal);
@@ -320,6 +328,29 @@ bool wal_write_mark(struct wal *wal, bool may_roll)
     }
     roll(wal, WAL_MARK_BYTES, 0);
     put_mark(wal);
+    return true;
+}
+
+bool wal_write_roll(struct wal *wal)
+{
+    if (!wal_chunk_reserve(wal, ENV_BLOCK) || !wal_segments_reserve(wal, 1 + WAL_SPARE_SEGMENTS)) {
+        wal_chunk_unreserve(wal);
+        return false;
+    }
+    next_segment(wal);
+    put_mark(wal);
+    return true;
+}
+
+bool wal_write_seal(struct wal *wal)
+{
+    struct cursor cursor = cursor_now(wal);
+    if (cursor_rolls(&cursor, WAL_MARK_BYTES, 0) || !reserve_place(wal, &cursor, WAL_MARK_BYTES)) {
+        return false;
+    }
+    pad(wal, WAL_MARK_BYTES);
+    put_mark(wal);
+    assert(wal->reserved == NULL);
     return true;
 }
 
@@ -385,7 +416,7 @@ void wal_write_idle_cb(struct env_timer *timer)
     if (wal->pending_bytes > 0) {
         return; /* waits for the caller's flush or for a segment */
     }
-    if (wal->last_is_mark || wal_write_mark(wal, false)) {
+    if (wal->last_is_mark || wal_write_seal(wal)) {
         wal->flush_seq = wal->seq;
         wal_submit(wal);
     }

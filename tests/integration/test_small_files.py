@@ -20,7 +20,7 @@ EXIT_DAMAGED = 70
 MIRRORED = r"groups|users|password|repositories|renewal|spare|spare-id|group-\d+/(nodes|joined|uuid|history|lost)"
 REWRITTEN = r"state|lock"
 DISPENSABLE = r"group-\d+/(failures|feed-[0-9a-f]{16})"
-OF_CONSENSUS = r"group-\d+/(state|checkpoint|wal-.*|snapshot-.*)"
+OF_CONSENSUS = r"group-\d+/(state|checkpoint-[ab]|wal-.*|snapshot-.*)"
 
 
 def flip(path):

@@ -226,7 +226,7 @@ static enum env_status name_bulk(struct sim_disk *disk, struct env_disk_req *req
     } else if (sim_disk_fails(disk, disk->read_error_ppm)) {
         return ENV_IO;
     }
-    if (file->stable == NULL) {
+    if (file->stable == NULL && !req->is_uncached) {
         sim_file_sync(file);
     }
     if (dying) {
@@ -288,8 +288,8 @@ static void op_fire_cb(struct sim_task *task)
     struct env_disk_req *req = op->req;
     enum env_status status;
 
-    op->is_held = req->op == ENV_DISK_WRITE && req->file->file->stable == NULL && disk->holds_write != NULL &&
-                  disk->holds_write(disk->holds_ctx, req);
+    op->is_held = req->op == ENV_DISK_WRITE && !req->is_background && req->file->file->stable == NULL &&
+                  disk->holds_write != NULL && disk->holds_write(disk->holds_ctx, req);
     if (op->is_held || (req->op == ENV_DISK_WORK && disk->holds_work != NULL && *disk->holds_work)) {
         op_start(disk, op);
         return;

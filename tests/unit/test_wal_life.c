@@ -165,7 +165,7 @@ START_TEST(a_random_life_with_drops_and_resets_never_loses_what_was_reported)
     for (uint64_t seed = 1; seed <= 12; seed++) {
         memset(&m, 0, sizeof m);
         fix_init(&m.fix);
-        m.fix.recycle_max = 1 + (uint32_t)(seed % 4);
+        m.fix.recycle_min = 1 + (uint32_t)(seed % 4);
         m.x = seed;
         m.term = 1;
         fix_open(&m.fix);

@@ -95,7 +95,7 @@ START_TEST(a_crash_at_every_step_of_dropping_loses_nothing)
                 struct fix fix;
                 fix_init(&fix);
                 mem_env_copy_files(fix.mem, image);
-                fix.recycle_max = recycle;
+                fix.recycle_min = recycle;
                 snapshot_at(&fix, 190, 1);
                 fix_open(&fix);
                 wal_drop_prefix(fix.wal, 190);
@@ -136,7 +136,7 @@ static uint64_t fill_to_recycled(struct fix *fix, const struct mem_env *image)
 {
     fix_init(fix);
     mem_env_copy_files(fix->mem, image);
-    fix->recycle_max = 4;
+    fix->recycle_min = 4;
     snapshot_at(fix, LOG_LAST, 1);
     fix_open(fix);
     wal_drop_prefix(fix->wal, LOG_LAST);
@@ -268,7 +268,7 @@ START_TEST(the_directory_stays_within_its_bound)
 {
     struct fix fix;
     fix_init(&fix);
-    fix.recycle_max = 3;
+    fix.recycle_min = 3;
     fix_open(&fix);
     uint64_t last = 0;
     for (int round = 0; round < 80; round++) {
@@ -303,7 +303,7 @@ START_TEST(too_many_spares_are_removed_at_the_start)
     mem_env_run(fix.mem);
     fix_crash(&fix, NULL, NULL);
     unsigned before = wal_files(fix.mem);
-    fix.recycle_max = 1;
+    fix.recycle_min = 1;
     fix_open(&fix);
     ck_assert_uint_lt(wal_files(fix.mem), before);
     mem_env_free(image);
@@ -686,7 +686,7 @@ START_TEST(closing_while_a_segment_goes_leaks_nothing)
         struct fix fix;
         fix_init(&fix);
         mem_env_copy_files(fix.mem, image);
-        fix.recycle_max = 2;
+        fix.recycle_min = 2;
         snapshot_at(&fix, LOG_LAST, 1);
         fix_open(&fix);
         wal_drop_prefix(fix.wal, LOG_LAST);

@@ -19,7 +19,7 @@ struct fix {
     const char *error;
     uint64_t segment_bytes;
     uint32_t entry_bytes;
-    uint32_t recycle_max;
+    uint32_t recycle_min;
     uint64_t start_index;
     uint64_t start_term;
     bool restored;
@@ -61,7 +61,7 @@ static inline enum wal_status fix_try_open(struct fix *fix)
     struct wal_config config = {
         .segment_bytes = fix->segment_bytes,
         .entry_bytes = fix->entry_bytes,
-        .recycle_max = fix->recycle_max,
+        .recycle_min = fix->recycle_max,
         .start_index = fix->start_index,
         .start_term = fix->start_term,
         .restored = fix->restored,

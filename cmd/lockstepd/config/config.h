@@ -120,6 +120,7 @@ struct config {
     bool compress_strings;
     uint32_t cross_script_ms_max;
     uint64_t feed_bytes; /* of the files on this node; 0: none */
+    uint64_t scrub_rate;
     uint32_t snapshot_age_s;
     uint32_t batch_bytes_max; /* target size of one log entry */
     uint32_t entry_bytes_max; /* largest command or transaction */

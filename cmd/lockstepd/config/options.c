@@ -185,6 +185,9 @@ static const struct config_option options[] = {
     {"snapshot-transfer-rate", CONFIG_SIZE64, FIELD(snapshot_transfer_rate), 0, TIB, "64mb", CONFIG_NODE,
      "Snapshot data sent per second, to all nodes together. A lower rate slows clients down less and takes longer. 0: "
      "no limit."},
+    {"scrub-rate", CONFIG_SIZE64, FIELD(scrub_rate), 0, TIB, "8mb", CONFIG_NODE,
+     "Bytes per second at which each group reads its log and snapshots back from the disk, to find and repair damage "
+     "early. After a pass it pauses ten times as long. 0: it doesn't."},
     {"log-keep", CONFIG_SIZE64, FIELD(log_keep_bytes), 0, 1024 * TIB, "64mb", CONFIG_NODE,
      "How much of the log before the last snapshot stays on disk. A node that was away for a short time catches up "
      "from it."},

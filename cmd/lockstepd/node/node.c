@@ -332,7 +332,8 @@ static struct group_settings settings_of(const struct config *c)
                       .age_s = c->snapshot_age_s,
                       .rate = c->snapshot_rate,
                       .ship_rate = c->snapshot_transfer_rate,
-                      .keep_bytes = c->log_keep_bytes},
+                      .keep_bytes = c->log_keep_bytes,
+                      .scrub_rate = c->scrub_rate},
     };
 }
 

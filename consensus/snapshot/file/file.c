@@ -8,8 +8,8 @@
 #include "consensus/snapshot/file/internal.h"
 
 const char snapshot_advice[] =
-    "Keep the file for analysis. The node starts from an older snapshot if its log still reaches back to that; "
-    "otherwise let it join under a fresh id, and it gets everything from its peers.";
+    "Keep the file for analysis. A node replaces it by itself: from memory, from an older snapshot and its log, or "
+    "from its peers.";
 
 enum snapshot_status snapshot_status_of(enum env_status status)
 {
@@ -96,6 +96,7 @@ static void submit(struct snapshot_file *file, enum env_disk_op op, uint64_t off
                    void (*cb)(struct env_disk_req *req, enum env_status status))
 {
     file->req = (struct env_disk_req){.op = op,
+                                      .is_uncached = file->is_uncached,
                                       .file = file->handle,
                                       .name = file->name,
                                       .offset = offset,

@@ -12,6 +12,7 @@ struct snapshot_file {
     /* public */
     void *data;
     void (*cb)(struct snapshot_file *file, enum snapshot_status status);
+    bool is_uncached;
     char name[SNAPSHOT_NAME_BYTES];
     struct env *env;
     struct env_file *handle; /* NULL: not open */

@@ -357,6 +357,7 @@ enum snapshot_status snapshot_reader_open(struct env *env, struct snapshot_dir *
     reader->events = *events;
     reader->file.data = reader;
     reader->file.cb = opened_cb;
+    reader->file.is_uncached = events->is_uncached;
     reader->timer = (struct env_timer){.data = reader, .cb = end_cb};
     enum snapshot_status status = SNAPSHOT_NO_MEMORY;
     if (!buffers_alloc(reader) || env->ops->timer_init(env, &reader->timer) != ENV_OK) {

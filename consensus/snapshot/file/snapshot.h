@@ -131,6 +131,7 @@ struct snapshot_reader_events {
     /* May be NULL. Once, after snapshot_reader_close or from inside it: the file is closed. */
     void (*closed)(void *ctx);
     void *ctx;
+    bool is_uncached; /* read from the disk, not from the page cache */
 };
 
 /* Read a file from its beginning. Up to 3 MiB of the file, and 2 MiB of payload, are read and decompressed ahead.

@@ -12,6 +12,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/util/uuid.h"
 #include "consensus/members/region.h"
+#include "consensus/repair/damage.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
 
@@ -385,7 +386,8 @@ static bool is_empty(struct group *group)
     struct replica_info info;
 
     replica_info(group_replica(group), &info);
-    return info.n_servers == 0 && !replica_is_loading(group_replica(group));
+    return info.n_servers == 0 && !replica_is_loading(group_replica(group)) &&
+           !replica_is_repairing(group_replica(group));
 }
 
 bool addition_is_awaited(struct node *node, unsigned i)

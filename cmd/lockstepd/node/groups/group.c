@@ -495,6 +495,7 @@ static struct replica_config replica_config_of(struct group *group)
     const struct group_settings *s = &group->config.settings;
     struct replica_config rc = {.id = group->config.identity.id,
                                 .join = !group->identity.bootstraps,
+                                .is_alone = !has_met_others(group),
                                 .founding = group->config.founding,
                                 .founds_implicitly = group->config.founds_implicitly,
                                 .election_timeout_ms = s->election_timeout_ms,

@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/node/admission/removed_keys.h"
 #include "cmd/lockstepd/node/shards/shard_list.h"
 #include "consensus/members/founding.h"
+#include "consensus/repair/damage.h"
 
 bool greeting_address(const struct greeting *g, const struct replica_server *server, struct config_member *member)
 {
@@ -86,7 +87,8 @@ static bool may_be_member(const struct greeting *g, uint64_t id)
     struct replica_info info;
 
     replica_info(group_replica(g->group), &info);
-    return id >= info.next_id && (info.n_servers > 0 || group_is_joined(g->group));
+    return id >= info.next_id &&
+           (info.n_servers > 0 || group_is_joined(g->group) || replica_is_repairing(group_replica(g->group)));
 }
 
 /* --- Removed nodes ------------------------------------------------------------------------------------------------ */

@@ -16,6 +16,7 @@
 #include "cmd/lockstepd/node/links/waiter_message.h"
 #include "consensus/members/founding.h"
 #include "consensus/messages/message.h"
+#include "consensus/repair/damage.h"
 
 /* The link to a removed node stays up for this long. The node passes its clients' commands on for a shorter time, so
  * all of them are answered. */
@@ -164,7 +165,9 @@ static void sweep_strangers(struct node_links *l)
  * understands. */
 static void note_answer(struct node_links *l, const struct linked *linked)
 {
-    if (linked->answer.copy != 0 && greeting_is_member(&l->greeting, linked->id)) {
+    const bool may_be_member = replica_is_repairing(group_replica(l->config.group));
+
+    if (linked->answer.copy != 0 && (greeting_is_member(&l->greeting, linked->id) || may_be_member)) {
         if (!l->greeting.waits_for_init) {
             (void)greeting_settle(&l->greeting, &linked->answer, &linked->answer);
         }
@@ -609,7 +612,8 @@ struct node_links *node_links_new(const struct node_links_config *config, const 
     }
     link_members(l, &info);
     follow_founding(l);
-    if (c->wait_for_init || c->spare != NULL) { /* for the nodes of a cluster that has grown from this one */
+    /* For the nodes of a cluster that has grown from this one. A damaged log may not tell of them. */
+    if (c->wait_for_init || c->spare != NULL || replica_is_repairing(group_replica(config->group))) {
         node_links_listen(l);
     } else if (!l->listening && c->n_members == 1 && !config->founding->has_data) {
         open_lookout(l);
@@ -708,7 +712,9 @@ void node_links_update(struct node_links *l, bool changed)
         return;
     }
     replica_info(group_replica(l->config.group), &info);
-    if (info.n_servers > 1 || group_name(l->config.group)[0] != '\0') { /* a new region's nodes call as spares */
+    /* A new region's nodes call as spares. */
+    if (info.n_servers > 1 || group_name(l->config.group)[0] != '\0' ||
+        replica_is_repairing(group_replica(l->config.group))) {
         node_links_listen(l);
     }
     link_members(l, &info);

@@ -20,6 +20,7 @@
 #include "cmd/lockstepd/node/spare/responder.h"
 #include "cmd/lockstepd/util/small_file.h"
 #include "consensus/env/data_dir.h"
+#include "consensus/repair/damage.h"
 #include "net/frame.h"
 
 #define ROUND_MS 500u
@@ -327,7 +328,7 @@ static bool has_data(struct group *group)
     const struct replica *replica = group_replica(group);
 
     return group_is_retired(group) || replica_is_loading(replica) || replica_stored(replica) > 1 ||
-           replica_leader(replica) != 0;
+           replica_leader(replica) != 0 || replica_is_repairing(replica);
 }
 
 bool spare_is_due(struct node *node, uint64_t now_ms)

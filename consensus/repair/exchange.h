@@ -1,0 +1,40 @@
+/* Repairs logs while there is no leader, as when a majority is damaged and their floors prevent every election.
+ *
+ * A node with a floor tells the others which entries it has: its inventory. They answer in kind for as long as they
+ * hear of a floor. Each of them, damaged or not, then fetches entries towards the most up-to-date log that can be put
+ * together (plan.h), until one can be elected. That has the same effect as late messages from the leader of that log's
+ * last term.
+ */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_EXCHANGE_H
+#define LOCKSTEP_CONSENSUS_REPAIR_EXCHANGE_H
+
+#include "consensus/messages/message.h"
+#include "consensus/repair/damage.h"
+
+struct inventory;
+
+struct replica_exchange {
+    /* private */
+    struct env_timer timer;
+    struct inventory *peers[REPLICA_SERVERS_MAX]; /* exchange_peer.h; NULL: a free place */
+    uint64_t floor_heard_us;                      /* of another node; 0: not lately */
+    uint64_t announce_us;                         /* the next inventory is sent then */
+    uint64_t asked_until_us;                      /* entries were asked for, and may arrive until then */
+    uint64_t progress_us;                         /* the last time that there was a leader, or a way forward */
+    unsigned turn;                                /* among the nodes that have the same entry */
+    bool has_told;                                /* the log says that this node waits */
+};
+
+bool replica_exchange_init(struct replica *r); /* false: out of memory */
+void replica_exchange_fini(struct replica *r);
+/* The core has started. */
+void replica_exchange_started(struct replica *r);
+/* An INVENTORY, an ENTRIES_ASK or ENTRIES. */
+void replica_exchange_receive(struct replica *r, uint64_t from, const struct message *m,
+                              const struct message_entry *entries);
+/* There is no leader, and some node has a floor. Then a snapshot may come from any peer. */
+bool replica_exchange_is_on(const struct replica *r);
+/* Of a node with a floor. */
+void replica_exchange_info(const struct replica *r, struct replica_damage_info *info);
+
+#endif

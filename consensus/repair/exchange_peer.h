@@ -1,0 +1,29 @@
+/* For exchange.c, which fetches entries, and exchange_peer.c, which supplies them to peers. */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_EXCHANGE_PEER_H
+#define LOCKSTEP_CONSENSUS_REPAIR_EXCHANGE_PEER_H
+
+#include "consensus/repair/plan.h"
+
+struct replica;
+
+/* What a peer has, and what it has asked for. */
+struct inventory {
+    struct replica *replica;
+    uint64_t id;
+    uint64_t heard_us;
+    struct log_range ranges[REPAIR_RANGES_MAX];
+    size_t n;
+    struct log_range asked;
+    struct wal_read read;
+    bool is_reading;
+};
+
+/* Send this node's inventory to all nodes that understand it. */
+void inventory_announce(struct replica *r);
+/* Send the first of these entries, if they are here. */
+void inventory_supply(struct inventory *peer, const struct log_range *asked);
+/* The peer's log ends with `last`. Offer it a snapshot if it can get on in no other way. */
+void inventory_offer_snapshot(const struct inventory *peer, struct log_position last);
+void inventory_free(struct inventory *peer); /* may be NULL */
+
+#endif

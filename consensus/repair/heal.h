@@ -1,0 +1,36 @@
+/* A running node whose log or newest snapshot is damaged still has the data in memory, and writes it anew:
+ *
+ *   WAITING   until it has applied all entries of the damaged segments; new entries go into another segment
+ *   TAKING    a snapshot
+ *   CHECKING  that snapshot, by reading it back
+ *   DROPPING  the log up to the last damaged segment
+ *
+ * It needs no vote floor, since it knows what it has acknowledged. After a crash the next start finds the damage. */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_HEAL_H
+#define LOCKSTEP_CONSENSUS_REPAIR_HEAL_H
+
+#include "consensus/repair/snapshot_check.h"
+#include "consensus/replica.h"
+
+enum heal_state { HEAL_NONE, HEAL_WAITING, HEAL_TAKING, HEAL_CHECKING, HEAL_DROPPING };
+
+struct replica_heal {
+    /* private */
+    enum heal_state state;
+    struct replica_snapshot_request request;
+    struct snapshot_check check;
+    uint64_t retry_us; /* no snapshot is begun before this instant */
+    unsigned failures; /* in a row */
+};
+
+/* This entry of the log can't be read. If it is not in memory either, the node stops, and its next start repairs. */
+void replica_heal_entry(struct replica *r, uint64_t index);
+/* A segment of the log is damaged; `what` says how. */
+void replica_heal_segment(struct replica *r, uint32_t generation, const char *what);
+/* The same for a snapshot. Marks it as bad. */
+void replica_heal_snapshot(struct replica *r, struct log_position file, const char *what);
+bool replica_is_healing(const struct replica *r);
+void replica_heal_turn_end(struct replica *r, uint64_t now_us);
+void replica_heal_fini(struct replica *r);
+
+#endif

@@ -1,0 +1,21 @@
+/* Opens a file by its name, reads a part of it from the disk, past the page cache, and closes it again. All of that
+ * happens off the loop. One read at a time. */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_PROBE_H
+#define LOCKSTEP_CONSENSUS_REPAIR_PROBE_H
+
+#include "consensus/env.h"
+
+#define PROBE_BYTES_MAX (256u << 10)
+
+struct probe;
+
+/* `done` is called after each read, when the file is closed. On ENV_OK, `bytes` are valid until the next read. NULL:
+ * out of memory. */
+struct probe *probe_open(struct env *env, void (*done)(void *ctx, enum env_status status, const uint8_t *bytes),
+                         void *ctx);
+/* `offset` and `len` are multiples of ENV_BLOCK. Copies the name. */
+void probe_read(struct probe *probe, const char *name, uint64_t offset, size_t len);
+/* Also during a read; `done` is not called any more. May be NULL. */
+void probe_close(struct probe *probe);
+
+#endif

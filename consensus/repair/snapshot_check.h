@@ -1,0 +1,34 @@
+/* Reads one of a replica's snapshots from the disk, past the page cache, and checks it, at the pace of its owner. A
+ * damaged file is reported and marked as bad. Embedded by its owner, who polls it. */
+#ifndef LOCKSTEP_CONSENSUS_REPAIR_SNAPSHOT_CHECK_H
+#define LOCKSTEP_CONSENSUS_REPAIR_SNAPSHOT_CHECK_H
+
+#include "consensus/snapshot/file/snapshot.h"
+#include "consensus/wal/position.h"
+
+struct replica;
+
+enum snapshot_check_state {
+    SNAPSHOT_CHECK_RUNNING,
+    SNAPSHOT_CHECK_GOOD,
+    SNAPSHOT_CHECK_DAMAGED,
+    SNAPSHOT_CHECK_FAILED /* it says nothing of the file: memory was short, for example */
+};
+
+struct snapshot_check {
+    /* public: read only */
+    enum snapshot_check_state state;
+    struct log_position file;
+    /* private */
+    struct replica *replica;
+    struct snapshot_reader *reader; /* NULL unless it is running */
+    uint64_t allowed;               /* bytes of the file that may be read so far */
+    unsigned errors;                /* of the disk */
+};
+
+void snapshot_check_open(struct snapshot_check *check, struct replica *r, struct log_position file);
+/* Let it read up to `bytes` more. Gives how many more it may read now. */
+uint64_t snapshot_check_allow(struct snapshot_check *check, uint64_t bytes);
+void snapshot_check_close(struct snapshot_check *check); /* also if it is all zero, or has ended */
+
+#endif

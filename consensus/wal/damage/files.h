@@ -1,0 +1,50 @@
+/* Reads whole segment files that may be damaged, and finds the records in them. Synchronous. For the files of the WAL.
+ */
+#ifndef LOCKSTEP_CONSENSUS_WAL_DAMAGE_FILES_H
+#define LOCKSTEP_CONSENSUS_WAL_DAMAGE_FILES_H
+
+#include "consensus/wal/format.h"
+#include "consensus/wal/sectors.h"
+#include "consensus/wal/wal.h"
+
+/* Read like env_ops.read_sync, but go on past a few blocks that the disk can't read: those are filled with 0xff, and so
+ * count as damaged. ENV_IO: it can read too little, which looks like a fault of the whole disk, and may pass. */
+enum env_status wal_file_read(struct env *env, struct env_file *file, uint64_t offset, uint8_t *buf, size_t len);
+
+#define WAL_FILE_NAME_BYTES 32u
+
+/* A segment: `wal-GENERATION`, or `damaged-SALT-GENERATION` once it was set aside. */
+struct wal_file {
+    uint32_t salt, generation;
+    bool is_aside;
+};
+
+struct wal_files {
+    struct wal_file *list; /* those of one log together, by generation; free it */
+    size_t n;
+};
+
+void wal_file_name(const struct wal_file *file, char name[WAL_FILE_NAME_BYTES]);
+/* List all segments. Those that were not set aside get `salt`. */
+enum wal_status wal_files_list(struct env *env, uint32_t salt, struct wal_files *files);
+/* Read the bytes [from, to) of a segment, or fewer if it is shorter. `from` is a multiple of ENV_BLOCK. On WAL_OK it
+ * gives `image->bytes`: free them. */
+enum wal_status wal_file_load(struct env *env, const struct wal_file *file, uint64_t from, uint64_t to,
+                              struct wal_image *image);
+
+/* A record whose header is intact. */
+struct wal_hit {
+    struct wal_record record;
+    uint64_t offset, end; /* in the image; `end` lies beyond a file that was cut */
+    bool is_intact;       /* its payload, too */
+};
+
+/* The first such record of this segment at or after `from`, which is a multiple of 8. False: there is none. */
+bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit *hit);
+/* Where to search for the next one. */
+static inline uint64_t wal_hit_next(const struct wal_hit *hit)
+{
+    return hit->is_intact ? hit->end : hit->offset + WAL_RECORD_BYTES;
+}
+
+#endif

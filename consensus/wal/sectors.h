@@ -1,0 +1,41 @@
+/* Checksums of a segment's sectors. Pure functions over memory. Format: docs/internals/FORMATS.md, section WAL.
+ *
+ * A power cut leaves each sector of a write wholly old or wholly new. So a bad record of which no sector is old was
+ * written in full, and damaged later. In a new segment, old sectors are zeros. A reused segment has the bytes of its
+ * last use, so it gets a table with their checksums, in its last blocks.
+ *
+ * The WAL keeps the checksums of each segment in memory, and the scrubber compares the file with them. */
+#ifndef LOCKSTEP_CONSENSUS_WAL_SECTORS_H
+#define LOCKSTEP_CONSENSUS_WAL_SECTORS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define WAL_SECTOR 512u
+
+/* The bytes of a segment of `size` bytes that may hold records: whole blocks. The table follows them. */
+uint64_t wal_capacity(uint64_t size);
+/* The checksums of the whole sectors in `bytes`. That of a sector of zeros is 0. */
+void wal_sectors_sum(uint32_t *sums, const uint8_t *bytes, size_t len);
+
+/* A segment's file in memory. */
+struct wal_image {
+    uint8_t *bytes; /* zero-filled up to the end of a block */
+    uint64_t size;
+    uint32_t generation, salt;
+};
+
+/* Encode the table of a segment into `table`, which has size - wal_capacity(size) bytes. `segment->bytes` is unused. */
+void wal_table_encode(uint8_t *table, const struct wal_image *segment, const uint32_t *sums);
+/* The reverse. False: it is not a whole table of this segment. */
+bool wal_table_decode(const uint8_t *table, const struct wal_image *segment, uint32_t *sums);
+
+/* Has no write reached the bytes from `at` to the end of their sector? */
+bool wal_image_is_unwritten(const struct wal_image *image, uint64_t at);
+/* No intact record begins at `at`. True if a power cut explains that: some sector of that record was never written. */
+bool wal_image_is_torn(const struct wal_image *image, uint64_t at);
+/* The end of the last sector from `at` on that a write has reached; `at` if there is none. */
+uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at);
+
+#endif
