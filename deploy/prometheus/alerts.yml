@@ -200,6 +200,43 @@ groups:
           summary: "the data of {{ $labels.instance }} differs from that of the majority"
           description: "The node answers no reads until it has taken the data of the leader. Check its memory and its disk."
 
+      - alert: LockstepDamageFound
+        expr: increase(lockstep_damaged_files_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files"
+          description: "The node repairs them by itself. lockstep status names the last one. Check the disk."
+
+      - alert: LockstepRepairUnfinished
+        expr: lockstep_repair_state > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been repairing its files for 15 minutes"
+          description: "Restart no node meanwhile. lockstep status says what the repair waits for."
+
+      - alert: LockstepRepairBlocked
+        expr: max by (job, code) (lockstep_warnings_by_code{code=~"repair-waits|entries-lost"}) > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "no running node has an intact copy of some log entries: {{ $labels.code }}"
+          description: "Start all nodes, and replace none. lockstep status names the entries, and the node that may have them."
+
+      - alert: LockstepDiskFailing
+        expr: lockstep_recent_repairs >= 2
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of {{ $labels.instance }} damages files again and again"
+          description: "Replace the disk. lockstep status says how to replace the node."
+
+      - alert: LockstepScrubOverdue
+        expr: lockstep_scrub_age_seconds > 604800
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} last read all of its files back {{ $value | humanizeDuration }} ago"
+          description: "Damage may go unnoticed. Raise scrub-rate."
+
       - alert: LockstepDiskFull
         expr: lockstep_disk_full > 0
         labels: {severity: critical}

@@ -25,6 +25,7 @@
 #include "consensus/entries/export.h"
 #include "store/levels.h"
 #include "tests/unit/fake_conn.h"
+#include "tests/unit/fake_damage.h"
 #include "tests/unit/fake_progress.h"
 #include "tests/unit/fake_feed.h"
 #include "tests/unit/fake_group.h"

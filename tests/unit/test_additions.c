@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/groups/routing.h"
 #include "store/prefixes.h"
 #include "store/settings.h"
+#include "tests/unit/fake_damage.h"
 #include "tests/unit/suite.h"
 
 #define TIMEOUT_US 300000u

@@ -689,6 +689,90 @@ START_TEST(names_of_ledgers_can_be_hidden)
 }
 END_TEST
 
+/* --- Damage ------------------------------------------------------------------------------------------------------- */
+
+static void report_repair(unsigned i, enum replica_repair_state state, uint64_t first, uint64_t last)
+{
+    figures[i][FIGURE_REPAIR] = state;
+    figures[i][FIGURE_REPAIR_GROUP] = figures_group_code("");
+    figures[i][FIGURE_MISSING_FIRST] = first;
+    figures[i][FIGURE_MISSING_LAST] = last;
+}
+
+static void lose_leader(void)
+{
+    facts.groups[0].leader = 0;
+    facts.groups[0].leaderless_s = 10;
+}
+
+static bool advises(const char *word)
+{
+    for (const struct warning *w = found.at; w < found.at + found.n; w++) {
+        for (unsigned i = 0; i < w->n_steps; i++) {
+            if (strstr(w->steps[i].command, word) != NULL) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+START_TEST(damage_warns_during_its_repair_or_if_it_repeats)
+{
+    figures[1][FIGURE_DAMAGED_FILES] = figures[1][FIGURE_RECENT_REPAIRS] = 1;
+    report_repair(1, REPAIR_HEALING, 0, 0);
+    ck_assert_uint_eq(expect("repairing", WARNING_NORMAL)->node, 2);
+    report_repair(1, REPAIR_NONE, 0, 0);
+    expect_calm();
+    figures[1][FIGURE_RECENT_REPAIRS] = 2;
+    ck_assert_uint_eq(expect("disk-failing", WARNING_NORMAL)->node, 2);
+    ck_assert(advises("remove 2"));
+}
+END_TEST
+
+START_TEST(the_node_with_the_only_copy_is_named_and_not_given_up)
+{
+    make(4);
+    facts.groups[0].votes[3] = false;
+    (void)snprintf(facts.groups[0].home, sizeof facts.groups[0].home, "eu");
+    figures[1][FIGURE_RECENT_REPAIRS] = 2;
+    end_node(2, 60);
+    end_node(3, 60);
+    lose_leader();
+    find("node-down");
+    ck_assert(advises("remove 4"));
+    for (enum replica_repair_state state = REPAIR_WAITING; state <= REPAIR_STUCK; state++) {
+        report_repair(1, state, 5, 9);
+        const struct warning *w = find("repair-waits");
+        ck_assert_str_eq(w->title, "Start node 3: it may have the only intact copy of entries 5 to 9.");
+        ck_assert_uint_eq(w->n_steps, 2);
+        ck_assert_str_eq(w->steps[1].host, "10.0.0.4");
+        ck_assert(!advises("remove") && !advises("replace") && !advises("recover"));
+    }
+    facts.groups[0].votes[3] = true; /* no majority answers */
+    ck_assert_ptr_null(strstr(find("no-leader")->text, "Nothing is lost"));
+    ck_assert(!advises("recover"));
+}
+END_TEST
+
+START_TEST(entries_without_a_copy_are_named_with_the_longest_log)
+{
+    report_repair(1, REPAIR_STUCK, 5, 9);
+    report_repair(2, REPAIR_STUCK, 7, 0);
+    find("repairing");
+    ck_assert(!advises("recover")); /* there is a leader */
+    lose_leader();
+    const struct warning *w = find("entries-lost");
+    ck_assert_str_eq(w->title, "No node has an intact copy of the entries from 7 on.");
+    ck_assert_str_eq(w->steps[0].host, "10.0.0.3");
+    ck_assert(advises("--accept-data-loss"));
+
+    figures[1][FIGURE_REPAIR_GROUP] = figures[2][FIGURE_REPAIR_GROUP] = figures_group_code("another");
+    find("no-leader");
+    ck_assert(!advises("recover"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("warnings");
@@ -729,6 +813,9 @@ int main(void)
     tcase_add_test(tcase, a_node_with_less_protection);
     tcase_add_test(tcase, open_ports_make_one_warning);
     tcase_add_test(tcase, names_of_ledgers_can_be_hidden);
+    tcase_add_test(tcase, damage_warns_during_its_repair_or_if_it_repeats);
+    tcase_add_test(tcase, the_node_with_the_only_copy_is_named_and_not_given_up);
+    tcase_add_test(tcase, entries_without_a_copy_are_named_with_the_longest_log);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

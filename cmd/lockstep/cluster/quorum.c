@@ -38,10 +38,19 @@ static bool may_help(const struct cluster_view *view, const struct cluster_node 
     return votes && (view->leader == NULL || s->last >= view->leader->status.commit);
 }
 
-/* While nobody writes, a node that is cut off from the leader does not lag. */
+/* While nobody writes, a node that is cut off from the leader does not lag. One with a vote floor may not help to elect
+ * the next leader. */
 static bool is_healthy(const struct cluster_view *view, const struct cluster_node *node)
 {
-    return may_help(view, node) && (view->leader == NULL || node->status.leader != 0);
+    return may_help(view, node) && (view->leader == NULL || node->status.leader != 0) &&
+           !node_repair_has_vote_floor(node->status.damage.repair);
+}
+
+/* Will it have a full vote again if one waits? */
+static bool is_returning(const struct node_status *status)
+{
+    return strcmp(status->role, "loading") == 0 ||
+           (node_repair_has_vote_floor(status->damage.repair) && status->damage.repair != REPAIR_STUCK);
 }
 
 static bool is_linked(const struct cluster_view *view, uint64_t id)
@@ -76,7 +85,7 @@ bool quorum_lacks_voter(const struct cluster_view *view)
 /* The voters of a group. The last three leave out the node that is to stop. */
 struct tally {
     unsigned voters;
-    unsigned healthy, hidden, loading;
+    unsigned healthy, hidden, returning;
 };
 
 static struct tally count_voters(const struct cluster_view *view, const bool *hidden, const char *name, uint64_t id)
@@ -89,7 +98,7 @@ static struct tally count_voters(const struct cluster_view *view, const bool *hi
         tally.voters += votes;
         tally.healthy += is_other && is_healthy(view, node);
         tally.hidden += is_other && hidden[i];
-        tally.loading += is_other && node->up && strcmp(node->status.role, "loading") == 0;
+        tally.returning += is_other && node->up && is_returning(&node->status);
     }
     return tally;
 }
@@ -116,7 +125,7 @@ static enum quorum_verdict judge_group(const struct cluster_view *view, const bo
     if (node->up && t.hidden == 0 && t.healthy + 1 == majority) {
         return QUORUM_NEEDS;
     }
-    return is_sure && leader == NULL && t.healthy + t.loading + 1 < majority ? QUORUM_SPARES : QUORUM_UNKNOWN;
+    return is_sure && leader == NULL && t.healthy + t.returning + 1 < majority ? QUORUM_SPARES : QUORUM_UNKNOWN;
 }
 
 /* Asks the nodes that lag for the end of their logs once more. */

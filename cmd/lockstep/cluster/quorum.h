@@ -6,7 +6,7 @@
 
 enum quorum_verdict {
     QUORUM_SPARES, /* also if waiting can't help: the group has no majority anyway, or needs all its voters */
-    QUORUM_NEEDS,  /* other voters are down, lagging or being replaced */
+    QUORUM_NEEDS,  /* other voters are down, lagging, repairing their logs or being replaced */
     QUORUM_UNKNOWN /* it depends on nodes that may run, but don't say how they are, or on members that aren't known */
 };
 

@@ -61,9 +61,11 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
     struct fact_group *g = &facts->groups[facts->n_groups++];
     const uint64_t leaderless_ms = owner->overview->groups[i].leaderless_ms;
     const struct shard_locks locks = shard_group_locks(owner, i);
+    struct replica_damage_info damage;
     struct replica_info info;
 
     replica_info(group_replica(group), &info);
+    replica_damage_info(group_replica(group), &damage);
     *g = (struct fact_group){.name = group_name(group),
                              .survives_region = info.placement.survives_region,
                              .leader = info.leader,
@@ -78,6 +80,7 @@ static void measure_group(struct sessions *owner, unsigned i, struct facts *fact
                              .memory_max = owner->config->maxmemory_of_group[i],
                              .evicts = owner->config->maxmemory_policy != STORE_NOEVICTION,
                              .is_disputed = info.disputed != 0,
+                             .repair = {damage.state, damage.missing_first, damage.missing_last},
                              .owners = owner->overview->groups[i].ownership.faults,
                              .ledgers = owner->ledgers[i].report};
     (void)snprintf(g->home, sizeof g->home, "%s", info.placement.home);

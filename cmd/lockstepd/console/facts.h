@@ -13,6 +13,7 @@
 #include "cmd/lockstepd/observe/history.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 #include "consensus/members/replacement.h"
+#include "consensus/repair/damage.h"
 
 #define FACTS_NODES_MAX REPLICA_SERVERS_MAX
 #define FACTS_GROUPS_MAX CONFIG_GROUPS_MAX
@@ -45,6 +46,12 @@ struct fact_node {
     const struct history *history; /* NULL in tests */
 };
 
+/* As in struct replica_damage_info. */
+struct fact_repair {
+    enum replica_repair_state state;
+    uint64_t missing_first, missing_last;
+};
+
 struct fact_group {
     const char *name; /* "": the cluster has no regions */
     char home[CONFIG_REGION_MAX + 1];
@@ -62,6 +69,7 @@ struct fact_group {
     bool is_recovering;          /* it was rebuilt, and has not reconciled its slots with the other shards */
     unsigned locked_slots;       /* by a transaction across shards ... */
     uint64_t locked_s;           /* ... for so long */
+    struct fact_repair repair;   /* of this node's copy */
     struct ownership_faults owners;
     struct ledgers_report ledgers;
 };

@@ -2,6 +2,7 @@
  *
  *   warnings.c              this node's shard
  *   warnings_invariants.c   its histories, slots and protection
+ *   warnings_damage.c       its damaged files
  *   warnings_backups.c      its backups and restore points
  *   warnings_shards.c       the other shards, and the cluster as a whole */
 #ifndef LOCKSTEP_LOCKSTEPD_CONSOLE_FINDER_H
@@ -176,6 +177,16 @@ static inline void recover_shard_step(struct warning *w)
          "lockstep shard recover --help");
 }
 
+/* How to put a new node in the place of `node`, if `text` is the case. */
+void finder_replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text);
+/* Does the group lack a leader while a node has a vote floor? Then any member may have the only copy of an entry. */
+bool finder_awaits_repair(const struct facts *facts, const struct fact_group *group);
+/* That holds for some group, so no advice may give up a node. */
+bool finder_needs_all_nodes(const struct facts *facts);
+
+void finder_check_repair(struct finder *f, const struct fact_group *group);
+/* The node must have figures. */
+void finder_check_damage(struct finder *f, const struct fact_node *node);
 void finder_check_invariants(struct finder *f);
 void finder_check_exposure(struct finder *f);
 void finder_check_backups(struct finder *f);

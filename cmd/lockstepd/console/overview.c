@@ -219,7 +219,8 @@ bool overview_is_caught_up(struct overview *o, uint64_t id, uint64_t now_ms)
 
     return node != NULL && node->heard_ms >= node->up_ms && now_ms - node->heard_ms < CAUGHT_UP_MS &&
            (node->figures[FIGURE_TROUBLES] & (TROUBLE_LOADING | TROUBLE_DISK_FULL)) == 0 &&
-           node->figures[FIGURE_AGE_MS] < CAUGHT_UP_MS;
+           node->figures[FIGURE_AGE_MS] < CAUGHT_UP_MS &&
+           (node->figures[FIGURE_REPAIR] < REPAIR_FETCHING || node->figures[FIGURE_REPAIR] == FIGURE_UNKNOWN);
 }
 
 static bool is_member(const struct replica_info *info, uint64_t id)

@@ -84,7 +84,8 @@ bool overview_hear(struct sessions *sessions, uint64_t id, const void *frame, si
 void overview_note_backup(struct overview *overview);
 /* NULL: nothing is known of this node. */
 struct overview_node *overview_find(struct overview *overview, uint64_t id);
-/* Has this member just reported that it has loaded its data, and follows the leaders of all its groups? */
+/* Has this member just reported that it has loaded its data, follows the leaders of all its groups, and has no vote
+ * floor? */
 bool overview_is_caught_up(struct overview *overview, uint64_t id, uint64_t now_ms);
 /* Event `i`, from the newest on; i < n_events. */
 const struct overview_event *overview_event_at(const struct overview *overview, unsigned i);

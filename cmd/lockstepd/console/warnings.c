@@ -102,7 +102,7 @@ static void look_at_self(struct finder *f)
         w->hurts = true;
         title(w, "%s has no data, and belongs to no cluster.", this_node(facts).text);
         explain(w, "It serves no clients: %.390s.", facts->founding_why);
-    } else if (facts->n_nodes == 0 && !facts->awaits_init) {
+    } else if (facts->n_nodes == 0 && !facts->awaits_init && facts->groups[0].repair.state == REPAIR_NONE) {
         w = add(f, WARNING_NORMAL, "not-a-member", 0);
         title(w, "This node waits to be added to a cluster.");
         step(w, "Add it, with its own id and address.", NULL, "lockstep member --addr ANY-MEMBER add ID HOST:PORT");
@@ -152,7 +152,10 @@ static void look_for_leader(struct finder *f, const struct fact_group *group)
     struct warning *w = add(f, WARNING_CRITICAL, "no-leader", 0);
     w->hurts = true;
     title(w, "Writes%s fail: there is no leader.", of_group(f->facts, group).text);
-    if (s.up < s.needed) {
+    if (finder_awaits_repair(f->facts, group)) {
+        explain(w, "A node with a damaged log votes only for a node that has all that it may have acknowledged. The "
+                   "repair may need every node, so start those that are down.");
+    } else if (s.up < s.needed) {
         explain(w,
                 "%s reaches %u of %u voting nodes, and a leader needs %u. Nothing is lost. Writes resume as soon "
                 "as enough nodes are back.",
@@ -345,12 +348,13 @@ static bool has_spare(const struct facts *facts, const char *region)
     return false;
 }
 
-/* How to put a new node in the place of `node`, if `text` is the case. */
-static void replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text)
+void finder_replace_node(struct finder *f, const struct fact_node *node, struct warning *w, const char *text)
 {
     char options[48];
 
-    if (f->facts->replaced_id == node->id) {
+    if (finder_needs_all_nodes(f->facts)) {
+        step(w, "Don't replace it now: the repair of a damaged log may need its files.", NULL, NULL);
+    } else if (f->facts->replaced_id == node->id) {
         step(w, "A new node is replacing it.", NULL, NULL);
     } else if (has_spare(f->facts, node->region)) {
         step(w, "A spare is waiting, and replaces a voter that stays down. To replace the node now:", NULL,
@@ -411,7 +415,7 @@ static void look_for_lost_data(struct finder *f, const struct fact_node *node)
     title(w, "Node %s has come back without its data. Node %s refuses it.", lost->name.text, has->name.text);
     if (is_served) {
         explain(w, "It has forgotten its votes, and what it had acknowledged. So it can't come back under its old id.");
-        replace_node(f, lost, w, "Stop it, delete its data directory, and let it join under a new id.");
+        finder_replace_node(f, lost, w, "Stop it, delete its data directory, and let it join under a new id.");
         return;
     }
     explain(w, "If most nodes have lost their data, node %s may have the last copy: don't remove it. %s",
@@ -441,7 +445,7 @@ static void look_for_down(struct finder *f, unsigned i)
     title(w, "Node %s does not answer.", node->name.text);
     explain_loss(f->facts, i, w);
     start_step(f, w, "If its host is there, start the node. It catches up by itself.", node);
-    replace_node(f, node, w, "If the host or its disk is lost, replace the node.");
+    finder_replace_node(f, node, w, "If the host or its disk is lost, replace the node.");
 }
 
 static void look_at_data(struct finder *f, const struct fact_node *node, uint64_t troubles)
@@ -603,6 +607,7 @@ static void look_at_node(struct finder *f, unsigned i)
     look_at_data(f, node, troubles);
     check_mismatches(f, node, troubles);
     look_at_disk(f, node, troubles);
+    finder_check_damage(f, node);
     look_at_certificate(f, node);
     look_at_clock(f, node, troubles);
     look_at_snapshots(f, node, troubles);
@@ -825,6 +830,7 @@ static void find(const struct facts *facts, struct warnings *found, bool in_all_
     finder_check_invariants(&f);
     look_at_self(&f);
     for (unsigned i = 0; i < facts->n_groups; i++) {
+        finder_check_repair(&f, &facts->groups[i]);
         look_for_leader(&f, &facts->groups[i]);
         look_for_dispute(&f, &facts->groups[i]);
         if (facts->groups[i].is_copy) {

@@ -14,6 +14,7 @@
 #include "cmd/lockstepd/node/merge/merge_groups.h"
 #include "cmd/lockstepd/node/shards/confirmation.h"
 #include "cmd/lockstepd/node/shards/shards.h"
+#include "consensus/repair/damage.h"
 #include "net/http/http_keys.h"
 #include "net/http/http_server.h"
 
@@ -79,6 +80,9 @@ static const char *trouble_of_lag(struct group *group)
 {
     const uint64_t age_ms_max = COPY_AGE_MS_MAX + replica_election_timeout_ms(group_replica(group));
 
+    if (replica_is_repairing(group_replica(group))) {
+        return "this node repairs its log";
+    }
     return is_older(group, age_ms_max) ? "this node lags behind the leader" : NULL;
 }
 
@@ -212,7 +216,8 @@ static struct http_answer service_page(const struct health *h, unsigned i, const
 static bool awaits_catching_up(const struct health *h, unsigned i)
 {
     struct group *group = node_group(h->node, i);
-    const bool needs_vote = replica_is_loading(group_replica(group)) || replica_is_voter(group_replica(group));
+    const struct replica *replica = group_replica(group);
+    const bool needs_vote = replica_is_loading(replica) || replica_is_repairing(replica) || replica_is_voter(replica);
 
     return !h->groups[i].has_caught_up && !h->groups[i].is_excused && needs_vote && !group_is_retired(group) &&
            !merge_group_is_foreign(h->node, group) && uv_now(h->timer.loop) - h->groups[i].progress_ms < STEADY_DOWN_MS;

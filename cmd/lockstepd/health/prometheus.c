@@ -216,7 +216,8 @@ static void write_warnings(struct resp_buffer *out, struct sessions *sessions)
     for (unsigned i = 0; found != NULL && i < WARNING_SEVERITIES; i++) {
         buffer_printf(out, "lockstep_warnings{severity=\"%s\"} %u\n", warning_severities[i], found->warnings.counts[i]);
     }
-    write_head(out, "lockstep_warnings_by_code", "gauge", "Those about histories, slots, protection and backups.");
+    write_head(out, "lockstep_warnings_by_code", "gauge",
+               "Those about histories, slots, protection, backups and repairs.");
     for (unsigned i = 0; found != NULL && i < WARNING_KINDS; i++) {
         buffer_printf(out, "lockstep_warnings_by_code{code=\"%s\"} %u\n", warning_kinds[i].code,
                       found->warnings.kind_counts[i]);

@@ -17,6 +17,7 @@ static void take_group(struct sample *s, struct group_sample *g, struct group *g
     replica_info(replica, &g->replica);
     g->is_loading = replica_is_loading(replica);
     replica_loading_info(replica, &g->loading);
+    replica_damage_info(replica, &g->damage);
     executor_stats(group_executor(group), &g->executor);
     store_stats(group_store(group), &g->store);
     g->is_copy = store_is_merge_group(group_name(group)) && group != s->merge.own;

@@ -6,6 +6,7 @@
 #include "cmd/lockstepd/node/merge/merging.h"
 #include "cmd/lockstepd/observe/ledgers.h"
 #include "cmd/lockstepd/util/uuid.h"
+#include "consensus/repair/damage.h"
 #include "store/forecast.h"
 
 struct sessions;
@@ -17,6 +18,7 @@ struct group_sample {
     bool is_loading;
     bool is_copy; /* another region's merge group: clients of this node never see its keys */
     struct replica_loading_info loading;
+    struct replica_damage_info damage;
     struct executor_stats executor;
     struct store_stats store;
     struct store_forecast forecast;

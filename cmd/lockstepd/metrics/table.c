@@ -12,6 +12,7 @@
 
 #include "cmd/lockstepd/audit/file.h"
 #include "cmd/lockstepd/calls/command.h"
+#include "cmd/lockstepd/metrics/damage.h"
 #include "cmd/lockstepd/metrics/info.h"
 #include "cmd/lockstepd/metrics/merge.h"
 #include "cmd/lockstepd/metrics/shards.h"
@@ -25,6 +26,7 @@
 #include "cmd/lockstepd/session/messages/tracking.h"
 #include "cmd/lockstepd/session/rights.h"
 #include "cmd/lockstepd/session/session.h"
+#include "cmd/topology/report/node_damage.h"
 
 /* --- What the sources of table.def call --------------------------------------------------------------------------- */
 
@@ -90,6 +92,11 @@ static int64_t restore_point_age_s(const struct sample *s)
     const uint64_t point_s = notices_point_s(s->owner->notices);
 
     return point_s != 0 ? (int64_t)minus(s->now_us / 1000000, point_s) : -1;
+}
+
+static int64_t or_minus_one(struct metric_value value)
+{
+    return value.kind != METRIC_UNKNOWN ? (int64_t)value.number : -1;
 }
 
 static const char *os_name(struct sample *s)

@@ -1,6 +1,7 @@
 #include "cmd/lockstepd/observe/figures.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 #define VERSION 1u
 
@@ -14,6 +15,11 @@ struct head {
     uint8_t channel, version, reserved[2];
     uint32_t count;
 };
+
+uint64_t figures_group_code(const char *name)
+{
+    return (uint32_t)XXH3_64bits(name, strlen(name));
+}
 
 void figures_encode(const uint64_t figures[FIGURES_N], uint8_t frame[FIGURES_FRAME_BYTES])
 {

@@ -54,7 +54,14 @@
     X(FIGURE_HITS_141, "hits_141")                                                                                     \
     X(FIGURE_HITS_200, "hits_200")                                                                                     \
     X(FIGURE_HITS_283, "hits_283")                                                                                     \
-    X(FIGURE_HITS_400, "hits_400")
+    X(FIGURE_HITS_400, "hits_400")                                                                                     \
+    X(FIGURE_DAMAGED_FILES, "damaged_files") /* found since its start */                                               \
+    X(FIGURE_RECENT_REPAIRS, "recent_repairs")                                                                         \
+    X(FIGURE_SCRUB_AGE_S, "scrub_age_s")                                                                               \
+    X(FIGURE_REPAIR, "repair")               /* the highest enum replica_repair_state of its groups */                 \
+    X(FIGURE_REPAIR_GROUP, "repair_group")   /* that group: figures_group_code */                                      \
+    X(FIGURE_MISSING_FIRST, "missing_first") /* ... and the entries that it waits for */                               \
+    X(FIGURE_MISSING_LAST, "missing_last")
 
 enum figure {
 #define FIGURE(constant, name) constant,
@@ -77,6 +84,9 @@ enum trouble {
 };
 
 #define FIGURE_UNKNOWN UINT64_MAX
+
+/* Stands for a group's name, since nodes may have their groups in different orders. */
+uint64_t figures_group_code(const char *name);
 
 /* Frames between nodes. */
 #define FIGURES_CHANNEL 3u

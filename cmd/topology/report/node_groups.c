@@ -94,6 +94,7 @@ static bool group_read(const json_t *object, struct node_group *group)
         group->age_ms = UINT64_MAX;
     }
     group->history = node_history_read(object);
+    group->repair = node_repair_read(object);
     lineage_read(object, group);
     return members_read(json_object_get(object, "members"), group);
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cmd/topology/report/node_damage.h"
 #include "consensus/members/history.h"
 
 #define NODE_GROUPS_MAX 16u
@@ -30,6 +31,7 @@ struct node_group {
     uint64_t election_timeout_next_ms;   /* what it is being changed to, else the same */
     char cluster[NODE_GROUP_UUID_BYTES]; /* uuid of the group */
     struct group_history history;
+    enum replica_repair_state repair;
     uint64_t age_ms; /* of this node's copy, at most; UINT64_MAX: not known */
     struct group_member {
         uint64_t id;

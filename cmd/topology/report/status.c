@@ -106,6 +106,7 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(stalls, "pipeline_us", &status->stalls.pipeline_us);
     (void)get_u64(stalls, "script_us", &status->stalls.script_us);
     node_merge_read(json_object_get(root, "merge"), &status->merge);
+    status->damage = node_damage_read(root);
     node_spares_read(root, &status->spares);
     status->history = node_history_read(root);
     node_founding_read(root, &status->founding);

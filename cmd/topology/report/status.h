@@ -56,6 +56,7 @@ struct node_status {
     bool change_pending;                       /* a change of members or feature level is not committed yet */
     struct node_group groups[NODE_GROUPS_MAX]; /* none if the cluster has no regions */
     unsigned n_groups;
+    struct node_damage damage;
     struct node_merge merge;
     struct node_spares spares;
     struct group_history history; /* of the only or first group; its `founders` are not sent */

@@ -4,8 +4,8 @@
 
 #include "cmd/lockstep/cluster/view/census.h"
 
-/* Gives an array of sentences (json_decref). It is empty if each group of each shard has a leader, all nodes follow,
- * the shards reach each other, and each slot has one owner. It names no keys. */
+/* Gives an array of sentences (json_decref). It is empty if each group of each shard has a leader, all nodes follow and
+ * none repairs its files, the shards reach each other, and each slot has one owner. It names no keys. */
 json_t *health_problems(const struct census *census);
 
 /* Feature levels, as the nodes that are up report them. */

@@ -15,7 +15,8 @@ static const char harmless_fields[] =
     /* Status, shards, warnings and events */
     "address cluster code error goal group home host kind local_reads message missing move move_waits name node_name "
     "outcome own peer_address problems "
-    "ranges reads rebuild refused_why region role severity shard source stage state survives target uuid version waits "
+    "ranges reads rebuild refused_why region repair role severity shard source stage state survives target uuid "
+    "version waits "
     "why "
     /* INFO, clients and the slow log */
     "aof_last_bgrewrite_status aof_last_write_status cmd command content flags ip leader_address local_reads_off "

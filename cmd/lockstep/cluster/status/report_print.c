@@ -103,6 +103,20 @@ static void handover_print(const struct cluster_node *node, const char *shard)
     text_print(text);
 }
 
+static void damage_print(const struct cluster_node *node, const char *shard)
+{
+    const struct node_damage *d = &node->status.damage;
+    char text[sizeof d->last + 200];
+
+    if (node->up && d->files > 0) {
+        (void)snprintf(text, sizeof text, "node %s has found %" PRIu64 " damaged file%s since its start: %s",
+                       NODE_NAME(node->member.id, shard), d->files, d->files > 1 ? "s" : "", d->last);
+        text_print(text);
+    } else if (node->up && d->recent_repairs > 0) {
+        printf("node %s has found damaged files within the last day\n", NODE_NAME(node->member.id, shard));
+    }
+}
+
 static void spares_print(const struct node_spares *spares, const char *shard)
 {
     const struct node_replacement *r = &spares->replacement;
@@ -151,9 +165,11 @@ static void notes_print(const struct cluster_view *view, bool is_own)
         serving_print(view, &view->nodes[i]);
         moved_print(&view->nodes[i], view->shard, seed);
         handover_print(&view->nodes[i], view->shard);
+        damage_print(&view->nodes[i], view->shard);
     }
     spares_print(&speaker->status.spares, view->shard);
-    if (is_own && view->n == 1 && speaker->status.n_members == 0 && speaker->status.founding.stage[0] == '\0') {
+    if (is_own && view->n == 1 && speaker->status.n_members == 0 && speaker->status.founding.stage[0] == '\0' &&
+        speaker->status.damage.repair == REPAIR_NONE) {
         printf("This node waits to be added to a cluster:\n    lockstep member %s--addr ANY-MEMBER add %" PRIu64
                " %s\n",
                options_tls_given(), speaker->member.id, seed);
@@ -181,6 +197,31 @@ static void restore_point_print(const struct node_status *status)
     }
 }
 
+static void scrub_print(const struct census *census)
+{
+    struct census_cursor oldest = {0};
+    unsigned unscrubbed = 0;
+    char span[SPAN_BYTES];
+
+    for (struct census_cursor at = {0}; census_next(census, &at);) {
+        const struct node_damage *d = &at.node->status.damage;
+        unscrubbed += at.node->up && !d->is_scrubbed;
+        if (at.node->up && d->is_scrubbed &&
+            (oldest.node == NULL || d->scrub_age_s > oldest.node->status.damage.scrub_age_s)) {
+            oldest = at;
+        }
+    }
+    if (oldest.node == NULL) {
+        return;
+    }
+    printf("oldest complete scrub: %s ago, on node %s", span_format(span, oldest.node->status.damage.scrub_age_s),
+           NODE_NAME(oldest.node->member.id, oldest.view->shard));
+    if (unscrubbed > 0) {
+        printf("; none yet on %u node%s", unscrubbed, unscrubbed > 1 ? "s" : "");
+    }
+    putchar('\n');
+}
+
 void status_report_print(const struct status_report *report)
 {
     const struct census *census = report->census;
@@ -198,6 +239,7 @@ void status_report_print(const struct status_report *report)
         crossing_print(census);
     }
     restore_point_print(health_restore_point(census));
+    scrub_print(census);
     founding_advice_print(census);
     warnings_print(report->warnings);
     json_t *advice = advice_find(census);

@@ -18,8 +18,8 @@ static const char usage_text[] =
     "Show all nodes of a cluster, in all shards and regions.\n"
     "\n" SEEDS_TEXT "  --watch                 show them again every second, until Ctrl-C\n"
     "  --may-stop NODE         exit with 3 if a group would lose its majority without\n"
-    "                          this node, since others are down or lagging, or if\n"
-    "                          that can't be told; else with 0\n"
+    "                          this node, since others are down, lagging or repairing\n"
+    "                          their logs, or if that can't be told; else with 0\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 1000,\n"
     "                          and 10000 for the list of shards)\n"
     "  --json                  print one JSON object; what is unknown is null\n"
@@ -38,7 +38,8 @@ static const char usage_text[] =
     "\n"
     "Below the table stands what is wrong, and what to do, and when and why a leader has\n"
     "given leadership away by itself within the last day. Advice follows if pipelines or\n"
-    "scripts across shards have cost clients time in the last minute.\n"
+    "scripts across shards have cost clients time in the last minute. Damaged files that\n"
+    "nodes have found are listed, too, and the age of the oldest complete scrub.\n"
     "\n" NODE_NAME_TEXT "\n"
     "Exit codes:\n"
     "  0  there is a leader, and all other nodes follow it: the next one may restart. With\n"
@@ -46,9 +47,9 @@ static const char usage_text[] =
     "     don't change that\n"
     "  1  no node answers, or the shard of NODE was not found\n"
     "  2  wrong command line\n"
-    "  3  a node is down, loading, refused or rejoining, there is no leader, or the\n"
-    "     shards don't reach each other. Or a group has two histories or two leaders, a\n"
-    "     slot has no owner or two, or a node is less protected than others\n";
+    "  3  a node is down, loading, refused, rejoining or repairing damaged files, there is\n"
+    "     no leader, or the shards don't reach each other. Or a group has two histories or\n"
+    "     two leaders, a slot has no owner or two, or a node is less protected than others\n";
 
 struct status_options {
     struct seeds seeds;

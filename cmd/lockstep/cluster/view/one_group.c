@@ -19,6 +19,7 @@ bool node_status_choose(struct node_status *status, const char *group)
     memcpy(status->role, found->role, sizeof found->role);
     memcpy(status->cluster, found->cluster, sizeof found->cluster);
     status->history = found->history;
+    status->damage.repair = found->repair;
     status->term = found->term;
     status->leader = found->leader;
     status->commit = found->commit;

@@ -302,20 +302,26 @@ function role(node) {
   if (leads.length) return leads.map(group => el("span", { class: "badge leader" }, group.name ? `leads ${group.name}` : "leader"));
   return el("span", { class: "badge" }, node.now?.troubles & 16 ? "loading" : votes ? "follower" : "learner");
 }
+const REPAIRS = [null, "healing", "repairing", "repair waits", "repair stuck"];
+function files(now) {
+  const scrub = unknown(now.scrub_age_s) ? "–" : `${span(now.scrub_age_s)} ago`;
+  const damage = REPAIRS[now.repair] ?? (now.damaged_files ? `${now.damaged_files} damaged` : now.recent_repairs ? "repaired" : null);
+  return damage ? el("span", null, el("span", { class: "warn" }, `▲ ${damage}`), " ", scrub) : scrub;
+}
 function nodes(data) {
   const regions = data.nodes.some(node => node.region);
   const rows = data.nodes.map(node => {
     const now = node.now, head = [el("b", null, node_name(node.id, node.part)), " ", el("small", null, regions ? `${node.region} ` : "", address(node, data))];
-    if (!now) return [head, role(node), ...Array(9).fill("")];
+    if (!now) return [head, role(node), ...Array(10).fill("")];
     const [wait, unit] = micros(now.sync_us);
     return [head, role(node), short(now.requests), short(now.clients), `${Math.round(now.busy / 10)} %`,
       [bytes(now.resident), level(now.resident, now.memory_limit)], [bytes(now.disk_free), level(now.disk_total - now.disk_free, now.disk_total)],
-      `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "none") : span(now.age_ms / 1000), span(now.uptime_s), version(now.version)];
+      `${wait} ${unit}`, unknown(now.age_ms) ? "–" : now.age_ms < 1000 ? el("span", { class: "calm" }, "none") : span(now.age_ms / 1000), files(now), span(now.uptime_s), version(now.version)];
   });
   const spares = data.spares.map(spare => [el("small", null, regions ? `${spare.region} ` : "", `${host_of(spare)}:${spare.port}`),
-    el("span", { class: "badge" }, spare.part.name ? `spare of ${spare.part.name}` : "spare"), ...Array(9).fill("")]);
+    el("span", { class: "badge" }, spare.part.name ? `spare of ${spare.part.name}` : "spare"), ...Array(10).fill("")]);
   return table([["Node", "two"], ["Role", ""], ["Requests/s", "number", 1], ["Clients", "number", 1], ["CPU", "number", 1], ["Memory", "number", 1],
-    ["Disk free", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Uptime", "number", 1], ["Version", "number", 1]],
+    ["Disk free", "number", 1], ["Log write", "number", 1], ["Lag", "number behind", 1], ["Scrubbed", "number", 1], ["Uptime", "number", 1], ["Version", "number", 1]],
     [...rows, ...spares], "This node is no member of a cluster yet.");
 }
 

@@ -1,0 +1,188 @@
+/* Warnings of damaged files: repairs in progress, repairs that can't go on, and disks that fail again and again. */
+#include "cmd/lockstepd/console/finder.h"
+
+#define REPAIRS_OF_BAD_DISK 2u
+
+/* What a node reports of the group whose repair is the most serious. */
+static struct fact_repair repair_of(const struct fact_node *node)
+{
+    if (!node->has_figures || node->figures[FIGURE_REPAIR] > REPAIR_STUCK) {
+        return (struct fact_repair){.state = REPAIR_NONE};
+    }
+    return (struct fact_repair){.state = (enum replica_repair_state)node->figures[FIGURE_REPAIR],
+                                .missing_first = node->figures[FIGURE_MISSING_FIRST],
+                                .missing_last = node->figures[FIGURE_MISSING_LAST]};
+}
+
+static struct fact_repair repair_in(const struct fact_group *group, const struct fact_node *node)
+{
+    if (node->is_self) {
+        return group->repair;
+    }
+    return node->has_figures && node->figures[FIGURE_REPAIR_GROUP] == figures_group_code(group->name)
+               ? repair_of(node)
+               : (struct fact_repair){.state = REPAIR_NONE};
+}
+
+/* Another node reports only one of its groups, so its vote floor may be in this one, too. */
+bool finder_awaits_repair(const struct facts *facts, const struct fact_group *group)
+{
+    bool has_floor = group->repair.state >= REPAIR_FETCHING;
+
+    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        has_floor = has_floor || (!node->is_self && repair_of(node).state >= REPAIR_FETCHING);
+    }
+    return has_floor && group->leader == 0 && !group->is_retired;
+}
+
+bool finder_needs_all_nodes(const struct facts *facts)
+{
+    bool needs = false;
+
+    for (unsigned i = 0; i < facts->n_groups; i++) {
+        needs = needs || finder_awaits_repair(facts, &facts->groups[i]);
+    }
+    return needs;
+}
+
+/* "entries 5 to 9", "entry 5" or "the entries from 5 on" */
+struct missing {
+    char text[64];
+};
+static struct missing missing_of(struct fact_repair repair)
+{
+    struct missing missing;
+
+    if (repair.missing_last == 0) {
+        (void)snprintf(missing.text, sizeof missing.text, "the entries from %" PRIu64 " on", repair.missing_first);
+    } else if (repair.missing_last == repair.missing_first) {
+        (void)snprintf(missing.text, sizeof missing.text, "entry %" PRIu64, repair.missing_first);
+    } else {
+        (void)snprintf(missing.text, sizeof missing.text, "entries %" PRIu64 " to %" PRIu64, repair.missing_first,
+                       repair.missing_last);
+    }
+    return missing;
+}
+
+static const struct fact_node *first_absent(const struct facts *facts)
+{
+    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        if (!node->is_up && node->lost_data == LOST_DATA_NONE) {
+            return node;
+        }
+    }
+    return NULL;
+}
+
+static void warn_of_waiting(struct finder *f, const struct fact_group *group, struct fact_repair repair)
+{
+    const struct facts *facts = f->facts;
+    const struct fact_node *absent = first_absent(facts);
+    const struct missing missing = missing_of(repair);
+    struct warning *w = add(f, WARNING_CRITICAL, "repair-waits", absent != NULL ? absent->id : 0);
+    char text[sizeof w->steps->text];
+
+    w->hurts = true;
+    if (absent == NULL) {
+        title(w, "The repair%s waits for an intact copy of %s.", of_group(facts, group).text, missing.text);
+        explain(w, "Not all nodes have told the damaged node which entries they have. Don't replace or remove a node, "
+                   "and keep all data directories.");
+        step(w, "Start all nodes, and let them reach each other. Upgrade those with a version before 0.6.0.", NULL,
+             NULL);
+        return;
+    }
+    title(w, "Start node %s: it may have the only intact copy of %s%s.", absent->name.text, missing.text,
+          of_group(facts, group).text);
+    explain(w, "A damaged node may have acknowledged writes that no running node has. The cluster waits, so that they "
+               "are not lost. Don't replace or remove a node, and keep all data directories.");
+    for (const struct fact_node *node = absent; node < facts->nodes + facts->n_nodes; node++) {
+        if (!node->is_up && node->lost_data == LOST_DATA_NONE) {
+            (void)snprintf(text, sizeof text, "Start node %s, or repair its network.", node->name.text);
+            start_step(f, w, text, node);
+        }
+    }
+}
+
+static void warn_of_loss(struct finder *f, const struct fact_group *group, const struct fact_node *longest)
+{
+    const struct facts *facts = f->facts;
+    struct warning *w = add(f, WARNING_CRITICAL, "entries-lost", longest->id);
+    char text[sizeof w->steps->text];
+
+    w->hurts = true;
+    title(w, "No node has an intact copy of %s%s.", missing_of(repair_in(group, longest)).text,
+          of_group(facts, group).text);
+    explain(w,
+            "All nodes answer. Clients may have seen these writes, so the nodes elect no leader. Node %s has the "
+            "longest intact log. A recovery from it loses these entries, and all later ones.",
+            longest->name.text);
+    if (facts->shard[0] != '\0') {
+        (void)snprintf(text, sizeof text, "Stop the shard's nodes, and rebuild it from the data directory of node %s.",
+                       longest->name.text);
+        step(w, text, NULL, "lockstep shard recover --help");
+        return;
+    }
+    step(w, "Stop all nodes, and make a new cluster from that log. Or restore a backup.", longest->host,
+         "lockstep recover %s --to NEWDIR --id %" PRIu64 " --nodes LIST --accept-data-loss",
+         facts->launcher == LAUNCHER_SYSTEMD ? "/var/lib/lockstep" : "OLDDIR", longest->id);
+}
+
+/* The nodes have exchanged all entries that they can use, so a stuck node's log is as long as any. */
+void finder_check_repair(struct finder *f, const struct fact_group *group)
+{
+    const struct facts *facts = f->facts;
+    struct fact_repair worst = group->repair;
+    const struct fact_node *longest = facts->self;
+
+    if (!finder_awaits_repair(facts, group)) {
+        return;
+    }
+    for (const struct fact_node *node = facts->nodes; node < facts->nodes + facts->n_nodes; node++) {
+        const struct fact_repair repair = repair_in(group, node);
+        if (repair.state != worst.state ? repair.state > worst.state : repair.missing_first > worst.missing_first) {
+            worst = repair;
+            longest = node;
+        }
+    }
+    if (worst.state == REPAIR_STUCK && longest != NULL && first_absent(facts) == NULL) {
+        warn_of_loss(f, group, longest);
+    } else if (worst.state >= REPAIR_WAITING) {
+        warn_of_waiting(f, group, worst);
+    }
+}
+
+static void check_progress(struct finder *f, const struct fact_node *node)
+{
+    const enum replica_repair_state state = repair_of(node).state;
+
+    if (state == REPAIR_NONE) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "repairing", node->id);
+    title(w, "Node %s repairs damaged files.", node->name.text);
+    explain(w, state == REPAIR_HEALING
+                   ? "It writes them anew from its memory, and serves clients meanwhile."
+                   : "It fetches what it has lost from the other nodes. Until then it can't lead, and may refuse its "
+                     "vote.");
+    step(w, "Restart no node until this shows no repair.", NULL, "lockstep status %s", f->addresses);
+}
+
+static void check_disk(struct finder *f, const struct fact_node *node)
+{
+    const uint64_t repairs = node->figures[FIGURE_RECENT_REPAIRS];
+
+    if (repairs == FIGURE_UNKNOWN || repairs < REPAIRS_OF_BAD_DISK) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "disk-failing", node->id);
+    title(w, "The disk of node %s damages files again and again: replace the disk.", node->name.text);
+    explain(w, "The node has begun %" PRIu64 " repairs in a row, each within a day of the one before.", repairs);
+    service_step(f, w, "Its log names the files.", node->host, "journalctl -u lockstepd | grep DAMAGE");
+    finder_replace_node(f, node, w, "When all other nodes are healthy, replace the node.");
+}
+
+void finder_check_damage(struct finder *f, const struct fact_node *node)
+{
+    check_progress(f, node);
+    check_disk(f, node);
+}

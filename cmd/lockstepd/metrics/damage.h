@@ -1,0 +1,20 @@
+/* The rows of table.def about damaged files and their repair. Each function covers the `n` groups from `g` on, except
+ * for retired ones. Loop thread only. */
+#ifndef LOCKSTEP_LOCKSTEPD_METRICS_DAMAGE_H
+#define LOCKSTEP_LOCKSTEPD_METRICS_DAMAGE_H
+
+#include "cmd/lockstepd/metrics/table.h"
+
+/* The group whose repair state is the most serious. */
+const struct group_sample *damage_worst(const struct group_sample *g, unsigned n);
+enum replica_repair_state damage_state(const struct group_sample *g, unsigned n);
+uint64_t damage_recent_repairs(const struct group_sample *g, unsigned n);
+/* Of the group that was scrubbed longest ago. Unknown until each group has completed a pass. */
+struct metric_value damage_scrub_age_s(const struct group_sample *g, unsigned n);
+
+/* Of the whole node, with its small files. */
+uint64_t damage_files(const struct sample *s);
+/* What was wrong with one of them; "": nothing. Valid until the sample's next value. */
+const char *damage_text(struct sample *s);
+
+#endif

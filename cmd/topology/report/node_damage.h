@@ -1,0 +1,33 @@
+/* Damaged files of a node, and their repair: part of the reply of LOCKSTEP STATUS. */
+#ifndef LOCKSTEP_TOPOLOGY_REPORT_NODE_DAMAGE_H
+#define LOCKSTEP_TOPOLOGY_REPORT_NODE_DAMAGE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "consensus/repair/damage.h"
+
+/* All zero for versions before 0.6.0. */
+struct node_damage {
+    bool is_known;
+    enum replica_repair_state repair; /* the most serious of its groups */
+    uint64_t files, recent_repairs;
+    char last[256];
+    bool is_scrubbed;     /* each group has completed a pass ... */
+    uint64_t scrub_age_s; /* ... at most so long ago */
+};
+
+const char *node_repair_name(enum replica_repair_state repair);
+/* The member "repair" of an object, which may be NULL. */
+enum replica_repair_state node_repair_read(const json_t *object);
+struct node_damage node_damage_read(const json_t *root);
+/* Gives an object, or null if the node does not say (json_decref). */
+json_t *node_damage_json(const struct node_damage *damage);
+
+static inline bool node_repair_has_vote_floor(enum replica_repair_state repair)
+{
+    return repair >= REPAIR_FETCHING;
+}
+
+#endif
