@@ -277,7 +277,7 @@ void replica_core_forget_snapshot(struct replica *r)
     struct raft_trail *trail = &core_raft(r)->trail;
 
     assert(trail->snapshot.index > trail->offset);
-    trail->snapshot.index = 0;
+    trail->snapshot.index = UINT64_MAX;
 }
 
 void replica_core_forget_change(struct replica *r)

@@ -75,6 +75,7 @@ static enum replica_status take_over(struct replica *r, const struct replica_loa
     if (!replica_snapshots_loaded(r, meta, result->end->file_bytes)) {
         return replica_open_no_memory(error);
     }
+    replica_log_committed(r, meta->index);
     replica_apply_jump(r, meta->index, meta->term);
     replica_exposure_at_least(r, meta->index); /* nothing is in a snapshot that was not shown */
     replica_exposure_told(r, meta->index);

@@ -80,6 +80,9 @@ bool wal_condemn(struct wal *wal, uint32_t generation)
     const bool is_new = !segment->is_damaged;
 
     segment->is_damaged = true;
+    for (size_t i = wal->current + 1; i < wal->n_ready; i++) {
+        wal_segment_close(wal, &wal->segments[i]); /* it may be gone, too: opening it again tells */
+    }
     if (generation == wal->segments[wal->current].generation && !wal->failed && wal_write_roll(wal)) {
         wal->flush_seq = wal->seq;
         wal_segments_prepare(wal);
