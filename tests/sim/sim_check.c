@@ -109,7 +109,7 @@ void sim_check_installed(struct sim_check *check, unsigned node, const struct si
 }
 
 /* NULL: nobody was seen to lead this term. Terms mostly rise, so the newest entries come first. */
-static const struct sim_lead *lead_of(const struct sim_check *check, uint64_t term)
+static struct sim_lead *lead_of(const struct sim_check *check, uint64_t term)
 {
     for (size_t i = check->leads_n; i-- > 0;) {
         if (check->leads[i].term == term) {
@@ -129,12 +129,29 @@ void sim_check_leads(struct sim_check *check, uint64_t id, uint64_t term)
             check->leads = realloc(check->leads, check->leads_capacity * sizeof *check->leads);
             assert(check->leads != NULL);
         }
-        check->leads[check->leads_n++] = (struct sim_lead){term, id};
+        check->leads[check->leads_n++] = (struct sim_lead){.term = term, .id = id};
         check->elections++;
     } else if (known->id != id) {
         sim_world_violation(check->world, "one leader per term",
                             "nodes %" PRIu64 " and %" PRIu64 " both lead term %" PRIu64, known->id, id, term);
     }
+}
+
+void sim_check_term_begins(struct sim_check *check, uint64_t term, uint64_t first, uint64_t prev_term)
+{
+    struct sim_lead *lead = lead_of(check, term);
+
+    if (lead != NULL && lead->first == 0) {
+        lead->first = first;
+        lead->prev_term = prev_term;
+    }
+}
+
+uint64_t sim_check_term_before(const struct sim_check *check, uint64_t term, uint64_t index)
+{
+    const struct sim_lead *lead = lead_of(check, term);
+
+    return lead == NULL || lead->first == 0 ? 0 : index == lead->first ? lead->prev_term : term;
 }
 
 /* Behind the slowest wall clock: the way of an echo between regions. */

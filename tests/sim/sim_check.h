@@ -25,6 +25,7 @@ struct sim_committed_servers {
 
 struct sim_lead {
     uint64_t term, id;
+    uint64_t first, prev_term; /* its first entry, and the term of the entry before; 0: not seen */
 };
 
 struct sim_check {
@@ -55,6 +56,10 @@ void sim_check_installed(struct sim_check *check, unsigned node, const struct si
 /* Node `id` leads the term, or another node says so: it goes there with its clients' commands. At most one leader per
  * term. */
 void sim_check_leads(struct sim_check *check, uint64_t id, uint64_t term);
+/* The leader of `term`, which is known, has appended its first entry. */
+void sim_check_term_begins(struct sim_check *check, uint64_t term, uint64_t first, uint64_t prev_term);
+/* The term of the entry before this one; 0: not known. */
+uint64_t sim_check_term_before(const struct sim_check *check, uint64_t term, uint64_t index);
 /* A leader proposes an entry at this time. Cluster time must not be ahead of all working clocks, and must not run
  * faster than real time by more than the slew; unless the node has seen no entry with a time since it started
  * (`fresh`). */

@@ -58,6 +58,7 @@ struct sim_cluster {
     uint64_t clock_spread_ms; /* the error of wall clocks is at most this, but for a broken one */
     uint64_t recovery_us;     /* from healing to the first acknowledged write */
     uint64_t convergence_us;  /* from the end of the load to equal nodes */
+    bool stays_down;          /* data is lost, and the nodes are right to elect no leader (sim_damage.h) */
     unsigned n_filled;        /* keys written by install_fill (scenarios/install_steps.h) */
 };
 

@@ -109,6 +109,10 @@ void sim_cluster_finish(struct sim_cluster *cluster)
                                               .rate_ppm = 50000};
     uint64_t healed_us = cluster->world->now_us;
 
+    if (cluster->stays_down && !cluster->world->violated) {
+        sim_history_check(&cluster->history, cluster->world, &limits);
+        return;
+    }
     if (!cluster->world->violated) {
         sim_cluster_heal(cluster);
         if (workload->stopped) {

@@ -161,7 +161,7 @@ void sim_disk_submit(struct sim_disk *disk, struct env_disk_req *req)
     sim_disk_contract(disk, req->len % ENV_BLOCK == 0, "length not aligned", req->file->file->name);
     sim_disk_contract(disk, (uintptr_t)req->buf % ENV_BLOCK == 0, "buffer not aligned", req->file->file->name);
     if (req->op == ENV_DISK_WRITE) {
-        sim_disk_contract(disk, req->file->file->stable != NULL || req->offset + req->len <= req->file->file->size,
+        sim_disk_contract(disk, req->file->file->stable != NULL || req->file->file->is_cut || req->offset + req->len <= req->file->file->size,
                           "write past the end", req->file->file->name);
         op->sum = XXH3_64bits(req->buf, req->len);
     }
@@ -190,6 +190,7 @@ static enum env_status data_execute(struct sim_disk *disk, struct sim_disk_op *o
         return ENV_OK;
     }
     sim_disk_contract(disk, XXH3_64bits(req->buf, req->len) == op->sum, "buffer changed during its write", file->name);
+    sim_file_prepare(disk, file, req->offset, req->len);
     if (file->stable != NULL && req->offset + req->len > file->size) {
         sim_disk_contract(disk, req->offset <= file->size, "a hole in a bulk file", file->name);
         if (!sim_file_grow(disk, file, req->offset + req->len)) {
@@ -396,6 +397,7 @@ void sim_disk_cancel_lost(struct sim_disk *disk)
 void sim_disk_fini(struct sim_disk *disk)
 {
     sim_disk_wipe(disk);
+    free(disk->old_blocks);
 }
 
 void sim_disk_wipe(struct sim_disk *disk)

@@ -21,6 +21,15 @@
 struct sim_file;
 struct sim_disk_op;
 
+#define SIM_OLD_BLOCKS 12u
+
+/* What a block held before a write. */
+struct sim_old_block {
+    char name[96];
+    uint64_t offset;
+    uint8_t bytes[ENV_BLOCK];
+};
+
 struct sim_disk {
     /* public: may be changed at any time */
     uint64_t latency_us;      /* typical time of one request, 80 */
@@ -42,7 +51,9 @@ struct sim_disk {
     uint64_t overlapped;   /* writes that were submitted while another one to their file was in flight */
     uint64_t overtaking;   /* ... and ended before it */
     uint64_t overlaps_cut; /* crashes during a write that another had overlapped */
+    struct sim_old_block *old_blocks; /* SIM_OLD_BLOCKS of them after sim_disk_remember, else NULL */
     /* private */
+    uint64_t overwrites;
     struct sim_world *world;
     struct sim_random random;
     struct sim_file *files;
@@ -87,15 +98,11 @@ uint64_t sim_disk_free_bytes(const struct sim_disk *disk);
 unsigned sim_disk_open_handles(const struct sim_disk *disk);
 unsigned sim_disk_in_flight(const struct sim_disk *disk);
 
-/* Flip one random bit of durable, non-zero data. Gives the file's name and the offset for the log; false if there is
- * nothing to damage. */
-bool sim_disk_flip(struct sim_disk *disk, char *name, size_t name_bytes, uint64_t *offset);
-/* The same in the last one, by name, of the files that begin with `prefix` and have no suffix: the newest snapshot. */
+/* From now on keep some blocks that writes replace. */
+void sim_disk_remember(struct sim_disk *disk);
+/* Flip one random bit of durable, non-zero data in the last one, by name, of the files that begin with `prefix` and have
+ * no suffix: the newest snapshot. Gives the file's name and the offset for the log; false if there is none. */
 bool sim_disk_flip_newest(struct sim_disk *disk, const char *prefix, char *name, size_t name_bytes, uint64_t *offset);
-/* The same in the middle of the first run of `n` equal bytes in the oldest, by name, of the files that begin with
- * `prefix`: in a value of the workload, so in the payload of a record. */
-bool sim_disk_flip_run(struct sim_disk *disk, const char *prefix, uint8_t byte, size_t n, char *name,
-                       size_t name_bytes);
 /* From now on reads of this file don't end. NULL: all reads go on. */
 void sim_disk_stall(struct sim_disk *disk, const char *name);
 /* How many reads don't end. */

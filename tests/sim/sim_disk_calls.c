@@ -85,7 +85,9 @@ void sim_disk_list(struct sim_disk *disk, void (*each)(void *ctx, const char *na
 
     for (struct sim_file *file = disk->files; file != NULL; file = next) {
         next = file->next;
-        each(ctx, file->name, file->size);
+        if (!file->is_deleted) {
+            each(ctx, file->name, file->size);
+        }
     }
 }
 
@@ -118,7 +120,8 @@ enum env_status sim_disk_write(struct sim_disk *disk, struct env_file *file, uin
                                size_t len, bool dying)
 {
     sim_disk_contract(disk, !file->closing, "write to a closed file", file->file->name);
-    sim_disk_contract(disk, offset + len <= file->file->size, "write past the end", file->file->name);
+    sim_file_prepare(disk, file->file, offset, len);
+    sim_disk_contract(disk, file->file->is_cut || offset + len <= file->file->size, "write past the end", file->file->name);
     sim_disk_contract(disk, !sim_disk_is_written(file->file), "synchronous write beside a running one",
                       file->file->name);
     if (offset + len > file->file->size) {

@@ -1,6 +1,7 @@
 #include "tests/sim/sim_file.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Flip one bit of the first byte from `at` on that is not zero. */
@@ -13,24 +14,6 @@ static bool flip_from(struct sim_disk *disk, struct sim_file *file, uint64_t at,
                 file->stable[at] = file->data[at];
             }
             *offset = at;
-            return true;
-        }
-    }
-    return false;
-}
-
-bool sim_disk_flip(struct sim_disk *disk, char *name, size_t name_bytes, uint64_t *offset)
-{
-    for (unsigned attempt = 0; attempt < 64 && disk->used_bytes > 0; attempt++) {
-        uint64_t at = sim_random_below(&disk->random, disk->used_bytes);
-        struct sim_file *file = disk->files;
-
-        while (at >= file->size) {
-            at -= file->size;
-            file = file->next;
-        }
-        if (flip_from(disk, file, at, offset)) {
-            snprintf(name, name_bytes, "%s", file->name);
             return true;
         }
     }
@@ -56,24 +39,9 @@ bool sim_disk_flip_newest(struct sim_disk *disk, const char *prefix, char *name,
     return false;
 }
 
-bool sim_disk_flip_run(struct sim_disk *disk, const char *prefix, uint8_t byte, size_t n, char *name, size_t name_bytes)
+void sim_disk_remember(struct sim_disk *disk)
 {
-    struct sim_file *oldest = NULL;
-    size_t run = 0;
-    uint64_t offset;
-
-    for (struct sim_file *file = disk->files; file != NULL; file = file->next) {
-        if (strncmp(file->name, prefix, strlen(prefix)) == 0 &&
-            (oldest == NULL || strcmp(file->name, oldest->name) < 0)) {
-            oldest = file;
-        }
+    if (disk->old_blocks == NULL) {
+        disk->old_blocks = calloc(SIM_OLD_BLOCKS, sizeof *disk->old_blocks);
     }
-    for (uint64_t at = 0; oldest != NULL && at < oldest->size; at++) {
-        run = oldest->data[at] == byte ? run + 1 : 0;
-        if (run == n) {
-            snprintf(name, name_bytes, "%s", oldest->name);
-            return flip_from(disk, oldest, at - n / 2, &offset);
-        }
-    }
-    return false;
 }

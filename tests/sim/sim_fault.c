@@ -4,6 +4,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "tests/sim/sim_damage.h"
+
+/* Of one node: it refuses to repair its files again and again. */
+#define DAMAGES_MAX 8u
+
 static void next_fire_cb(struct sim_task *task);
 static void end_fire_cb(struct sim_task *task);
 
@@ -22,7 +27,7 @@ void sim_faults_init(struct sim_faults *faults, struct sim_cluster *cluster)
     for (unsigned i = 0; i < SIM_FAULT_KINDS; i++) {
         faults->weights[i] = sim_random_chance(random, 500000) ? (uint32_t)sim_random_range(random, 1, 10) : 0;
     }
-    faults->weights[SIM_FAULT_FLIP] = sim_random_chance(random, 200000) ? 1 : 0;
+    faults->weights[SIM_FAULT_DAMAGE] = sim_random_chance(random, 300000) ? faults->weights[SIM_FAULT_DAMAGE] + 2 : 0;
     faults->weights[SIM_FAULT_CRASH] += 1; /* so that no run is without faults */
     faults->gap_us = sim_random_range(random, 150000, 2000000);
     faults->length_us = sim_random_range(random, 100000, 2500000);
@@ -42,8 +47,19 @@ void sim_faults_init(struct sim_faults *faults, struct sim_cluster *cluster)
     }
 }
 
+void sim_faults_damage_all(struct sim_faults *faults)
+{
+    faults->damages_all = true;
+    faults->weights[SIM_FAULT_DAMAGE] = (uint32_t)sim_random_range(&faults->random, 10, 60);
+    faults->gap_us = sim_random_range(&faults->random, 200000, 1200000);
+    faults->length_us = sim_random_range(&faults->random, 50000, 600000);
+}
+
 void sim_faults_start(struct sim_faults *faults)
 {
+    for (unsigned i = 0; i < faults->cluster->n_nodes && faults->weights[SIM_FAULT_DAMAGE] > 0; i++) {
+        sim_disk_remember(&faults->cluster->nodes[i].disk);
+    }
     sim_world_after(faults->cluster->world, &faults->next, sim_random_below(&faults->random, 2 * faults->gap_us + 1));
 }
 
@@ -81,36 +97,40 @@ static void partition(struct sim_faults *faults)
     }
 }
 
-/* A flipped bit after the newest durable mark looks like a torn write: the node cuts the log there. That loses no
- * acknowledged entry if all other nodes hold everything that this node holds. So wait for that. */
-static void flip(struct sim_faults *faults, struct sim_node *node)
+/* The node goes on running, or it was just stopped, or has crashed. */
+static void damage_node(struct sim_faults *faults, unsigned position)
 {
-    struct sim_cluster *cluster = faults->cluster;
-    struct replica_info own;
-    char name[64];
-    uint64_t offset;
+    struct sim_node *node = &faults->cluster->nodes[position];
+    const uint64_t how = sim_random_below(&faults->random, 3);
 
-    if (faults->flipped || node->state != SIM_NODE_UP || cluster->n_nodes < 3) {
+    if (node->damages == DAMAGES_MAX) {
         return;
     }
-    replica_info(node->replica, &own);
-    for (unsigned i = 0; i < cluster->n_nodes; i++) {
-        struct replica_info info;
-
-        if (cluster->nodes[i].state != SIM_NODE_UP) {
-            return;
-        }
-        replica_info(cluster->nodes[i].replica, &info);
-        if (info.stored < own.last || info.term != own.term) {
-            return;
-        }
+    if (how == 1) {
+        sim_node_stop(node);
+    } else if (how == 2) {
+        sim_node_crash(node);
     }
-    sim_node_crash(node);
-    node->damaged = true;
-    faults->flipped = true;
-    if (sim_disk_flip(&node->disk, name, sizeof name, &offset)) {
-        faults->flips++;
-        sim_world_log(cluster->world, "node %u: a bit flips in %s at %" PRIu64, node->label, name, offset);
+    node->damages += sim_damage_node(node, &faults->random);
+}
+
+static void damage(struct sim_faults *faults, struct sim_fault *fault)
+{
+    struct sim_cluster *cluster = faults->cluster;
+
+    if (faults->damages_all) {
+        const bool is_wide = sim_random_chance(&faults->random, 300000);
+        for (unsigned i = 0; i < cluster->n_nodes && is_wide; i++) {
+            damage_node(faults, i);
+            sim_cluster_restart_later(cluster, i, sim_random_below(&faults->random, 400000));
+        }
+        if (!is_wide) {
+            damage_node(faults, fault->node);
+        }
+    } else if (cluster->n_members >= 3) { /* the others are a majority */
+        faults->victim = faults->victim == 0 ? fault->node + 1 : faults->victim;
+        fault->node = faults->victim - 1;
+        damage_node(faults, fault->node);
     }
 }
 
@@ -234,8 +254,8 @@ static void fault_begin(struct sim_faults *faults, struct sim_fault *fault)
         cluster->net.spike_ppm = (uint32_t)sim_random_range(&faults->random, 1000, 100000);
         cluster->net.spike_us = sim_random_range(&faults->random, 10000, 800000);
         break;
-    case SIM_FAULT_FLIP:
-        flip(faults, node);
+    case SIM_FAULT_DAMAGE:
+        damage(faults, fault);
         break;
     case SIM_FAULT_TRANSFER:
         sim_node_transfer(node, 0);
@@ -284,7 +304,7 @@ static void fault_end(struct sim_fault *fault)
     case SIM_FAULT_STOP:
     case SIM_FAULT_STALL:
     case SIM_FAULT_BREAK_LINKS:
-    case SIM_FAULT_FLIP:
+    case SIM_FAULT_DAMAGE:
     case SIM_FAULT_TRANSFER:
     case SIM_FAULT_OUTAGE:
     case SIM_FAULT_KINDS:

@@ -20,7 +20,7 @@ enum sim_fault_kind {
     SIM_FAULT_CLOCK,
     SIM_FAULT_BREAK_LINKS,
     SIM_FAULT_SPIKES,
-    SIM_FAULT_FLIP,
+    SIM_FAULT_DAMAGE, /* of files (sim_damage.h) */
     SIM_FAULT_TRANSFER,
     SIM_FAULT_OUTAGE, /* the group has no quorum for seconds, with entries on their way */
     SIM_FAULT_KINDS
@@ -45,13 +45,16 @@ struct sim_faults {
     uint64_t length_us;                /* mean duration */
     struct sim_fault active[SIM_FAULTS_AT_ONCE];
     unsigned broken_clock; /* number of the node whose wall clock is broken, 0: none */
-    bool flipped;
+    unsigned victim;       /* number of the only node whose files are damaged, 0: none yet */
+    bool damages_all;
     uint64_t inflicted;
-    uint64_t flips, slow, full;  /* how many had an effect */
+    uint64_t slow, full;  /* how many had an effect */
     uint64_t wall_jumps, stalls; /* how many of them were jumps of a wall clock, and stalls of a node */
 };
 
 void sim_faults_init(struct sim_faults *faults, struct sim_cluster *cluster);
+/* Before the start: damage is frequent, and hits any node. So data may get lost. */
+void sim_faults_damage_all(struct sim_faults *faults);
 void sim_faults_start(struct sim_faults *faults);
 /* All followers stall for `length_us`. The leader goes on, and loses its quorum. */
 void sim_fault_stall_followers(struct sim_cluster *cluster, uint64_t length_us);

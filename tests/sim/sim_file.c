@@ -90,6 +90,36 @@ void sim_file_tear(struct sim_disk *disk, struct sim_file *file, uint64_t offset
     }
 }
 
+void sim_file_cut(struct sim_disk *disk, struct sim_file *file, uint64_t size)
+{
+    disk->used_bytes -= file->size - size;
+    file->size = size;
+    file->is_cut = true;
+}
+
+void sim_file_delete(struct sim_disk *disk, struct sim_file *file)
+{
+    file->is_deleted = true;
+    snprintf(file->name, sizeof file->name, "(deleted)");
+    if (file->handles == 0) {
+        sim_file_free(disk, file);
+    }
+}
+
+void sim_file_prepare(struct sim_disk *disk, struct sim_file *file, uint64_t offset, size_t len)
+{
+    if (file->is_cut && offset + len > file->size) {
+        (void)sim_file_grow(disk, file, offset + len);
+    }
+    if (disk->old_blocks != NULL && offset + ENV_BLOCK <= file->size) {
+        /* The first places keep the newest blocks, and each further one is replaced half as often. */
+        struct sim_old_block *old = &disk->old_blocks[(unsigned)__builtin_ctzll(++disk->overwrites) % SIM_OLD_BLOCKS];
+        snprintf(old->name, sizeof old->name, "%s", file->name);
+        old->offset = offset;
+        memcpy(old->bytes, file->data + offset, ENV_BLOCK);
+    }
+}
+
 void sim_file_sync(struct sim_file *file)
 {
     file->stable = realloc(file->stable, file->size == 0 ? 1 : file->size);
@@ -192,6 +222,12 @@ void sim_disk_reap(struct sim_disk *disk)
         next = handle->next;
         if (handle->file == NULL) {
             handle_free(disk, handle);
+        }
+    }
+    for (struct sim_file *file = disk->files, *next; file != NULL; file = next) {
+        next = file->next;
+        if (file->is_deleted) {
+            sim_file_free(disk, file);
         }
     }
 }

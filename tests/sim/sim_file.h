@@ -12,6 +12,8 @@ struct sim_file {
     uint64_t size;
     uint8_t *stable; /* of a bulk file: the content as of the last sync; NULL: an ordinary file */
     uint64_t stable_size;
+    bool is_deleted; /* it has no name any more, and goes with the process */
+    bool is_cut;     /* by damage, so writes may lie beyond its end */
     unsigned handles;
     struct sim_disk_op *first; /* requests, oldest first; the first of each lane is running */
     struct sim_file *next;
@@ -41,6 +43,12 @@ void sim_file_free(struct sim_disk *disk, struct sim_file *file);
 void sim_file_read(const struct sim_file *file, uint64_t offset, uint8_t *buf, size_t len);
 /* What a crash or an error leaves of a write: any subset of its sectors. */
 void sim_file_tear(struct sim_disk *disk, struct sim_file *file, uint64_t offset, const uint8_t *buf, size_t len);
+
+/* Damage, also of a file that is open. */
+void sim_file_cut(struct sim_disk *disk, struct sim_file *file, uint64_t size);
+void sim_file_delete(struct sim_disk *disk, struct sim_file *file);
+/* Before a write: let a file that was cut grow again, and remember a block that is overwritten. */
+void sim_file_prepare(struct sim_disk *disk, struct sim_file *file, uint64_t offset, size_t len);
 
 /* Of bulk files. */
 void sim_file_sync(struct sim_file *file);

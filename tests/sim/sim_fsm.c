@@ -224,6 +224,7 @@ enum replica_status tap_replica_open(struct env *env, const struct replica_confi
     watch(node, config);
     own.fsm = &node->fsm;
     own.changed = changed_cb;
+    own.is_alone = node->net->config.n_nodes == 1; /* simulated links store no known nodes */
     own.inflight_bytes_max = node->config.replica.inflight_bytes_max;
     own.feature_level_max = node->config.replica.feature_level_max;
     if (node->lives == 1) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "consensus/replica/internal.h"
 #include "tests/sim/groups/process.h"
 #include "tests/sim/sim_events.h"
 #include "tests/sim/sim_fsm.h"
@@ -40,6 +41,9 @@ static void env_log_cb(void *ctx, int level, const char *text)
     struct sim_node *node = ctx;
 
     node->owner.log(node->owner.ctx, level, text);
+    if (strncmp(text, "DAMAGE:", 7) == 0 && !node->damaged && !node->may_stop) {
+        sim_world_violation(node->world, "needless repair", "node %u: %s", node->label, text);
+    }
 }
 
 static void env_died_cb(void *ctx, const char *what, const char *advice)
@@ -89,7 +93,7 @@ void sim_node_open(struct sim_node *node, const struct sim_env_owner *owner)
     assert(node->state != SIM_NODE_UP);
     assert(node->replica == NULL);
     node->lives++;
-    node->saw_time = false;
+    node->saw_time = node->was_stopped = false;
     node->reason[0] = 0;
     node->started_us = node->world->now_us;
     node->paused_until_us = 0;
@@ -204,7 +208,9 @@ void sim_node_stop(struct sim_node *node)
         return;
     }
     sim_world_log(node->world, "node %u stops (applied %" PRIu64 ")", node->label, node->applied_index);
+    const bool is_sound = node->replica != NULL && node->replica->started && node->env.fuse == 0 && !node->may_stop;
     process_end(node->group->process, true, SIM_NODE_DOWN);
+    node->was_stopped = is_sound;
 }
 
 void sim_node_changed(struct sim_node *node)
@@ -215,6 +221,10 @@ void sim_node_changed(struct sim_node *node)
         replica_info(node->replica, &info);
         sim_check_progress(node->check, node->position, &info, &node->progress);
         sim_check_configuration(node->check, node->position, &info);
+        if (info.term_start_index != 0) {
+            sim_check_term_begins(node->check, info.term, info.term_start_index,
+                                  wal_term_of(node->replica->log.wal, info.term_start_index - 1));
+        }
     }
 }
 

@@ -85,6 +85,9 @@ struct sim_node {
     uint64_t digest_error;     /* its digests are wrong by this much ... */
     bool corrupted;            /* ... and its content was changed as well (scenarios/corrupt.h) */
     bool damaged;              /* durable data was damaged: from now on the node may do both */
+    unsigned damages;          /* of its files, by random faults */
+    bool was_stopped;          /* it is down after a clean stop */
+    bool has_damaged_slot, has_old_checkpoint; /* sim_damage.c */
     uint64_t turn_us_max;      /* a loop turn ends up to this long after the first event in it */
     uint64_t refused_by;       /* a member that knows an earlier disk of this node; 0: none */
     /* set by the cluster and the process */

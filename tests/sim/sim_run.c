@@ -26,7 +26,8 @@ const char *const sim_tally_names[SIM_TALLIES] = {
     [SIM_TALLY_RESUMED] = "snapshots fetched in several attempts",
     [SIM_TALLY_CHANGES] = "membership changes committed",
     [SIM_TALLY_SPARES] = "members replaced by spares",
-    [SIM_TALLY_FLIPS] = "bits flipped on disk",
+    [SIM_TALLY_DAMAGES] = "files damaged",
+    [SIM_TALLY_OUTAGES] = "clusters that rightly stay down after damage",
     [SIM_TALLY_ERRORS] = "disk requests failed",
     [SIM_TALLY_TORN] = "writes torn",
     [SIM_TALLY_OVERLAPPED] = "log writes overlapped",
@@ -70,6 +71,7 @@ static void tally(const struct sim_cluster *cluster, struct sim_run_result *resu
         result->tally[SIM_TALLY_OVERDUE] += of.overdue;
         result->tally[SIM_TALLY_FETCHED] += of.fetched;
         result->tally[SIM_TALLY_RESUMED] += of.resumed;
+        result->tally[SIM_TALLY_DAMAGES] += cluster->nodes[i].damages;
         result->tally[SIM_TALLY_ERRORS] += disk->errors;
         result->tally[SIM_TALLY_TORN] += disk->torn;
         result->tally[SIM_TALLY_OVERLAPPED] += disk->overlapped;
@@ -124,7 +126,6 @@ static void run_random(struct sim_cluster *cluster, struct apps *apps, struct si
     result->tally[SIM_TALLY_MOVES] = regions.moves;
     result->tally[SIM_TALLY_TIMEOUTS] = timeouts.accepted;
     result->tally[SIM_TALLY_REGIONS] = regions.faults;
-    result->tally[SIM_TALLY_FLIPS] = faults.flips;
     result->tally[SIM_TALLY_FULL] = faults.full;
     result->tally[SIM_TALLY_SLOW] = faults.slow;
     result->tally[SIM_TALLY_RATES] = cluster->clocks.rate_changes;
@@ -196,6 +197,7 @@ static void run_one_group(const struct sim_options *options, const struct sim_sc
     apps_check(&apps);
     result->tally[SIM_TALLY_APPS] = apps.replies;
     result->tally[SIM_TALLY_VERIFIED] = apps.verified;
+    result->tally[SIM_TALLY_OUTAGES] = cluster->stays_down;
     result->violated = cluster->world->violated;
     memcpy(result->invariant, cluster->world->invariant, sizeof result->invariant);
     memcpy(result->text, cluster->world->violation, sizeof result->text);

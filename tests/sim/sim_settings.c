@@ -23,6 +23,7 @@ static void draw_snapshots(struct sim_cluster *cluster, struct replica_snapshot_
     /* All nodes share it. With nine of them, six may need a file, one after the other. */
     config->ship_rate = pick(&random, ship_rates, 4) * (cluster->n_nodes > 5 ? 3 : 1);
     config->slice_bytes = (uint32_t)pick(&random, slices, 3);
+    config->scrub_rate = !cluster->options.plain && sim_random_chance(&random, 500000) ? 8u << 20 : 0;
 }
 
 void sim_settings_node(struct sim_cluster *cluster, struct sim_node_config *config)

@@ -323,9 +323,9 @@ START_TEST(flip_changes_one_bit_of_data)
     unsigned changed = 0;
 
     ck_assert_int_eq(sim_disk_create(&disk, "f", ENV_BLOCK, &file, false), ENV_OK);
-    ck_assert(!sim_disk_flip(&disk, name, sizeof name, &offset)); /* zeros are not data */
+    ck_assert(!sim_disk_flip_newest(&disk, "f", name, sizeof name, &offset)); /* zeros are not data */
     ck_assert_int_eq(sim_disk_write(&disk, file, 0, block, ENV_BLOCK, false), ENV_OK);
-    ck_assert(sim_disk_flip(&disk, name, sizeof name, &offset));
+    ck_assert(sim_disk_flip_newest(&disk, "f", name, sizeof name, &offset));
     ck_assert_str_eq(name, "f");
     ck_assert_int_eq(sim_disk_read(&disk, file, 0, back, sizeof back), ENV_OK);
     for (size_t i = 0; i < ENV_BLOCK; i++) {

@@ -61,7 +61,7 @@ static inline enum wal_status fix_try_open(struct fix *fix)
     struct wal_config config = {
         .segment_bytes = fix->segment_bytes,
         .entry_bytes = fix->entry_bytes,
-        .recycle_min = fix->recycle_max,
+        .recycle_min = fix->recycle_min,
         .start_index = fix->start_index,
         .start_term = fix->start_term,
         .restored = fix->restored,

@@ -184,7 +184,6 @@ static void run_random(struct groups *g, struct sim_run_result *result)
     for (unsigned i = 0; i < g->n_groups; i++) {
         struct sim_cluster *cluster = &g->clusters[i];
         sim_faults_init(&faults[i].single, cluster);
-        faults[i].single.weights[SIM_FAULT_FLIP] = 0; /* a process that refuses to start is missing in all groups */
         faults[i].single.gap_us *= g->n_groups;
         sim_region_faults_init(&faults[i].regions, cluster);
         faults[i].regions.gap_us *= g->n_groups;

@@ -419,7 +419,6 @@ static void waiting_storm(struct sim_cluster *first)
     struct sim_faults faults;
 
     sim_faults_init(&faults, first);
-    faults.weights[SIM_FAULT_FLIP] = 0; /* the node may refuse to start */
     begin_work(h);
     sim_faults_start(&faults);
     work(h, 6 * SECOND);

@@ -102,7 +102,6 @@ void merge_faults_run(struct merged *m, uint64_t duration_us, struct sim_run_res
     }
     for (unsigned k = 1; k < n; k++) {
         sim_faults_init(&faults[k], &m->clusters[k]);
-        faults[k].weights[SIM_FAULT_FLIP] = 0; /* a process that refuses to start is missing in all groups */
         faults[k].gap_us *= 2 * m->n_shards * m->n_shards;
         faults[k].length_us /= 3;
         sim_faults_start(&faults[k]);

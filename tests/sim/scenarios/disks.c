@@ -1,4 +1,6 @@
 #include "tests/sim/groups/process.h"
+#include "consensus/repair/damage.h"
+#include "tests/sim/sim_damage.h"
 #include "tests/sim/scenarios/steps.h"
 #include "tests/sim/sim_settings.h"
 #include "consensus/election/delays.h"
@@ -372,29 +374,28 @@ static void full_disk_quiet(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
-/* The disk of a follower loses the end of the log, which it has confirmed. The leader has another follower, and stays.
- */
+/* The disk of a follower drops the last write, which the follower has confirmed, just before a crash. So the follower
+ * can't know. The leader has another follower, and stays. */
 static void lost_tail(struct sim_cluster *cluster)
 {
     static char value[2 * KIB];
     unsigned follower = step_follower(cluster);
-    char name[64];
+    struct sim_node *node = &cluster->nodes[follower];
+    struct sim_place place;
 
     sim_workload_stop(&cluster->workload);
     memset(value, 'Q', sizeof value);
     step_set(cluster, "last", value, sizeof value);
     sim_cluster_expect(cluster, sim_cluster_is_converged, NULL, 5 * SECOND, "convergence", "nodes are equal");
-    sim_disk_settle(&cluster->nodes[follower].disk);
-    sim_node_crash(&cluster->nodes[follower]);
-    step_require(cluster,
-                 sim_disk_flip_run(&cluster->nodes[follower].disk, "wal-", 'Q', sizeof value, name, sizeof name),
-                 "the last entry is damaged");
-    cluster->nodes[follower].damaged = true;
-    sim_node_start(&cluster->nodes[follower]);
-    if (cluster->nodes[follower].state == SIM_NODE_UP) { /* else the newest mark of the log shows the loss */
-        cluster->nodes[follower].damaged = false;
-        sim_cluster_expect(cluster, has_all, &follower, 5 * SECOND, "liveness", "the follower gets the entry again");
+    sim_disk_settle(&node->disk);
+    sim_node_crash(node);
+    if (!sim_damage_find(node, 'Q', sizeof value, &place)) {
+        step_require(cluster, false, "there is an entry to damage");
+        return;
     }
+    sim_damage_zero(node, place.file, place.offset / SIM_SECTOR * SIM_SECTOR, SIM_SECTOR);
+    sim_node_start(node);
+    sim_cluster_expect(cluster, has_all, &follower, 5 * SECOND, "liveness", "the follower gets the entry again");
     sim_workload_start(&cluster->workload);
 }
 
@@ -420,33 +421,11 @@ static void failed_writes(struct sim_cluster *cluster)
     }
 }
 
-static void flip_any_bit(struct sim_cluster *cluster)
-{
-    unsigned node;
-    char name[64];
-    uint64_t offset;
-
-    sim_cluster_run(cluster, 2 * SECOND);
-    sim_workload_stop(&cluster->workload);
-    sim_cluster_expect(cluster, sim_cluster_is_converged, NULL, 5 * SECOND, "convergence",
-                       "nodes are equal before the damage");
-    node = step_follower(cluster);
-    sim_node_crash(&cluster->nodes[node]);
-    cluster->nodes[node].damaged = true;
-    if (sim_disk_flip(&cluster->nodes[node].disk, name, sizeof name, &offset)) {
-        sim_world_log(cluster->world, "node %u: a bit flips in %s at %" PRIu64, node + 1, name, offset);
-    }
-    sim_node_start(&cluster->nodes[node]); /* the node refuses to start, stops later, or never reads the damaged bit;
-                                            * but it never serves wrong data */
-    sim_workload_start(&cluster->workload);
-    sim_cluster_run(cluster, 2 * SECOND);
-}
-
-/* A bit flips in an entry long before the newest durable mark. No crash can cause that, so the node refuses to start.
- */
+/* A bit flips in an entry long before the newest durable mark. No crash can cause that, so the node repairs its log. */
 static void flip_in_log(struct sim_cluster *cluster)
 {
-    char name[64];
+    struct replica_damage_info damage = {0};
+    struct sim_place place;
 
     sim_cluster_run(cluster, 4 * SECOND); /* 6 of 100 writes have a value that is padded with dots */
     sim_workload_stop(&cluster->workload);
@@ -454,16 +433,18 @@ static void flip_in_log(struct sim_cluster *cluster)
                        "nodes are equal before the damage");
     struct sim_node *node = &cluster->nodes[step_follower(cluster)];
     sim_node_crash(node);
-    node->damaged = true;
-    if (!sim_disk_flip_run(&node->disk, "wal-", '.', 64, name, sizeof name)) {
+    if (!sim_damage_find(node, '.', 64, &place)) {
         step_require(cluster, false, "there is an entry to damage");
         return;
     }
-    sim_world_log(cluster->world, "node %u: a bit flips in an entry in %s", node->position + 1, name);
+    sim_damage_flip(node, &place);
     sim_node_start(node);
     sim_workload_start(&cluster->workload);
-    sim_cluster_run(cluster, 2 * SECOND);
-    step_require(cluster, node->state != SIM_NODE_UP, "a node whose log is damaged does not run");
+    sim_cluster_run(cluster, 3 * SECOND);
+    if (node->state == SIM_NODE_UP) {
+        replica_damage_info(node->replica, &damage);
+    }
+    step_require(cluster, damage.found == 1 && damage.state == REPAIR_NONE, "the node has repaired its log");
 }
 
 const struct sim_scenario sim_scenarios_disks[] = {
@@ -493,8 +474,6 @@ const struct sim_scenario sim_scenarios_disks[] = {
      full_disk_quiet},
     {"lost-tail", "a follower's disk loses an entry that it has confirmed: it gets the entry again", 3, 0, lost_tail},
     {"disk-errors", "a failed write stops a node; the node recovers when it is started again", 3, 0, failed_writes},
-    {"log-flip", "a bit flips in an old entry of the log: the node refuses to start", 3, 0, flip_in_log},
-    {"bit-flips", "bits flip in durable data: a node may refuse to start, but never serves wrong data", 3, 0,
-     flip_any_bit},
+    {"log-flip", "a bit flips in an old entry of the log: the node repairs it", 3, 0, flip_in_log},
     {0},
 };

@@ -151,7 +151,7 @@ static void install_damaged(struct sim_cluster *cluster)
     step_require(cluster, step_info(cluster, leader).snapshots_taken >= 2, "the leader takes another snapshot");
 }
 
-/* The same while nobody writes. Another snapshot of the same entry would have the same file name. */
+/* The same while nobody writes. The next snapshot is of the same entry, and has the same file name. */
 static void install_damaged_idle(struct sim_cluster *cluster)
 {
     install_configure(cluster, 0);

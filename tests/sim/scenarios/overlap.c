@@ -2,7 +2,10 @@
  * scenarios repeat their rounds until enough of them have reached the case that they are about. */
 #include <string.h>
 
+#include "consensus/repair/damage.h"
+#include "consensus/wal/damage/checkpoint.h"
 #include "tests/sim/scenarios/steps.h"
+#include "tests/sim/sim_damage.h"
 #include "tests/sim/sim_file.h"
 #include "tests/sim/sim_settings.h"
 
@@ -236,29 +239,22 @@ static void padding_is_compacted(struct sim_cluster *cluster)
     sim_workload_start(&cluster->workload);
 }
 
-static bool damage_value(struct sim_disk *disk, const char *value, size_t len)
-{
-    for (struct sim_file *file = disk->files; file != NULL; file = file->next) {
-        uint8_t *found = strncmp(file->name, "wal-", 4) == 0 ? memmem(file->data, file->size, value, len) : NULL;
-
-        if (found != NULL) {
-            *found ^= 1;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Only the idle mark tells damage in the last write from a torn tail. */
+/* Until the next checkpoint, only the idle mark tells a lost block of the last write from a torn tail. */
 static void idle_mark(struct sim_cluster *cluster)
 {
     struct sim_node *node = &cluster->nodes[step_follower(cluster)];
+    uint8_t checkpoints[CHECKPOINT_FILES][ENV_BLOCK];
+    struct replica_damage_info damage;
+    struct sim_place place;
     char value[64] = "";
     bool reached = false;
 
     stop_clients(cluster);
     for (unsigned round = 0; round < ROUNDS_MAX && !reached && reach_overlap(cluster); round++) {
         sim_cluster_run(cluster, 300 * MS);
+        for (unsigned i = 0; i < CHECKPOINT_FILES; i++) {
+            memcpy(checkpoints[i], sim_file_find(&node->disk, checkpoint_name(i))->data, ENV_BLOCK);
+        }
         const struct replica_info before = step_info(cluster, node->position);
         memset(value, 'A' + (int)round, sizeof value);
         step_set(cluster, "last", value, sizeof value);
@@ -268,11 +264,18 @@ static void idle_mark(struct sim_cluster *cluster)
     }
     step_require(cluster, reached, "the write of the last entry was padded");
     sim_node_crash(node);
-    node->damaged = true;
-    step_require(cluster, damage_value(&node->disk, value, sizeof value), "there is an entry to damage");
+    if (!reached || !sim_damage_find(node, (uint8_t)value[0], sizeof value, &place)) {
+        step_require(cluster, false, "there is an entry to damage");
+        return;
+    }
+    for (unsigned i = 0; i < CHECKPOINT_FILES; i++) {
+        memcpy(sim_file_find(&node->disk, checkpoint_name(i))->data, checkpoints[i], ENV_BLOCK);
+    }
+    sim_damage_zero(node, place.file, place.offset / ENV_BLOCK * ENV_BLOCK, ENV_BLOCK);
     sim_node_start(node);
     sim_cluster_run(cluster, 1 * SECOND);
-    step_require(cluster, node->state != SIM_NODE_UP, "a node does not cut off an entry that it has confirmed");
+    replica_damage_info(node->replica, &damage);
+    step_require(cluster, damage.found == 1, "a node does not cut off an entry that it has confirmed");
     sim_workload_start(&cluster->workload);
 }
 
@@ -283,6 +286,6 @@ const struct sim_scenario sim_scenarios_overlap[] = {
     {"overlap-recycling", "power cuts while writes overlap at the end of recycled segments", 3, 0, recycling},
     {"overlap-full-disk", "disks fill up while writes overlap: padding stops until there is space", 3, 0, full_disk},
     {"overlap-compaction", "a log that is mostly padding is compacted in time", 3, 0, padding_is_compacted},
-    {"overlap-idle-mark", "a bit flips in the last, padded write: the node refuses to start", 3, 0, idle_mark},
+    {"overlap-idle-mark", "the block of the last, padded write is lost: the node notices it", 3, 0, idle_mark},
     {0},
 };

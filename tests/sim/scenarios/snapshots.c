@@ -226,9 +226,7 @@ static void snapshot_lost(struct sim_cluster *cluster)
                                        * as well */
     const unsigned node = damage_one(cluster);
     sim_cluster_run(cluster, 2 * SECOND);
-    /* If its log still reaches back to the snapshot before that, the node may run. */
-    step_require(cluster, cluster->nodes[node].state == SIM_NODE_STOPPED || cluster->nodes[node].installs > 0,
-                 "a node without its content doesn't run");
+    step_require(cluster, cluster->nodes[node].state == SIM_NODE_UP, "the node runs");
     step_expect_write(cluster, 6 * SECOND, "the other nodes accept writes");
 }
 
@@ -294,7 +292,7 @@ const struct sim_scenario sim_scenarios_snapshots[] = {
      snapshot_one},
     {"snapshot-damaged", "the newest snapshot is damaged: the node starts from the one before it and the log", 3, 0,
      snapshot_damaged},
-    {"snapshot-lost", "the newest snapshot is damaged and the log doesn't reach back: the node refuses to start", 3, 0,
+    {"snapshot-lost", "the newest snapshot is damaged and the log doesn't reach back: the node gets another one", 3, 0,
      snapshot_lost},
     {"snapshot-full", "the disk fills up while a snapshot is written", 3, 0, snapshot_full},
     {"snapshot-members", "nodes restart from snapshots that were taken between changes of the configuration", 4, 0,

@@ -238,9 +238,6 @@ uint64_t faults_run_many(struct sharded *s, uint64_t duration_us)
     for (unsigned i = 0; i < s->n_clusters; i++) {
         sim_faults_init(&inner[i], &s->clusters[i]);
         inner[i].gap_us *= is_dense ? 2 : s->n_clusters;
-        if (s->n_groups > 1) {
-            inner[i].weights[SIM_FAULT_FLIP] = 0; /* a process that refuses to start is missing in all groups */
-        }
         if (s->losses.have_begun) {
             inner[i].weights[SIM_FAULT_CLOCK] = 0; /* a founder votes alone, so nobody outvotes its wall clock */
         }
