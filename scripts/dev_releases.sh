@@ -38,8 +38,8 @@
 # behaviour finds what today's programs do otherwise than the last release. It has three suites:
 #   server  The release's own integration tests run today's programs. They expect today's version
 #           number and highest feature level in place of their own.
-#   cli     The same tests, except for the guides, run the release's lockstep and lockstep-sync against
-#           today's server, which stays at the release's feature level.
+#   cli     The same tests, except for guides and planted bugs, run the release's lockstep and
+#           lockstep-sync against today's server, which stays at the release's feature level.
 #   files   The release's programs open all kinds of data that today's programs have stored at that
 #           level. At today's level, its command line reads the files or says that they are newer.
 # Mend each difference, or list it in tests/releases/VERSION/differences.toml with the wrong result

@@ -29,8 +29,9 @@ LEVEL = "consensus/members/feature_level.c"
 RELEASED_LEVEL = "tests/integration/released_level.c"
 NEXT_SERVER = "tests/integration/lockstepd_next_level"
 ALL_TESTS = ""
-# The guides install a package, whose server and command line are of one version.
-WITHOUT_GUIDES = r"(?!test_docs\.)"
+# The guides install a package, whose server and command line are of one version. The server with planted bugs founds
+# its clusters at today's level.
+MIXED_TESTS = r"(?!test_docs\.|test_backup_guide\.|test_plants\.)"
 # The others of this module compare offers, which the stored data lacks.
 STORED_DATA_TESTS = r"test_releases\.(?!\w+_are_kept$)"
 RAISED_TESTS = {f"raised_{command}_{form}": (command, form)
@@ -126,7 +127,7 @@ def run_suite(suite: str, release: Release, work: Path, options: list[str]) -> O
         return run_tests(tree, mirror(work / "programs"), ALL_TESTS, options)
     old = release.programs()
     if suite == "cli":
-        return run_tests(tree, gather(work / "programs", tree, Path(old)), WITHOUT_GUIDES, options)
+        return run_tests(tree, gather(work / "programs", tree, Path(old)), MIXED_TESTS, options)
     folder = work / "releases" / "today"
     release.store(str(gather(work / "programs", tree, TODAY)), folder)
     (folder / "commit").touch()
