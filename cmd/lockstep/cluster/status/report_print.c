@@ -16,6 +16,7 @@
 
 #define DAY_MS 86400000u
 #define SPAN_BYTES 32u
+#define SCRUB_SHOWN_S 60u
 
 static const char *span_format(char text[SPAN_BYTES], uint64_t s)
 {
@@ -197,29 +198,31 @@ static void restore_point_print(const struct node_status *status)
     }
 }
 
+static uint64_t unscrubbed_s(const struct node_status *status)
+{
+    return status->damage.is_scrubbed ? status->damage.scrub_age_s : status->uptime_ms / 1000;
+}
+
+/* If all files were just read and are intact, there is nothing to say. */
 static void scrub_print(const struct census *census)
 {
     struct census_cursor oldest = {0};
-    unsigned unscrubbed = 0;
+    bool has_damage = false;
     char span[SPAN_BYTES];
 
     for (struct census_cursor at = {0}; census_next(census, &at);) {
-        const struct node_damage *d = &at.node->status.damage;
-        unscrubbed += at.node->up && !d->is_scrubbed;
-        if (at.node->up && d->is_scrubbed &&
-            (oldest.node == NULL || d->scrub_age_s > oldest.node->status.damage.scrub_age_s)) {
-            oldest = at;
+        const struct node_status *status = &at.node->status;
+        if (at.node->up && status->damage.is_known) {
+            has_damage = has_damage || status->damage.files > 0;
+            oldest = oldest.node == NULL || unscrubbed_s(status) > unscrubbed_s(&oldest.node->status) ? at : oldest;
         }
     }
-    if (oldest.node == NULL) {
-        return;
+    if (oldest.node != NULL && (has_damage || unscrubbed_s(&oldest.node->status) >= SCRUB_SHOWN_S)) {
+        printf("oldest complete scrub: %s%s ago, on node %s\n",
+               oldest.node->status.damage.is_scrubbed ? "" : "none since the start ",
+               span_format(span, unscrubbed_s(&oldest.node->status)),
+               NODE_NAME(oldest.node->member.id, oldest.view->shard));
     }
-    printf("oldest complete scrub: %s ago, on node %s", span_format(span, oldest.node->status.damage.scrub_age_s),
-           NODE_NAME(oldest.node->member.id, oldest.view->shard));
-    if (unscrubbed > 0) {
-        printf("; none yet on %u node%s", unscrubbed, unscrubbed > 1 ? "s" : "");
-    }
-    putchar('\n');
 }
 
 void status_report_print(const struct status_report *report)
