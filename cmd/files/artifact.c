@@ -8,7 +8,9 @@
 #include <sys/stat.h>
 
 #include "cmd/files/archive_file.h"
+#include "cmd/files/mirror_file.h"
 #include "consensus/snapshot/file/snapshot.h"
+#include "consensus/wal/damage/checkpoint.h"
 #include "consensus/wal/format.h"
 
 const char *artifact_basename(const char *path)
@@ -20,9 +22,10 @@ const char *artifact_basename(const char *path)
 const char *artifact_name(enum artifact artifact)
 {
     static const char *const names[] = {
-        [ARTIFACT_NONE] = "nothing",        [ARTIFACT_UNKNOWN] = "unknown",   [ARTIFACT_DATADIR] = "data directory",
-        [ARTIFACT_ARCHIVE] = "archive",     [ARTIFACT_SNAPSHOT] = "snapshot", [ARTIFACT_ENTRIES] = "entries",
-        [ARTIFACT_SEGMENT] = "log segment", [ARTIFACT_SLOTS] = "state",       [ARTIFACT_NODES] = "known nodes",
+        [ARTIFACT_NONE] = "nothing",          [ARTIFACT_UNKNOWN] = "unknown",   [ARTIFACT_DATADIR] = "data directory",
+        [ARTIFACT_ARCHIVE] = "archive",       [ARTIFACT_SNAPSHOT] = "snapshot", [ARTIFACT_ENTRIES] = "entries",
+        [ARTIFACT_SEGMENT] = "log segment",   [ARTIFACT_SLOTS] = "state",       [ARTIFACT_NODES] = "known nodes",
+        [ARTIFACT_CHECKPOINT] = "checkpoint", [ARTIFACT_MIRROR] = "mirror",
     };
     return names[artifact];
 }
@@ -51,11 +54,22 @@ static enum artifact by_name(const char *name)
     static const struct {
         const char *prefix;
         enum artifact artifact;
-    } prefixes[] = {{"snapshot-", ARTIFACT_SNAPSHOT}, {"wal-", ARTIFACT_SEGMENT}, {"entries-", ARTIFACT_ENTRIES}};
+    } prefixes[] = {{"snapshot-", ARTIFACT_SNAPSHOT},
+                    {"wal-", ARTIFACT_SEGMENT},
+                    {"damaged-", ARTIFACT_SEGMENT},
+                    {"entries-", ARTIFACT_ENTRIES}};
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         if (strncmp(name, prefixes[i].prefix, strlen(prefixes[i].prefix)) == 0) {
             return prefixes[i].artifact;
         }
+    }
+    for (unsigned i = 0; i < CHECKPOINT_FILES; i++) {
+        if (strcmp(name, checkpoint_name(i)) == 0) {
+            return ARTIFACT_CHECKPOINT;
+        }
+    }
+    if (strncmp(name, MIRROR_PREFIX, strlen(MIRROR_PREFIX)) == 0 && mirror_find(name + strlen(MIRROR_PREFIX)) != NULL) {
+        return ARTIFACT_MIRROR;
     }
     return strcmp(name, "state") == 0 ? ARTIFACT_SLOTS : strcmp(name, "nodes") == 0 ? ARTIFACT_NODES : ARTIFACT_UNKNOWN;
 }

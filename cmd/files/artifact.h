@@ -13,7 +13,9 @@ enum artifact {
     ARTIFACT_ENTRIES, /* one file of an archive */
     ARTIFACT_SEGMENT,
     ARTIFACT_SLOTS,
-    ARTIFACT_NODES /* the file `nodes`: which disks the other nodes had */
+    ARTIFACT_NODES, /* the file `nodes`: which disks the other nodes had */
+    ARTIFACT_CHECKPOINT,
+    ARTIFACT_MIRROR /* of a small file */
 };
 
 enum artifact artifact_of(const char *path);

@@ -19,7 +19,8 @@ struct content {
     struct snapshot_end end;
     char error[CONTENT_ERROR_MAX];
     enum snapshot_status status;
-    uint64_t node; /* id of the node whose data directory this comes from; 0: it comes from something else */
+    uint64_t node;      /* id of the node whose data directory this comes from; 0: it comes from something else */
+    uint64_t lost_last; /* not 0: that directory's log is damaged after meta.index, as in struct salvage */
     /* private */
     void *configuration;
 };

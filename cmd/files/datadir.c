@@ -6,7 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/mirror_file.h"
 #include "consensus/env/data_dir.h"
+#include "consensus/wal/damage/evidence.h"
 #include "consensus/wal/format.h"
 
 /* Why a data directory without groups can't be read. */
@@ -68,6 +70,7 @@ static void count_cb(void *ctx, const char *name, uint64_t size)
     uint32_t generation;
     (void)size;
     d->wal_files += wal_name_parse(name, &generation);
+    d->has_peers = d->has_peers || strcmp(name, "nodes") == 0 || strcmp(name, MIRROR_PREFIX "nodes") == 0;
 }
 
 static void persisted_cb(void *ctx, uint64_t index, uint64_t term)
@@ -90,7 +93,10 @@ static void slots_look(struct datadir *d)
     d->slots_status = slots_open(d->env, &slots, &d->state, &error);
     if (d->slots_status == SLOTS_OK) {
         slots_close(slots);
-    } else if (d->slots_status == SLOTS_EMPTY) {
+        return;
+    }
+    d->state = (struct slots_state){0};
+    if (d->slots_status == SLOTS_EMPTY) {
         snprintf(d->slots_error, sizeof d->slots_error,
                  "there is no file `state`: no node has run here, or it is lost");
     } else {
@@ -129,16 +135,42 @@ bool datadir_open_locked(struct datadir *d, const char *folder, char error[DATAD
     return open_folder(d, folder, false, error);
 }
 
+enum wal_status datadir_gather_evidence(struct datadir *d, struct wal_config *config, bool *suffices)
+{
+    struct log_position damaged = {0};
+    const struct snapshot_info *info;
+    unsigned checkpoints;
+
+    for (size_t i = 0; (info = snapshot_dir_at(d->snapshots, i)) != NULL; i++) {
+        if (info->status == SNAPSHOT_DAMAGED) {
+            damaged = log_position_max(damaged, (struct log_position){info->term, info->index});
+        }
+    }
+    const enum wal_status status = wal_evidence_gather(d->env, &d->state, damaged, config, &checkpoints);
+    *suffices = wal_evidence_suffices(&d->state, checkpoints, !d->has_peers);
+    return status;
+}
+
 enum wal_status datadir_open_wal(struct datadir *d, uint64_t index, uint64_t term, char error[DATADIR_ERROR_MAX])
 {
-    const struct wal_config config = {
+    struct wal_config config = {
         .start_index = index, .start_term = term, .persisted = persisted_cb, .failed = failed_cb, .ctx = d};
-    const char *why = "";
-    if (d->wal_files == 0) {
-        snprintf(error, DATADIR_ERROR_MAX, "there is no log (no file wal-*)");
-        return WAL_CORRUPT;
+    const char *why = "the files checkpoint-* can't be read";
+    bool suffices;
+
+    enum wal_status status = datadir_gather_evidence(d, &config, &suffices);
+    if (datadir_is_repairing(d)) {
+        why = "the node has found its log damaged, and has not finished the repair";
+        status = WAL_CORRUPT;
+    } else if (d->wal_files == 0) {
+        why = "there is no log (no file wal-*)";
+        status = WAL_CORRUPT;
+    } else if (status == WAL_OK && !suffices) {
+        why = "both files checkpoint-* are damaged or gone, so the log may have lost its end unnoticed";
+        status = WAL_CORRUPT;
+    } else if (status == WAL_OK) {
+        status = wal_open(d->env, &config, &d->wal, &why);
     }
-    const enum wal_status status = wal_open(d->env, &config, &d->wal, &why);
     if (status != WAL_OK) {
         d->wal = NULL;
         snprintf(error, DATADIR_ERROR_MAX, "%s", why != NULL ? why : "it can't be read");

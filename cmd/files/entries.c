@@ -55,6 +55,20 @@ static enum entries_state next_of_log(struct entries *e, struct wal_entry *entry
     return ENTRIES_MORE;
 }
 
+void entries_open_salvage(struct entries *entries, struct salvage *salvage)
+{
+    memset(entries, 0, sizeof *entries);
+    entries->salvage = salvage;
+}
+
+static enum entries_state next_of_salvage(struct entries *e, struct wal_entry *entry)
+{
+    if (!salvage_next(e->salvage, entry)) {
+        return fail(e, "an intact entry of the damaged log can't be read again: check the disk and the free memory");
+    }
+    return entry->index != 0 ? ENTRIES_MORE : ENTRIES_END;
+}
+
 /* --- One segment ------------------------------------------------------------------------------------------------- */
 
 static bool segment_load(struct entries *e, const char *path)
@@ -315,6 +329,9 @@ enum entries_state entries_next(struct entries *entries, struct wal_entry *entry
 {
     if (entries->datadir != NULL) {
         return next_of_log(entries, entry);
+    }
+    if (entries->salvage != NULL) {
+        return next_of_salvage(entries, entry);
     }
     return entries->segment != NULL ? next_of_segment(entries, entry) : next_of_archive(entries, entry);
 }

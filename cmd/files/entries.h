@@ -4,7 +4,7 @@
 #define LOCKSTEP_FILES_ENTRIES_H
 
 #include "cmd/files/archive_file.h"
-#include "cmd/files/datadir.h"
+#include "cmd/files/salvage.h"
 
 #define ENTRIES_ERROR_MAX 1024
 
@@ -24,6 +24,7 @@ struct entries {
     bool no_memory;      /* after ENTRIES_FAILED: memory is exhausted, and the entries may be good */
     /* private */
     struct datadir *datadir;
+    struct salvage *salvage;
     uint64_t next; /* index of the next entry; 0: any */
     uint64_t term;
     bool cluster_known;
@@ -42,6 +43,8 @@ struct entries {
 /* Reads from the log of an open data directory, which is borrowed. Begins with entry `from`, or with the first one
  * there. */
 void entries_open_log(struct entries *entries, struct datadir *datadir, uint64_t from);
+/* Reads what is left of a damaged log. Borrows `salvage`. */
+void entries_open_salvage(struct entries *entries, struct salvage *salvage);
 /* Reads from an archive. Begins with the file that holds entry `from`; 0: with the first file. */
 bool entries_open_archive(struct entries *entries, const char *dir, uint64_t from);
 /* The same behind a base backup of that cluster, whose last entry is `from` - 1 of `term`. Refuses entries of another

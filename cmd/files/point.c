@@ -28,8 +28,11 @@ struct search {
     void (*progress)(uint64_t done, uint64_t of);
     struct base bases[BASES_MAX]; /* newest first */
     unsigned n_bases;
-    uint64_t index_max;    /* entries behind this one are left out */
-    uint64_t next_time_ms; /* time of the first entry that was left out; 0: none was */
+    uint64_t index_max;      /* entries behind this one are left out */
+    uint64_t next_time_ms;   /* time of the first entry that was left out; 0: none was */
+    struct datadir *datadir; /* NULL: the source is none */
+    bool is_damaged;         /* the log or a snapshot */
+    bool is_unreadable;      /* a snapshot, for another reason: it may have what seems lost */
 };
 
 static bool fail(struct search *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -52,6 +55,16 @@ void point_format_time(char text[40], uint64_t ms)
         return;
     }
     snprintf(text, 40, "%s.%03uZ", date, (unsigned)(ms % 1000));
+}
+
+void point_print_loss(FILE *out, const struct content *content)
+{
+    char loss[SALVAGE_LOSS_BYTES];
+
+    if (content->lost_last != 0) {
+        salvage_format_loss(loss, content->meta.index, content->lost_last);
+        fprintf(out, "The log is damaged: %s.\n", loss);
+    }
 }
 
 /* --- The point --------------------------------------------------------------------------------------------------- */
@@ -164,6 +177,15 @@ static void base_cb(void *ctx, const char *name, uint64_t size)
     }
 }
 
+static void note_failure(struct search *s, const struct base *base, enum snapshot_status status)
+{
+    s->is_damaged = s->is_damaged || status == SNAPSHOT_DAMAGED;
+    s->is_unreadable = s->is_unreadable || status != SNAPSHOT_DAMAGED;
+    if (s->datadir != NULL && status == SNAPSHOT_DAMAGED) {
+        snapshot_dir_mark_bad(s->datadir->snapshots, base->index, base->term, status);
+    }
+}
+
 /* Loads the newest backup that is intact and not beyond the point. */
 static bool load_base(struct search *s, struct env *env, uint64_t first)
 {
@@ -175,6 +197,7 @@ static bool load_base(struct search *s, struct env *env, uint64_t first)
         const bool fits = readable && !is_beyond(s, &head.meta);
         if (!readable) {
             snprintf(skipped, sizeof skipped, " (%s)", head.error);
+            note_failure(s, &s->bases[i], head.status);
         } else if (!fits) {
             point_format_time(when, head.meta.cluster_time_ms);
             snprintf(oldest, sizeof oldest, ": the oldest is of revision %" PRIu64 ", %s", head.meta.revision, when);
@@ -190,6 +213,7 @@ static bool load_base(struct search *s, struct env *env, uint64_t first)
             return true;
         }
         snprintf(skipped, sizeof skipped, " (%s)", s->content->error);
+        note_failure(s, &s->bases[i], s->content->status);
         content_fini(s->content);
     }
     if (first == 1) {
@@ -221,10 +245,60 @@ static bool from_archive(struct search *s)
     return ok && judge(s);
 }
 
+static bool from_log(struct search *s, struct datadir *d)
+{
+    const struct snapshot_info *newest = snapshot_dir_newest(d->snapshots);
+    char why[DATADIR_ERROR_MAX];
+    struct entries entries;
+
+    const enum wal_status status =
+        datadir_open_wal(d, newest != NULL ? newest->index : 0, newest != NULL ? newest->term : 0, why);
+    if (status != WAL_OK) {
+        s->is_damaged = status == WAL_CORRUPT;
+        return fail(s, "%s", why);
+    }
+    if (!load_base(s, d->env, wal_first(d->wal))) {
+        return false;
+    }
+    if (s->content->meta.index + 1 < wal_first(d->wal)) {
+        return fail(s, "%s: no good snapshot reaches entry %" PRIu64 ", with which the log begins", s->path,
+                    wal_first(d->wal));
+    }
+    entries_open_log(&entries, d, s->content->meta.index + 1);
+    const bool ok = take_entries(s, &entries);
+    entries_close(&entries);
+    return ok;
+}
+
+/* Unless there is a new reason, a failure leaves the error of from_log. */
+static bool from_salvage(struct search *s, struct datadir *d)
+{
+    const struct snapshot_meta *meta = &s->content->meta;
+    struct salvage salvage;
+    struct entries entries;
+
+    content_fini(s->content);
+    if (!load_base(s, d->env, 1)) {
+        return false;
+    }
+    if (s->is_unreadable) {
+        return fail(s, "%s: the log is damaged, and a snapshot can't be read: lockstep verify says why", s->path);
+    }
+    bool ok =
+        salvage_open(&salvage, d, (struct log_position){meta->term, meta->index}) == WAL_OK && salvage.last.index > 0;
+    if (ok) {
+        entries_open_salvage(&entries, &salvage);
+        ok = take_entries(s, &entries);
+        entries_close(&entries);
+        s->content->lost_last = salvage.lost_last;
+    }
+    salvage_close(&salvage);
+    return ok;
+}
+
 static bool from_datadir(struct search *s)
 {
     struct datadir d;
-    struct entries entries;
     char why[DATADIR_ERROR_MAX];
     if (!(s->point->locked ? datadir_open_locked : datadir_open)(&d, s->path, why)) {
         return fail(s, "%s", why);
@@ -233,16 +307,11 @@ static bool from_datadir(struct search *s)
         const struct snapshot_info *info = snapshot_dir_at(d.snapshots, i);
         s->bases[s->n_bases++] = (struct base){info->index, info->term};
     }
-    const struct snapshot_info *newest = snapshot_dir_newest(d.snapshots);
-    bool ok =
-        datadir_open_wal(&d, newest != NULL ? newest->index : 0, newest != NULL ? newest->term : 0, why) == WAL_OK ||
-        fail(s, "%s", why);
-    ok = ok && load_base(s, d.env, wal_first(d.wal));
-    if (ok) {
-        entries_open_log(&entries, &d, s->content->meta.index + 1);
-        ok = take_entries(s, &entries);
-        entries_close(&entries);
-    }
+    const bool salvages = s->point->salvage == POINT_SALVAGE_ALWAYS ||
+                          (s->point->salvage == POINT_SALVAGE_KNOWN && datadir_is_repairing(&d));
+    s->datadir = &d;
+    const bool ok = from_log(s, &d) || (salvages && s->is_damaged && from_salvage(s, &d));
+    s->datadir = NULL;
     if (ok && d.slots_status == SLOTS_OK) {
         memcpy(s->content->meta.cluster, d.state.cluster, sizeof d.state.cluster);
         s->content->node = d.state.id;

@@ -2,6 +2,8 @@
 #ifndef LOCKSTEP_FILES_POINT_H
 #define LOCKSTEP_FILES_POINT_H
 
+#include <stdio.h>
+
 #include "cmd/files/content.h"
 
 #define POINT_ERROR_MAX 1200
@@ -11,7 +13,15 @@ struct point_end {
     uint64_t index, term, digest;
 };
 
+/* When a data directory with a damaged log yields the data before the damage. */
+enum point_salvage {
+    POINT_SALVAGE_NEVER,
+    POINT_SALVAGE_KNOWN, /* if its node has found the damage, and so has reported a shorter log */
+    POINT_SALVAGE_ALWAYS
+};
+
 struct point {
+    enum point_salvage salvage;
     bool by_revision, by_time; /* at most one of them; neither: the newest data */
     uint64_t revision;
     uint64_t time_ms;            /* entries of a later cluster time are left out */
@@ -22,6 +32,8 @@ struct point {
 /* Fills in `content`; call content_fini in any case. False: `error` says why and what to do. `progress` may be NULL. */
 bool point_load(const char *path, const struct point *point, struct content *content, char error[POINT_ERROR_MAX],
                 void (*progress)(uint64_t done, uint64_t of));
+/* Prints a line that names the lost entries, if the content comes from a damaged log. */
+void point_print_loss(FILE *out, const struct content *content);
 void point_format_time(char text[40], uint64_t ms);
 
 #endif

@@ -12,7 +12,7 @@
 #include "consensus/replica/internal.h"
 #include "consensus/replica/open.h"
 #include "consensus/wal/damage/checkpoint.h"
-#include "consensus/wal/damage/survey.h"
+#include "consensus/wal/damage/evidence.h"
 
 /* So much is copied before the node waits for the disk. */
 #define COPY_BYTES (8u << 20)
@@ -20,57 +20,31 @@
 
 static const struct log_position no_floor;
 
-/* A snapshot from another node is acknowledged before the log says so. */
-static struct log_position least_end(const struct replica *r)
+static struct log_position damaged_snapshot(const struct replica *r)
 {
-    struct log_position least = {.index = r->votes.state.starts > 0};
+    struct log_position newest = {0};
     const struct snapshot_info *info;
 
     for (size_t i = 0; r->snapshots.dir != NULL && (info = snapshot_dir_at(r->snapshots.dir, i)) != NULL; i++) {
         if (info->status == SNAPSHOT_DAMAGED) {
-            least = log_position_max(least, (struct log_position){info->term, info->index});
+            newest = log_position_max(newest, (struct log_position){info->term, info->index});
         }
     }
-    return log_position_reaches(r->votes.state.floor, least) ? no_floor : least;
+    return newest;
 }
 
 /* What is known of the log from other files. `*is_vouched`: they would show that the log has lost its end. */
 static enum wal_status gather_evidence(struct replica *r, struct wal_config *config, bool *is_vouched)
 {
-    const struct slots_state *state = &r->votes.state;
-    unsigned intact = CHECKPOINT_FILES;
-    enum env_status status = ENV_OK;
+    unsigned intact;
+    const enum wal_status status = wal_evidence_gather(r->env, &r->votes.state, damaged_snapshot(r), config, &intact);
 
-    config->durable = state->log;
-    config->is_checked = state->is_checked;
-    config->reaches = least_end(r);
-    config->restored = state->starts == 0 || replica_is_repairing(r);
-    if (state->is_checked && !PLANT(PLANT_NO_CHECKPOINTS)) {
-        status = checkpoints_read(r->env, state->incarnation, &config->durable, &intact);
-    }
-    *is_vouched = intact > 0 || state->is_closed || r->config.is_alone;
-    if (status == ENV_OK && intact < CHECKPOINT_FILES && *is_vouched) {
+    *is_vouched = wal_evidence_suffices(&r->votes.state, intact, r->config.is_alone);
+    if (status == WAL_OK && intact < CHECKPOINT_FILES && *is_vouched) {
         replica_damage_found(r, "%u of the files checkpoint-* can't be used, and are written anew",
                              CHECKPOINT_FILES - intact);
     }
-    return wal_status_of(status);
-}
-
-static struct log_position floor_of(const struct replica *r, const struct wal_config *config,
-                                    const struct wal_survey *survey)
-{
-    const struct slots_state *state = &r->votes.state;
-    struct log_position floor = log_position_max(state->floor, config->reaches);
-
-    if (state->starts == 0) {
-        return floor; /* it has acknowledged nothing */
-    }
-    floor = log_position_max(floor, survey->is_complete ? survey->last : no_floor);
-    floor = log_position_max(floor, state->is_closed ? state->log.last : no_floor);
-    if ((!survey->is_complete && !state->is_closed) || floor.term == 0) {
-        floor = (struct log_position){state->term, UINT64_MAX};
-    }
-    return floor;
+    return status;
 }
 
 /* The best log that the salvaged entries make of `own`. */
@@ -116,7 +90,7 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
     (void)snprintf(what, sizeof what, "%s", *error);
     enum wal_status status = wal_survey(r->env, config, &survey);
     survey.is_complete = survey.is_complete && is_vouched;
-    const struct log_position floor = floor_of(r, config, &survey);
+    const struct log_position floor = wal_evidence_floor(state, config, &survey);
     if (status == WAL_OK && (replica_votes_are_new(r) || survey.last.term > state->term)) {
         return refuse(error, what, "The file `state` is missing or older than the log, too. " REPLICA_ADVICE_NEW_ID);
     }

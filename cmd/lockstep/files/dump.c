@@ -388,6 +388,19 @@ static void state_print(const struct dump *d, const struct datadir *dir)
            s->id, s->copy, cluster, s->term, s->vote, s->starts, incarnation);
 }
 
+static void salvage_print(struct dump *d, struct datadir *dir, struct log_position base, const char *path)
+{
+    struct salvage salvage;
+    struct entries entries;
+
+    if (salvage_open(&salvage, dir, base) == WAL_OK) {
+        entries_open_salvage(&entries, &salvage);
+        entries_print(d, &entries, path);
+        entries_close(&entries);
+    }
+    salvage_close(&salvage);
+}
+
 static void datadir_print(struct dump *d, const char *path)
 {
     char error[DATADIR_ERROR_MAX];
@@ -409,9 +422,14 @@ static void datadir_print(struct dump *d, const char *path)
     }
     const struct snapshot_info *newest = snapshot_dir_newest(dir.snapshots);
     const uint64_t index = newest != NULL ? newest->index : 0, term = newest != NULL ? newest->term : 0;
-    if (dir.wal_files > 0 && datadir_open_wal(&dir, index, term, error) != WAL_OK) {
+    const bool has_log = dir.wal_files > 0 || datadir_is_repairing(&dir);
+    const enum wal_status status = has_log ? datadir_open_wal(&dir, index, term, error) : WAL_OK;
+    if (status == WAL_CORRUPT) {
+        salvage_print(d, &dir, (struct log_position){term, index}, path);
+    }
+    if (status != WAL_OK) {
         trouble(d, EXIT_FAILED, path, error);
-    } else if (dir.wal_files > 0) {
+    } else if (has_log) {
         struct entries entries;
         entries_open_log(&entries, &dir, d->from);
         entries_print(d, &entries, path);
@@ -482,9 +500,11 @@ static void local_print(struct dump *d, const char *given)
         trouble(d, EXIT_FAILED, path, "it is not a file or directory of Lockstep");
         break;
     case ARTIFACT_NODES:
+    case ARTIFACT_MIRROR:
         trouble(d, EXIT_FAILED, path, "it is a text file: print it with cat");
         break;
     case ARTIFACT_SLOTS:
+    case ARTIFACT_CHECKPOINT:
         trouble(d, EXIT_FAILED, path, "give its data directory instead");
         break;
     case ARTIFACT_DATADIR:

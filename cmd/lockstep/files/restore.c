@@ -90,7 +90,9 @@ static const char recover_usage[] =
     "a dry run: it prints what the node has, and writes nothing. OLDDIR is the data\n"
     "directory of the stopped node, and is not changed. If several nodes are left, use\n"
     "the node whose last log entry has the highest term. If the terms are equal, use the\n"
-    "highest index. lockstep verify prints both.\n"
+    "highest index. lockstep verify prints both. If the log is damaged, this takes the\n"
+    "entries before the damage, and names those that are lost. But first start all nodes:\n"
+    "they repair each other if each entry has an intact copy.\n"
     "\n"
     "All nodes of the new cluster must begin with the same data. So copy this OLDDIR to\n"
     "the hosts of the other nodes. Never use the data directories that they have.\n"
@@ -149,6 +151,7 @@ static void loss_print(const struct restore *r, const struct content *content)
             ", cluster time %s, %" PRIu64 " s ago\n",
             r->from, m->index, m->term, m->revision, when,
             now_ms > m->cluster_time_ms ? (now_ms - m->cluster_time_ms) / 1000 : 0);
+    point_print_loss(out, content);
     if (m->configuration_len > 0 && configuration_check(m->configuration, m->configuration_len, REPLICA_SERVERS_MAX,
                                                         REPLICA_ADDRESS_MAX, &settings)) {
         const unsigned n = configuration_servers(m->configuration, servers, REPLICA_SERVERS_MAX);
@@ -158,10 +161,12 @@ static void loss_print(const struct restore *r, const struct content *content)
             fprintf(out, "  member of the old cluster: node %" PRIu64 " %s %s\n", servers[i].id, servers[i].address,
                     servers[i].voter ? "voter" : "learner");
         }
-        complete = complete && other_voters == 0;
+        const bool is_alone = complete && other_voters == 0;
+        complete = is_alone && content->lost_last == 0;
         fprintf(out, "%s\n",
-                complete ? "It was the only voting node: it has every acknowledged write."
-                         : "The voting nodes may have acknowledged writes without this node:");
+                complete   ? "It was the only voting node: it has every acknowledged write."
+                : is_alone ? "It was the only voting node."
+                           : "The voting nodes may have acknowledged writes without this node:");
     }
     if (!complete) {
         fprintf(out,
@@ -285,6 +290,7 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
 
 static bool load_one(struct restore *r, const char *source, struct content *content, char error[POINT_ERROR_MAX])
 {
+    r->point.salvage = r->recover ? POINT_SALVAGE_ALWAYS : POINT_SALVAGE_NEVER;
     r->point.end = r->wanted.n > 0 ? &r->wanted.at[0] : NULL;
     if (!(r->recover ? point_load(source, &r->point, content, error, progress_show)
                      : source_load(source, &r->point, content, error))) {

@@ -106,6 +106,7 @@ static bool load_file(struct work *w, unsigned i, const char *path)
     struct content *content = &w->groups[i].content;
     struct point point = *w->r->point;
 
+    point.salvage = w->r->old_dir != NULL ? POINT_SALVAGE_ALWAYS : POINT_SALVAGE_NEVER;
     point.end = i < w->r->data->n ? &w->r->data->at[i] : NULL;
     const bool ok = w->r->old_dir != NULL ? point_load(path, &point, content, w->error, progress_show)
                                           : source_load(path, &point, content, w->error);
@@ -385,6 +386,7 @@ static bool accepts_loss(struct work *w)
                 "%s: entries up to index %" PRIu64 " of term %" PRIu64 ", cluster time %s. Every write after them is "
                 "lost\n",
                 w->groups[i].name, m->index, m->term, when);
+        point_print_loss(out, &w->groups[i].content);
     }
     (void)snprintf(w->error, sizeof w->error,
                    "this was a dry run; nothing is written. To continue, add --accept-data-loss");

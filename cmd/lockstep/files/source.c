@@ -119,6 +119,7 @@ static bool is_of_node(const char *name)
 
     (void)snprintf(parent, sizeof parent, "%s", name);
     return kind == ARTIFACT_DATADIR || ((kind == ARTIFACT_SEGMENT || kind == ARTIFACT_SLOTS || kind == ARTIFACT_NODES ||
+                                         kind == ARTIFACT_CHECKPOINT || kind == ARTIFACT_MIRROR ||
                                          snapshot_name_parse(artifact_basename(name), &index, &term)) &&
                                         artifact_of(dirname(parent)) == ARTIFACT_DATADIR);
 }

@@ -17,6 +17,7 @@
 #include "cmd/lockstep/format.h"
 #include "cmd/files/content.h"
 #include "cmd/files/entries.h"
+#include "cmd/files/mirror_file.h"
 #include "cmd/lockstep/options.h"
 #include "cmd/lockstep/files/backup_set.h"
 #include "cmd/lockstep/files/source.h"
@@ -25,6 +26,7 @@
 #include "consensus/env/data_dir.h"
 #include "consensus/members/configuration.h"
 #include "consensus/replica.h"
+#include "consensus/wal/damage/checkpoint.h"
 #include "store/slots.h"
 
 static const char usage_text[] =
@@ -430,6 +432,57 @@ static void nodes_row(struct verify *v, const char *file)
     row(v, RESULT_OK, ARTIFACT_NODES, file, "%u nodes", n);
 }
 
+/* These files get a row only if something is wrong, or if `is_named`. */
+static void mirror_row(struct verify *v, const char *dir, const struct mirrored_file *file, bool is_named)
+{
+    char name[64], mirror[4200], own[4200];
+
+    (void)snprintf(name, sizeof name, MIRROR_PREFIX "%s", file->name);
+    (void)join(mirror, dir, name);
+    const enum mirror_pair pair = mirror_pair_inspect(dir, file);
+    if (pair == MIRROR_PAIR_UNREADABLE || pair == MIRROR_PAIR_NEWER) {
+        row(v, RESULT_UNREADABLE, ARTIFACT_MIRROR, mirror, "%s",
+            pair == MIRROR_PAIR_NEWER ? "a newer version wrote it: use that version" : strerror(errno));
+    } else if (pair == MIRROR_PAIR_BAD_MIRROR) {
+        row(v, RESULT_DAMAGED, ARTIFACT_MIRROR, mirror,
+            "its checksum is wrong. Start the node: it writes the file anew");
+    } else if (pair == MIRROR_PAIR_BAD_FILE) {
+        row(v, RESULT_DAMAGED, ARTIFACT_MIRROR, join(own, dir, file->name),
+            "it is missing, or differs from %s. Start the node: it restores the file", name);
+    } else if (is_named) {
+        row(v, RESULT_OK, ARTIFACT_MIRROR, mirror, "of the file `%s`", file->name);
+    }
+}
+
+static void mirrors_rows(struct verify *v, const char *dir)
+{
+    for (unsigned i = 0; i < MIRRORED_FILES; i++) {
+        mirror_row(v, dir, &mirrored_files[i], false);
+    }
+}
+
+static void checkpoint_row(struct verify *v, const struct datadir *d, const char *file, bool is_named)
+{
+    uint8_t block[ENV_BLOCK] = {0};
+    struct wal_end end;
+    FILE *f = fopen(file, "re");
+
+    if (f == NULL && errno != ENOENT) {
+        row(v, RESULT_UNREADABLE, ARTIFACT_CHECKPOINT, file, "%s", strerror(errno));
+        return;
+    }
+    const bool is_read = f != NULL && fread(block, sizeof block, 1, f) == 1;
+    if (!is_read || !checkpoint_decode(block, d->state.incarnation, &end)) {
+        row(v, RESULT_DAMAGED, ARTIFACT_CHECKPOINT, file,
+            "it is missing, damaged or of another node. Start the node: it writes the file anew");
+    } else if (is_named) {
+        row(v, RESULT_OK, ARTIFACT_CHECKPOINT, file, "the log was durable up to entry %" PRIu64, end.last.index);
+    }
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+}
+
 /* All snapshots, oldest first. */
 static void snapshots_rows(struct verify *v, struct datadir *d, const char *path, struct known *known)
 {
@@ -450,9 +503,45 @@ static void snapshots_rows(struct verify *v, struct datadir *d, const char *path
             }
         } else {
             known_add_failed(known, &content, info->index, info->term);
+            if (content.status == SNAPSHOT_DAMAGED) {
+                snapshot_dir_mark_bad(d->snapshots, info->index, info->term, content.status);
+            }
         }
         content_fini(&content);
     }
+}
+
+static const char *repair_advice(const struct datadir *d, const struct salvage *salvage)
+{
+    if (d->slots_status != SLOTS_OK) {
+        return "Without the file `state` the node can't repair this: replace the node";
+    }
+    if (salvage->lost_last == 0) {
+        return "Start the node: it repairs its log";
+    }
+    return d->has_peers ? "Start the node, and all others: it fetches these entries from them"
+                        : "No other node has a copy: restore a backup, or get the data before the damage with "
+                          "`lockstep recover --accept-data-loss`";
+}
+
+/* `error` says what is wrong with the log after the snapshot at `base`. */
+static void damaged_log_row(struct verify *v, struct datadir *d, const char *file, struct log_position base,
+                            const char *error)
+{
+    char loss[SALVAGE_LOSS_BYTES] = "nothing is lost";
+    struct salvage salvage;
+
+    if (salvage_open(&salvage, d, base) != WAL_OK) {
+        row(v, RESULT_DAMAGED, ARTIFACT_SEGMENT, file, "%s", error);
+    } else {
+        if (salvage.lost_last != 0) {
+            salvage_format_loss(loss, salvage.last.index, salvage.lost_last);
+        }
+        row(v, RESULT_DAMAGED, ARTIFACT_SEGMENT, file,
+            "%s. The data is intact up to entry %" PRIu64 " of term %" PRIu64 ", and %s here. %s", error,
+            salvage.last.index, salvage.last.term, loss, repair_advice(d, &salvage));
+    }
+    salvage_close(&salvage);
 }
 
 static void log_rows(struct verify *v, struct datadir *d, const char *path, struct known *known)
@@ -463,12 +552,16 @@ static void log_rows(struct verify *v, struct datadir *d, const char *path, stru
     const uint64_t index = is_last_good ? known->at[known->n - 1].index : known->newer_index;
     const uint64_t term = is_last_good ? known->at[known->n - 1].term : known->newer_term;
     (void)join(file, path, "wal-*");
-    if (d->wal_files == 0 && fresh) {
+    if (d->wal_files == 0 && fresh && !datadir_is_repairing(d)) {
         row(v, RESULT_OK, ARTIFACT_SEGMENT, file, "there is no log yet");
         return;
     }
     d->notes[0] = '\0';
     const enum wal_status status = datadir_open_wal(d, index, term, error);
+    if (status == WAL_CORRUPT) {
+        damaged_log_row(v, d, file, (struct log_position){term, index}, error);
+        return;
+    }
     if (status != WAL_OK) {
         row(v, status == WAL_NO_MEMORY || status == WAL_VERSION ? RESULT_UNREADABLE : RESULT_DAMAGED, ARTIFACT_SEGMENT,
             file, "%s", error);
@@ -508,6 +601,10 @@ static void data_directory(struct verify *v, const char *path)
     }
     slots_row(v, &d, path);
     nodes_row(v, join(file, path, "nodes"));
+    mirrors_rows(v, path);
+    for (unsigned i = 0; i < CHECKPOINT_FILES && d.state.is_checked; i++) {
+        checkpoint_row(v, &d, join(file, path, checkpoint_name(i)), false);
+    }
     snapshots_rows(v, &d, path, known);
     log_rows(v, &d, path, known);
     datadir_close(&d);
@@ -571,29 +668,53 @@ static void archive_directory(struct verify *v, const char *path)
 
 /* --- The command ------------------------------------------------------------------------------------------------- */
 
+static const char *dir_of(char dir[4096], const char *path)
+{
+    const size_t len = (size_t)(artifact_basename(path) - path);
+
+    snprintf(dir, 4096, "%.*s", len > 1 ? (int)len - 1 : (int)len, path);
+    return len > 0 ? dir : ".";
+}
+
+/* Only the file `state` says whose checkpoint it must be. */
+static void checkpoint_file(struct verify *v, const char *path)
+{
+    char dir[4096], error[DATADIR_ERROR_MAX];
+    struct datadir d;
+
+    if (!datadir_open(&d, dir_of(dir, path), error)) {
+        row(v, d.in_use ? RESULT_IN_USE : RESULT_UNREADABLE, ARTIFACT_CHECKPOINT, path, "%s", error);
+        return;
+    }
+    if (d.slots_status == SLOTS_OK) {
+        checkpoint_row(v, &d, path, true);
+    } else {
+        row(v, RESULT_UNREADABLE, ARTIFACT_CHECKPOINT, path, "it can't be checked without a good file `state`");
+    }
+    datadir_close(&d);
+}
+
 /* The file `state` is read through its directory. */
 static void slots_file(struct verify *v, const char *path)
 {
-    char dir[4096];
+    char buffer[4096], error[DATADIR_ERROR_MAX];
+    const char *dir = dir_of(buffer, path);
     struct datadir d;
-    char error[DATADIR_ERROR_MAX];
-    const size_t len = (size_t)(artifact_basename(path) - path);
-    snprintf(dir, sizeof dir, "%.*s", len > 1 ? (int)len - 1 : (int)len, path);
-    if (data_dir_is_marked(len > 0 ? dir : ".")) {
+    if (data_dir_is_marked(dir)) {
         row(v, RESULT_OK, ARTIFACT_SLOTS, path, "no slots: it keeps versions without groups from using the directory");
     } else if (strcmp(artifact_basename(path), "state") != 0) {
         row(v, RESULT_DAMAGED, ARTIFACT_SLOTS, path, "it was renamed: its name must be `state`");
-    } else if (!datadir_open(&d, len > 0 ? dir : ".", error)) {
+    } else if (!datadir_open(&d, dir, error)) {
         row(v, d.in_use ? RESULT_IN_USE : RESULT_UNREADABLE, ARTIFACT_SLOTS, path, "%s", error);
     } else {
-        slots_row(v, &d, len > 0 ? dir : ".");
+        slots_row(v, &d, dir);
         datadir_close(&d);
     }
 }
 
 static void verify_local(struct verify *v, const char *given)
 {
-    char path[DATADIR_PATH_MAX], error[DATADIR_ERROR_MAX];
+    char path[DATADIR_PATH_MAX], error[DATADIR_ERROR_MAX], dir[4096];
     if (!datadir_folder(given, v->group, path, error)) {
         row(v, RESULT_UNREADABLE, ARTIFACT_DATADIR, given, "%s", error);
         return;
@@ -610,6 +731,9 @@ static void verify_local(struct verify *v, const char *given)
         break;
     case ARTIFACT_DATADIR:
         data_directory(v, path);
+        if (strcmp(given, path) != 0) {
+            mirrors_rows(v, given);
+        }
         break;
     case ARTIFACT_ARCHIVE:
         archive_directory(v, path);
@@ -626,6 +750,12 @@ static void verify_local(struct verify *v, const char *given)
         break;
     case ARTIFACT_NODES:
         nodes_row(v, path);
+        break;
+    case ARTIFACT_CHECKPOINT:
+        checkpoint_file(v, path);
+        break;
+    case ARTIFACT_MIRROR:
+        mirror_row(v, dir_of(dir, path), mirror_find(artifact_basename(path) + strlen(MIRROR_PREFIX)), true);
         break;
     }
 }

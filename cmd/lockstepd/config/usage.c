@@ -15,7 +15,8 @@ static const struct exit_meaning exit_meanings[] = {
     {EXIT_SYSTEM, "The system gave no memory, no event loop, or too few open files."},
     {EXIT_CANNOT_CREATE, "Another process uses the data directory, or the log file or the pid file can't be created."},
     {EXIT_IO,
-     "The data directory can't be read or written, or one of several groups is damaged. Start the node again."},
+     "The data directory can't be read or written, or has damage that the next start deals with. Start the node "
+     "again."},
     {EXIT_PERMISSION, "Permission denied."},
     {EXIT_CONFIG,
      "The configuration is wrong, nobody answered --join, or the data directory belongs to another cluster, "

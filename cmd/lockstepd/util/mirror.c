@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -14,46 +13,17 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <xxhash.h>
 
 #include "cmd/lockstepd/util/small_file.h"
 #include "cmd/lockstepd/util/staged_file.h"
 
 #define NAME_BYTES 32u
 #define HEAD_BYTES 64u
-#define SUM_BYTES 17u                     /* 16 hexadecimal digits and a blank */
-#define FILE_BYTES_MAX (16 * 1024 * 1024) /* far more than any small file has */
-#define FORMAT "lockstep-mirror "
-
-const struct mirrored_file mirrored_files[MIRRORED_FILES] = {
-    {.name = "groups"},
-    {.name = "users"},
-    {.name = "password"},
-    {.name = "repositories"},
-    {.name = "renewal"},
-    {.name = "spare", .may_be_removed = true},
-    {.name = "spare-id"},
-    {.name = "nodes", .is_of_group = true},
-    {.name = "joined", .is_of_group = true},
-    {.name = "uuid", .is_of_group = true},
-    {.name = "history", .is_of_group = true},
-    {.name = "lost", .is_of_group = true},
-};
 
 /* Held while a pair is changed. A check takes it only to repair, so that its reads don't delay the event loop. */
 static pthread_mutex_t changing = PTHREAD_MUTEX_INITIALIZER;
 /* This process has left a file without a mirror, so a missing one says nothing about the disk. */
 static atomic_bool has_left_gap;
-
-const struct mirrored_file *mirror_find(const char *name)
-{
-    for (unsigned i = 0; i < MIRRORED_FILES; i++) {
-        if (strcmp(mirrored_files[i].name, name) == 0) {
-            return &mirrored_files[i];
-        }
-    }
-    return NULL;
-}
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
 
@@ -69,29 +39,24 @@ static struct pair pair_of(const char *dir, const struct mirrored_file *file)
     struct pair p = {.dir = dir, .file = file};
 
     (void)snprintf(p.mirror_name, sizeof p.mirror_name, MIRROR_PREFIX "%s", file->name);
-    (void)snprintf(p.head, sizeof p.head, FORMAT "1 %s\n", file->name);
+    (void)snprintf(p.head, sizeof p.head, MIRROR_FORMAT "1 %s\n", file->name);
     return p;
-}
-
-static void format_sum(const char *bytes, size_t len, char sum[SUM_BYTES + 1])
-{
-    (void)snprintf(sum, SUM_BYTES + 1, "%016" PRIx64 " ", (uint64_t)XXH3_64bits(bytes, len));
 }
 
 static bool stage_mirror(const struct pair *p, const char *text, size_t len)
 {
     const size_t head_len = strlen(p->head);
-    char *bytes = malloc(SUM_BYTES + head_len + len);
-    char sum[SUM_BYTES + 1];
+    char *bytes = malloc(MIRROR_SUM_BYTES + head_len + len);
+    char sum[MIRROR_SUM_BYTES + 1];
 
     if (bytes == NULL) {
         return false;
     }
-    memcpy(bytes + SUM_BYTES, p->head, head_len);
-    memcpy(bytes + SUM_BYTES + head_len, text, len);
-    format_sum(bytes + SUM_BYTES, head_len + len, sum);
-    memcpy(bytes, sum, SUM_BYTES);
-    const bool ok = staged_file_write(p->dir, p->mirror_name, bytes, SUM_BYTES + head_len + len);
+    memcpy(bytes + MIRROR_SUM_BYTES, p->head, head_len);
+    memcpy(bytes + MIRROR_SUM_BYTES + head_len, text, len);
+    mirror_format_sum(bytes + MIRROR_SUM_BYTES, head_len + len, sum);
+    memcpy(bytes, sum, MIRROR_SUM_BYTES);
+    const bool ok = staged_file_write(p->dir, p->mirror_name, bytes, MIRROR_SUM_BYTES + head_len + len);
     free(bytes);
     return ok;
 }
@@ -198,7 +163,7 @@ static int read_all(int fd, struct content *c)
     if (fstat(fd, &status) != 0) {
         return errno;
     }
-    if (status.st_size > FILE_BYTES_MAX) {
+    if (status.st_size > MIRROR_FILE_BYTES_MAX) {
         return EFBIG;
     }
     const size_t size = (size_t)status.st_size;
@@ -236,20 +201,20 @@ static enum mirror_finding decode(const struct pair *p, struct comparison *c)
 {
     const struct content *m = &c->mirror;
     const size_t head_len = strlen(p->head);
-    char sum[SUM_BYTES + 1];
+    char sum[MIRROR_SUM_BYTES + 1];
 
-    if (m->error != 0 || m->len < SUM_BYTES) {
+    if (m->error != 0 || m->len < MIRROR_SUM_BYTES) {
         return m->error == ENOENT ? MIRROR_MISSING : MIRROR_DAMAGED;
     }
-    format_sum(m->bytes + SUM_BYTES, m->len - SUM_BYTES, sum);
-    if (memcmp(sum, m->bytes, SUM_BYTES) != 0) {
+    mirror_format_sum(m->bytes + MIRROR_SUM_BYTES, m->len - MIRROR_SUM_BYTES, sum);
+    if (memcmp(sum, m->bytes, MIRROR_SUM_BYTES) != 0) {
         return MIRROR_DAMAGED;
     }
-    if (strncmp(m->bytes + SUM_BYTES, p->head, head_len) != 0) {
-        return small_file_is_newer(m->bytes + SUM_BYTES, FORMAT, 1) ? MIRROR_NEWER : MIRROR_DAMAGED;
+    if (strncmp(m->bytes + MIRROR_SUM_BYTES, p->head, head_len) != 0) {
+        return small_file_is_newer(m->bytes + MIRROR_SUM_BYTES, MIRROR_FORMAT, 1) ? MIRROR_NEWER : MIRROR_DAMAGED;
     }
-    c->text = m->bytes + SUM_BYTES + head_len;
-    c->len = m->len - SUM_BYTES - head_len;
+    c->text = m->bytes + MIRROR_SUM_BYTES + head_len;
+    c->len = m->len - MIRROR_SUM_BYTES - head_len;
     return MIRROR_NO_FINDING;
 }
 

@@ -4,21 +4,8 @@
 #ifndef LOCKSTEP_LOCKSTEPD_UTIL_MIRROR_H
 #define LOCKSTEP_LOCKSTEPD_UTIL_MIRROR_H
 
-#include <stdbool.h>
+#include "cmd/files/mirror_file.h"
 
-#define MIRRORED_FILES 12u
-#define MIRROR_PREFIX "mirror-"
-
-struct mirrored_file {
-    const char *name;
-    bool is_of_group;    /* it is in a group's folder, not in the data directory itself */
-    bool may_be_removed; /* by an operator, so its absence is no damage */
-};
-
-extern const struct mirrored_file mirrored_files[MIRRORED_FILES];
-
-/* NULL: files of this name have no mirror. */
-const struct mirrored_file *mirror_find(const char *name);
 /* Replaces the file and its mirror durably. If there is room only for the file, that succeeds without a mirror. */
 bool mirror_write(const char *dir, const struct mirrored_file *file, const char *text);
 /* Removes the file and its mirror. The removal is not durable yet. */

@@ -132,9 +132,10 @@ static bool load_own(const struct shard_copy *copy, struct lost_shard *lost)
     if (!datadir_folder(copy->from, folder_number(copy->from, wanted.group), folder, why)) {
         return lost_shard_fail(lost, "%s: %s", copy->from, why);
     }
-    const bool ok = artifact_of(folder) == ARTIFACT_DATADIR
-                        ? point_load(folder, &(struct point){0}, content, lost->error, progress_show)
-                        : shard_backup_load(copy->from, &wanted, content, lost->error);
+    const bool ok =
+        artifact_of(folder) == ARTIFACT_DATADIR
+            ? point_load(folder, &(struct point){.salvage = POINT_SALVAGE_ALWAYS}, content, lost->error, progress_show)
+            : shard_backup_load(copy->from, &wanted, content, lost->error);
     progress_clear();
     return ok && check_cluster(copy, lost, content);
 }

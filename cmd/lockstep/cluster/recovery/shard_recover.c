@@ -210,6 +210,7 @@ static void explain(const struct recovery *r)
         point_format_time(when, c->time_ms);
         fprintf(r->out, "Shard %s%s%s begins again %s%s.\n", r->lost.row.name, group[0] != '\0' ? ", group " : "",
                 group, c->time_ms != 0 ? "with a copy that ends at " : "without data", c->time_ms != 0 ? when : "");
+        point_print_loss(r->out, &c->group->content);
         (void)snprintf(kept, sizeof kept, "keep %" PRIu64 " keys. LATER WRITES TO THEM ARE LOST.", c->keys);
         print_slots(r->out, &c->kept, kept);
         print_slots(r->out, &c->missing, "have no copy. THEIR KEYS ARE LOST.");

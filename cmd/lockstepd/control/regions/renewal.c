@@ -496,7 +496,7 @@ static bool reconciles(const struct content *content)
 
 static bool begin_with_copy(struct renewal *r, struct content *content, char *error)
 {
-    const struct point newest = {.locked = true};
+    const struct point newest = {.locked = true, .salvage = POINT_SALVAGE_KNOWN};
 
     say(r, LOG_LEVEL_INFO, "making the new group of this node's copy in %s", r->from);
     if (!point_load(r->from, &newest, content, error, NULL)) {

@@ -37,7 +37,7 @@ static void check_folder(struct small_files_check *check, unsigned group)
     for (unsigned i = 0; i < MIRRORED_FILES; i++) {
         const struct mirrored_file *file = &mirrored_files[i];
         const struct mirror_rules rules = {.creates = check->round != SMALL_FILES_AT_START,
-                                           .is_edit = strcmp(file->name, "groups") == 0 ? group_list_is_edit : NULL};
+                                           .is_edit = file->may_be_edited ? group_list_is_edit : NULL};
         struct small_files_finding finding = {.group = group, .name = file->name};
         if (file->is_of_group == (group != 0)) {
             finding.kind = mirror_check(folder, file, &rules, &finding.error);

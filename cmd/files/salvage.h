@@ -1,0 +1,34 @@
+/* What is left of a damaged log in the folder of a stopped node, before the node has begun to repair it or afterwards.
+ * Changes nothing. */
+#ifndef LOCKSTEP_FILES_SALVAGE_H
+#define LOCKSTEP_FILES_SALVAGE_H
+
+#include "cmd/files/datadir.h"
+#include "consensus/wal/damage/salvage.h"
+
+#define SALVAGE_LOSS_BYTES 80u
+
+struct salvage {
+    /* public */
+    struct log_position last; /* the last entry that continues the snapshot without a gap */
+    /* The node may have acknowledged entries after `last`, up to this one. 0: none. UINT64_MAX: any number. */
+    uint64_t lost_last;
+    /* private */
+    struct wal_salvage *files;
+    struct log_position at;
+    const struct wal_entry *entries;
+    unsigned n_entries;
+};
+
+/* Finds the entries after the snapshot that ends at `base`; zero: there is none. Borrows `d`. Call salvage_close in any
+ * case. */
+enum wal_status salvage_open(struct salvage *salvage, struct datadir *d, struct log_position base);
+/* Gives the next entry up to `last`, valid until the next call; after the last one its index is 0. False: it can't be
+ * read. */
+bool salvage_next(struct salvage *salvage, struct wal_entry *entry);
+void salvage_close(struct salvage *salvage);
+
+/* "entries 5 to 9 are lost", or the like. */
+void salvage_format_loss(char text[SALVAGE_LOSS_BYTES], uint64_t last_intact, uint64_t lost_last);
+
+#endif
