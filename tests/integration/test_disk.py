@@ -55,9 +55,20 @@ def check_values(node, count, prefix="value"):
                          "k%d at %r" % (i, node))
 
 
+def wait_repaired(node):
+    """Until the node has found damage, and has repaired it under its own id. Returns its log."""
+
+    def is_repaired():
+        status = node.status()
+        return status["damage"]["files"] > 0 and status["damage"]["repair"] == "none" and status["leader"]
+
+    wait_for(is_repaired, what="%r to repair its files" % node, check=node.check_alive)
+    return node.log_text()
+
+
 @test
-def corrupt_wal_middle_refuses_start():
-    """One flipped bit in the middle of a log: that node refuses to start and says what to do; the others go on."""
+def corrupt_wal_middle_is_repaired():
+    """One flipped bit in the middle of a log: that node names the file, and gets what it lacks from the others."""
     with Cluster(3) as cluster:
         write_values(cluster.nodes[0], 500)
         cluster.wait_converged()
@@ -65,16 +76,14 @@ def corrupt_wal_middle_refuses_start():
         victim.kill()
         path, offset = find_bytes(victim, b"value-000100-")
         flip_byte(path, offset)
-        victim.start()
-        log = expect_refuses_start(victim, os.path.basename(path), "do not delete", "fresh id")
         survivors = [node for node in cluster.nodes if node is not victim]
-        write_values(survivors[0], 50, "later")
+        log = wait_repaired(victim.start())
+        check_values(victim, 500)
+        survivors[0].kill()  # now the repaired node is needed for a majority
+        write_values(victim, 50, "later")
         check_values(survivors[1], 50, "later")
-        flip_byte(path, offset)  # repaired, it is welcome again
-        victim.start()
-        victim.wait_up()
-        cluster.wait_converged()
-        check_values(victim, 50, "later")
+        victim.stop()
+        expect_equal([name for name in os.listdir(victim.files) if name.startswith("damaged-")], [], "files set aside")
         return [line for line in log.split("\n") if os.path.basename(path) in line][-1][:200]
 
 
@@ -91,7 +100,8 @@ def end_of_log(node, needle):
 
 @test
 def torn_tail_recovers():
-    """A write that was cut off behind the last record (kill -9, power loss): all nodes recover, nothing is lost."""
+    """A write that was cut off behind the last record (kill -9, power loss): all nodes recover, nothing is lost. A
+    cut leaves each sector old or new. On one node it has garbled the first sector, too, which counts as damage."""
     with Cluster(3) as cluster:
         for _ in range(10):
             write_values(cluster.nodes[0], 300)
@@ -102,11 +112,14 @@ def torn_tail_recovers():
                 break
             cluster.start()  # an entry of a new leader is the last, which may end with zeros
         expect(None not in ends.values(), "each log ends with the last write: %r", ends)
-        for path, end in ends.values():
+        garbled, *torn = cluster.nodes
+        for node, (path, end) in ends.items():
             with open(path, "r+b") as file:
-                file.seek((end + 7) // 8 * 8)
-                file.write(os.urandom(3000))
+                file.seek((end + 7) // 8 * 8 if node is garbled else (end // 512 + 2) * 512)
+                file.write(os.urandom(3072))
         cluster.start()
+        wait_repaired(garbled)
+        expect_equal([node.status()["damage"]["files"] for node in torn], [0, 0], "damage that torn writes pass for")
         for node in cluster.nodes:
             check_values(node, 300)
         write_values(cluster.nodes[1], 10, "after")

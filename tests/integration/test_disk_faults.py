@@ -6,13 +6,14 @@ import glob
 import os
 import re
 import struct
+from pathlib import Path
 
 from cluster import HOST, Cluster, RespError, wait_for
 from faults import ONLY_LOG, ONLY_SNAPSHOTS, ONLY_STATE, FaultyDisks
 from harness import TRIES, Load, attempts, expect, expect_equal, expect_refuses_start, test, undisturbed_with
 from test_backup import run
-from test_disk import check_values, find_bytes, flip_byte, write_values
-from test_groups import damage, refusal, start_without
+from test_disk import check_values, find_bytes, flip_byte, wait_repaired, write_values
+from test_groups import refusal
 from test_install import FLAGS as INSTALL_FLAGS
 from test_install import leave_behind, wait_installed
 from test_recover import folder_of, repair
@@ -311,44 +312,41 @@ def an_outage_of_the_disk_costs_no_group():
 
 @test
 def a_copy_that_can_never_be_read_costs_no_other_group():
-    """One group's snapshot has a bad sector, in its middle and then in its header. The node tries for five minutes, here
+    """One group's snapshot has a bad sector in its header, so its extent is unknown. The node tries for five minutes, here
     until just before their end. Then it serves the other groups. If the files can be read again at the next start, the node
     uses them. Otherwise it can get a new copy from the other nodes."""
     with Cluster(3, regions=("eu", "us", "us"), flags=SMALL_SEGMENTS + ["--log-keep", "0"]) as cluster:
         disks, victim = FaultyDisks(cluster), cluster.nodes[0]
         victim.call("SET", "eu:key", "value")
-        for offset in (500000, 1):
+        for error_passes in (False, True):
             folder = folder_of(victim, "us")
             compact(victim, "us")
             victim.kill()
-            if offset == 1:  # version 0.1.0 ran until now, and did not note whether other nodes have all
+            if error_passes:  # version 0.1.0 ran until now, and did not note whether other nodes have all
                 os.truncate(os.path.join(folder, "failures"), 4)
             disks[victim].set("ONLY", ONLY_SNAPSHOTS)
-            disks[victim].set("BAD_OFFSET", offset)
+            disks[victim].set("BAD_OFFSET", 1)
             disks[victim].set("FAIL_READS", 1000000000)
             disks.start(victim)
             expect_refuses_start(victim, "us: the disk reports errors for this group's files, for 0 s now")
             expect_equal(victim.process.wait(), UNREADABLE, "the status, with which systemd starts it again")
             almost_give_up(folder)
             disks.start(victim)
-            if offset > 4096:  # the node notices it when it loads the snapshot, and can't go on without a restart
-                expect_refuses_start(victim, "check the disk")
-                disks.start(victim)
             wait_for(lambda: acknowledged(victim, "GET", "eu:key"), what="%r to serve eu" % victim)
             expect("us: this node starts without this group" in victim.log_text(), "%s", victim.log_text()[-2000:])
             expect_equal(refusal(victim.client(), "GET", "us:1").code, "CLUSTERDOWN", "a key of us")
             disks[victim].heal()
-            if offset > 4096:
-                repair(cluster, "us", victim)
-            else:  # the error has passed
+            if error_passes:
                 victim.stop()
                 victim.start()
+            else:
+                repair(cluster, "us", victim)
             wait_for(lambda: acknowledged(victim, "GET", "us:1"), what="%r to serve us" % victim)
 
 
 @test
 def two_copies_that_can_never_be_read_cost_no_other_group():
-    """Two groups' snapshots have a bad sector each, which the node finds only while it loads them. It starts without both of
+    """Two groups' snapshots have had a bad sector in their headers for five minutes. The node starts without both of
     them, and does not try one again because of the other. When the operator has stopped the node, it tries both again."""
     with Cluster(3, regions=("eu", "us", "asia"), flags=SMALL_SEGMENTS + ["--log-keep", "0"]) as cluster:
         disks, victim = FaultyDisks(cluster), cluster.nodes[0]
@@ -360,12 +358,8 @@ def two_copies_that_can_never_be_read_cost_no_other_group():
             with open(os.path.join(folder_of(victim, group), "failures"), "r+b") as file:
                 file.write(struct.pack("<IIQ", 0, 299, 1))
         disks[victim].set("ONLY", ONLY_SNAPSHOTS)
-        disks[victim].set("BAD_OFFSET", 500000)
+        disks[victim].set("BAD_OFFSET", 1)
         disks[victim].set("FAIL_READS", 1000000000)
-        for _ in range(2):  # one for each group
-            disks.start(victim)
-            expect_refuses_start(victim, "check the disk")
-            expect_equal(victim.process.wait(), UNREADABLE, "the status, with which systemd starts it again")
         disks.start(victim)
         wait_for(lambda: acknowledged(victim, "GET", "eu:key"), what="%r to serve eu" % victim)
         for group in ("us", "asia"):
@@ -377,6 +371,27 @@ def two_copies_that_can_never_be_read_cost_no_other_group():
         victim.start()
         for group in ("us", "asia"):
             wait_for(lambda key=group + ":1": acknowledged(victim, "GET", key), what="%r to serve %s" % (victim, group))
+
+
+@test
+def bad_sectors_in_snapshots_are_repaired():
+    """The node finds one in each of two groups while it loads them. It fetches both groups from the other nodes."""
+    with Cluster(3, regions=("eu", "us", "asia"), flags=SMALL_SEGMENTS + ["--log-keep", "0"]) as cluster:
+        disks, victim = FaultyDisks(cluster), cluster.nodes[0]
+        for group in ("us", "asia"):
+            compact(victim, group)
+        victim.kill()
+        disks[victim].set("ONLY", ONLY_SNAPSHOTS)
+        disks[victim].set("BAD_OFFSET", 500000)
+        disks[victim].set("FAIL_READS", 1000000000)
+        disks.start(victim)
+        wait_for(lambda: all(group + ": DAMAGE: entries" in victim.log_text() for group in ("us", "asia")),
+                 what="%r to find the damage" % victim, check=victim.check_alive)
+        disks[victim].heal()  # new files have other sectors
+        wait_repaired(victim)
+        for group in ("us", "asia"):
+            expect_equal(victim.call("GET", group + ":1"), cluster.nodes[1].call("GET", group + ":1"), "a value")
+        expect("starts without" not in victim.log_text(), "%s", victim.log_text()[-2000:])
 
 
 def almost_give_up(folder):
@@ -412,19 +427,22 @@ def the_only_voter_does_not_go_without_its_group():
 
 @test
 def damage_behind_a_snapshot_costs_no_other_group():
-    """The node finds the damage in a group's log when it has loaded the group's snapshot, and can't go on without a restart.
-    systemd starts it again, since the status is not 70, and then it serves the other groups."""
+    """The node finds the damage in a group's log when it has loaded the group's snapshot. It repairs the log without a
+    restart, and serves all groups."""
     with Cluster(3, regions=("eu", "us", "us")) as cluster:
         victim = cluster.nodes[0]
         for key in ("eu:key", "us:key"):
             victim.call("SET", key, "value")
         wait_for(lambda: acknowledged(victim, "LOCKSTEP", "SNAPSHOT", "TAKE", "GROUP", "us"), what="a snapshot of us")
-        victim.call("SET", "us:later", "value")
-        victim.kill()
-        damage(os.path.join(victim.dir, "group-2"))
-        expect_equal(start_without(victim, "us"), 2, "stops")
-        wait_for(lambda: acknowledged(victim, "GET", "eu:key"), what="%r to serve eu" % victim)
-        expect_equal(refusal(victim.client(), "GET", "us:key").code, "CLUSTERDOWN", "a key of us")
+        victim.call("SET", "us:later", "after the snapshot")
+        wait_for(lambda: any(b"after the snapshot" in Path(path).read_bytes()
+                             for path in glob.glob(os.path.join(folder_of(victim, "us"), "wal-*"))),
+                 what="%r to store the key" % victim)
+        victim.stop()
+        flip_byte(*find_bytes(victim, b"after the snapshot"))
+        wait_repaired(victim.start())
+        expect_equal([victim.call("GET", key) for key in ("eu:key", "us:key", "us:later")],
+                     [b"value", b"value", b"after the snapshot"], "the keys")
 
 
 def compact(node, group):
@@ -466,9 +484,9 @@ def unreadable_files_refuse_start():
 
 @test
 def flipped_bit_on_the_way_to_the_log():
-    """A bit flips on its way to a follower's disk: when it starts again it refuses, and names the place. The others hold
-    everything, and the operator replaces it (test_members.py)."""
-    with Cluster(3) as cluster:
+    """A bit flips on its way to a follower's disk: when it starts again it names the place, and repairs its log from the
+    others."""
+    with Cluster(3, flags=["--scrub-rate", "0"]) as cluster:
         disks = FaultyDisks(cluster)
         victim = cluster.followers()[0]
         disk = disks[victim]
@@ -483,9 +501,10 @@ def flipped_bit_on_the_way_to_the_log():
             victim.kill()
             disk.heal()
             victim.start()
-            log = expect_refuses_start(victim, "wal-", "is damaged at offset", "do not delete", "fresh id")
+            log = wait_repaired(victim)
             load.wait_acks(200)
-        load.verify(cluster.leader())
+        load.verify(victim)
+        expect_same_content(cluster)
         return [line for line in log.split("\n") if "damaged at offset" in line][-1][:160]
 
 
@@ -536,9 +555,9 @@ def leader_takes_another(cluster):
 
 @test
 def damage_found_while_serving():
-    """A durable entry turns out to be damaged when a node that was away needs it: the leader stops itself and says what to
-    do, and nobody is sent anything wrong."""
-    undisturbed_with(lambda: Cluster(3, flags=["--log-tail", "1kb"]), leader_meets_damage)
+    """A durable entry turns out to be damaged when a node that was away needs it: the leader sends a snapshot instead,
+    and heals its log from memory. Nobody is sent anything wrong."""
+    undisturbed_with(lambda: Cluster(3, flags=["--log-tail", "1kb", "--scrub-rate", "0"]), leader_meets_damage)
 
 
 def leader_meets_damage(cluster):
@@ -551,11 +570,12 @@ def leader_meets_damage(cluster):
     path, offset = find_bytes(leader, b"later-000500-")
     flip_byte(path, offset)
     away.start()
-    wait_for(lambda: not leader.alive() or cluster.leader() is not leader, what="the leader to stop itself, or another one")
-    expect(not leader.alive(), "the leader was replaced")
-    expect_stops(leader, "the log is damaged at a durable entry", "fresh id")
-    cluster.wait_leader(other_than=leader)
-    cluster.wait_converged()
+    wait_installed(away)
+    wait_repaired(leader)
+    expect(not os.path.exists(path), "%s is still there", path)
+    expect_same_content(cluster)
+    leader.stop()
+    run("verify", leader.dir)
     for node in (away, survivor):
         check_values(node, 1000, "later")
 

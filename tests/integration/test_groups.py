@@ -86,12 +86,9 @@ def a_region_keeps_its_last_voter():
 
 
 def damage(folder):
-    """Overwrite the middle of each file of the log."""
-    for name in os.listdir(folder):
-        path = os.path.join(folder, name)
-        if name.startswith("wal-") and os.path.getsize(path) > 0:
-            with open(path, "r+b") as log:
-                log.write(b"damaged" * 100)
+    """Destroy both copies of term and vote. A node can't repair that under its id."""
+    with open(os.path.join(folder, "state"), "r+b") as state:
+        state.write(b"damaged" * (os.path.getsize(state.name) // 7))
 
 
 def start_without(node, name):

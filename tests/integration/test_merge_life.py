@@ -167,11 +167,8 @@ def a_merge_group_with_damaged_files_is_repaired_or_replaced():
         node.stop()
         with open(os.path.join(node.dir, "groups")) as names:
             number = next(line.split()[0] for line in names if line.split()[-1] == group)
-        folder = os.path.join(node.dir, "group-" + number)
-        for name in os.listdir(folder):
-            if name.startswith("snapshot-"):
-                with open(os.path.join(folder, name), "r+b") as file:
-                    file.write(b"damaged" * 8)
+        with open(os.path.join(node.dir, "group-" + number, "state"), "r+b") as file:
+            file.write(b"damaged" * (os.path.getsize(file.name) // 7))
         node.start().wait_up()
 
     with Merged("m:") as cluster:

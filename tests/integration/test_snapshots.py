@@ -6,8 +6,8 @@ import re
 import threading
 
 from cluster import Cluster, RespError, wait_for
-from harness import expect, expect_equal, expect_refuses_start, expect_same_content, test
-from test_disk import flip_byte
+from harness import expect, expect_equal, expect_same_content, test
+from test_disk import flip_byte, wait_repaired
 
 MIB = 1024 * 1024
 SLOW = "64kb"  # of a snapshot per second: it is still under way when the node is killed
@@ -291,7 +291,7 @@ def damaged_newest_snapshot():
 
 @test
 def damaged_snapshot_without_its_log():
-    """If the log does not reach back to an older snapshot the node refuses to start and says what to do; others go on."""
+    """If the log does not reach back to an older snapshot the node says so, and gets its data from the others."""
     with Cluster(3, flags=SMALL_SEGMENTS + ["--log-keep", "0"]) as cluster:
         node = cluster.followers()[0]
         for part in range(3):
@@ -301,11 +301,14 @@ def damaged_snapshot_without_its_log():
         node.kill()
         for path in snapshots(node):
             flip_byte(path, os.path.getsize(path) // 2)
+        damaged = os.path.basename(snapshots(node)[-1])
         node.start()
-        log = expect_refuses_start(node, "fresh id", "missing", os.path.basename(snapshots(node)[-1]))
-        survivors = [other for other in cluster.nodes if other is not node]
-        fill(survivors[0], 0, 100, "on")
-        return re.findall(r"fail-stop: (.*)", log)[-1][:160]
+        log = wait_repaired(node)
+        expect("missing" in log and damaged in log, "the log does not say what is wrong:\n%s", log)
+        fill(node, 0, 100, "on")
+        expect_same_content(cluster)
+        expect_equal(node.call("DBSIZE"), 8000, "keys")
+        return re.findall(r"DAMAGE: (.*)", log)[-1][:160]
 
 
 @test
