@@ -14,7 +14,8 @@ from shards import ShardedCluster
 from test_backup import RestoredCluster, run, run_json
 from test_cli import lockstep
 from test_disk import check_values, data_files, find_bytes, flip_byte, small_disks, wait_repaired, write_values
-from test_recover import folder_of, group
+from test_health import HealthCluster, page
+from test_recover import REGIONS, folder_of, group, region
 from test_snapshots import MIB, SMALL_SEGMENTS, snapshots, take
 
 BLOCK = 4096
@@ -71,7 +72,7 @@ def contents(node: Node) -> dict[str, bytes]:
 @test
 def a_lost_last_block_waits_for_the_intact_node() -> None:
     """Two nodes acknowledge writes. One loses their block, and the other is away: the cluster waits, and names it."""
-    with Cluster(3) as cluster:
+    with HealthCluster(3) as cluster:
         intact = cluster.leader()
         damaged, lagging = cluster.followers()
         lagging.stop()
@@ -80,8 +81,8 @@ def a_lost_last_block_waits_for_the_intact_node() -> None:
         cluster.stop()
         lose_end(damaged, b"value-000009-")
         expect("start the node" in run("verify", damaged.dir, code=1).lower(), "verify gives no advice")
-        damaged.start()
-        lagging.start()
+        for node in (damaged, lagging):
+            cluster.start_node(node)
         for node in (damaged, lagging):
             title = wait_warning(node, "repair-waits")["title"]
             expect(re.fullmatch(rf"Start node {intact.id}: it may have the only intact copy of entr.* \d+\.", title), title)
@@ -89,7 +90,10 @@ def a_lost_last_block_waits_for_the_intact_node() -> None:
             expect(title in told and f"node {damaged.id} repairs damaged files: waiting" in told, told)
             expect(not re.search(r"lockstep (member|recover)|Nothing is lost", told), told)
         expect_equal(damaged.info()["repair"], "waiting", "INFO")
-        status(lagging, "--may-stop", lagging.id, code=3)
+        metrics = page(cluster.health_ports[damaged.id], "/metrics")[1].splitlines()
+        for line in ("lockstep_damaged_files_total 1", 'lockstep_repair_state{group=""} 3',
+                     'lockstep_recent_repairs{group=""} 1', 'lockstep_warnings_by_code{code="repair-waits"} 1'):
+            expect(line in metrics, "/metrics lacks %s", line)
         intact.start()
         wait_repaired(damaged)
         for node in cluster.nodes:
@@ -97,6 +101,29 @@ def a_lost_last_block_waits_for_the_intact_node() -> None:
         found = {node["id"]: node["damage"]["files"] for node in wait_healthy(intact)["nodes"]}
         expect_equal(found, {damaged.id: 1, intact.id: 0, lagging.id: 0}, "damaged files")
         expect(f"node {damaged.id} has found 1 damaged file" in status(intact, code=0), "the damage is not shown")
+
+
+@test
+def nodes_with_a_vote_floor_are_no_reserve() -> None:
+    """Four of five voters run, but two of them repair their logs. So no other one may stop."""
+    with Cluster(5) as cluster:
+        intact = cluster.leader()
+        followers = cluster.followers()
+        damaged, lagging = followers[:2], followers[2:]
+        for node in lagging:
+            node.stop()
+        write_values(intact, 10)
+        cluster.wait_converged()
+        cluster.stop()
+        for node in damaged:
+            flip_value(node, 5)
+        for node in followers:
+            node.start()
+        wait_warning(lagging[0], "repair-waits")
+        status(lagging[0], "--may-stop", lagging[0].id, code=3)
+        intact.start()
+        wait_for(lambda: lockstep("status", "--addr", address(intact), "--may-stop", lagging[0].id).returncode == 0,
+                 what="the node to be dispensable")
 
 
 @test
@@ -227,28 +254,53 @@ def a_shard_waits_for_its_intact_node() -> None:
         expect(re.search(r"entries \d+ to \d+ are lost", told) and "keep 15 keys" in told, told)
 
 
+def write_regions(cluster: Cluster, names: tuple[str, ...]) -> None:
+    """20 keys in each of these groups, which all nodes have stored afterwards."""
+    for name in names:
+        for i in range(20):
+            cluster.nodes[0].call("SET", f"{name}:{i}", f"{name}-{i:06}-")
+        wait_for(lambda name=name: len({group(node, name)["last"] for node in cluster.nodes}) == 1,
+                 what=f"all nodes to store the writes of {name}")
+
+
 @test
 def groups_of_regions_repair_themselves() -> None:
     """Two groups of one node are damaged, and it is the only voter of one. Nobody runs `group repair`."""
     with Cluster(4, regions=("eu", "us", "us", "us")) as cluster:
         damaged, other = cluster.nodes[:2]
-        for i in range(20):
-            for region in ("eu", "us"):
-                damaged.call("SET", f"{region}:{i}", f"{region}-{i:06}-")
-        for region in ("eu", "us"):
-            wait_for(lambda region=region: len({group(node, region)["last"] for node in cluster.nodes}) == 1,
-                     what=f"all nodes to store the writes of {region}")
+        write_regions(cluster, ("eu", "us"))
         damaged.stop()
-        for region in ("eu", "us"):
-            flip_value(damaged, 10, region)
+        for name in ("eu", "us"):
+            flip_value(damaged, 10, name)
         wait_repaired(damaged.start())
         wait_healthy(other)
         expect_equal(damaged.status()["damage"]["files"], 2, "damaged files")
-        for region in ("eu", "us"):
-            expect_equal([group(damaged, region)[field] for field in ("copy", "repair")], [1, "none"], region)
-            expect_equal([damaged.call("GET", f"{region}:{i}") for i in range(20)],
-                         [f"{region}-{i:06}-".encode() for i in range(20)], "values")
-            expect_equal(damaged.call("SET", region + ":new", "value"), "OK", "a write")
+        for name in ("eu", "us"):
+            expect_equal([group(damaged, name)[field] for field in ("copy", "repair")], [1, "none"], name)
+            expect_equal([damaged.call("GET", f"{name}:{i}") for i in range(20)],
+                         [f"{name}-{i:06}-".encode() for i in range(20)], "values")
+            expect_equal(damaged.call("SET", name + ":new", "value"), "OK", "a write")
+
+
+@test
+def a_lost_region_is_recovered_from_damaged_copies() -> None:
+    """Its only intact copy is gone with it. `region recover` and `recover` keep the writes before the damage."""
+    with Cluster(3, regions=REGIONS) as cluster:
+        eu, us, asia = cluster.nodes
+        write_regions(cluster, ("eu", "us"))
+        cluster.stop()
+        for node in (eu, asia):
+            flip_value(node, 10, "us")
+        told = run("recover", eu.dir, "--to", eu.dir + ".new", "--id", 1, "--nodes", f"1={address(eu)}/eu",
+                   "--accept-data-loss")
+        expect(re.search(r"^us: .*\nThe log is damaged: entries \d+ to \d+ are lost", told, re.MULTILINE), told)
+        eu.start()
+        asia.start()
+        expect_equal(wait_warning(eu, "repair-waits")["node"], us.id, "the node that is waited for")
+        region(cluster, "recover", "--yes")
+        for name, count in (("eu", 20), ("us", 10)):
+            values = [f"{name}-{i:06}-".encode() if i < count else None for i in range(20)]
+            expect_equal([asia.call("GET", f"{name}:{i}") for i in range(20)], values, "values")
 
 
 @test
