@@ -3,9 +3,6 @@
 #include <string.h>
 
 #include <xxhash.h>
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h> /* the same hashes, with the processor's widest vectors */
-#endif
 
 #include "consensus/env.h"
 #include "consensus/little_endian.h"
@@ -14,6 +11,8 @@
 /* Each sector of the table has so many checksums, and then one of its own. */
 #define ROW_SUMS 126u
 #define ROW_CHECK (ROW_SUMS * 4u)
+#define LANES 8u
+#define HIGH_FACTOR 0x7feb352eu /* even */
 
 static const uint8_t zeros[WAL_SECTOR];
 
@@ -25,18 +24,54 @@ uint64_t wal_capacity(uint64_t size)
     return blocks > table_blocks ? (blocks - table_blocks) * ENV_BLOCK : 0;
 }
 
-static uint32_t sum_of(const uint8_t *sector)
+/* A Fletcher checksum in eight lanes of 32 bits. Every byte of the log passes here, and a hash would take five times
+ * the instructions. Each word counts with an odd factor, so a change of a single one always shows. */
+static inline __attribute__((always_inline)) void sum_sectors(uint32_t *sums, const uint8_t *bytes, size_t n)
 {
-    const bool is_empty = le_get64(sector) == 0 && memcmp(sector, zeros, WAL_SECTOR) == 0;
+    typedef uint32_t lanes __attribute__((vector_size(4 * LANES)));
+    const lanes odd = {0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f, 0x165667b1, 0xd3a2646d, 0xfd7046c5, 0xb55a4f09};
 
-    return is_empty ? 0 : (uint32_t)XXH3_64bits(sector, WAL_SECTOR) | 1u;
+    for (size_t i = 0; i < n; i++) {
+        lanes words, low = {0}, high = {0};
+#pragma GCC unroll 16
+        for (size_t at = 0; at < WAL_SECTOR; at += sizeof words) {
+            memcpy(&words, bytes + i * WAL_SECTOR + at, sizeof words);
+            low += words;
+            high += low;
+        }
+        low = (low + high * HIGH_FACTOR) * odd;
+        uint32_t sum = 0;
+        for (unsigned lane = 0; lane < LANES; lane++) {
+            sum += low[lane];
+        }
+        sums[i] = sum;
+    }
 }
+
+#ifdef __x86_64__
+__attribute__((target("avx2"))) static void sum_sectors_wide(uint32_t *sums, const uint8_t *bytes, size_t n)
+{
+    sum_sectors(sums, bytes, n);
+}
+#endif
 
 void wal_sectors_sum(uint32_t *sums, const uint8_t *bytes, size_t len)
 {
-    for (size_t i = 0; i < len / WAL_SECTOR; i++) {
-        sums[i] = sum_of(bytes + i * WAL_SECTOR);
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("avx2")) {
+        sum_sectors_wide(sums, bytes, len / WAL_SECTOR);
+        return;
     }
+#endif
+    sum_sectors(sums, bytes, len / WAL_SECTOR);
+}
+
+static uint32_t sum_of(const uint8_t *sector)
+{
+    uint32_t sum;
+
+    wal_sectors_sum(&sum, sector, WAL_SECTOR);
+    return sum;
 }
 
 /* The seed ties a row to its log, its place, and this use of the file. */
