@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches the models of leases and grants, of a move of slots and of recovery, whole, and breaks their rules one at a time.
+"""Searches the models of leases and grants, of a move of slots, of recovery and of repair, and breaks their rules one by one.
 
 usage: run.py [--deep] [--trace] [--jobs N] [--list] [NAME...]
 
@@ -123,6 +123,20 @@ CASES += [dataclasses.replace(case, model="recovery.pml") for case in (
     Case(BROKEN, "recovery: an aborted move wins", "CURRENT ABORT_UNSEEN"),
     Case(POSSIBLE, "recovery: a source takes a slot back", "REACH_TAKE_BACK"),
 )]
+CASES += [dataclasses.replace(case, model="repair.pml") for case in (
+    Case(HOLDS, "repair: two damages", "DAMAGES=2"),
+    Case(HOLDS, "repair: fetching in three terms", "TERMS=3 DAMAGES=0"),
+    Case(HOLDS, "repair: three damages", "DAMAGES=3", deep=True),
+    Case(HOLDS, "repair: damage in three terms", "TERMS=3 DAMAGES=1", deep=True),
+    Case(BROKEN, "repair: no floor", "NO_FLOOR"),
+    Case(BROKEN, "repair: a node with a floor stands", "FLOOR_STANDS"),
+    Case(BROKEN, "repair: the remains give the floor", "FLOOR_FROM_REMAINS"),
+    Case(BROKEN, "repair: a floor ends within its term", "FLOOR_ENDS_EARLY"),
+    Case(BROKEN, "repair: new damage lowers the floor", "FLOOR_REPLACED"),
+    Case(BROKEN, "repair: the old leader is trusted", "TRUST_LEADER"),
+    Case(BROKEN, "repair: any entry is fetched", "TERMS=3 DAMAGES=0 FETCH_ANY"),
+    Case(POSSIBLE, "repair: a damaged majority elects", "REACH_MAJORITY"),
+)]
 CASES += [dataclasses.replace(case, model="merge_move.py") for case in (
     Case(HOLDS, "merged: regions move by themselves", ""),
     Case(BROKEN, "merged: a peer lacks slots", "ANY_SLOTS"),
@@ -175,7 +189,7 @@ def trail_of(case, where):
     out = command(["spin", "-t", *defines(case), case.model], where).stdout
     out = out.replace("told by its leader, ", "told by its leader,\n")
     lines = [line.strip() for line in out.splitlines()]
-    return tuple(line for line in lines if re.match(r"node \d|shard \d|the delayed|told|it is|a tick", line))
+    return tuple(line for line in lines if re.match(r"node \d|shard \d|the leader|the delayed|told|it is|a tick", line))
 
 
 def judge(case, said, where):
