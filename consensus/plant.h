@@ -154,7 +154,6 @@ enum plant {
     PLANT_JOBS_OVERLAP,             /* jobs that exclude each other run together */
     PLANT_DAMAGE_AS_TORN,           /* a damaged last write is cut like a torn one */
     PLANT_REUSE_WITHOUT_TABLE,      /* a reused segment has no checksums of its old sectors */
-    PLANT_SPARES_KEEP_SPACE,        /* spare segments stay when a snapshot needs their space */
     PLANT_NO_CHECKPOINTS,           /* a log that has lost its end passes for a shorter one */
     PLANT_VOTE_FLOOR_IGNORED,       /* a damaged node votes by what is left of its log */
     PLANT_VOTE_FLOOR_FROM_REMAINS,  /* the last record that is left counts as the end of a damaged log */

@@ -26,7 +26,7 @@ static bool leaves_enough(struct wal *wal, uint64_t spare_bytes)
 {
     const uint64_t free_bytes = wal->env->ops->free_bytes(wal->env);
 
-    return (free_bytes >= wal->free_bytes_min && free_bytes >= spare_bytes) || PLANT(PLANT_SPARES_KEEP_SPACE);
+    return free_bytes >= wal->free_bytes_min && free_bytes >= spare_bytes;
 }
 
 void wal_leave_free(struct wal *wal, uint64_t bytes)

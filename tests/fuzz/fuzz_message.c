@@ -42,7 +42,7 @@ static size_t encode(const struct message *m, const struct message_entry *of, co
     size_t n = message_encode(m, out);
 
     check(n <= MESSAGE_HEAD_MAX);
-    if (m->type == MESSAGE_APPEND) {
+    if (m->type == MESSAGE_APPEND || m->type == MESSAGE_ENTRIES) {
         check(m->append.n_entries <= MESSAGE_ENTRIES_MAX);
         for (unsigned i = 0; i < m->append.n_entries; i++, n += MESSAGE_ENTRY_HEAD) {
             check(of[i].term >= (i > 0 ? of[i - 1].term : m->append.prev_term) && of[i].term <= m->term);
@@ -52,6 +52,10 @@ static size_t encode(const struct message *m, const struct message_entry *of, co
         for (unsigned i = 0; i < m->append.n_entries; i++) {
             n = put(out, n, of[i].data, of[i].len);
         }
+    } else if (m->type == MESSAGE_INVENTORY) {
+        check(m->inventory.n_ranges <= MESSAGE_RANGES_MAX);
+        check_inside(frame, size, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
+        n = put(out, n, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
     } else if (m->type == MESSAGE_SNAPSHOT_OFFER) {
         check(m->snapshot_offer.header_len <= MESSAGE_SNAPSHOT_HEADER_MAX);
         check_inside(frame, size, m->snapshot_offer.header, m->snapshot_offer.header_len);

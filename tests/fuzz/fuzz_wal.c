@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "consensus/wal/wal.h"
+#include "consensus/wal/damage/salvage.h"
+#include "consensus/wal/damage/survey.h"
 #include "consensus/wal/format.h"
 #include "tests/unit/mem_env.h"
 
@@ -99,11 +101,32 @@ static enum wal_status open_wal(struct mem_env *mem, uint64_t *persisted, struct
     return status;
 }
 
+/* What a repair does with a damaged log. */
+static void salvage_all(struct env *env)
+{
+    struct wal_survey survey;
+    struct wal_salvage *salvage;
+    const struct log_range *ranges;
+    const struct wal_entry *entries;
+
+    check(wal_survey(env, &(struct wal_config){.is_checked = true}, &survey) == WAL_OK);
+    check(wal_salvage_open(env, &survey.salt, &salvage) == WAL_OK);
+    for (size_t i = 0; i < wal_salvage_ranges(salvage, &ranges); i++) {
+        const struct log_range wanted = ranges[i];
+        const unsigned n = wanted.first <= wanted.last ? wal_salvage_read(salvage, &wanted, 8, &entries) : 0;
+        for (unsigned k = 0; k < n; k++) {
+            check(entries[k].term == wanted.term && entries[k].index == wanted.first + k);
+        }
+    }
+    wal_salvage_close(salvage);
+}
+
 static void use(struct mem_env *mem)
 {
     struct wal *wal;
     uint64_t persisted = 0;
     if (open_wal(mem, &persisted, &wal) != WAL_OK) {
+        salvage_all(mem_env_env(mem));
         return;
     }
     mem_env_run(mem);

@@ -35,7 +35,7 @@ byte damages;
 #ifdef REACH_MAJORITY
 bool majority_was_damaged;
 #endif
-hidden byte a, b, c;
+byte a, b, c; /* scratch */
 
 /* Positions compare as Raft compares logs. */
 #define POSITION(t, i) ((t) * (UNKNOWN + 1) + (i))
@@ -176,7 +176,7 @@ active proctype cluster() {
         :: d_step { damage(n, i, POSITION(term[n], UNKNOWN)) }
         :: else
         fi;
-        n = 0; t = 0; i = 0
+        n = 0; t = 0; i = 0; a = 0; b = 0; c = 0
     }
     od
 }

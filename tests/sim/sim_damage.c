@@ -68,7 +68,8 @@ static uint64_t first_change(const struct damage *d)
     return at;
 }
 
-/* A record that no checkpoint covers yet may only get a flipped bit, and only if none of its sectors looks unwritten. */
+/* A record that no checkpoint covers yet may only get a flipped bit, and only if none of its sectors looks unwritten.
+ */
 static bool may_damage_log(const struct sim_node *node, const struct damage *d, uint32_t generation)
 {
     const struct wal_end vouched = vouched_end(&node->disk);
@@ -183,7 +184,8 @@ static void inflict(struct sim_node *node, const struct damage *d)
                                              "a write goes astray", "the file is cut",   "the file is deleted"};
     struct sim_file *file = d->file;
 
-    sim_world_log(node->world, "node %u: %s in %s at %" PRIu64, node->label, names[d->kind], file->name, first_change(d));
+    sim_world_log(node->world, "node %u: %s in %s at %" PRIu64, node->label, names[d->kind], file->name,
+                  first_change(d));
     node->has_damaged_slot = node->has_damaged_slot || strcmp(file->name, SLOTS_NAME) == 0;
     node->has_old_checkpoint =
         node->has_old_checkpoint || (begins(file, "checkpoint-") && (d->kind == OLD_BLOCK || d->kind == MISDIRECTED));

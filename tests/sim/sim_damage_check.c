@@ -34,8 +34,9 @@ static void add_records(struct copies *copies, const struct sim_file *file)
         return;
     }
     for (uint64_t at = 0; at + WAL_RECORD_BYTES <= file->size; at += 8) {
-        if (!wal_record_maybe(file->data + at, generation, salt, !is_aside) || !wal_record_decode(file->data + at, &record) ||
-            record.type >= WAL_RECORD_MARK || at + wal_record_size(record.len) > file->size ||
+        if (!wal_record_maybe(file->data + at, generation, salt, !is_aside) ||
+            !wal_record_decode(file->data + at, &record) || record.type >= WAL_RECORD_MARK ||
+            at + wal_record_size(record.len) > file->size ||
             !wal_record_body_ok(&record, file->data + at + WAL_RECORD_BYTES)) {
             continue;
         }
@@ -73,7 +74,8 @@ static unsigned votes_for(struct sim_cluster *cluster, struct log_position end)
         struct replica_info info;
         replica_damage_info(cluster->nodes[i].replica, &damage);
         replica_info(cluster->nodes[i].replica, &info);
-        votes += log_position_reaches(end, log_position_max(damage.floor, (struct log_position){info.last_term, info.last}));
+        votes +=
+            log_position_reaches(end, log_position_max(damage.floor, (struct log_position){info.last_term, info.last}));
     }
     return votes;
 }
@@ -92,7 +94,8 @@ static void check_node(struct sim_cluster *cluster, const struct copies *copies,
                             " has an intact copy, and a majority would vote for that log",
                             end.index, end.term);
     }
-    if (damage.floor.term != 0 && ((damage.state != REPAIR_STUCK && info.n_servers > 0) || damage.missing_first != info.last + 1)) {
+    if (damage.floor.term != 0 &&
+        ((damage.state != REPAIR_STUCK && info.n_servers > 0) || damage.missing_first != info.last + 1)) {
         sim_world_violation(cluster->world, "repair", "node %u does not say what is missing: it is %s", i + 1,
                             replica_repair_state_name(damage.state));
     }

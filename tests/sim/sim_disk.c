@@ -161,7 +161,9 @@ void sim_disk_submit(struct sim_disk *disk, struct env_disk_req *req)
     sim_disk_contract(disk, req->len % ENV_BLOCK == 0, "length not aligned", req->file->file->name);
     sim_disk_contract(disk, (uintptr_t)req->buf % ENV_BLOCK == 0, "buffer not aligned", req->file->file->name);
     if (req->op == ENV_DISK_WRITE) {
-        sim_disk_contract(disk, req->file->file->stable != NULL || req->file->file->is_cut || req->offset + req->len <= req->file->file->size,
+        sim_disk_contract(disk,
+                          req->file->file->stable != NULL || req->file->file->is_cut ||
+                              req->offset + req->len <= req->file->file->size,
                           "write past the end", req->file->file->name);
         op->sum = XXH3_64bits(req->buf, req->len);
     }

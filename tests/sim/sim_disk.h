@@ -48,9 +48,9 @@ struct sim_disk {
     /* public, read only */
     uint64_t used_bytes;
     uint64_t writes, bytes_written, torn, errors, no_space;
-    uint64_t overlapped;   /* writes that were submitted while another one to their file was in flight */
-    uint64_t overtaking;   /* ... and ended before it */
-    uint64_t overlaps_cut; /* crashes during a write that another had overlapped */
+    uint64_t overlapped;              /* writes that were submitted while another one to their file was in flight */
+    uint64_t overtaking;              /* ... and ended before it */
+    uint64_t overlaps_cut;            /* crashes during a write that another had overlapped */
     struct sim_old_block *old_blocks; /* SIM_OLD_BLOCKS of them after sim_disk_remember, else NULL */
     /* private */
     uint64_t overwrites;
@@ -100,8 +100,8 @@ unsigned sim_disk_in_flight(const struct sim_disk *disk);
 
 /* From now on keep some blocks that writes replace. */
 void sim_disk_remember(struct sim_disk *disk);
-/* Flip one random bit of durable, non-zero data in the last one, by name, of the files that begin with `prefix` and have
- * no suffix: the newest snapshot. Gives the file's name and the offset for the log; false if there is none. */
+/* Flip one random bit of durable, non-zero data in the last one, by name, of the files that begin with `prefix` and
+ * have no suffix: the newest snapshot. Gives the file's name and the offset for the log; false if there is none. */
 bool sim_disk_flip_newest(struct sim_disk *disk, const char *prefix, char *name, size_t name_bytes, uint64_t *offset);
 /* From now on reads of this file don't end. NULL: all reads go on. */
 void sim_disk_stall(struct sim_disk *disk, const char *name);

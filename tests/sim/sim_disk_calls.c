@@ -121,7 +121,8 @@ enum env_status sim_disk_write(struct sim_disk *disk, struct env_file *file, uin
 {
     sim_disk_contract(disk, !file->closing, "write to a closed file", file->file->name);
     sim_file_prepare(disk, file->file, offset, len);
-    sim_disk_contract(disk, file->file->is_cut || offset + len <= file->file->size, "write past the end", file->file->name);
+    sim_disk_contract(disk, file->file->is_cut || offset + len <= file->file->size, "write past the end",
+                      file->file->name);
     sim_disk_contract(disk, !sim_disk_is_written(file->file), "synchronous write beside a running one",
                       file->file->name);
     if (offset + len > file->file->size) {

@@ -48,7 +48,7 @@ struct sim_faults {
     unsigned victim;       /* number of the only node whose files are damaged, 0: none yet */
     bool damages_all;
     uint64_t inflicted;
-    uint64_t slow, full;  /* how many had an effect */
+    uint64_t slow, full;         /* how many had an effect */
     uint64_t wall_jumps, stalls; /* how many of them were jumps of a wall clock, and stalls of a node */
 };
 

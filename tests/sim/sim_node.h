@@ -79,17 +79,17 @@ struct sim_node {
     struct sim_disk disk;
     struct sim_clock clock;
     struct sim_env env;
-    struct sim_clocks *clocks; /* says whether a stale read is excused; NULL: none is */
-    bool may_stop;             /* the disk has errors, so the node may stop itself */
-    bool may_refuse;           /* ... or is full, so the node may refuse to start */
-    uint64_t digest_error;     /* its digests are wrong by this much ... */
-    bool corrupted;            /* ... and its content was changed as well (scenarios/corrupt.h) */
-    bool damaged;              /* durable data was damaged: from now on the node may do both */
-    unsigned damages;          /* of its files, by random faults */
-    bool was_stopped;          /* it is down after a clean stop */
+    struct sim_clocks *clocks;                 /* says whether a stale read is excused; NULL: none is */
+    bool may_stop;                             /* the disk has errors, so the node may stop itself */
+    bool may_refuse;                           /* ... or is full, so the node may refuse to start */
+    uint64_t digest_error;                     /* its digests are wrong by this much ... */
+    bool corrupted;                            /* ... and its content was changed as well (scenarios/corrupt.h) */
+    bool damaged;                              /* durable data was damaged: from now on the node may do both */
+    unsigned damages;                          /* of its files, by random faults */
+    bool was_stopped;                          /* it is down after a clean stop */
     bool has_damaged_slot, has_old_checkpoint; /* sim_damage.c */
-    uint64_t turn_us_max;      /* a loop turn ends up to this long after the first event in it */
-    uint64_t refused_by;       /* a member that knows an earlier disk of this node; 0: none */
+    uint64_t turn_us_max;                      /* a loop turn ends up to this long after the first event in it */
+    uint64_t refused_by;                       /* a member that knows an earlier disk of this node; 0: none */
     /* set by the cluster and the process */
     struct sim_witness *witness;
     struct process_group *group;

@@ -13,10 +13,10 @@ enum sim_tally {
     SIM_TALLY_RESUMED, /* ... that were fetched on after a break */
     SIM_TALLY_CHANGES, /* configurations committed after the first */
     SIM_TALLY_SPARES,  /* members that a spare has replaced */
-    SIM_TALLY_DAMAGES,   /* bits that flipped on disk */
+    SIM_TALLY_DAMAGES, /* bits that flipped on disk */
     SIM_TALLY_OUTAGES,
-    SIM_TALLY_ERRORS,  /* disk requests that failed */
-    SIM_TALLY_TORN,    /* writes of which only a part reached the disk */
+    SIM_TALLY_ERRORS, /* disk requests that failed */
+    SIM_TALLY_TORN,   /* writes of which only a part reached the disk */
     SIM_TALLY_OVERLAPPED,
     SIM_TALLY_OVERLAPS_CUT,
     SIM_TALLY_FULL, /* disks that were nearly full */

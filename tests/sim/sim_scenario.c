@@ -35,7 +35,7 @@ static const struct sim_scenario *const tables[] = {
     sim_scenarios_shard_regions, sim_scenarios_shard_restores, sim_scenarios_shard_tunnels,  sim_scenarios_shard_admin,
     sim_scenarios_merge,         sim_scenarios_followers,      sim_scenarios_shard_recovery, sim_scenarios_spares,
     sim_scenarios_merge_shards,  sim_scenarios_renewals,       sim_scenarios_limits,         sim_scenarios_overlap,
-    sim_scenarios_jobs, sim_scenarios_damage,
+    sim_scenarios_jobs,          sim_scenarios_damage,
 #define TABLE(name) name,
 #include "tests/sim/transactions/tables.def"
 #undef TABLE

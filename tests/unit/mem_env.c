@@ -43,6 +43,7 @@ struct mem_env {
     struct mem_timer timers[TIMERS_MAX];
     unsigned n_timers;
     struct env_file *handles;
+    struct env_file *closed; /* while a request was in flight */
     unsigned open_files;
     uint64_t serials;
     unsigned life;
@@ -389,6 +390,13 @@ static void close_file(struct env *env, struct env_file *handle)
     }
     *at = handle->next;
     of(env)->open_files--;
+    for (unsigned i = 0; i < of(env)->n_pending; i++) {
+        if (of(env)->pending[i]->file == handle) { /* that request completes first */
+            handle->next = of(env)->closed;
+            of(env)->closed = handle;
+            return;
+        }
+    }
     free(handle);
 }
 
@@ -459,6 +467,11 @@ struct mem_env *mem_env_new(uint64_t seed)
 void mem_env_free(struct mem_env *mem)
 {
     assert(mem->n_pending == 0);
+    while (mem->closed != NULL) {
+        struct env_file *handle = mem->closed;
+        mem->closed = handle->next;
+        free(handle);
+    }
     for (unsigned i = 0; i < FILES_MAX; i++) {
         free(mem->files[i].data);
         free(mem->files[i].stable);

@@ -9,13 +9,15 @@
 
 #define SAMPLE_FRAME_MAX (512u * 1024)
 #define SAMPLE_ENTRIES 3u
-#define SAMPLES (MESSAGE_TIME + 0u)
+#define SAMPLES (MESSAGE_ENTRIES + 0u)
 
 static const struct message_entry sample_entries[SAMPLE_ENTRIES] = {
     {.term = 3, .type = 3, .len = 9, .data = "configure"},
     {.term = 5, .type = 1, .len = 16, .data = "a command of 16."},
     {.term = 7, .type = 2, .len = 0, .data = ""},
 };
+
+static const struct log_range sample_ranges[] = {{3, 0x21, 0x22, 2}, {7, 0x23, 0x24, 0}};
 
 #define SAMPLE_FILE_ID                                                                                                 \
     {                                                                                                                  \
@@ -58,6 +60,14 @@ static inline struct message sample_of(enum message_type type)
 {
     struct message m = {.type = type, .term = 7};
     switch (type) {
+    case MESSAGE_INVENTORY:
+        m.inventory =
+            (struct message_inventory){.last = {5, 0x11}, .has_floor = true, .n_ranges = 2, .ranges = sample_ranges};
+        break;
+    case MESSAGE_ENTRIES_ASK:
+        m.entries_ask = sample_ranges[0];
+        break;
+    case MESSAGE_ENTRIES:
     case MESSAGE_APPEND:
         m.append = (struct message_append){.prev_index = 0x11,
                                            .prev_term = 2,
@@ -126,11 +136,13 @@ static inline size_t frame_of(const struct message *m, const struct message_entr
 {
     size_t n = message_encode(m, frame);
     ck_assert_uint_le(n, MESSAGE_HEAD_MAX);
-    if (m->type == MESSAGE_APPEND) {
+    if (m->type == MESSAGE_APPEND || m->type == MESSAGE_ENTRIES) {
         for (unsigned i = 0; i < m->append.n_entries; i++, n += MESSAGE_ENTRY_HEAD)
             message_encode_entry(&entries[i], frame + n);
         for (unsigned i = 0; i < m->append.n_entries; i++)
             n = sample_put(frame, n, entries[i].data, entries[i].len);
+    } else if (m->type == MESSAGE_INVENTORY) {
+        n = sample_put(frame, n, m->inventory.ranges, m->inventory.n_ranges * sizeof(struct log_range));
     } else if (m->type == MESSAGE_SNAPSHOT_OFFER) {
         n = sample_put(frame, n, m->snapshot_offer.header, m->snapshot_offer.header_len);
     } else if (m->type == MESSAGE_SNAPSHOT_PIECE) {

@@ -319,6 +319,7 @@ static inline void setup(void)
     config = (struct replica_config){.id = 1,
                                      .servers = &self,
                                      .n_servers = 1,
+                                     .is_alone = true,
                                      .entry_bytes_max = 4096,
                                      .segment_bytes = 16384,
                                      .snapshots = {.keep_bytes = UINT64_MAX},

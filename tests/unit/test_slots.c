@@ -240,20 +240,20 @@ static void graft(struct mem_env *mem, unsigned which, uint64_t last)
     mem_env_free(other);
 }
 
-START_TEST(a_first_slot_older_than_the_second_is_refused)
+START_TEST(a_first_slot_older_than_the_second_is_repaired)
 {
     struct mem_env *mem = written(5);
     graft(mem, 0, 4); /* the write of A was lost, that of B was not */
-    check_corrupt(mem);
+    check_opens(mem, 5, 5 % 3);
     mem_env_free(mem);
 }
 END_TEST
 
-START_TEST(a_second_slot_that_missed_a_whole_write_is_refused)
+START_TEST(a_second_slot_that_missed_a_whole_write_is_repaired)
 {
     struct mem_env *mem = written(5);
     graft(mem, 1, 3);
-    check_corrupt(mem);
+    check_opens(mem, 5, 5 % 3);
     mem_env_free(mem);
 }
 END_TEST
@@ -352,8 +352,8 @@ int main(void)
     tcase_add_test(cases, rot_of_either_slot_never_brings_back_an_older_state);
     tcase_add_test(cases, two_bad_slots_are_refused);
     tcase_add_test(cases, rot_of_the_newest_slot_beside_a_torn_one_is_refused);
-    tcase_add_test(cases, a_first_slot_older_than_the_second_is_refused);
-    tcase_add_test(cases, a_second_slot_that_missed_a_whole_write_is_refused);
+    tcase_add_test(cases, a_first_slot_older_than_the_second_is_repaired);
+    tcase_add_test(cases, a_second_slot_that_missed_a_whole_write_is_repaired);
     tcase_add_test(cases, slots_of_one_number_and_two_contents_are_refused);
     tcase_add_test(cases, a_term_that_goes_backwards_is_refused);
     tcase_add_test(cases, another_nodes_slot_is_refused);

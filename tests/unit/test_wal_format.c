@@ -21,6 +21,22 @@ static void golden_log(struct fix *fix)
     fix_close(fix);
 }
 
+/* The golden files end with the closing mark of versions before 0.6.0. Now it follows padding, in the next block. */
+static void check_golden(const uint8_t *file, const uint8_t *golden, size_t n)
+{
+    struct wal_record padding, mark;
+
+    n -= WAL_MARK_BYTES;
+    ck_assert_int_eq(memcmp(file, golden, n), 0);
+    ck_assert(wal_record_decode(file + n, &padding) && padding.type == WAL_RECORD_MARK);
+    ck_assert_uint_eq(n + wal_record_size(padding.len), ENV_BLOCK);
+    ck_assert(wal_record_decode(file + ENV_BLOCK, &mark) && mark.type == WAL_RECORD_MARK);
+    ck_assert_uint_eq(mark.mark, padding.seq - 1);
+    for (size_t i = ENV_BLOCK + WAL_MARK_BYTES; i < FIX_SEGMENT_BYTES; i++) {
+        ck_assert_int_eq(file[i], 0);
+    }
+}
+
 START_TEST(a_segment_has_the_bytes_of_the_golden_file)
 {
     uint8_t golden[GOLDEN_MAX];
@@ -28,10 +44,7 @@ START_TEST(a_segment_has_the_bytes_of_the_golden_file)
     struct fix fix;
     golden_log(&fix);
     const uint8_t *file = mem_env_file(fix.mem, "wal-00000001", NULL);
-    ck_assert_int_eq(memcmp(file, golden, n), 0);
-    for (size_t i = n; i < FIX_SEGMENT_BYTES; i++) {
-        ck_assert_int_eq(file[i], 0);
-    }
+    check_golden(file, golden, n);
     fix_fini(&fix);
 }
 END_TEST
@@ -49,9 +62,8 @@ START_TEST(a_reset_has_the_bytes_of_the_golden_file)
     fix_append_durable(&fix, 10, 10, 5, 3);
     fix_close(&fix);
     const uint8_t *file = mem_env_file(fix.mem, "wal-00000001", NULL);
-    ck_assert_int_eq(memcmp(file, golden, n), 0);
+    check_golden(file, golden, n);
     memcpy(image, golden, n);
-    ck_assert_int_eq(memcmp(file, image, sizeof image), 0);
     mem_env_file_put(fix.mem, "wal-00000001", image, sizeof image);
     fix.start_index = 9;
     fix.start_term = 4;
@@ -95,6 +107,33 @@ START_TEST(a_slot_has_the_bytes_of_the_golden_file)
     ck_assert_uint_eq(size, 2 * ENV_BLOCK);
     ck_assert_int_eq(memcmp(file, golden, 512), 0);
     ck_assert_int_eq(memcmp(file + ENV_BLOCK, golden, 512), 0);
+    mem_env_free(mem);
+}
+END_TEST
+
+START_TEST(a_slot_with_a_vote_floor_has_another_version)
+{
+    uint8_t golden[GOLDEN_MAX];
+    ck_assert_uint_eq(golden_read("slots-v3.hex", golden, GOLDEN_MAX), 512);
+    struct mem_env *mem = mem_env_new(1);
+    struct slots_state state = slots_sample(6, 2);
+    state.is_checked = state.is_closed = true;
+    state.log = (struct wal_end){9, 10, {5, 11}};
+    state.floor = (struct log_position){6, UINT64_MAX};
+    state.promise_ms = 1000;
+    state.repairs = 2;
+    state.repaired_s = 12;
+    struct slots *slots;
+    const char *error;
+    ck_assert_int_eq(slots_create(mem_env_env(mem), &state, &slots), SLOTS_OK);
+    slots_close(slots);
+    ck_assert_mem_eq(mem_env_file(mem, "state", NULL), golden, 512);
+    ck_assert_int_eq(slots_open(mem_env_env(mem), &slots, &state, &error), SLOTS_OK);
+    slots_close(slots);
+    mem_env_file_remove(mem, "state");
+    ck_assert_int_eq(slots_create(mem_env_env(mem), &state, &slots), SLOTS_OK); /* with what was read */
+    slots_close(slots);
+    ck_assert_mem_eq(mem_env_file(mem, "state", NULL), golden, 512);
     mem_env_free(mem);
 }
 END_TEST
@@ -195,6 +234,7 @@ int main(void)
     tcase_add_test(cases, a_reset_has_the_bytes_of_the_golden_file);
     tcase_add_test(cases, the_golden_segment_is_still_read);
     tcase_add_test(cases, a_slot_has_the_bytes_of_the_golden_file);
+    tcase_add_test(cases, a_slot_with_a_vote_floor_has_another_version);
     tcase_add_test(cases, the_golden_slot_is_still_read);
     tcase_add_test(cases, every_bit_of_a_record_is_protected);
     tcase_add_test(cases, stamping_changes_the_mark_alone);

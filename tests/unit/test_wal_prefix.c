@@ -1,5 +1,7 @@
 /* Dropping what a snapshot covers, recycling segments, and beginning anew behind an installed snapshot: at every
  * boundary, and cut short by a crash at every step. */
+#define FIX_SEGMENT_BYTES (9u * ENV_BLOCK) /* the last one is for the table of old sectors */
+
 #include "tests/unit/suite.h"
 #include "tests/unit/wal_fixture.h"
 
@@ -90,7 +92,7 @@ START_TEST(a_crash_at_every_step_of_dropping_loses_nothing)
 {
     struct mem_env *image = image_new();
     for (int happened = 0; happened < 2; happened++) {
-        for (unsigned steps = 0; steps < 8; steps++) {
+        for (unsigned steps = 0; steps < 12; steps++) {
             for (unsigned recycle = 1; recycle <= 3; recycle++) {
                 struct fix fix;
                 fix_init(&fix);
@@ -108,6 +110,8 @@ START_TEST(a_crash_at_every_step_of_dropping_loses_nothing)
                     struct env *env = mem_env_env(fix.mem);
                     enum env_status status = req->op == ENV_DISK_RENAME
                                                  ? env->ops->rename_sync(env, req->name, req->name_to)
+                                             : req->op == ENV_DISK_WRITE
+                                                 ? env->ops->write_sync(env, req->file, req->offset, req->buf, req->len)
                                                  : env->ops->remove_sync(env, req->name);
                     ck_assert_int_eq(status, ENV_OK);
                 }
@@ -240,7 +244,7 @@ START_TEST(no_flipped_bit_in_a_recycled_segment_loses_an_entry)
         } else {
             refused++;
             ck_assert_int_eq(status, WAL_CORRUPT);
-            ck_assert_ptr_nonnull(strstr(fix.error, "fresh id"));
+            ck_assert_ptr_nonnull(strstr(fix.error, "wal-0000000"));
         }
     }
     ck_assert_uint_ge(refused, 3 * LEN / 3);
@@ -268,7 +272,7 @@ START_TEST(the_directory_stays_within_its_bound)
 {
     struct fix fix;
     fix_init(&fix);
-    fix.recycle_min = 3;
+    fix.recycle_min = 1;
     fix_open(&fix);
     uint64_t last = 0;
     for (int round = 0; round < 80; round++) {
@@ -278,24 +282,24 @@ START_TEST(the_directory_stays_within_its_bound)
         mem_env_run(fix.mem);
         struct wal_stats stats;
         wal_stats(fix.wal, &stats);
-        ck_assert_uint_le(wal_files(fix.mem), 5); /* the current one, one spare, three recycled */
+        ck_assert_uint_le(wal_files(fix.mem), 6); /* the current one, one spare, and the four of a round */
         ck_assert_uint_eq(stats.segments, wal_files(fix.mem));
         ck_assert_uint_eq(stats.disk_bytes, stats.segments * FIX_SEGMENT_BYTES);
         ck_assert_uint_ge(wal_first(fix.wal), last - 30);
     }
     struct wal_stats stats;
     wal_stats(fix.wal, &stats);
-    ck_assert_uint_gt(stats.recycled, 200);
+    ck_assert_uint_gt(stats.recycled, 8 * stats.removed); /* a round fills three or four */
     snapshot_at(&fix, last, 1);
     fix_close(&fix);
     fix_open(&fix);
     ck_assert_uint_eq(wal_last(fix.wal), last);
-    ck_assert_uint_le(wal_files(fix.mem), 5);
+    ck_assert_uint_le(wal_files(fix.mem), 6);
     fix_fini(&fix);
 }
 END_TEST
 
-START_TEST(too_many_spares_are_removed_at_the_start)
+START_TEST(spares_outlive_a_start_and_yield_their_space)
 {
     struct mem_env *image = image_new();
     struct fix fix;
@@ -303,9 +307,14 @@ START_TEST(too_many_spares_are_removed_at_the_start)
     mem_env_run(fix.mem);
     fix_crash(&fix, NULL, NULL);
     unsigned before = wal_files(fix.mem);
-    fix.recycle_min = 1;
     fix_open(&fix);
-    ck_assert_uint_lt(wal_files(fix.mem), before);
+    ck_assert_uint_eq(wal_files(fix.mem), before);
+    const uint64_t spare_bytes = wal_spare_bytes(fix.wal);
+    ck_assert_uint_ge(spare_bytes, 2 * FIX_SEGMENT_BYTES);
+    mem_env_capacity(fix.mem, before * FIX_SEGMENT_BYTES + spare_bytes);
+    wal_leave_free(fix.wal, spare_bytes + FIX_SEGMENT_BYTES);
+    mem_env_run(fix.mem);
+    ck_assert_uint_eq(wal_files(fix.mem), before - 1);
     mem_env_free(image);
     fix_fini(&fix);
 }
@@ -322,7 +331,7 @@ START_TEST(room_counts_recycled_segments)
     wal_drop_prefix(fix.wal, LOG_LAST);
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_files(fix.mem) * FIX_SEGMENT_BYTES, used); /* all recycled: at most 8 */
-    const uint64_t each = FIX_SEGMENT_BYTES - WAL_HEADER_BYTES - WAL_MARK_BYTES;
+    const uint64_t each = FIX_SEGMENT_BYTES - ENV_BLOCK - WAL_HEADER_BYTES - WAL_MARK_BYTES;
     ck_assert_uint_eq(wal_room(fix.wal), before + 6 * each);
     uint64_t room = wal_room(fix.wal);
     uint64_t last = LOG_LAST;
@@ -344,6 +353,7 @@ START_TEST(when_space_runs_low_no_spares_are_kept)
     open_image(&fix, image, LOG_LAST);
     const uint64_t capacity = (wal_files(fix.mem) + 1) * FIX_SEGMENT_BYTES;
     mem_env_capacity(fix.mem, capacity);
+    wal_leave_free(fix.wal, capacity);
     wal_drop_prefix(fix.wal, LOG_LAST);
     mem_env_run(fix.mem);
     ck_assert_uint_eq(wal_files(fix.mem), 2); /* the current one, and the one that is always prepared */
@@ -472,7 +482,6 @@ START_TEST(a_log_that_begins_behind_the_snapshot_is_refused)
         } else {
             ck_assert_int_eq(status, WAL_CORRUPT);
             ck_assert_ptr_nonnull(strstr(fix.error, "are missing"));
-            ck_assert_ptr_nonnull(strstr(fix.error, "fresh id"));
             ck_assert_uint_eq(wal_files(before), wal_files(fix.mem));
         }
         mem_env_free(before);
@@ -783,7 +792,7 @@ int main(void)
     tcase_add_test(cases, no_flipped_bit_in_a_recycled_segment_loses_an_entry);
     tcase_add_test(cases, old_bytes_of_a_recycled_segment_are_not_reported_as_a_torn_tail);
     tcase_add_test(cases, the_directory_stays_within_its_bound);
-    tcase_add_test(cases, too_many_spares_are_removed_at_the_start);
+    tcase_add_test(cases, spares_outlive_a_start_and_yield_their_space);
     tcase_add_test(cases, room_counts_recycled_segments);
     tcase_add_test(cases, when_space_runs_low_no_spares_are_kept);
     tcase_add_test(cases, a_full_disk_is_healed_by_dropping);

@@ -208,6 +208,11 @@ START_TEST(damage_found_by_a_read_is_reported)
     mem_env_file(r.fix.mem, "wal-00000001", NULL)[3000] ^= 4;
     start(&r, 1, 50, 100000, 100);
     finish(&r);
+    ck_assert_int_eq(r.got.status, WAL_OK); /* the entries before the damage */
+    ck_assert_uint_eq(r.got.n, 4);
+    r.got.calls = 0;
+    start(&r, 5, 50, 100000, 100);
+    finish(&r);
     ck_assert_int_eq(r.got.status, WAL_CORRUPT);
     ck_assert_uint_eq(r.got.n, 0);
     void *data;

@@ -9,7 +9,9 @@
 #include "consensus/wal/wal.h"
 #include "tests/unit/mem_env.h"
 
+#ifndef FIX_SEGMENT_BYTES
 #define FIX_SEGMENT_BYTES (8u * ENV_BLOCK)
+#endif
 #define FIX_ENTRY_MAX (2u * ENV_BLOCK)
 #define FIX_EVENTS_MAX 4096u
 
@@ -23,6 +25,8 @@ struct fix {
     uint64_t start_index;
     uint64_t start_term;
     bool restored;
+    bool is_checked;
+    struct wal_end durable;
     struct {
         uint64_t index;
         uint64_t term;
@@ -65,6 +69,8 @@ static inline enum wal_status fix_try_open(struct fix *fix)
         .start_index = fix->start_index,
         .start_term = fix->start_term,
         .restored = fix->restored,
+        .is_checked = fix->is_checked,
+        .durable = fix->durable,
         .persisted = fix_persisted_cb,
         .failed = fix_failed_cb,
         .ctx = fix,

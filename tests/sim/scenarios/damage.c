@@ -94,7 +94,8 @@ static struct trio write_without_one(struct sim_cluster *cluster)
 {
     calm_down(cluster, 0);
     const unsigned leader = step_leader(cluster);
-    const struct trio trio = {&cluster->nodes[leader], &cluster->nodes[(leader + 1) % 3], &cluster->nodes[(leader + 2) % 3]};
+    const struct trio trio = {&cluster->nodes[leader], &cluster->nodes[(leader + 1) % 3],
+                              &cluster->nodes[(leader + 2) % 3]};
     sim_node_crash(trio.away);
     for (char letter = 'A'; letter < 'Q'; letter++) { /* so that the damage leaves more than the third node has */
         write_value(cluster, letter);
@@ -110,7 +111,8 @@ static void expect_wait_for_intact(struct sim_cluster *cluster, const struct tri
     sim_cluster_run(cluster, 4 * SECOND);
     const struct replica_damage_info damage = damage_of(trio->hit);
     step_require(cluster, sim_cluster_leader(cluster) < 0, "no leader is elected without the intact copy");
-    step_require(cluster, damage.state == REPAIR_WAITING && damage.n_absent == 1 && damage.absent[0] == trio->intact->id,
+    step_require(cluster,
+                 damage.state == REPAIR_WAITING && damage.n_absent == 1 && damage.absent[0] == trio->intact->id,
                  "the damaged node names the node that it waits for");
     sim_node_start(trio->intact);
     expect_repaired(cluster);
@@ -136,6 +138,7 @@ static void lost_end(struct sim_cluster *cluster)
 {
     const struct trio trio = write_without_one(cluster);
 
+    write_value(cluster, 'R'); /* of this one, not even the head is left */
     sim_cluster_run(cluster, CHECKPOINTED_US);
     sim_node_crash(trio.hit);
     sim_node_crash(trio.intact);
@@ -201,7 +204,8 @@ static void no_copy(struct sim_cluster *cluster)
     sim_cluster_run(cluster, 5 * SECOND);
     const struct replica_damage_info damage = damage_of(&cluster->nodes[0]);
     step_require(cluster, sim_cluster_leader(cluster) < 0, "no leader is elected");
-    step_require(cluster, damage.missing_first != 0 && damage.missing_last == damage.missing_first, "one entry is named");
+    step_require(cluster, damage.missing_first != 0 && damage.missing_last == damage.missing_first,
+                 "one entry is named");
     sim_damage_check_outage(cluster);
 }
 
@@ -250,7 +254,8 @@ static void only_snapshot(struct sim_cluster *cluster)
 static bool has_three_voters(struct sim_cluster *cluster, void *unused)
 {
     const struct replica_info info = step_info(cluster, 0);
-    const unsigned next = info.n_servers > 0 && !info.servers[info.n_servers - 1].voter ? info.n_servers - 1 : info.n_servers;
+    const unsigned next =
+        info.n_servers > 0 && !info.servers[info.n_servers - 1].voter ? info.n_servers - 1 : info.n_servers;
 
     (void)unused;
     if (next < 3) {
@@ -324,7 +329,8 @@ static void needed_entry(struct sim_cluster *cluster)
     flip_value(cluster, trio.hit, 'D');
     sim_node_start(trio.away);
     expect_repaired(cluster);
-    step_require(cluster, damage_of(trio.intact).found == 1 && trio.intact->lives == 1, "the leader heals, and runs on");
+    step_require(cluster, damage_of(trio.intact).found == 1 && trio.intact->lives == 1,
+                 "the leader heals, and runs on");
 }
 
 static bool serves_again(struct sim_cluster *cluster, void *unused)
@@ -339,10 +345,10 @@ static void at_random(struct sim_cluster *cluster)
     struct sim_random *random = &cluster->random;
     struct sim_faults faults;
 
-    step_configure_snapshots(cluster, &(struct replica_snapshot_config){
-                                          .log_bytes = sizes[sim_random_below(random, 3)],
-                                          .keep_bytes = keeps[sim_random_below(random, 3)],
-                                          .scrub_rate = sim_random_chance(random, 700000) ? 8u << 20 : 0});
+    step_configure_snapshots(
+        cluster, &(struct replica_snapshot_config){.log_bytes = sizes[sim_random_below(random, 3)],
+                                                   .keep_bytes = keeps[sim_random_below(random, 3)],
+                                                   .scrub_rate = sim_random_chance(random, 700000) ? 8u << 20 : 0});
     sim_faults_init(&faults, cluster);
     sim_faults_damage_all(&faults);
     sim_faults_start(&faults);
@@ -367,7 +373,8 @@ const struct sim_scenario sim_scenarios_damage[] = {
     {"damage-only-snapshot", "only a node that can't be elected has a snapshot left", 3, 0, only_snapshot},
     {"damage-old-members", "a founder loses the entries that added the others: it does not lead", 1, 2, old_members},
     {"damage-healing", "the scrubber finds damaged files, and running nodes write them anew", 3, 0, healing},
-    {"damage-needed-entry", "a leader can't read an entry that a follower needs: it sends a snapshot", 3, 0, needed_entry},
+    {"damage-needed-entry", "a leader can't read an entry that a follower needs: it sends a snapshot", 3, 0,
+     needed_entry},
     {"damage-random", "all kinds of damage on all nodes, beside other faults", 3, 0, at_random},
     {"damage-random-five", "the same with five nodes", 5, 0, at_random},
     {0},
