@@ -10,16 +10,6 @@
 #define ENDLESS_REPAIRS 16u
 #define ENDLESS_S 3600u
 
-const char *replica_repair_state_name(enum replica_repair_state state)
-{
-    static const char *const names[] = {[REPAIR_NONE] = "none",
-                                        [REPAIR_HEALING] = "healing",
-                                        [REPAIR_FETCHING] = "fetching",
-                                        [REPAIR_WAITING] = "waiting",
-                                        [REPAIR_STUCK] = "stuck"};
-    return names[state];
-}
-
 void replica_damage_found(struct replica *r, const char *format, ...)
 {
     va_list args;

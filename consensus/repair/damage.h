@@ -17,7 +17,6 @@ enum replica_repair_state {
     REPAIR_WAITING,  /* ... but there is no leader, and no node that answers has the next entry */
     REPAIR_STUCK     /* ... and all members answer: no intact copy is left, or nobody can tell what was lost */
 };
-const char *replica_repair_state_name(enum replica_repair_state state);
 
 struct replica_damage_info {
     enum replica_repair_state state;

@@ -136,20 +136,19 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error, c
 /* Load the newest good one, if there is any. */
 static enum replica_status begin(struct replica *r, const char **error)
 {
-    const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);
-    const struct snapshot_info *info = snapshot_dir_newest(r->snapshots.dir);
+    const struct snapshot_info *info = snapshot_dir_newest(r->snapshots.dir), *bad;
 
     r->restore.loading = r->restore.loading || info != NULL;
-    if (newest != info) {
-        const char *what = snapshot_dir_error(r->snapshots.dir, newest->index, newest->term);
-        if (newest->status == SNAPSHOT_DAMAGED) {
+    for (; (bad = snapshot_dir_at(r->snapshots.dir, r->restore.n_bad)) != info; r->restore.n_bad++) {
+        const char *what = snapshot_dir_error(r->snapshots.dir, bad->index, bad->term);
+        if (bad->status == SNAPSHOT_DAMAGED) {
             replica_damage_found(r, "%s", what);
         } else {
             replica_print(r, 0, "%s", what);
         }
-        if (info != NULL) {
-            replica_print(r, 0, "falling back to the snapshot at entry %llu", (unsigned long long)info->index);
-        }
+    }
+    if (r->restore.n_bad > 0 && info != NULL) {
+        replica_print(r, 0, "falling back to the snapshot at entry %llu", (unsigned long long)info->index);
     }
     if (info == NULL) {
         return REPLICA_OK;

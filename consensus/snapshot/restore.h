@@ -12,6 +12,7 @@ struct replica_restore {
     /* private */
     struct replica_load *load;
     bool has_failed;  /* the disk has reported an error for this file once */
+    size_t n_bad;     /* the newest files, which were reported as unusable */
     uint64_t told_us; /* when progress was logged last */
 };
 

@@ -83,9 +83,11 @@ static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
 static void judge_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
 {
     const struct wal_image image = image_of(rec, found);
+    const bool is_end =
+        wal_image_is_torn(&image, at) || (at > WAL_HEADER_BYTES && wal_image_is_stray(&image, at, rec->chain));
 
-    rec->is_unexplained = rec->is_unexplained || (rec->wal->config.is_checked && !wal_image_is_torn(&image, at) &&
-                                                  !PLANT(PLANT_DAMAGE_AS_TORN));
+    rec->is_unexplained =
+        rec->is_unexplained || (rec->wal->config.is_checked && !is_end && !PLANT(PLANT_DAMAGE_AS_TORN));
 }
 
 static bool note_offset(struct wal_recovery *rec, size_t offset)

@@ -11,6 +11,8 @@
 /* Each sector of the table has so many checksums, and then one of its own. */
 #define ROW_SUMS 126u
 #define ROW_CHECK (ROW_SUMS * 4u)
+/* The field `prev` of a record ends here. */
+#define LINK_END 16u
 #define LANES 8u
 #define HIGH_FACTOR 0x7feb352eu /* even */
 
@@ -148,6 +150,18 @@ bool wal_image_is_torn(const struct wal_image *image, uint64_t at)
         }
     }
     return false;
+}
+
+bool wal_image_is_stray(const struct wal_image *image, uint64_t at, uint64_t check)
+{
+    struct wal_record record;
+
+    /* The link to the record before has to lie in the same sector. */
+    if (at % WAL_SECTOR == 0 || at % WAL_SECTOR + LINK_END > WAL_SECTOR || at + WAL_RECORD_BYTES > image->size) {
+        return false;
+    }
+    (void)wal_record_decode(image->bytes + at, &record);
+    return record.prev != check && record.salt != image->salt && record.generation != image->generation;
 }
 
 uint64_t wal_image_written_end(const struct wal_image *image, uint64_t at)

@@ -96,8 +96,8 @@ static void check_node(struct sim_cluster *cluster, const struct copies *copies,
     }
     if (damage.floor.term != 0 &&
         ((damage.state != REPAIR_STUCK && info.n_servers > 0) || damage.missing_first != info.last + 1)) {
-        sim_world_violation(cluster->world, "repair", "node %u does not say what is missing: it is %s", i + 1,
-                            replica_repair_state_name(damage.state));
+        sim_world_violation(cluster->world, "repair", "node %u does not say what is missing: its state is %d", i + 1,
+                            (int)damage.state);
     }
 }
 

@@ -171,6 +171,12 @@ bool replica_is_removed(const struct replica *replica)
     (void)replica;
     return false;
 }
+bool replica_is_repairing(const struct replica *replica)
+{
+    (void)replica;
+    return false;
+}
+
 bool replica_is_empty(const struct replica *replica)
 {
     (void)replica;

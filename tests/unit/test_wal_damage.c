@@ -125,6 +125,24 @@ START_TEST(no_torn_write_passes_for_damage)
 }
 END_TEST
 
+/* The first time they follow the last entry. The second time they replace its last sector. */
+START_TEST(stray_bytes_are_damage_only_if_a_record_may_have_been_there)
+{
+    struct fix fix;
+    const uint64_t last = begin_log(&fix, false);
+    struct place place = place_of(&fix, last);
+
+    fix_crash(&fix, NULL, NULL);
+    place.offset += wal_record_size(LEN);
+    place.offset -= _i == 0 ? 0 : place.offset % WAL_SECTOR;
+    fix_fill(bytes_at(&fix, &place), 0, 0, 3000);
+    ck_assert_int_eq(survey_of(&fix).is_complete, _i == 0);
+    ck_assert_int_eq(fix_try_open(&fix), _i == 0 ? WAL_OK : WAL_CORRUPT);
+    ck_assert(_i != 0 || wal_last(fix.wal) == last);
+    fix_fini(&fix);
+}
+END_TEST
+
 START_TEST(the_closing_mark_outlives_the_block_of_the_last_entry)
 {
     struct fix fix;
@@ -282,6 +300,7 @@ int main(void)
     tcase_set_timeout(cases, 100);
     tcase_add_loop_test(cases, no_changed_byte_of_the_last_write_passes_for_a_torn_tail, 0, 2);
     tcase_add_loop_test(cases, no_torn_write_passes_for_damage, 0, 2);
+    tcase_add_loop_test(cases, stray_bytes_are_damage_only_if_a_record_may_have_been_there, 0, 2);
     tcase_add_test(cases, the_closing_mark_outlives_the_block_of_the_last_entry);
     tcase_add_test(cases, a_log_that_ends_before_its_checkpoint_has_an_unknown_end);
     tcase_add_test(cases, a_hole_leaves_the_end_known);

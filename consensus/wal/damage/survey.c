@@ -93,7 +93,9 @@ static void follow(struct walk *w, const struct wal_image *image)
         }
         w->seq = record->seq;
         w->generation = image->generation;
-        w->ends_unwritten = hit.end <= image->size && is_torn(w, image, hit.end);
+        w->ends_unwritten = hit.end <= image->size &&
+                            (is_torn(w, image, hit.end) || (hit.is_intact && image->size % ENV_BLOCK == 0 &&
+                                                            wal_image_is_stray(image, hit.end, record->check)));
     }
 }
 
