@@ -116,6 +116,8 @@ CHECKS = [
     *seeds("transactions", "--transactions", range(21, 121), in_gate=10, per_row=100),
     *seeds("mixed", "--mixed", range(1001, 1041), in_gate=10, per_row=40),
     *seeds("merge", "--merge", range(21, 221), in_gate=20, per_row=200),
+    *seeds("damage", "--scenario damage-random", range(21, 421), in_gate=20, per_row=400),
+    *seeds("damage-five", "--scenario damage-random-five", range(21, 221), in_gate=5, per_row=200),
     *seeds("merged-moves", "--merge --shards 2", range(1460, 1480), in_gate=4, per_row=20),
     # slow/sim has the seeds before these.
     *seeds("scenarios", "--scenario all", range(3, 16), in_gate=1, per_row=4),
