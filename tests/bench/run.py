@@ -18,6 +18,7 @@ import clients  # noqa: E402
 import compare  # noqa: E402
 import compressed  # noqa: E402
 import cost  # noqa: E402
+import disk_writes  # noqa: E402
 import encryption  # noqa: E402
 import expiry  # noqa: E402
 import failover  # noqa: E402
@@ -46,7 +47,7 @@ from meters import load, say  # noqa: E402
 SCENARIOS = {module.__name__.replace("_", "-"): module for module in (
     compare, stall, gigabyte, regions, values, ledger, jobs, messages, failover, clients, cost, expiry, memory_limit,
     resharding, long_cut, merge_apps, merge_outage, sync_cache, sync_ledger, ledger_archive, sweep, instructions,
-    compressed, encryption, repository_requests)}
+    compressed, encryption, repository_requests, disk_writes)}
 
 
 def arguments():
@@ -66,6 +67,7 @@ def arguments():
                         "cost: how each command's cost grows with the data; "
                         "sweep: each command's CPU time beside Valkey's, with 1000 elements; "
                         "instructions: per command, beside the last release or --baseline; "
+                        "disk-writes: bytes written per byte of values, beside the same; "
                         "memory-limit: a full node through a snapshot, an install, a restart and a mass delete; "
                         "ledger: transfers beside SET and PostgreSQL; "
                         "ledger-archive: 5 million transfers through small nodes while leader and archiver are killed; "
