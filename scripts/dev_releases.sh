@@ -6,6 +6,7 @@
 #        ./dev releases repository [--programs DIR]
 #        ./dev releases ledger [--programs DIR]
 #        ./dev releases log [--programs DIR]
+#        ./dev releases damage [--programs DIR]
 #        ./dev releases topology [--programs DIR]
 #        ./dev releases behaviour [--suite NAME]... [--quick] [--part K/N] [-k WORD]... [--jobs N] [--programs DIR]
 #        ./dev releases record COMMIT [--programs DIR]
@@ -31,6 +32,10 @@
 #
 # log lets 0.4.0 open logs with padded, overlapping writes of today's program, whole and torn by
 # power cuts. It needs a file system with O_DIRECT.
+#
+# damage lets 0.5.0 and today's program take turns at one data directory, after stops and kills. Both
+# reuse segments, and neither may lose data or find damage. 0.5.0 must refuse a directory with a vote
+# floor, and its nodes must repair a node of today by ordinary replication.
 #
 # topology changes regions and groups with the command line of 0.4.0 on today's nodes, and the reverse,
 # and compares the output. It also interrupts changes of 0.4.0, and finishes them after an upgrade.

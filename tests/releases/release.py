@@ -13,6 +13,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "integration"))
 
 import behaviour  # noqa: E402
+import damage_formats  # noqa: E402
 import differences  # noqa: E402
 import ledger_upgrade  # noqa: E402
 import offers  # noqa: E402
@@ -144,7 +145,7 @@ def main():
     comparing.add_argument("--part", default="1/1", metavar="K/N")
     comparing.add_argument("--jobs", default=str(min(3 * len(os.sched_getaffinity(0)), 12)), metavar="N")
     comparing.add_argument("-k", action="append", default=[], metavar="WORD")
-    others = ("walk", "secured", "repository", "ledger", "log", "topology")
+    others = ("walk", "secured", "repository", "ledger", "log", "damage", "topology")
     for action in (recording, upgrading, comparing, *map(actions.add_parser, others)):
         action.add_argument("--programs", action="append", default=[], metavar="DIR")
     args = parser.parse_args()
@@ -163,6 +164,8 @@ def main():
         print(f"ok   from {ledger_upgrade.RELEASE}: {ledger_upgrade.upgrade(programs_of(prebuilt, ledger_upgrade.RELEASE))}")
     elif args.action == "log":
         print(f"ok   back to {padded_log.RELEASE}: {padded_log.downgrade(programs_of(prebuilt, padded_log.RELEASE))}")
+    elif args.action == "damage":
+        print(f"ok   with {damage_formats.RELEASE}: {damage_formats.run(programs_of(prebuilt, damage_formats.RELEASE))}")
     elif args.action == "topology":
         print(f"ok   with {topology.RELEASE}: {topology.operate(programs_of(prebuilt, topology.RELEASE))}")
     elif args.action == "secured":
