@@ -10,10 +10,12 @@ import (
 type topology struct {
 	regions string
 	shards  int
+	nodes   int // 0: the default
 }
 
 var (
 	oneGroup      = topology{}
+	threeNodes    = topology{nodes: 3}
 	inRegions     = topology{regions: "eu:3,us:2,asia:2"}
 	inShards      = topology{shards: 3}
 	shardsRegions = topology{shards: 3, regions: "eu:2,us:1"}
@@ -60,6 +62,7 @@ var cells = []struct {
 	{merging, "merge", faultSet{nemesis: "region-cut,kill"}},
 	{inShards, "append", faultSet{nemesis: "move-leaders"}},
 	{inShards, "bank", faultSet{nemesis: "move-leaders"}},
+	{threeNodes, "ledger", faultSet{nemesis: "damage"}},
 }
 
 func cellRuns(base runConfig) []*runConfig {
@@ -68,6 +71,9 @@ func cellRuns(base runConfig) []*runConfig {
 		c := base
 		c.regions, c.shards, c.workload, c.nemesis = cell.regions, cell.shards, cell.workload, cell.nemesis
 		c.seed, c.flags = base.seed+int64(i), append(append([]string(nil), base.flags...), cell.flags...)
+		if cell.nodes > 0 {
+			c.nodes = cell.nodes
+		}
 		if cell.rate > c.rate {
 			c.rate = cell.rate
 		}

@@ -16,6 +16,7 @@ import (
 
 const (
 	rttDefault             = 20 * time.Millisecond
+	nodesDefault           = 5
 	clientsDefault         = 40
 	opTimeoutDefault       = 1500 * time.Millisecond
 	electionTimeoutDefault = 300 * time.Millisecond
@@ -41,7 +42,7 @@ func realMain(ctx context.Context, args []string) int {
 	flags.IntVar(&length, "time", 20, "seconds of load")
 	flags.IntVar(&c.rate, "rate", 500, "operations per second, all clients together")
 	flags.IntVar(&c.clients, "clients", clientsDefault, "clients, spread over the nodes")
-	flags.IntVar(&c.nodes, "nodes", 5, "nodes")
+	flags.IntVar(&c.nodes, "nodes", nodesDefault, "nodes")
 	flags.StringVar(&c.regions, "regions", "", "regions and their nodes, such as eu:3,us:2,asia:2; none: no regions")
 	flags.IntVar(&c.shards, "shards", 0, "shards of three nodes each, or of --regions, between which slots keep moving; 0: no shards")
 	flags.DurationVar(&c.rtt, "rtt", rttDefault, "with --regions or --shards: time to another one and back")

@@ -216,6 +216,7 @@ var plantedBugs = []struct{ plant, workload, nemesis, flags, about string }{
 	{"give-unready", "ledger", "move-leaders", "", "slots are given before the target is ready"},
 	{"spend-total", "stock", "region-cut", "", "a region sells from the whole known sum, not only from its share"},
 	{"no-marker", "merge", "region-cut", "", "a deleted counter comes back whole if another region has incremented it"},
+	{"vote-floor-ignored", "ledger", "damage", "", "a damaged node votes by what is left of its log"},
 }
 
 // planted demands that each planted bug (of those named, if any are) is called a violation.
@@ -241,6 +242,8 @@ func planted(ctx context.Context, base runConfig, only string) int {
 				c.clients, c.rate, c.electionTimeout = 150, 400, 2*time.Second
 			case "move-leaders":
 				c.shards = 3
+			case "damage":
+				c.nodes, c.length = 3, 90*time.Second // few faults take away entries that the other victim lacks, too
 			case "link-delay":
 				c.clients, c.rate = 80, 1500 // the window is as long as one message takes
 			}

@@ -41,6 +41,9 @@ func (c *runConfig) command() string {
 	if c.clients != clientsDefault {
 		text += fmt.Sprintf(" --clients %d", c.clients)
 	}
+	if c.nodes != nodesDefault && c.regions == "" && c.shards == 0 {
+		text += fmt.Sprintf(" --nodes %d", c.nodes)
+	}
 	if c.opTimeout != opTimeoutDefault {
 		text += fmt.Sprint(" --op-timeout ", c.opTimeout)
 	}
@@ -133,6 +136,9 @@ func (c *runConfig) places(w *workload.Workload, selected [][]*nemesis.Fault) ([
 	}
 	if (c.regions != "" || len(w.Regions) > 0) && changesMembers(selected) {
 		return nil, 0, fmt.Errorf("membership, reconfigure and disk-loss need a cluster and a workload without regions")
+	}
+	if (c.regions != "" || len(w.Regions) > 0) && anyFault(selected, func(f *nemesis.Fault) bool { return f.OneGroup }) {
+		return nil, 0, fmt.Errorf("damage needs a cluster and a workload without regions")
 	}
 	if c.regions != "" {
 		regions, err := control.ParseRegions(c.regions)

@@ -206,7 +206,20 @@ type Status struct {
 
 	ChangePending bool     `json:"change_pending"`
 	Members       []Member `json:"members"`
+
+	Damage Damage `json:"damage"` // empty before 0.6.0
 }
+
+// Damage is what a node has found wrong with its files.
+type Damage struct {
+	Repair        string `json:"repair"`
+	Files         uint64 `json:"files"` // since its start
+	RecentRepairs uint64 `json:"recent_repairs"`
+	Last          string `json:"last"`
+}
+
+// IsRepairing tells if a repair has begun and not ended.
+func (d Damage) IsRepairing() bool { return d.Repair != "" && d.Repair != "none" }
 
 // GroupStatus is a node's copy of one group.
 type GroupStatus struct {

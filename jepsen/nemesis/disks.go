@@ -95,14 +95,15 @@ func power(ctx context.Context, env *Env) (Running, error) {
 		}}, nil
 }
 
-// bitflip changes one bit of a node's log or snapshot while it is down. The node must notice: it either serves right, or ends with a
-// message; then the bit is turned back (the disk is repaired) and it runs again.
-func bitflip(_ context.Context, env *Env) (Running, error) {
+// bitflip changes one bit of a node's log or snapshot while it is down. The node must start and repair the file, although it is
+// killed once more meanwhile.
+func bitflip(ctx context.Context, env *Env) (Running, error) {
 	node := env.Cluster.Nodes[env.Rand.Intn(len(env.Cluster.Nodes))]
 	if node.Out() || node.Lost() {
-		return Running{Detail: "nothing: the node is being replaced", Stop: func(context.Context) (string, bool) {
-			return "", false
-		}}, nil
+		return nothing("the node is being replaced"), nil
+	}
+	if status, err := node.Status(ctx); err == nil && status.Damage.RecentRepairs >= repairsMax {
+		return nothing("the node has reached its limit of repairs"), nil
 	}
 	node.Kill()
 	path, offset, err := flipTarget(node, env)
@@ -117,30 +118,27 @@ func bitflip(_ context.Context, env *Env) (Running, error) {
 	}
 	return Running{Detail: fmt.Sprintf("bit flipped in %s of n%d at byte %d", filepath.Base(path), node.Index+1, offset),
 		Stop: func(context.Context) (string, bool) {
-			said := "the node ran on (the byte was unused, or in a tail that may be cut)"
-			stopped := refusesItsFiles(node)
-			if stopped {
-				said = "the node stopped: " + node.ExitStatus()
+			said, err := restartUntilWhole(node)
+			if err != nil && !node.Out() && !node.Lost() {
+				env.Violate(err.Error())
 			}
-			node.Kill()
-			if stopped {
-				if err := flipBit(path, offset); err != nil && !os.IsNotExist(err) {
-					return err.Error(), false
-				}
-			}
-			return startAgain([]*control.Node{node}, said, true)
+			return said, true
 		}}, nil
 }
 
-// refusesItsFiles waits until a started node has either ended or answered. Before that, it may not have read the damage yet.
-func refusesItsFiles(node *control.Node) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	client := node.Client(time.Second)
-	defer client.Close()
-	for node.Alive() && client.Ping(ctx).Err() != nil && sleep(ctx, 50*time.Millisecond) {
+func restartUntilWhole(node *control.Node) (string, error) {
+	status, err := await(node, "it answered", func(control.Status) bool { return true })
+	if err != nil {
+		return "the node did not start", err
 	}
-	return !node.Alive()
+	said := "the node found no damage: the byte was unused, or in a write that had not ended"
+	if status.Damage.Files > 0 {
+		said = "the node found the damage: " + status.Damage.Last
+	}
+	node.Kill()
+	said, _ = startAgain([]*control.Node{node}, said, true)
+	_, err = await(node, "it had repaired its files", isWhole)
+	return said, err
 }
 
 // usedByte draws the offset of a byte that is not 0; -1 if there is none. A new log segment has very few.
@@ -200,6 +198,8 @@ var disks = []*Fault{
 	{Name: "power", About: "writes are slow and torn, then all nodes are killed at once", Lasting: time.Second, Start: power},
 	{Name: "power-volatile", About: "the same with disks that keep unsynced writes in memory (no O_DIRECT)", Volatile: true,
 		Lasting: time.Second, Start: power},
-	{Name: "bitflip", About: "one bit of one node's log or snapshot changes while it is down; repaired if the node refuses it",
+	{Name: "bitflip", About: "one bit of one node's log or snapshot changes while it is down; the node must repair it",
 		Lasting: 2 * time.Second, Start: bitflip},
+	{Name: "damage", About: "the logs and snapshots of a majority are damaged, while those nodes run or are down; they must repair them",
+		OneGroup: true, Flags: damageFlags, Lasting: 2 * time.Second, Start: damage},
 }

@@ -38,6 +38,7 @@ type Fault struct {
 	Spare       bool          // wants one more machine
 	Regions     bool          // wants a cluster with regions
 	Members     bool          // changes the members of the only group, so it can't run with regions
+	OneGroup    bool          // can't run with regions for another reason
 	Shards      int           // wants at least so many shards
 	Flags       []string      // for the nodes, in addition
 	Lasting     time.Duration // typical length; the schedule draws between half and one and a half of it
