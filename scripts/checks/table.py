@@ -130,6 +130,7 @@ CHECKS = [
     Check("faults/checkers", "./dev jepsen test", FAULTS, gate=True),
     fault_run("one-group", "--workload register --nemesis kill,partition --time 30 --seed 1", gate=True),
     fault_run("two-shards", "--shards 2 --workload append --time 20 --rate 300 --seed 1", gate=True),
+    fault_run("damage", "--workload ledger --nemesis damage --nodes 3 --time 40 --rate 300 --seed 1", gate=True),
     release_run("last", f"upgrade --from {RELEASES[-1]} --topology plain", gate=True),
     behaviour_run("quick", "--suite server --suite cli --quick --part 1/6", gate=True),
     Check("releases/abbreviations", "python3 tests/integration/run.py -k releases_abbreviations_are_kept", UPGRADES,
@@ -151,6 +152,7 @@ CHECKS = [
     release_run("ledger", "ledger"),
     release_run("topology", "topology"),
     release_run("log", "log"),
+    release_run("damage", "damage"),
     behaviour_run("files", "--suite files"),
     *(behaviour_run(f"{suite}/{part}", f"--suite {suite} --part {part}/8") for suite in ("server", "cli")
       for part in range(1, 9)),
