@@ -131,7 +131,7 @@ func restartUntilWhole(node *control.Node) (string, error) {
 	if err != nil {
 		return "the node did not start", err
 	}
-	said := "the node found no damage: the byte was unused, or in a write that had not ended"
+	said := "the node found no damage: the byte was unused, in an older snapshot, or in a write that had not ended"
 	if status.Damage.Files > 0 {
 		said = "the node found the damage: " + status.Damage.Last
 	}
