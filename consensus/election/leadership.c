@@ -65,6 +65,7 @@ static void ends(struct replica *r)
     replica_time_lead_ends(r);
     replica_transfer_lead_ends(r);
     replica_verdicts_end_dispute(r);
+    replica_votes_lead_ends(r);
     r->leadership.term_start = 0;
     for (unsigned i = 0; i < r->peers.n; i++) {
         replica_replicate_forget(&r->peers.list[i]);
@@ -97,8 +98,11 @@ void replica_leadership_stepped(struct replica *r)
 
 void replica_leadership_appended(struct replica *r, uint64_t index, uint64_t term)
 {
-    if (term == r->core.term && r->core.role == CORE_LEADER && r->leadership.term_start == 0) {
-        r->leadership.term_start = index;
+    struct replica_leadership *l = &r->leadership;
+
+    if (term == r->core.term && r->core.role == CORE_LEADER) {
+        l->term_start = l->term_start == 0 ? index : l->term_start;
+        l->last_made = (struct log_position){term, index};
     }
 }
 

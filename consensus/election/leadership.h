@@ -7,9 +7,10 @@
 
 struct replica_leadership {
     /* public: changed by leadership.c alone */
-    uint64_t term_start; /* leader: index of the first entry of its term, 0 until it exists */
-    uint64_t elections;  /* in which this node stood */
-    uint64_t began_us;   /* when this node began to lead, 0: it never did */
+    uint64_t term_start;           /* leader: index of the first entry of its term, 0 until it exists */
+    uint64_t elections;            /* in which this node stood */
+    uint64_t began_us;             /* when this node began to lead, 0: it never did */
+    struct log_position last_made; /* the last entry that this process has appended as a leader */
     /* private */
     enum core_role role; /* as of the last step ... */
     uint64_t term;

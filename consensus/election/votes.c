@@ -114,8 +114,14 @@ bool replica_votes_joined(struct replica *r)
     return replica_votes_save(r);
 }
 
+void replica_votes_lead_ends(struct replica *r)
+{
+    r->votes.state.led = log_position_max(r->votes.state.led, r->leadership.last_made);
+}
+
 void replica_votes_stop(struct replica *r)
 {
+    replica_votes_lead_ends(r);
     r->votes.state.log = wal_end(r->log.wal);
     r->votes.state.is_closed = true;
     if (slots_write(r->votes.slots, &r->votes.state) != SLOTS_OK) {

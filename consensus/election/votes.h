@@ -27,6 +27,8 @@ bool replica_votes_save(struct replica *r); /* after a change of `state` */
 bool replica_votes_start(struct replica *r, bool has_entries, bool sole_voter);
 /* This joining node has its first entry: from now on its log must not get lost. */
 bool replica_votes_joined(struct replica *r);
+/* This node appends nothing more in the term that it has led. The next save stores where that term ended. */
+void replica_votes_lead_ends(struct replica *r);
 /* The node stops cleanly: record the end of its log. */
 void replica_votes_stop(struct replica *r);
 

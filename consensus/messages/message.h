@@ -199,6 +199,7 @@ struct message_snapshot_refused {
 
 struct message_inventory {
     struct log_position last; /* of the sender's log */
+    struct log_position led;  /* slots_state.led */
     bool has_floor;
     uint32_t n_ranges;
     const void *ranges; /* struct log_range, not aligned */

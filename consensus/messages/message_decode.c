@@ -84,7 +84,8 @@ static bool decode_inventory(struct cursor *c, const struct wire_head *h, struct
     struct message_inventory *inventory = &m->inventory;
 
     *inventory = (struct message_inventory){.has_floor = (h->flags & FLAG_FLOOR) != 0, .n_ranges = h->count};
-    if (h->count > MESSAGE_RANGES_MAX || !take(c, &inventory->last, sizeof inventory->last)) {
+    if (h->count > MESSAGE_RANGES_MAX || !take(c, &inventory->last, sizeof inventory->last) ||
+        !take(c, &inventory->led, sizeof inventory->led)) {
         return false;
     }
     inventory->ranges = c->at;
@@ -94,7 +95,7 @@ static bool decode_inventory(struct cursor *c, const struct wire_head *h, struct
             return false;
         }
     }
-    return inventory->last.term <= m->term;
+    return inventory->last.term <= m->term && inventory->led.term <= m->term;
 }
 
 static struct message_position decode_position(const struct wire_position *w)

@@ -159,7 +159,8 @@ size_t message_encode(const struct message *m, void *head)
 
     switch (m->type) {
     case MESSAGE_INVENTORY:
-        return put(out, n, &m->inventory.last, sizeof m->inventory.last);
+        n = put(out, n, &m->inventory.last, sizeof m->inventory.last);
+        return put(out, n, &m->inventory.led, sizeof m->inventory.led);
     case MESSAGE_ENTRIES_ASK:
         return put(out, n, &m->entries_ask, sizeof m->entries_ask);
     case MESSAGE_ENTRIES:

@@ -126,7 +126,7 @@ struct wire_verdict {
 };
 static_assert(sizeof(struct wire_verdict) == 16, "wire format");
 
-/* The head of an INVENTORY is a struct log_position. Its ranges, and that of an ENTRIES_ASK, are struct log_range. */
+/* The head of an INVENTORY is two struct log_position. Its ranges, and that of an ENTRIES_ASK, are struct log_range. */
 static_assert(sizeof(struct log_position) == 16, "wire format");
 static_assert(sizeof(struct log_range) == 32, "wire format");
 

@@ -9,7 +9,9 @@
 
 /* An inventory counts for so many election timeouts. A new one is sent twice in each. */
 #define FRESH_TIMEOUTS 3u
-/* Without progress for so many, a node says that it waits. Elections take less. */
+/* An election takes less than so many. */
+#define ELECTION_TIMEOUTS 3u
+/* Without progress for so many, a node says that it waits. */
 #define WAITING_TIMEOUTS 6u
 /* No entries are fetched while so much waits for the disk. */
 #define PENDING_BYTES_MAX (8u << 20)
@@ -25,6 +27,11 @@ struct supply {
 static bool is_fresh(const struct replica *r, uint64_t heard_us)
 {
     return heard_us != 0 && replica_now_us(r) < heard_us + FRESH_TIMEOUTS * replica_timeout_us(r);
+}
+
+static bool has_stalled(const struct replica *r, unsigned timeouts)
+{
+    return replica_now_us(r) >= r->exchange.progress_us + timeouts * replica_timeout_us(r);
 }
 
 static bool is_wanted(const struct replica *r)
@@ -186,6 +193,7 @@ void replica_exchange_started(struct replica *r)
 {
     r->exchange.progress_us = replica_now_us(r);
     if (replica_is_repairing(r)) {
+        replica_floor_bound(r, r->votes.state.led);
         arm(r, 0);
     }
 }
@@ -220,13 +228,17 @@ static void inventory_receive(struct replica *r, struct inventory *peer, const s
         r->exchange.progress_us = replica_now_us(r); /* it may be elected soon */
     }
     peer->heard_us = replica_now_us(r);
+    peer->last = inventory->last;
     peer->n = inventory->n_ranges;
     memcpy(peer->ranges, inventory->ranges, peer->n * sizeof *peer->ranges);
-    if (replica_exchange_is_on(r) && inventory->last.term > r->core.term) {
+    replica_floor_bound(r, inventory->led);
+    if (!r->dead && replica_exchange_is_on(r) && inventory->last.term > r->core.term) {
         replica_append_nothing(r, inventory->last.term); /* a snapshot of a later term would be refused */
     }
-    if (!r->dead && replica_exchange_is_on(r)) {
-        inventory_offer_snapshot(peer, inventory->last);
+    /* A voter without a floor may soon be elected, and then knows better whether a snapshot is needed. */
+    const bool may_lead = r->members.is_voter && !replica_is_repairing(r) && !has_stalled(r, ELECTION_TIMEOUTS);
+    if (!r->dead && replica_exchange_is_on(r) && !may_lead) {
+        inventory_offer_snapshot(peer);
     }
     arm(r, 0);
 }
@@ -277,12 +289,24 @@ static uint64_t missing_last(const struct replica *r, const struct supply *suppl
     return last == UINT64_MAX || last < first ? 0 : last;
 }
 
+static bool is_behind(const struct replica *r)
+{
+    for (unsigned i = 0; i < REPLICA_SERVERS_MAX; i++) {
+        const struct inventory *peer = r->exchange.peers[i];
+        if (peer != NULL && is_fresh(r, peer->heard_us) &&
+            !log_position_reaches(wal_end(r->log.wal).last, peer->last)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void replica_exchange_info(const struct replica *r, struct replica_damage_info *info)
 {
     struct supply supply;
 
     info->state = REPAIR_FETCHING;
-    if (!r->started || replica_now_us(r) < r->exchange.progress_us + WAITING_TIMEOUTS * replica_timeout_us(r)) {
+    if (!r->started || !has_stalled(r, WAITING_TIMEOUTS) || is_behind(r)) {
         return;
     }
     supply_of(r, &supply);

@@ -30,10 +30,12 @@ void inventory_announce(struct replica *r)
 {
     struct log_range ranges[REPAIR_RANGES_MAX];
     const size_t n = own_ranges(r, ranges);
-    const struct message m = {
-        .type = MESSAGE_INVENTORY,
-        .term = r->core.term,
-        .inventory = {.last = wal_end(r->log.wal).last, .has_floor = replica_is_repairing(r), .n_ranges = (uint32_t)n}};
+    const struct message m = {.type = MESSAGE_INVENTORY,
+                              .term = r->core.term,
+                              .inventory = {.last = wal_end(r->log.wal).last,
+                                            .led = r->votes.state.led,
+                                            .has_floor = replica_is_repairing(r),
+                                            .n_ranges = (uint32_t)n}};
     uint64_t id;
 
     for (unsigned i = 0; (id = replica_linked_at(r, i)) != 0; i++) {
@@ -95,17 +97,16 @@ void inventory_supply(struct inventory *peer, const struct log_range *asked)
     }
 }
 
-/* A voter without a floor can be elected instead, and then sends its snapshot as a leader. */
-void inventory_offer_snapshot(const struct inventory *peer, struct log_position last)
+void inventory_offer_snapshot(const struct inventory *peer)
 {
     struct replica *r = peer->replica;
     const struct snapshot_info *snapshot = r->snapshots.dir != NULL ? snapshot_dir_newest(r->snapshots.dir) : NULL;
     struct replica_peer *to = replica_peer_by_id(r, peer->id);
 
-    if (snapshot == NULL || to == NULL || !to->voter || (r->members.is_voter && !replica_is_repairing(r))) {
+    if (snapshot == NULL || to == NULL || !to->voter) {
         return;
     }
-    if (!log_position_reaches(last, (struct log_position){snapshot->term, snapshot->index})) {
+    if (!log_position_reaches(peer->last, (struct log_position){snapshot->term, snapshot->index})) {
         replica_ship_offer_from(r, to, snapshot->index);
     }
 }

@@ -11,6 +11,7 @@ struct inventory {
     struct replica *replica;
     uint64_t id;
     uint64_t heard_us;
+    struct log_position last; /* of its log */
     struct log_range ranges[REPAIR_RANGES_MAX];
     size_t n;
     struct log_range asked;
@@ -22,8 +23,8 @@ struct inventory {
 void inventory_announce(struct replica *r);
 /* Send the first of these entries, if they are here. */
 void inventory_supply(struct inventory *peer, const struct log_range *asked);
-/* The peer's log ends with `last`. Offer it a snapshot if it can get on in no other way. */
-void inventory_offer_snapshot(const struct inventory *peer, struct log_position last);
+/* Offer the newest snapshot, if the peer's log ends before it. */
+void inventory_offer_snapshot(const struct inventory *peer);
 void inventory_free(struct inventory *peer); /* may be NULL */
 
 #endif

@@ -26,6 +26,18 @@ bool replica_floor_release(struct replica *r)
     return r->floor.salvage != NULL && wal_salvage_release(r->floor.salvage, is_needed_cb, r);
 }
 
+void replica_floor_bound(struct replica *r, struct log_position led)
+{
+    struct log_position *floor = &r->votes.state.floor;
+
+    if (floor->term == led.term && floor->index == UINT64_MAX) {
+        floor->index = led.index;
+        if (replica_votes_save(r)) {
+            replica_floor_settle(r);
+        }
+    }
+}
+
 void replica_floor_settle(struct replica *r)
 {
     struct slots_state *state = &r->votes.state;

@@ -63,6 +63,23 @@ void replica_heal_snapshot(struct replica *r, struct log_position file, const ch
     }
 }
 
+void replica_heal_started(struct replica *r)
+{
+    const struct snapshot_info *newest = r->snapshots.dir != NULL ? snapshot_dir_at(r->snapshots.dir, 0) : NULL;
+
+    if (newest != NULL && newest->status == SNAPSHOT_DAMAGED) {
+        r->heal.state = HEAL_WAITING;
+    }
+}
+
+/* Would a snapshot that is taken now replace all damaged files? */
+static bool has_applied(const struct replica *r, uint64_t needed)
+{
+    const struct snapshot_info *newest = snapshot_dir_at(r->snapshots.dir, 0);
+
+    return r->apply.index >= needed && (newest == NULL || r->apply.index >= newest->index);
+}
+
 static void try_later(struct replica *r)
 {
     struct replica_heal *h = &r->heal;
@@ -105,7 +122,7 @@ void replica_heal_turn_end(struct replica *r, uint64_t now_us)
     }
     const bool is_condemned = wal_is_condemned(r->log.wal, &needed);
     const bool is_covered = h->check.file.index >= needed && replica_snapshots_are_good(r);
-    if (h->state == HEAL_WAITING && r->apply.index >= needed && now_us >= h->retry_us) {
+    if (h->state == HEAL_WAITING && has_applied(r, needed) && now_us >= h->retry_us) {
         take(r);
     } else if (h->state == HEAL_CHECKING && h->check.state == SNAPSHOT_CHECK_GOOD) {
         h->state = HEAL_DROPPING;

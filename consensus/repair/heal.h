@@ -30,6 +30,8 @@ void replica_heal_segment(struct replica *r, uint32_t generation, const char *wh
 /* The same for a snapshot. Marks it as bad. */
 void replica_heal_snapshot(struct replica *r, struct log_position file, const char *what);
 bool replica_is_healing(const struct replica *r);
+/* The core starts. A damaged snapshot that the start has passed over is replaced, too. */
+void replica_heal_started(struct replica *r);
 void replica_heal_turn_end(struct replica *r, uint64_t now_us);
 void replica_heal_fini(struct replica *r);
 

@@ -179,6 +179,7 @@ static void start_with(struct replica *r, const struct log_entries *log)
     replica_space_started(r);
     replica_compaction_started(r);
     replica_replay_started(r);
+    replica_heal_started(r);
     r->started = true;
     core_raft(r)->id = may_lead ? r->config.id : UINT64_MAX; /* so that it does not find itself the only voter */
     const int rv = replica_step(r, &event, CORE_FROM_CALLER);

@@ -91,13 +91,17 @@ bool wal_condemn(struct wal *wal, uint32_t generation)
     return is_new;
 }
 
-bool wal_is_condemned(const struct wal *wal, uint64_t *index)
+bool wal_is_condemned(struct wal *wal, uint64_t *index)
 {
     uint64_t highest = 0;
     bool is_condemned = false;
 
     for (size_t i = 0; i <= wal->current; i++) {
-        const struct wal_segment *segment = &wal->segments[i];
+        struct wal_segment *segment = &wal->segments[i];
+        if (wal_durable(wal) == wal_last(wal) && segment->index_max > wal_last(wal)) {
+            segment->index_max =
+                wal_last(wal); /* the others were replaced for good, and an idle log never gets there */
+        }
         highest = !segment->dead && segment->index_max > highest ? segment->index_max : highest;
         if (segment->is_damaged) {
             is_condemned = true;

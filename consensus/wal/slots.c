@@ -67,6 +67,7 @@ enum {
     SLOT_PROMISE = 136,
     SLOT_REPAIRS = 140,
     SLOT_REPAIRED = 144,
+    SLOT_LED = 152,
     SLOT_CHECK = 504
 };
 enum { FLAG_CHECKED = 1, FLAG_CLOSED = 2, FLAG_SETS_ASIDE = 4 };
@@ -120,6 +121,7 @@ static void slot_encode(uint8_t *block, uint64_t seq, const struct slots_state *
     le_put64(block + SLOT_LOG_SEQ, state->log.seq);
     put_position(block + SLOT_LOG_LAST, state->log.last);
     put_position(block + SLOT_FLOOR, state->floor);
+    put_position(block + SLOT_LED, state->led);
     le_put32(block + SLOT_PROMISE, state->promise_ms);
     le_put32(block + SLOT_REPAIRS, state->repairs);
     le_put64(block + SLOT_REPAIRED, state->repaired_s);
@@ -165,6 +167,7 @@ static void slot_decode(const uint8_t *block, struct slot *slot)
     slot->state.log = (struct wal_end){le_get32(block + SLOT_LOG_SALT), le_get64(block + SLOT_LOG_SEQ),
                                        get_position(block + SLOT_LOG_LAST)};
     slot->state.floor = get_position(block + SLOT_FLOOR);
+    slot->state.led = get_position(block + SLOT_LED);
     slot->state.promise_ms = le_get32(block + SLOT_PROMISE);
     slot->state.repairs = le_get32(block + SLOT_REPAIRS);
     slot->state.repaired_s = le_get64(block + SLOT_REPAIRED);

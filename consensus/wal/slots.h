@@ -23,6 +23,7 @@ struct slots_state {
     /* While either of these two is set, those versions refuse the file. */
     bool sets_aside;           /* the files of a damaged log are being renamed (damage/salvage.h) */
     struct log_position floor; /* the vote floor (consensus/repair/floor.h); zero: none */
+    struct log_position led;   /* the last entry of a term that this node has led to its end; zero: none is known */
     uint32_t promise_ms;       /* the election timeout of the newest configuration that was logged */
     uint32_t repairs;          /* in a row, each soon after the one before ... */
     uint64_t repaired_s;       /* ... and the last one then, in Unix time */

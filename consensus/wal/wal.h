@@ -178,7 +178,7 @@ uint32_t wal_generation_of(const struct wal *wal, uint64_t index);
 /* This segment is damaged: it gets no more records, and is not reused. False: that was known. */
 bool wal_condemn(struct wal *wal, uint32_t generation);
 /* Is there such a segment? Then all of them go after wal_drop_prefix(*index). */
-bool wal_is_condemned(const struct wal *wal, uint64_t *index);
+bool wal_is_condemned(struct wal *wal, uint64_t *index);
 
 /* Counters for INFO. Times in microseconds. */
 struct wal_stats {

@@ -14,6 +14,7 @@ import time
 
 from cluster import HOST, Cluster, free_ports, sanitizer, wait_for
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, test
+from resp import RespError
 from secured import PASSWORD, operator, secure, stranger
 from shards import ShardedCluster
 from test_backup import addr, run
@@ -399,6 +400,14 @@ def admission_checks_the_node_of_member_add():
             member(cluster, "promote", 3)
 
 
+def is_refused_for_good(client, *command):
+    try:
+        client.once(*command)
+    except RespError as error:
+        return error.code != "TRYAGAIN"
+    raise AssertionError(f"{command} is not refused")
+
+
 @test
 def admission_checks_a_new_shard_and_gives_it_the_password():
     with ShardedCluster([1], starts=False) as cluster, operator(PASSWORD):
@@ -408,6 +417,8 @@ def admission_checks_a_new_shard_and_gives_it_the_password():
         node, = shard.nodes
         words = node.once("LOCKSTEP", "SHARD", "SELF")
         with first.client() as client:
+            wait_for(lambda: is_refused_for_good(client, "LOCKSTEP", "SHARD", "ADD", "s1", *words),
+                     what="the cluster to log its password")
             for peer_port, reason in ((node.peer_port, "cluster staging"), (node.redirect_port, "no node of the shard")):
                 error = expect_error(client, "ERR", "LOCKSTEP", "SHARD", "ADD", "s1", *words[:-1], peer_port)
                 expect(reason in error, error)

@@ -143,6 +143,13 @@ inline fetch(n, t, i) {
     term[n] = (made[t].term[i] > term[n] -> made[t].term[i] : term[n]); store(n, t, i)
 }
 
+/* The leader of that term tells its last entry. */
+inline bound(n, t) {
+    floor[n] == POSITION(t, UNKNOWN) && made[t].term[made[t].length] == t ->
+    printf("node %d learns where term %d has ended\n", n, t);
+    floor[n] = END(made[t]); settle(n)
+}
+
 inline damage(n, i, end) {
     damages < DAMAGES && i <= disk[n].length ->
     printf("node %d loses its entries from %d on\n", n, i);
@@ -172,6 +179,7 @@ active proctype cluster() {
         :: d_step { propose(t) }
         :: d_step { append(n, t, i) }
         :: d_step { fetch(n, t, i) }
+        :: d_step { bound(n, t) }
         :: d_step { damage(n, i, END(disk[n])) }
         :: d_step { damage(n, i, POSITION(term[n], UNKNOWN)) }
         :: else

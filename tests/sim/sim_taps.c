@@ -92,6 +92,9 @@ void tap_time_receive(struct replica *replica, const struct message_time *time)
     const uint64_t now_us = replica_now_us(replica);
 
     node->echo_us = time->instant <= now_us ? now_us - time->instant : node->echo_us;
+    if (node->check->wild_clock != 0 && replica_leader(replica) == node->check->wild_clock) {
+        sim_check_stamp(node->check, node->check->wild_clock - 1, time->ms, false); /* it spreads like a stamp */
+    }
     real_time_receive(replica, time);
 }
 

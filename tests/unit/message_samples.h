@@ -61,8 +61,8 @@ static inline struct message sample_of(enum message_type type)
     struct message m = {.type = type, .term = 7};
     switch (type) {
     case MESSAGE_INVENTORY:
-        m.inventory =
-            (struct message_inventory){.last = {5, 0x11}, .has_floor = true, .n_ranges = 2, .ranges = sample_ranges};
+        m.inventory = (struct message_inventory){
+            .last = {5, 0x11}, .led = {4, 0x12}, .has_floor = true, .n_ranges = 2, .ranges = sample_ranges};
         break;
     case MESSAGE_ENTRIES_ASK:
         m.entries_ask = sample_ranges[0];

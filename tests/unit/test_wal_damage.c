@@ -226,6 +226,35 @@ START_TEST(all_intact_entries_are_salvaged)
 }
 END_TEST
 
+START_TEST(replaced_entries_do_not_keep_a_damaged_segment)
+{
+    struct fix fix;
+    uint64_t needed;
+
+    fix_init(&fix);
+    fix_open(&fix);
+    fix_append_durable(&fix, 1, 40, 1, LEN);
+    fix_append(&fix, 5, 5, 2, LEN);
+    ck_assert(wal_condemn(fix.wal, 2));
+    ck_assert(wal_is_condemned(fix.wal, &needed));
+    ck_assert_uint_eq(needed, 40); /* a crash may bring them back */
+    wal_flush(fix.wal);
+    mem_env_run(fix.mem);
+    ck_assert(wal_is_condemned(fix.wal, &needed));
+    ck_assert_uint_eq(needed, 5);
+    wal_drop_prefix(fix.wal, needed);
+    mem_env_run(fix.mem);
+    ck_assert(!wal_is_condemned(fix.wal, &needed));
+    fix_crash(&fix, NULL, NULL);
+    fix.start_index = 5;
+    fix.start_term = 2;
+    fix_open(&fix);
+    ck_assert_uint_eq(wal_last(fix.wal), 5);
+    ck_assert_uint_eq(wal_term_of(fix.wal, 5), 2);
+    fix_fini(&fix);
+}
+END_TEST
+
 START_TEST(a_damaged_checkpoint_leaves_the_other_one)
 {
     struct mem_env *mem = mem_env_new(1);
@@ -305,6 +334,7 @@ int main(void)
     tcase_add_test(cases, a_log_that_ends_before_its_checkpoint_has_an_unknown_end);
     tcase_add_test(cases, a_hole_leaves_the_end_known);
     tcase_add_test(cases, all_intact_entries_are_salvaged);
+    tcase_add_test(cases, replaced_entries_do_not_keep_a_damaged_segment);
     tcase_add_test(cases, a_damaged_checkpoint_leaves_the_other_one);
     tcase_add_test(cases, each_flipped_bit_changes_the_checksum_of_a_sector);
     tcase_add_test(cases, a_table_has_the_bytes_of_the_golden_file);

@@ -123,6 +123,7 @@ START_TEST(a_slot_with_a_vote_floor_has_another_version)
     state.promise_ms = 1000;
     state.repairs = 2;
     state.repaired_s = 12;
+    state.led = (struct log_position){4, 13};
     struct slots *slots;
     const char *error;
     ck_assert_int_eq(slots_create(mem_env_env(mem), &state, &slots), SLOTS_OK);

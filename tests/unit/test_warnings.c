@@ -763,7 +763,7 @@ START_TEST(entries_without_a_copy_are_named_with_the_longest_log)
     ck_assert(!advises("recover")); /* there is a leader */
     lose_leader();
     const struct warning *w = find("entries-lost");
-    ck_assert_str_eq(w->title, "No node has an intact copy of the entries from 7 on.");
+    ck_assert_str_eq(w->title, "Nobody can tell whether the log went on after entry 6.");
     ck_assert_str_eq(w->steps[0].host, "10.0.0.3");
     ck_assert(advises("--accept-data-loss"));
 

@@ -89,6 +89,7 @@ static void warn_of_waiting(struct finder *f, const struct fact_group *group, st
                    "and keep all data directories.");
         step(w, "Start all nodes, and let them reach each other. Upgrade those with a version before 0.6.0.", NULL,
              NULL);
+        step(w, "If all nodes have lost their logs and snapshots, restore a backup.", NULL, NULL);
         return;
     }
     title(w, "Start node %s: it may have the only intact copy of %s%s.", absent->name.text, missing.text,
@@ -106,16 +107,25 @@ static void warn_of_waiting(struct finder *f, const struct fact_group *group, st
 static void warn_of_loss(struct finder *f, const struct fact_group *group, const struct fact_node *longest)
 {
     const struct facts *facts = f->facts;
+    const struct fact_repair repair = repair_in(group, longest);
     struct warning *w = add(f, WARNING_CRITICAL, "entries-lost", longest->id);
     char text[sizeof w->steps->text];
 
     w->hurts = true;
-    title(w, "No node has an intact copy of %s%s.", missing_of(repair_in(group, longest)).text,
-          of_group(facts, group).text);
-    explain(w,
-            "All nodes answer. Clients may have seen these writes, so the nodes elect no leader. Node %s has the "
-            "longest intact log. A recovery from it loses these entries, and all later ones.",
-            longest->name.text);
+    if (repair.missing_last == 0) {
+        title(w, "Nobody can tell whether the log%s went on after entry %" PRIu64 ".", of_group(facts, group).text,
+              repair.missing_first - 1);
+        explain(w,
+                "All nodes answer, but too many have lost the ends of their logs, so they elect no leader. Node %s has "
+                "the longest intact log. A recovery from it can lose only writes that no node has any more.",
+                longest->name.text);
+    } else {
+        title(w, "No node has an intact copy of %s%s.", missing_of(repair).text, of_group(facts, group).text);
+        explain(w,
+                "All nodes answer. Clients may have seen these writes, so the nodes elect no leader. Node %s has the "
+                "longest intact log. A recovery from it loses these entries, and all later ones.",
+                longest->name.text);
+    }
     if (facts->shard[0] != '\0') {
         (void)snprintf(text, sizeof text, "Stop the shard's nodes, and rebuild it from the data directory of node %s.",
                        longest->name.text);
@@ -127,7 +137,7 @@ static void warn_of_loss(struct finder *f, const struct fact_group *group, const
          facts->launcher == LAUNCHER_SYSTEMD ? "/var/lib/lockstep" : "OLDDIR", longest->id);
 }
 
-/* The nodes have exchanged all entries that they can use, so a stuck node's log is as long as any. */
+/* A node is stuck only if its log is as long as any. */
 void finder_check_repair(struct finder *f, const struct fact_group *group)
 {
     const struct facts *facts = f->facts;

@@ -37,7 +37,8 @@ static enum start_error fail(const struct claim *d, int error)
 static bool is_group_file(const char *name)
 {
     static const char *const names[] = {"state.new", "nodes", "nodes.new", "joined", "joined.new", "unfinished"};
-    static const char *const prefixes[] = {"wal-", "snapshot-", "quarantined-snapshot"};
+    static const char *const prefixes[] = {"wal-",     "snapshot-",    "quarantined-snapshot", "checkpoint-",
+                                           "damaged-", "mirror-nodes", "mirror-joined"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(name, names[i]) == 0) {

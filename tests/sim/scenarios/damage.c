@@ -171,6 +171,52 @@ static void crash_all(struct sim_cluster *cluster)
     }
 }
 
+/* Both followers crash, and lose the ends of their logs. The leader's log begins after a snapshot. */
+static struct sim_node *lose_two_ends(struct sim_cluster *cluster, bool leader_crashes)
+{
+    calm_down(cluster, 0);
+    struct sim_node *leader = &cluster->nodes[step_leader(cluster)];
+    write_value(cluster, 'A');
+    for (unsigned i = 0; i < 3; i++) {
+        step_set(cluster, "filler", filler, sizeof filler);
+        step_take_snapshot(cluster, leader->position);
+    }
+    write_value(cluster, 'B');
+    sim_cluster_run(cluster, CHECKPOINTED_US);
+    for (struct sim_node *node = cluster->nodes; node < cluster->nodes + cluster->n_nodes; node++) {
+        if (node != leader || leader_crashes) {
+            sim_node_crash(node);
+        }
+        if (node != leader) {
+            zero_end(cluster, node, 'A');
+        }
+    }
+    sim_cluster_start_all(cluster);
+    return leader;
+}
+
+static void two_ends(struct sim_cluster *cluster)
+{
+    (void)lose_two_ends(cluster, false);
+    expect_repaired(cluster);
+}
+
+static void unknown_end(struct sim_cluster *cluster)
+{
+    const struct sim_node *intact = lose_two_ends(cluster, true);
+
+    sim_cluster_run(cluster, 20 * SECOND);
+    step_require(cluster, sim_cluster_leader(cluster) < 0, "no leader is elected");
+    for (const struct sim_node *node = cluster->nodes; node < cluster->nodes + cluster->n_nodes; node++) {
+        const struct replica_damage_info damage = damage_of(node);
+        step_require(cluster,
+                     node == intact || (damage.state == REPAIR_STUCK && damage.missing_last == 0 &&
+                                        damage.missing_first == step_info(cluster, intact->position).last + 1),
+                     "the damaged nodes have fetched all that the intact one has");
+    }
+    sim_damage_check_outage(cluster);
+}
+
 /* The values A, B and C, each in a term of its own. */
 static void write_in_three_terms(struct sim_cluster *cluster)
 {
@@ -367,6 +413,10 @@ const struct sim_scenario sim_scenarios_damage[] = {
      lost_block},
     {"damage-lost-end", "the same after a crash, when the node can't tell how much is lost", 3, 0, lost_end},
     {"damage-last-write", "a bit flips in the last write before a crash: that is no torn tail", 3, 0, last_write},
+    {"damage-two-ends", "both followers lose the ends of their logs: the leader knows where its term ended", 3, 0,
+     two_ends},
+    {"damage-unknown-end", "the leader has crashed, too: the cluster stays down, with all that is left", 3, 0,
+     unknown_end},
     {"damage-every-log", "a bit flips in each log: the nodes fetch entries from each other", 3, 0, every_log},
     {"damage-no-copy", "the same entry is damaged everywhere: the cluster stays down, and names it", 3, 0, no_copy},
     {"damage-covered", "a damaged entry that the snapshot covers needs no peer", 3, 0, covered},
