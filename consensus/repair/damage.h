@@ -37,6 +37,9 @@ struct replica_damage_info {
 void replica_damage_info(const struct replica *replica, struct replica_damage_info *info);
 /* True while it has a vote floor. It has had data, however empty it looks, and may not know the present members. */
 bool replica_is_repairing(const struct replica *replica);
+/* The members that its damaged files name last. They may have what it lacks, so its owner links to them. Gives their
+ * number, 0 without a vote floor. Valid until the next step. */
+unsigned replica_repair_servers(const struct replica *replica, const struct replica_server **servers);
 
 /* Inside consensus/. */
 

@@ -7,6 +7,12 @@ bool replica_is_repairing(const struct replica *r)
     return r->votes.state.floor.term != 0;
 }
 
+unsigned replica_repair_servers(const struct replica *r, const struct replica_server **servers)
+{
+    *servers = r->floor.servers;
+    return r->floor.n_servers;
+}
+
 bool replica_floor_permits_vote(const struct replica *r, struct log_position candidate)
 {
     return log_position_reaches(candidate, r->votes.state.floor) || PLANT(PLANT_VOTE_FLOOR_IGNORED);
@@ -69,4 +75,5 @@ void replica_floor_fini(struct replica *r)
 {
     wal_salvage_close(r->floor.salvage);
     r->floor.salvage = NULL;
+    r->floor.n_servers = 0;
 }

@@ -14,8 +14,10 @@
 
 struct replica_floor {
     /* public: changed by floor.c and floor_open.c alone */
-    struct wal_salvage *salvage; /* NULL without a floor */
-    bool is_copying;             /* salvaged entries go into the new log; the core starts afterwards */
+    struct wal_salvage *salvage;                        /* NULL without a floor */
+    struct replica_server servers[REPLICA_SERVERS_MAX]; /* of the newest configuration in the salvage */
+    unsigned n_servers;
+    bool is_copying; /* salvaged entries go into the new log; the core starts afterwards */
 };
 
 /* floor_open.c */

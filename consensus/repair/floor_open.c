@@ -117,6 +117,27 @@ static enum wal_status raise_floor(struct replica *r, const struct wal_config *c
     return replica_votes_save(r) ? WAL_OK : WAL_IO;
 }
 
+/* The intact part of the log may end before the present members were added. */
+static void find_servers(struct replica *r)
+{
+    struct replica_floor *f = &r->floor;
+    const struct log_position at = wal_salvage_configuration(f->salvage);
+    struct configuration_server found[REPLICA_SERVERS_MAX];
+    struct configuration_settings settings;
+    const struct wal_entry *entry;
+
+    if (at.index <= r->snapshots.newest.index ||
+        wal_salvage_read(f->salvage, &(struct log_range){at.term, at.index, at.index, 0}, 1, &entry) == 0 ||
+        !replica_settings_decode(entry->data, entry->len, &settings)) {
+        return;
+    }
+    f->n_servers = configuration_servers(entry->data, found, REPLICA_SERVERS_MAX);
+    for (unsigned i = 0; i < f->n_servers; i++) {
+        f->servers[i] = (struct replica_server){.id = found[i].id, .voter = found[i].voter};
+        (void)snprintf(f->servers[i].address, sizeof f->servers[i].address, "%s", found[i].address);
+    }
+}
+
 /* Step 2, and the files for step 3. Those that are of no use go first: the new log may need their space. */
 static enum wal_status take_up_repair(struct replica *r)
 {
@@ -135,6 +156,9 @@ static enum wal_status take_up_repair(struct replica *r)
         return status != WAL_OK || replica_votes_are_new(r) ? status : wal_salvage_remove(r->env);
     }
     status = wal_salvage_open(r->env, NULL, &r->floor.salvage);
+    if (status == WAL_OK) {
+        find_servers(r);
+    }
     while (replica_floor_release(r)) {
     }
     return status;

@@ -6,6 +6,7 @@
 
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
+#include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
 /* Grow a scratch buffer without keeping its content. */
@@ -83,8 +84,9 @@ static bool is_further_spare(struct wal_recovery *rec, struct wal_found *found)
 static void judge_end(struct wal_recovery *rec, const struct wal_found *found, size_t at)
 {
     const struct wal_image image = image_of(rec, found);
-    const bool is_end =
-        wal_image_is_torn(&image, at) || (at > WAL_HEADER_BYTES && wal_image_is_stray(&image, at, rec->chain));
+    const bool is_end = wal_image_is_torn(&image, at) ||
+                        (at > WAL_HEADER_BYTES && wal_image_is_stray(&image, at, rec->chain)) ||
+                        (at == 0 && rec->n_used > 0 && !wal_image_was_begun(&image));
 
     rec->is_unexplained =
         rec->is_unexplained || (rec->wal->config.is_checked && !is_end && !PLANT(PLANT_DAMAGE_AS_TORN));

@@ -12,9 +12,8 @@ import struct
 import threading
 import time
 
-from cluster import HOST, Cluster, free_ports, sanitizer, wait_for
+from cluster import HOST, Cluster, RespError, free_ports, sanitizer, wait_for
 from harness import Skip, cluster_test, expect, expect_equal, expect_error, test
-from resp import RespError
 from secured import PASSWORD, operator, secure, stranger
 from shards import ShardedCluster
 from test_backup import addr, run

@@ -8,13 +8,14 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from cluster import HOST, Cluster, Node, RespError, wait_for
+from cluster import HOST, Cluster, Node, RespError, free_ports, wait_for
 from harness import expect, expect_equal, expect_refuses_start, expect_same_content, test
 from shards import ShardedCluster
 from test_backup import RestoredCluster, run, run_json
 from test_cli import lockstep
 from test_disk import check_values, data_files, find_bytes, flip_byte, small_disks, wait_repaired, write_values
 from test_health import HealthCluster, page
+from test_members import Joiner, add_node, member
 from test_recover import REGIONS, folder_of, group, region
 from test_snapshots import MIB, SMALL_SEGMENTS, snapshots, take
 
@@ -147,6 +148,28 @@ def one_bit_in_each_of_three_logs_is_repaired() -> None:
         wait_repaired(again.start())
         expect_equal(wait_warning(other, "disk-failing")["node"], again.id, "the node with the bad disk")
         wait_healthy(other)
+
+
+@test
+def members_find_each_other_behind_the_damage() -> None:
+    """The intact part of each log names only a founder that was removed."""
+    with Cluster(1) as cluster:
+        founder = cluster.leader()
+        write_values(founder, 20)
+        for node_id in (2, 3, 4):
+            add_node(cluster, Joiner(cluster, node_id, free_ports(2)))
+        run("transfer", 2, "--addr", address(founder))
+        member(cluster, "remove", 1)
+        founder.stop()
+        cluster.nodes.remove(founder)
+        cluster.wait_converged()
+        cluster.stop()
+        for node in cluster.nodes:
+            flip_value(node, 3 * node.id)
+            node.start()
+        for node in cluster.nodes:
+            wait_repaired(node)
+            check_values(node, 20)
 
 
 def expect_recovers(node: Node, lost: str, count: int) -> None:

@@ -177,6 +177,13 @@ bool replica_is_repairing(const struct replica *replica)
     return false;
 }
 
+unsigned replica_repair_servers(const struct replica *replica, const struct replica_server **servers)
+{
+    (void)replica;
+    *servers = NULL;
+    return 0;
+}
+
 bool replica_is_empty(const struct replica *replica)
 {
     (void)replica;

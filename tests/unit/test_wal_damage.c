@@ -143,6 +143,41 @@ START_TEST(stray_bytes_are_damage_only_if_a_record_may_have_been_there)
 }
 END_TEST
 
+START_TEST(damage_to_a_spare_segment_costs_nothing)
+{
+    struct fix fix;
+    const uint64_t last = begin_log(&fix, _i == 1);
+    char name[WAL_NAME_BYTES];
+
+    wal_name_format(name, wal_generation_of(fix.wal, last) + 1);
+    fix_crash(&fix, NULL, NULL);
+    fix_fill(mem_env_file(fix.mem, name, NULL), 0, 0, 300);
+    ck_assert(survey_of(&fix).is_complete);
+    fix_open(&fix);
+    append_singly(&fix, last + 1, last + 60, 2);
+    fix_crash(&fix, NULL, NULL);
+    fix_open(&fix);
+    fix_check_range(&fix, last + 1, last + 60, 2, LEN);
+    fix_fini(&fix);
+}
+END_TEST
+
+START_TEST(no_changed_byte_of_a_new_segment_passes_for_a_spare)
+{
+    struct fix fix;
+    const uint64_t last = begin_log(&fix, true);
+    struct place place = place_of(&fix, last);
+
+    fix_crash(&fix, NULL, NULL);
+    for (place.offset = 0; place.offset < WAL_HEADER_BYTES + WAL_RECORD_BYTES; place.offset++) {
+        *bytes_at(&fix, &place) ^= 1;
+        ck_assert_int_eq(fix_try_open(&fix), WAL_CORRUPT);
+        *bytes_at(&fix, &place) ^= 1;
+    }
+    fix_fini(&fix);
+}
+END_TEST
+
 START_TEST(the_closing_mark_outlives_the_block_of_the_last_entry)
 {
     struct fix fix;
@@ -330,6 +365,8 @@ int main(void)
     tcase_add_loop_test(cases, no_changed_byte_of_the_last_write_passes_for_a_torn_tail, 0, 2);
     tcase_add_loop_test(cases, no_torn_write_passes_for_damage, 0, 2);
     tcase_add_loop_test(cases, stray_bytes_are_damage_only_if_a_record_may_have_been_there, 0, 2);
+    tcase_add_loop_test(cases, damage_to_a_spare_segment_costs_nothing, 0, 2);
+    tcase_add_test(cases, no_changed_byte_of_a_new_segment_passes_for_a_spare);
     tcase_add_test(cases, the_closing_mark_outlives_the_block_of_the_last_entry);
     tcase_add_test(cases, a_log_that_ends_before_its_checkpoint_has_an_unknown_end);
     tcase_add_test(cases, a_hole_leaves_the_end_known);

@@ -150,3 +150,10 @@ bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit
     }
     return false;
 }
+
+bool wal_image_was_begun(const struct wal_image *image)
+{
+    struct wal_hit hit;
+
+    return wal_image_find(image, 0, &hit);
+}

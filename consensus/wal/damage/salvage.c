@@ -23,6 +23,7 @@ struct wal_salvage {
     size_t n_extents, extents_cap;
     struct log_range *ranges; /* room for extents_cap */
     size_t n_ranges;
+    struct log_position configuration;
     struct wal_image read; /* of the last wal_salvage_read */
     struct wal_entry *entries;
     /* While the files are scanned. */
@@ -114,6 +115,9 @@ static bool note(struct wal_salvage *s, size_t file, const struct wal_hit *hit)
     s->chain = record->check;
     if ((!is_entry(record) && record->type != WAL_RECORD_RESET) || record->index == 0 || record->term == 0) {
         return true;
+    }
+    if (has_data && record->type == WAL_CHANGE) {
+        s->configuration = log_position_max(s->configuration, (struct log_position){record->term, record->index});
     }
     struct extent *last = s->n_extents > s->chain_from ? &s->extents[s->n_extents - 1] : NULL;
     if (last != NULL && last->file == file && last->has_data && has_data && last->range.term == record->term &&
@@ -214,6 +218,11 @@ size_t wal_salvage_ranges(const struct wal_salvage *s, const struct log_range **
 {
     *ranges = s->ranges;
     return s->n_ranges;
+}
+
+struct log_position wal_salvage_configuration(const struct wal_salvage *s)
+{
+    return s->configuration;
 }
 
 static unsigned pick_entries(struct wal_salvage *s, const struct log_range *wanted, unsigned entries_max)

@@ -19,6 +19,8 @@ void wal_salvage_close(struct wal_salvage *salvage); /* may be NULL */
 
 /* What can be read, in no order. Valid until the next call of another function. */
 size_t wal_salvage_ranges(const struct wal_salvage *salvage, const struct log_range **ranges);
+/* The newest intact configuration entry that was found; zero: none. */
+struct log_position wal_salvage_configuration(const struct wal_salvage *salvage);
 /* Read the first entries of `wanted`: at least one, and at most `entries_max` or some 256 KiB. They are valid until the
  * next call. Gives their number. 0: the first one can't be read; if it was among the ranges, it no longer is. */
 unsigned wal_salvage_read(struct wal_salvage *salvage, const struct log_range *wanted, unsigned entries_max,

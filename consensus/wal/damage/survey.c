@@ -64,7 +64,9 @@ static void enter(struct walk *w, const struct wal_image *image)
     }
     const bool is_spare = wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.salt == image->salt &&
                           header.generation < image->generation;
-    w->ends_unwritten = w->ends_unwritten && (is_spare || is_torn(w, image, 0));
+    w->ends_unwritten =
+        w->ends_unwritten && (is_spare || is_torn(w, image, 0) ||
+                              (image->size % ENV_BLOCK == 0 && image->size > 0 && !wal_image_was_begun(image)));
 }
 
 static void follow(struct walk *w, const struct wal_image *image)

@@ -107,28 +107,52 @@ static void make_place(struct node_links *l, bool for_member)
     }
 }
 
-/* A node that this node's log does not know has connected. To answer it, this node has to dial it. */
+/* A node that this node's log does not know. It is dialled with the next update. NULL: there is no place. */
+static struct linked *place_stranger(struct node_links *l, const struct config_member *address)
+{
+    make_place(l, false);
+    struct linked *linked = linked_add(&l->nodes, address->id);
+
+    if (linked != NULL) {
+        linked->is_stranger = true;
+        linked->until_ms = now_ms(l) + STRANGER_MS;
+        linked->address = *address;
+        l->has_new = true;
+    }
+    return linked;
+}
+
+/* Such a node has connected. To answer it, this node has to dial it. */
 static struct linked *add_stranger(struct node_links *l, const struct hello *hello, const char **why)
 {
     const size_t len = strlen(hello->host);
-    struct linked *linked;
+    struct config_member address = {.id = hello->id, .peer_port = hello->port};
 
-    if (len == 0 || len >= sizeof linked->address.host || hello->port == 0) {
+    if (len == 0 || len >= sizeof address.host || hello->port == 0) {
         *why = "it does not say where it can be reached";
         return NULL;
     }
-    make_place(l, false);
-    linked = linked_add(&l->nodes, hello->id);
+    memcpy(address.host, hello->host, len);
+    struct linked *linked = place_stranger(l, &address);
     if (linked == NULL) {
         *why = "too many nodes are connected here that are not members: try again later";
-        return NULL;
     }
-    linked->is_stranger = true;
-    linked->until_ms = now_ms(l) + STRANGER_MS;
-    linked->address = (struct config_member){.id = hello->id, .peer_port = hello->port};
-    memcpy(linked->address.host, hello->host, len);
-    l->has_new = true;
     return linked;
+}
+
+/* If the logs of all members are damaged before they were added, none would dial another. */
+static void place_repair_servers(struct node_links *l)
+{
+    const struct replica_server *servers;
+    const unsigned n = replica_repair_servers(group_replica(l->config.group), &servers);
+
+    for (unsigned i = 0; i < n; i++) {
+        struct config_member address = {0};
+        if (servers[i].id != l->config.config->id && linked_find(&l->nodes, servers[i].id) == NULL &&
+            greeting_address(&l->greeting, &servers[i], &address)) {
+            (void)place_stranger(l, &address);
+        }
+    }
 }
 
 static void dial_strangers(struct node_links *l)
@@ -700,6 +724,7 @@ void node_links_update(struct node_links *l, bool changed)
     }
     if (now_ms(l) >= l->sweep_ms) {
         sweep_strangers(l);
+        place_repair_servers(l);
     }
     if (l->lookout != NULL && now_ms(l) >= l->lookout_until_ms) {
         close_lookout(l);
