@@ -25,6 +25,9 @@ static void read_cb(struct wal_read *wal_read, enum wal_status status, const str
     unsigned given = 0;
 
     read->replica = NULL;
+    if (status == WAL_CORRUPT && !r->dead) {
+        replica_heal_entry(r, taken.first);
+    }
     while (given < n && entries[given].index <= read->last) {
         given++;
     }

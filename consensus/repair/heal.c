@@ -14,10 +14,16 @@ bool replica_is_healing(const struct replica *r)
     return r->heal.state != HEAL_NONE;
 }
 
+/* What one pass of the scrubber finds is one repair, and the snapshot that was taken for it may cover all. */
 static void begin(struct replica *r)
 {
-    if (r->heal.state == HEAL_NONE) {
+    const uint64_t pass = replica_scrub_pass(r);
+
+    if (r->heal.state == HEAL_NONE && pass != 0 && pass == r->heal.pass) {
+        r->heal.state = HEAL_DROPPING;
+    } else if (r->heal.state == HEAL_NONE) {
         r->heal.state = HEAL_WAITING;
+        r->heal.pass = pass;
         replica_print(r, 1, "repairing the files from the data in memory");
         replica_damage_count_repair(r);
         (void)replica_votes_save(r);
@@ -135,7 +141,8 @@ void replica_heal_turn_end(struct replica *r, uint64_t now_us)
     } else if (h->state == HEAL_DROPPING) {
         replica_print(r, 1, "REPAIRED: the snapshot at entry %llu has replaced the damaged files",
                       (unsigned long long)h->check.file.index);
-        *h = (struct replica_heal){0};
+        h->state = HEAL_NONE;
+        h->failures = 0;
     }
 }
 

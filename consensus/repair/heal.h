@@ -21,6 +21,7 @@ struct replica_heal {
     struct snapshot_check check;
     uint64_t retry_us; /* no snapshot is begun before this instant */
     unsigned failures; /* in a row */
+    uint64_t pass;     /* replica_scrub_pass when the last repair was counted */
 };
 
 /* This entry of the log can't be read. If it is not in memory either, the node stops, and its next start repairs. */

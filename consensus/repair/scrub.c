@@ -234,3 +234,8 @@ void replica_scrub_fini(struct replica *r)
     snapshot_check_close(&r->scrub.snapshot);
     r->env->ops->timer_fini(r->env, &r->scrub.timer);
 }
+
+uint64_t replica_scrub_pass(const struct replica *r)
+{
+    return r->scrub.stage != SCRUB_PAUSE ? r->scrub.passes + 1 : 0;
+}

@@ -29,5 +29,7 @@ void replica_scrub_fini(struct replica *r);
 /* The core has started. */
 void replica_scrub_started(struct replica *r);
 void replica_scrub_info(const struct replica *r, struct replica_damage_info *info);
+/* The number of the pass that is under way, from 1. 0: none is. */
+uint64_t replica_scrub_pass(const struct replica *r);
 
 #endif

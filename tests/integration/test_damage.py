@@ -247,6 +247,23 @@ def the_scrubber_finds_damage_and_running_nodes_heal() -> None:
 
 
 @test
+def damage_in_many_segments_is_one_repair() -> None:
+    with Cluster(1, flags=SMALL_SEGMENTS + EAGER_SCRUBBER) as cluster:
+        node = cluster.leader()
+        for i in range(80):
+            node.call("SET", i, f"value-{i:06}-".encode() + os.urandom(MIB // 20))
+        places = dict(find_bytes(node, b"value-%06d-" % i) for i in range(0, 80, 10))
+        expect(len(places) >= 3, "the values are in %r", places)
+        passes = int(node.info()["scrubs"])
+        wait_for(lambda: int(node.info()["scrubs"]) > passes, what="the pause after a pass")
+        for path, offset in places.items():
+            flip_byte(path, offset)
+        wait_for(lambda: not any(map(os.path.exists, places)), what="the damaged segments to go")
+        expect_equal(node.status()["damage"]["recent_repairs"], 1, "repairs")
+        expect_equal(node.restart().wait_up().call("DBSIZE"), 80, "keys")
+
+
+@test
 def a_shard_waits_for_its_intact_node() -> None:
     """Nodes of another shard name that node, too. If no copy is left, `shard recover` reads a damaged directory."""
     with ShardedCluster((1, 3)) as cluster:
