@@ -1,5 +1,6 @@
 #include "consensus/repair/exchange.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -117,6 +118,7 @@ static void fetch(struct replica *r, uint64_t now_us)
     if (now_us < x->asked_until_us || !plan(r, &supply, &step)) {
         return;
     }
+    assert(supply.n > 0);
     x->turn += x->asked_until_us != 0;
     x->asked_until_us = now_us + replica_timeout_us(r);
     x->progress_us = now_us;

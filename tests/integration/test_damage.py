@@ -344,6 +344,25 @@ def a_lost_region_is_recovered_from_damaged_copies() -> None:
 
 
 @test
+def one_group_whose_repair_is_stuck_is_recovered_alone() -> None:
+    """Its only voter crashes, and loses its log. Nobody can tell whether the learners have everything."""
+    with Cluster(3, regions=REGIONS) as cluster:
+        eu, us, _ = cluster.nodes
+        write_regions(cluster, ("eu", "us"))
+        us.kill()
+        for path in glob.glob(os.path.join(folder_of(us, "us"), "wal-*")):
+            os.unlink(path)
+        us.start()
+        steps = wait_warning(eu, "entries-lost")["steps"]
+        expect(steps[0]["command"].startswith("lockstep region recover"), "%r", steps)
+        expect("the home of us is" in region(cluster, "recover", "--yes"), "the group is not recovered")
+        for name in ("eu", "us"):
+            values = [f"{name}-{i:06}-".encode() for i in range(20)]
+            expect_equal([us.call("GET", f"{name}:{i}") for i in range(20)], values, "values")
+        wait_healthy(eu)
+
+
+@test
 def a_single_node_repairs_only_what_its_snapshot_covers() -> None:
     """Otherwise it refuses to start and changes nothing, and `recover` gets what precedes the damage."""
     with Cluster(1) as cluster:

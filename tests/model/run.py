@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Searches the models of leases and grants, of a move of slots, of recovery and of repair, and breaks their rules one by one.
+"""Searches the models of leases and grants, of slot moves, of recovery and of repair, and breaks their rules one by one.
 
 usage: run.py [--deep] [--trace] [--jobs N] [--list] [NAME...]
 

@@ -104,6 +104,16 @@ static void warn_of_waiting(struct finder *f, const struct fact_group *group, st
     }
 }
 
+static bool has_led_group(const struct facts *facts)
+{
+    bool is_led = false;
+
+    for (unsigned i = 0; i < facts->n_groups; i++) {
+        is_led = is_led || facts->groups[i].leader != 0;
+    }
+    return is_led;
+}
+
 static void warn_of_loss(struct finder *f, const struct fact_group *group, const struct fact_node *longest)
 {
     const struct facts *facts = f->facts;
@@ -125,6 +135,11 @@ static void warn_of_loss(struct finder *f, const struct fact_group *group, const
                 "All nodes answer. Clients may have seen these writes, so the nodes elect no leader. Node %s has the "
                 "longest intact log. A recovery from it loses these entries, and all later ones.",
                 longest->name.text);
+    }
+    if (has_led_group(facts)) {
+        step(w, "Begin this group again from its longest log. The other groups keep all their data.", NULL,
+             "lockstep region recover %s", f->addresses);
+        return;
     }
     if (facts->shard[0] != '\0') {
         (void)snprintf(text, sizeof text, "Stop the shard's nodes, and rebuild it from the data directory of node %s.",

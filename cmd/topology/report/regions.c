@@ -50,7 +50,7 @@ bool regions_has_copy(const struct cluster_view *view, const char *group, uint64
         const struct node_group *said =
             node->member.id == id && node->up ? node_status_group(&node->status, group) : NULL;
         if (said != NULL) {
-            return said->last > 0 || node_group_is_loading(said);
+            return (said->last > 0 && said->repair < REPAIR_WAITING) || node_group_is_loading(said);
         }
     }
     return cluster_view_is_up(view, id);

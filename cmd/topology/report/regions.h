@@ -41,7 +41,8 @@ void regions_of(const struct cluster_view *view, struct regions *regions);
 const struct region_group *regions_group(const struct regions *regions, const char *name);
 /* The address of the node that leads a group; NULL: it has no leader. */
 const struct address *regions_leader(const struct cluster_view *view, const struct region_group *group);
-/* Does a node answer that has a copy of a group? A node that can't use the files of its copy has none. */
+/* Does a node answer that has a copy of a group? A node that can't use the files of its copy, or can't repair them, has
+ * none. */
 bool regions_has_copy(const struct cluster_view *view, const char *group, uint64_t node);
 /* A node that answers, but can't use its copy of a group that has a leader; 0: there is none. */
 uint64_t regions_stand_in(const struct cluster_view *view, const struct region_group *group);
