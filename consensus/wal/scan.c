@@ -6,7 +6,6 @@
 
 #include "consensus/plant.h"
 #include "consensus/wal/damage/files.h"
-#include "consensus/wal/damage/files.h"
 #include "consensus/wal/recovery.h"
 
 /* Grow a scratch buffer without keeping its content. */

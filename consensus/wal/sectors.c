@@ -14,7 +14,7 @@
 /* The field `prev` of a record ends here. */
 #define LINK_END 16u
 #define LANES 8u
-#define HIGH_FACTOR 0x7feb352eu /* even */
+#define HIGH_FACTOR 0x7feb352du
 
 static const uint8_t zeros[WAL_SECTOR];
 
@@ -27,7 +27,7 @@ uint64_t wal_capacity(uint64_t size)
 }
 
 /* A Fletcher checksum in eight lanes of 32 bits. Every byte of the log passes here, and a hash would take five times
- * the instructions. Each word counts with an odd factor, so a change of a single one always shows. */
+ * the instructions. The shifts keep changes of high bits in two lanes from cancelling out. */
 static inline __attribute__((always_inline)) void sum_sectors(uint32_t *sums, const uint8_t *bytes, size_t n)
 {
     typedef uint32_t lanes __attribute__((vector_size(4 * LANES)));
@@ -41,7 +41,7 @@ static inline __attribute__((always_inline)) void sum_sectors(uint32_t *sums, co
             low += words;
             high += low;
         }
-        low = (low + high * HIGH_FACTOR) * odd;
+        low = ((low ^ low >> 16) + (high ^ high >> 16) * HIGH_FACTOR) * odd;
         uint32_t sum = 0;
         for (unsigned lane = 0; lane < LANES; lane++) {
             sum += low[lane];

@@ -92,7 +92,7 @@ START_TEST(no_changed_byte_of_the_last_write_passes_for_a_torn_tail)
         bytes_at(&fix, &place)[at] ^= (uint8_t)(1u << at % 8);
         ck_assert_msg(fix_try_open(&fix) == WAL_CORRUPT, "byte %zu", at);
         const struct wal_survey survey = survey_of(&fix);
-        ck_assert(!survey.is_complete || survey.last.index == last);
+        ck_assert_msg(!survey.is_complete || survey.last.index == last, "byte %zu", at);
         bytes_at(&fix, &place)[at] ^= (uint8_t)(1u << at % 8);
     }
     fix_open(&fix);
@@ -174,6 +174,23 @@ START_TEST(no_changed_byte_of_a_new_segment_passes_for_a_spare)
         ck_assert_int_eq(fix_try_open(&fix), WAL_CORRUPT);
         *bytes_at(&fix, &place) ^= 1;
     }
+    fix_fini(&fix);
+}
+END_TEST
+
+START_TEST(a_long_first_write_shows_that_a_segment_was_begun)
+{
+    struct fix fix;
+    uint64_t last = begin_log(&fix, false);
+
+    while (wal_generation_of(fix.wal, last) == 1) {
+        last++;
+        fix_append_durable(&fix, last, last, 1, FIX_ENTRY_MAX);
+    }
+    fix_crash(&fix, NULL, NULL);
+    fix_fill(mem_env_file(fix.mem, "wal-00000002", NULL), 0, 0, WAL_SECTOR);
+    ck_assert_int_eq(fix_try_open(&fix), WAL_CORRUPT);
+    ck_assert(!survey_of(&fix).is_complete);
     fix_fini(&fix);
 }
 END_TEST
@@ -333,6 +350,10 @@ START_TEST(each_flipped_bit_changes_the_checksum_of_a_sector)
         ck_assert_uint_ne(after, before);
         sector[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
+    sector[3] ^= 0x80; /* the top bits of two words */
+    sector[7] ^= 0x80;
+    wal_sectors_sum(&after, sector, sizeof sector);
+    ck_assert_uint_ne(after, before);
 }
 END_TEST
 
@@ -367,6 +388,7 @@ int main(void)
     tcase_add_loop_test(cases, stray_bytes_are_damage_only_if_a_record_may_have_been_there, 0, 2);
     tcase_add_loop_test(cases, damage_to_a_spare_segment_costs_nothing, 0, 2);
     tcase_add_test(cases, no_changed_byte_of_a_new_segment_passes_for_a_spare);
+    tcase_add_test(cases, a_long_first_write_shows_that_a_segment_was_begun);
     tcase_add_test(cases, the_closing_mark_outlives_the_block_of_the_last_entry);
     tcase_add_test(cases, a_log_that_ends_before_its_checkpoint_has_an_unknown_end);
     tcase_add_test(cases, a_hole_leaves_the_end_known);

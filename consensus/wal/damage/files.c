@@ -153,7 +153,9 @@ bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit
 
 bool wal_image_was_begun(const struct wal_image *image)
 {
+    struct wal_header header;
     struct wal_hit hit;
 
-    return wal_image_find(image, 0, &hit);
+    return (wal_header_decode(image->bytes, &header) == WAL_HEADER_OK && header.generation == image->generation) ||
+           wal_image_find(image, 0, &hit) || wal_image_written_end(image, ENV_BLOCK) > ENV_BLOCK;
 }

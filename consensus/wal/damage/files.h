@@ -41,7 +41,8 @@ struct wal_hit {
 
 /* The first such record of this segment at or after `from`, which is a multiple of 8. False: there is none. */
 bool wal_image_find(const struct wal_image *image, uint64_t from, struct wal_hit *hit);
-/* Has the file a record of this use? If not, and its header is bad, it is a spare, whatever it holds. */
+/* Has the file a header or a record of this use, or was it written beyond its first block? If not, it is a spare, even
+ * if that block is bad. */
 bool wal_image_was_begun(const struct wal_image *image);
 /* Where to search for the next one. */
 static inline uint64_t wal_hit_next(const struct wal_hit *hit)

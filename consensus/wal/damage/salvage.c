@@ -1,5 +1,6 @@
 #include "consensus/wal/damage/salvage.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "consensus/wal/damage/files.h"
@@ -74,8 +75,9 @@ enum wal_status wal_salvage_remove(struct env *env)
 /* The term of an entry in the log as it was when the next record was written. 0: a hole hides it. */
 static uint64_t term_in_chain(const struct wal_salvage *s, uint64_t index)
 {
-    for (size_t i = s->n_extents; i-- > s->chain_from;) {
-        const struct log_range *range = &s->extents[i].range;
+    assert(s->extents != NULL || s->n_extents == 0);
+    for (size_t i = s->n_extents; i > s->chain_from; i--) {
+        const struct log_range *range = &s->extents[i - 1].range;
         if (range->first <= index && index <= range->last) {
             return range->term;
         }

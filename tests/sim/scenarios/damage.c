@@ -97,8 +97,8 @@ static struct trio write_without_one(struct sim_cluster *cluster)
     const struct trio trio = {&cluster->nodes[leader], &cluster->nodes[(leader + 1) % 3],
                               &cluster->nodes[(leader + 2) % 3]};
     sim_node_crash(trio.away);
-    for (char letter = 'A'; letter < 'Q'; letter++) { /* so that the damage leaves more than the third node has */
-        write_value(cluster, letter);
+    for (int letter = 'A'; letter < 'Q'; letter++) { /* so that the damage leaves more than the third node has */
+        write_value(cluster, (char)letter);
     }
     sim_cluster_run(cluster, 200 * MS); /* after the idle mark the next entry is in another block */
     write_value(cluster, 'Q');
@@ -221,8 +221,8 @@ static void unknown_end(struct sim_cluster *cluster)
 static void write_in_three_terms(struct sim_cluster *cluster)
 {
     calm_down(cluster, 0);
-    for (char letter = 'A'; letter <= 'C'; letter++) {
-        write_value(cluster, letter);
+    for (int letter = 'A'; letter <= 'C'; letter++) {
+        write_value(cluster, (char)letter);
         step_transfer(cluster, step_follower(cluster));
     }
     write_value(cluster, 'D');
