@@ -87,6 +87,9 @@ void replica_leadership_stepped(struct replica *r)
     if (led && (!leads || new_term)) {
         ends(r);
     }
+    if (led && !leads && !new_term) { /* it has lost its majority, which may come back damaged */
+        (void)replica_votes_save(r);
+    }
     if (leads && (!led || new_term)) {
         begins(r);
     }

@@ -1,4 +1,5 @@
 /* A lone replica with a toy state machine on an env in memory: taking snapshots, failing to, and starting from them. */
+#include "consensus/repair/damage.h"
 #include "tests/unit/replica_toy.h"
 #include "tests/unit/suite.h"
 
@@ -464,10 +465,17 @@ START_TEST(a_damaged_one_falls_back_to_the_one_before)
     close_replica();
     damage(newer, term);
     open_replica();
-    turns(100);
-    ck_assert(!replica_is_loading(replica));
+    while (look().snapshot.index == 0) {
+        turns(1);
+    }
     ck_assert_uint_eq(look().snapshot.index, older);
+    turns(200);
+    ck_assert(!replica_is_loading(replica));
     ck_assert_uint_eq(toy.sum, sum); /* the log had the rest */
+    ck_assert_uint_ge(look().snapshot.index, newer);
+    char name[64];
+    file_name(name, newer, term);
+    ck_assert_ptr_null(mem_env_file(mem, name, NULL)); /* a new one has replaced it */
 }
 END_TEST
 
@@ -579,7 +587,9 @@ START_TEST(content_that_is_not_what_the_file_says_is_damage)
     turns(100);
     ck_assert(!replica_is_loading(replica));
     ck_assert_uint_eq(toy.sum, sum); /* from the log */
-    ck_assert_uint_eq(look().snapshot.index, 0);
+    struct replica_damage_info found;
+    replica_damage_info(replica, &found);
+    ck_assert_uint_eq(found.found, 1);
 }
 END_TEST
 

@@ -8,8 +8,7 @@
 #include "consensus/snapshot/file/internal.h"
 
 const char snapshot_advice[] =
-    "Keep the file for analysis. A node replaces it by itself: from memory, from an older snapshot and its log, or "
-    "from its peers.";
+    "A node replaces this file by itself: from memory, from an older snapshot and its log, or from its peers.";
 
 enum snapshot_status snapshot_status_of(enum env_status status)
 {

@@ -191,6 +191,10 @@ static struct sim_node *lose_two_ends(struct sim_cluster *cluster, bool leader_c
             zero_end(cluster, node, 'A');
         }
     }
+    if (!leader_crashes && cluster->world->seed % 2 == 0) { /* a crash after it has stepped down does no harm */
+        sim_cluster_run(cluster, 3 * SECOND);
+        sim_node_crash(leader);
+    }
     sim_cluster_start_all(cluster);
     return leader;
 }

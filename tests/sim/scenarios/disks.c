@@ -426,14 +426,18 @@ static void flip_in_log(struct sim_cluster *cluster)
 {
     struct replica_damage_info damage = {0};
     struct sim_place place;
+    char value[64]; /* of a kind that no old segment has */
 
-    sim_cluster_run(cluster, 4 * SECOND); /* 6 of 100 writes have a value that is padded with dots */
+    sim_cluster_run(cluster, 4 * SECOND);
     sim_workload_stop(&cluster->workload);
+    memset(value, '!', sizeof value);
+    step_set(cluster, "flipped", value, sizeof value);
+    sim_cluster_run(cluster, 300 * MS);
     sim_cluster_expect(cluster, sim_cluster_is_converged, NULL, 5 * SECOND, "convergence",
                        "nodes are equal before the damage");
     struct sim_node *node = &cluster->nodes[step_follower(cluster)];
     sim_node_crash(node);
-    if (!sim_damage_find(node, '.', 64, &place)) {
+    if (!sim_damage_find(node, '!', sizeof value, &place)) {
         step_require(cluster, false, "there is an entry to damage");
         return;
     }
