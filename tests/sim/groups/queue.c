@@ -108,6 +108,7 @@ static void answered(struct taker *t, const struct sim_reply *reply)
         end(t, TAKER_NIL);
     } else if (reply->values[0].type != SIM_VALUE_ERROR) {
         take(t, element_of(t->queue->kind, reply));
+        t->was_late = t->patience_ms != 0 && t->queue->world->now_us >= t->since_us + t->patience_ms * UINT64_C(1000);
         end(t, TAKER_GOT);
     } else if (is_refused(sim_reply_bytes(reply, 0))) {
         end(t, TAKER_REFUSED);
@@ -159,6 +160,10 @@ bool taker_come(struct taker *t, unsigned node, uint32_t patience_ms)
     }
     if (t->conn == NULL) {
         return false;
+    }
+    t->came_behind = false;
+    for (const struct taker *other = q->takers; other < q->takers + TAKERS_MAX; other++) {
+        t->came_behind = t->came_behind || (other->state == TAKER_WAITS && other->node == node);
     }
     t->node = node;
     t->patience_ms = patience_ms;

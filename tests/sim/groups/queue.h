@@ -35,6 +35,8 @@ struct taker {
     uint64_t got;           /* the last element */
     uint64_t came;          /* the takers have numbers in the order in which they came */
     uint64_t since_us;
+    bool came_behind; /* another taker waited at its node then, so it may have queued without a try */
+    bool was_late;    /* its time was over when it got that element */
     /* private */
     uint32_t patience_ms; /* 0: for ever */
     struct conn *conn;

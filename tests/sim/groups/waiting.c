@@ -137,12 +137,14 @@ static bool are_served(struct sim_cluster *cluster, void *hall)
 
 /* Nobody waits who came before somebody that was served. Of elements that come together, clients of one node get them
  * in the order in which they came. `same_node`: after a change of the leader, nothing is promised to clients of
- * different nodes. */
+ * different nodes. A client that has queued without a try makes one when its time is over, and may take what it finds.
+ */
 static void check_order(const struct hall *h, const struct queue *q, bool same_node)
 {
     for (const struct taker *a = q->takers; a < q->takers + TAKERS_MAX; a++) {
         for (const struct taker *b = q->takers; b < q->takers + TAKERS_MAX; b++) {
-            const bool counts = a->came > h->since[q->kind] && a->came < b->came && b->state == TAKER_GOT;
+            const bool counts = a->came > h->since[q->kind] && a->came < b->came && b->state == TAKER_GOT &&
+                                !(b->came_behind && b->was_late);
             if (counts && ((a->state == TAKER_WAITS && (!same_node || a->node == b->node)) ||
                            (a->state == TAKER_GOT && a->node == b->node && a->got > b->got))) {
                 sim_world_violation(&h->groups->world, "first come, first served",
