@@ -65,7 +65,7 @@ void replica_heal_snapshot(struct replica *r, struct log_position file, const ch
     snapshot_dir_mark_bad(r->snapshots.dir, file.index, file.term, SNAPSHOT_DAMAGED);
     replica_damage_found(r, "%s", what);
     if (replica_snapshots_are_good(r)) { /* an older one is only kept in case the newest is damaged */
-        snapshot_dir_keep(r->snapshots.dir, 1);
+        snapshot_dir_prune_damaged(r->snapshots.dir);
     } else {
         begin(r);
     }
@@ -143,7 +143,7 @@ void replica_heal_turn_end(struct replica *r, uint64_t now_us)
     } else if (h->state == HEAL_DROPPING) {
         replica_print(r, 1, "REPAIRED: the snapshot at entry %llu has replaced the damaged files",
                       (unsigned long long)h->check.file.index);
-        snapshot_dir_keep(r->snapshots.dir, 1); /* the older ones are damaged, or lack their log */
+        snapshot_dir_prune_damaged(r->snapshots.dir);
         h->state = HEAL_NONE;
         h->failures = 0;
     }

@@ -347,15 +347,20 @@ def a_lost_region_is_recovered_from_damaged_copies() -> None:
 def one_group_whose_repair_is_stuck_is_recovered_alone() -> None:
     """Its only voter crashes, and loses its log. Nobody can tell whether the learners have everything."""
     with Cluster(3, regions=REGIONS) as cluster:
-        eu, us, _ = cluster.nodes
+        eu, us, asia = cluster.nodes
         write_regions(cluster, ("eu", "us"))
+        cluster.wait_converged()
         us.kill()
         for path in glob.glob(os.path.join(folder_of(us, "us"), "wal-*")):
             os.unlink(path)
+        asia.kill()
         us.start()
+        wait_for(lambda: group(us, "us")["repair"] == "waiting", what="the voter to wait for the absent learner")
+        expect(f"--without {asia.id}" in region(cluster, "recover", "--yes", "--wait", "1", code=1), "it is not awaited")
+        asia.start()
         steps = wait_warning(eu, "entries-lost")["steps"]
-        expect(steps[0]["command"].startswith("lockstep region recover"), "%r", steps)
-        expect("the home of us is" in region(cluster, "recover", "--yes"), "the group is not recovered")
+        expect(steps[0]["command"].startswith("lockstep region recover --home us "), "%r", steps)
+        expect("the home of us is us" in region(cluster, "recover", "--home", "us", "--yes"), "the group is not recovered")
         for name in ("eu", "us"):
             values = [f"{name}-{i:06}-".encode() for i in range(20)]
             expect_equal([us.call("GET", f"{name}:{i}") for i in range(20)], values, "values")

@@ -476,6 +476,8 @@ START_TEST(a_damaged_one_falls_back_to_the_one_before)
     char name[64];
     file_name(name, newer, term);
     ck_assert_ptr_null(mem_env_file(mem, name, NULL)); /* a new one has replaced it */
+    file_name(name, older, term);
+    ck_assert_ptr_nonnull(mem_env_file(mem, name, NULL));
 }
 END_TEST
 

@@ -136,9 +136,9 @@ static void warn_of_loss(struct finder *f, const struct fact_group *group, const
                 "longest intact log. A recovery from it loses these entries, and all later ones.",
                 longest->name.text);
     }
-    if (has_led_group(facts)) {
+    if (group->home[0] != '\0' && has_led_group(facts)) {
         step(w, "Begin this group again from its longest log. The other groups keep all their data.", NULL,
-             "lockstep region recover %s", f->addresses);
+             "lockstep region recover --home %s %s", group->home, f->addresses);
         return;
     }
     if (facts->shard[0] != '\0') {

@@ -85,6 +85,20 @@ bool losses_are_unclear(struct plan *p)
     return false;
 }
 
+/* Could the repair of a voter's copy go on if an absent node returned? */
+static bool awaits_copy(const struct plan *p, const struct region_group *group)
+{
+    for (unsigned i = 0; i < p->view->n; i++) {
+        const struct node_group *said = plan_said(p, i, group->state->name);
+        for (unsigned k = 0; said != NULL && said->repair == REPAIR_WAITING && k < group->state->n_members; k++) {
+            if (group->state->members[k].voter && group->state->members[k].id == p->view->nodes[i].member.id) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool losses_await_node(struct plan *p)
 {
     for (const struct region_group *g = p->regions.groups; g < p->regions.groups + p->regions.n_groups; g++) {
@@ -92,8 +106,9 @@ bool losses_await_node(struct plan *p)
             const uint64_t id = p->view->nodes[i].member.id;
             const bool was_up = node_set_has(&p->job.visit.up, id) && !p->view->nodes[i].up;
             const char *why =
-                was_up
-                    ? "does not answer, but did when the recovery began"
+                was_up ? "does not answer, but did when the recovery began"
+                : !p->view->nodes[i].up && awaits_copy(p, g)
+                    ? "may have the only intact copy of some writes: start it"
                     : absence_explain(p->view, id, g->is_served || copy_any_is_retired(p->view, g) ? NULL : g->state);
             if (why != NULL && !plan_is_without(p, id)) {
                 (void)plan_wait(p, JOB_AWAITS_OPERATOR,

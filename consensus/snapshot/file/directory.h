@@ -7,6 +7,7 @@
 struct snapshot_entry {
     struct snapshot_info info;
     bool removing;
+    bool is_replaced; /* damaged, and a newer one is good */
 };
 
 struct snapshot_dir {

@@ -173,7 +173,8 @@ void snapshot_dir_prune(struct snapshot_dir *dir)
     }
     for (size_t i = 0; i < dir->n; i++) {
         struct snapshot_entry *entry = &dir->entries[i];
-        if (good >= dir->keep && !snapshot_is_used(dir, entry->info.index, entry->info.term, false)) {
+        if (good >= (entry->is_replaced ? 1 : dir->keep) &&
+            !snapshot_is_used(dir, entry->info.index, entry->info.term, false)) {
             entry->removing = true;
             dir->removing = true;
             dir->remove_index = entry->info.index;
@@ -186,6 +187,18 @@ void snapshot_dir_prune(struct snapshot_dir *dir)
         }
         good += entry->info.status == SNAPSHOT_OK;
     }
+}
+
+void snapshot_dir_prune_damaged(struct snapshot_dir *dir)
+{
+    bool has_good = false;
+
+    for (size_t i = 0; i < dir->n && dir->aside_index == 0; i++) {
+        struct snapshot_entry *entry = &dir->entries[i];
+        entry->is_replaced = has_good && entry->info.status == SNAPSHOT_DAMAGED;
+        has_good = has_good || entry->info.status == SNAPSHOT_OK;
+    }
+    snapshot_dir_prune(dir);
 }
 
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n)

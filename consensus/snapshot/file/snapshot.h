@@ -288,6 +288,8 @@ void snapshot_use_end(struct snapshot_use *use);
  * snapshot_dir_keep says otherwise. A damaged one stays, for analysis, until there are as many newer good ones.
  * Asynchronous; a failure is logged, and the next call tries again. */
 void snapshot_dir_prune(struct snapshot_dir *dir);
+/* The same, and also remove the damaged ones that are older than a good one. */
+void snapshot_dir_prune_damaged(struct snapshot_dir *dir);
 /* From now on keep `n` good ones, at least 1, and prune. The second one is there in case the newest is damaged. */
 void snapshot_dir_keep(struct snapshot_dir *dir, unsigned n);
 #define SNAPSHOT_DIR_KEEP 2u

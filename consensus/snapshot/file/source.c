@@ -42,9 +42,8 @@ static void close_if_idle(struct snapshot_source *source)
 static void answer_error(struct snapshot_source *source, enum snapshot_status status, const char *what)
 {
     struct snapshot_position at = source->want;
-    snapshot_file_explain(&source->file, "block %llu at offset %llu: %s%s", (unsigned long long)at.number,
-                          (unsigned long long)at.offset, what,
-                          status == SNAPSHOT_DAMAGED ? ". Keep the file for analysis." : "");
+    snapshot_file_explain(&source->file, "block %llu at offset %llu: %s", (unsigned long long)at.number,
+                          (unsigned long long)at.offset, what);
     source->events.piece(source->events.ctx, status, &at, NULL, 0, &at, false);
 }
 
