@@ -118,7 +118,7 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error)
     r->done = true;
     if (status != SNAPSHOT_OK) {
         /* The rest of the text tells the owner of a node what to do, but this may be a backup. */
-        const char *advice = strstr(error, ". Keep the file");
+        const char *advice = strstr(error, ". A node replaces");
         fail(r->content, status, "%.*s", advice != NULL ? (int)(advice - error) : (int)strlen(error), error);
         return;
     }
