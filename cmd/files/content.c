@@ -117,9 +117,13 @@ static void done_cb(void *ctx, enum snapshot_status status, const char *error)
     struct reading *r = ctx;
     r->done = true;
     if (status != SNAPSHOT_OK) {
-        /* The rest of the text tells the owner of a node what to do, but this may be a backup. */
-        const char *advice = strstr(error, ". A node replaces");
-        fail(r->content, status, "%.*s", advice != NULL ? (int)(advice - error) : (int)strlen(error), error);
+        /* The advice is for the owner of a node, but this may be a backup. */
+        const char *advice = strstr(error, snapshot_advice);
+        size_t len = advice != NULL ? (size_t)(advice - error) : strlen(error);
+        while (len > 0 && (error[len - 1] == ' ' || error[len - 1] == '.')) {
+            len--;
+        }
+        fail(r->content, status, "%.*s", (int)len, error);
         return;
     }
     if (r->loader == NULL) {

@@ -56,6 +56,4 @@ enum snapshot_status snapshot_judge_header(const char *name, const uint8_t *head
 enum snapshot_status snapshot_judge_trailer(const uint8_t *last, uint64_t size, const struct snapshot_meta *meta,
                                             struct snapshot_trailer *trailer, const char **what);
 
-extern const char snapshot_advice[];
-
 #endif

@@ -45,6 +45,9 @@ enum snapshot_status {
                         * flight */
 };
 
+/* The error text of a damaged file ends with this sentence. */
+extern const char snapshot_advice[];
+
 struct snapshot_dir;
 
 /* Says that somebody uses a file. Embedded by its owner; all zero: no file. */
