@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/files/mirror_file.h"
+#include "cmd/files/restored_dir.h"
 #include "consensus/env/data_dir.h"
 #include "consensus/wal/damage/evidence.h"
 #include "consensus/wal/format.h"
@@ -37,6 +38,10 @@ bool datadir_folder(const char *path, uint32_t group, char folder[DATADIR_PATH_M
     unsigned numbers[DATA_DIR_GROUPS_MAX];
     const unsigned n = data_dir_groups(path, numbers);
     snprintf(folder, DATADIR_PATH_MAX, "%.4000s", path);
+    if (restored_dir_is_unfinished(path)) {
+        snprintf(error, DATADIR_ERROR_MAX, RESTORED_UNFINISHED);
+        return false;
+    }
     if (n == 0 && data_dir_is_marked(path)) {
         explain_no_group(path, error);
         return false;

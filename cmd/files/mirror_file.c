@@ -15,6 +15,7 @@ const struct mirrored_file mirrored_files[MIRRORED_FILES] = {
     {.name = "password"},
     {.name = "repositories"},
     {.name = "renewal"},
+    {.name = "restored"},
     {.name = "spare", .may_be_removed = true},
     {.name = "spare-id"},
     {.name = "nodes", .is_of_group = true},

@@ -92,11 +92,10 @@ static bool snapshot_write(const struct new_group *g, struct content *content, s
     return ok;
 }
 
-static bool state_write(const struct new_group *g, const struct content *content, struct env *env,
-                        char error[NEW_GROUP_ERROR_MAX])
+bool new_group_write_state(const struct new_group *g, uint64_t term, struct env *env, char error[NEW_GROUP_ERROR_MAX])
 {
     struct slots *slots = NULL;
-    struct slots_state state = {.id = g->id, .copy = 1, .term = content->meta.term};
+    struct slots_state state = {.id = g->id, .copy = 1, .term = term};
     memcpy(state.cluster, g->uuid, sizeof state.cluster);
     do {
         state.incarnation = env->ops->random(env);
@@ -118,5 +117,5 @@ bool new_group_write(const struct new_group *group, struct content *content, str
     }
     content->meta.revision = store_revision(content->store);
     store_succession_lift(content->store, group->made_ms);
-    return snapshot_write(group, content, env, error) && state_write(group, content, env, error);
+    return snapshot_write(group, content, env, error) && new_group_write_state(group, content->meta.term, env, error);
 }

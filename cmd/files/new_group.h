@@ -38,5 +38,8 @@ bool new_group_check(const struct content *content, char error[NEW_GROUP_ERROR_M
  * data, so that all nodes of a restored cluster come to the same one. content->meta.revision keeps the old one. */
 bool new_group_write(const struct new_group *group, struct content *content, struct env *env,
                      char error[NEW_GROUP_ERROR_MAX]);
+/* Writes only `state`, for which id and uuid are enough. A node without data has the term 0. */
+bool new_group_write_state(const struct new_group *group, uint64_t term, struct env *env,
+                           char error[NEW_GROUP_ERROR_MAX]);
 
 #endif

@@ -29,6 +29,7 @@
 #include "cmd/lockstepd/node/node.h"
 #include "cmd/lockstepd/node/node_dir.h"
 #include "cmd/lockstepd/node/own_id.h"
+#include "cmd/lockstepd/node/restored.h"
 #include "cmd/lockstepd/node/small_files/scrubber.h"
 #include "cmd/lockstepd/node/spare/lost_vote.h"
 #include "cmd/lockstepd/node/spare/spare.h"
@@ -122,7 +123,7 @@ static int read_config(struct config *config, int argc, char **argv, bool check_
     if (!config_read_flags(config, argc, argv, first, error)) {
         return refuse(config, error, EXIT_USAGE);
     }
-    if (!config_finish(config, error)) {
+    if (!config_finish(config, error) || !spare_knows_cluster(config, error)) {
         return refuse(config, error, EXIT_CONFIG);
     }
     char address[CONFIG_ERROR_MAX];
@@ -394,6 +395,9 @@ static int prepare(struct program *program)
     const char *regions[REPLICA_SERVERS_MAX];
     char error[CONFIG_ERROR_MAX];
     enum start_error status = node_dir_open(program->config.dir, program->log, &program->dir);
+    if (status == START_OK) {
+        status = restored_drop_stale_members(&program->config, program->dir);
+    }
     if (status == START_OK) {
         status = lost_vote_set_aside(&program->config, &program->dir);
     }

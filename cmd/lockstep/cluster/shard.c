@@ -5,6 +5,7 @@
 
 #include "cmd/files/shard_text.h"
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/cluster/recovery/shard_join.h"
 #include "cmd/lockstep/cluster/recovery/shard_recover.h"
 #include "cmd/lockstep/cluster/shard_check.h"
 #include "cmd/lockstep/cluster/shard_follow.h"
@@ -51,9 +52,11 @@ static const char usage_text[] =
     "  --dry-run               rebalance: only show what would move;\n"
     "                          recover: only show what would be lost\n"
     "  --from PATH             recover: the data directory of a surviving node, a\n"
-    "                          backup, an archive or a repository; it is not changed\n"
+    "                          backup, an archive or a repository; it is kept\n"
     "  --empty                 recover: there is no copy; begin without keys\n"
+    "  --join HOST:PORT        recover: another member, to join this node\n"
     "  --to DATADIR            recover: directory to make; empty, or not there yet\n"
+    "  --set-aside             recover: move the old node's files to DATADIR/old-N\n"
     "  --id N                  recover: id of the node that gets this directory\n"
     "  --nodes LIST            recover: the shard's new members (default: the old\n"
     "                          ones): ID=HOST:PORT[:PEERPORT][/REGION],...\n"
@@ -381,7 +384,7 @@ static int run_recover(struct shard_options *o)
     r->dry_run = o->dry_run;
     r->yes = o->yes;
     r->json = o->json;
-    return shard_recover(r);
+    return r->join != NULL ? shard_join(r) : shard_recover(r);
 }
 
 /* --- The command line --------------------------------------------------------------------------------------------- */
@@ -399,15 +402,18 @@ static const struct action {
     {"remove", "NAME... [--detach]", 1, NAMES_MAX, DETACH, run_remove},
     {"stop", "", 0, 0, 0, run_stop},
     {"confirm", "", 0, 0, 0, run_confirm},
-    {"recover", "NAME --from PATH|--empty --to DATADIR --id N [--nodes LIST] [--dry-run] [--yes] [--json]", 1, 1,
-     RECOVERY | DRY_RUN | YES | JSON, run_recover},
+    {"recover",
+     "NAME --from PATH|--empty|--join HOST:PORT --to DATADIR --id N [--set-aside] [--nodes LIST] [--dry-run] [--yes] "
+     "[--json]",
+     1, 1, RECOVERY | DRY_RUN | YES | JSON, run_recover},
 };
 
 /* An option that is ignored could do harm: `remove --dry-run`. */
 static int run(const struct action *action, struct shard_options *o)
 {
     const struct shard_recover_options *r = &o->recovery;
-    const bool recovers = r->from != NULL || r->empty || r->to != NULL || r->id != 0 || r->nodes != NULL;
+    const bool recovers = r->from != NULL || r->empty || r->join != NULL || r->to.path != NULL || r->to.set_aside ||
+                          r->id != 0 || r->nodes != NULL;
     const unsigned given = (o->by != NULL ? BY : 0u) | (o->dry_run ? DRY_RUN : 0u) | (o->detach ? DETACH : 0u) |
                            (o->yes ? YES : 0u) | (o->seconds != UNSET ? SECONDS : 0u) | (recovers ? RECOVERY : 0u) |
                            (o->together.n > 0 ? TOGETHER : 0u);
@@ -450,7 +456,9 @@ int command_shard(int argc, char **argv)
                                         {.name = "seconds", .u32 = &o.seconds, .min = 0, .max = 86400},
                                         {.name = "from", .text = &o.recovery.from},
                                         {.name = "empty", .flag = &o.recovery.empty},
-                                        {.name = "to", .text = &o.recovery.to},
+                                        {.name = "to", .text = &o.recovery.to.path},
+                                        {.name = "set-aside", .flag = &o.recovery.to.set_aside},
+                                        {.name = "join", .text = &o.recovery.join},
                                         {.name = "id", .u64 = &o.recovery.id, .min = 1, .max = INT64_MAX},
                                         {.name = "nodes", .text = &o.recovery.nodes},
                                         {.name = "together", .take = take_together, .ctx = &o.together},

@@ -1,9 +1,8 @@
 /* Fills the folder of each group with a snapshot and `state`. The first one also gets the file `joined`, with timeouts
- * and uuids. Until all of them are written, the file `unfinished` in it keeps nodes from starting. There is no log: the
- * node creates one that begins after the snapshot (docs/internals/FORMATS.md, section Restored directory). */
+ * and uuids. There is no log: the node creates one that begins after the snapshot (docs/internals/FORMATS.md, section
+ * Restored directory). */
 #include "cmd/lockstep/files/new_cluster.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,11 +11,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/options.h"
-#include "consensus/env/data_dir.h"
 
 #define PEER_PORT_DISTANCE 10000u
+#define JOINED_BYTES (256 + NEW_CLUSTER_GROUPS_MAX * 64)
 
 /* Takes "/REGION" from the end of a node. NULL: a message was printed. */
 static const char *region_take(char *text)
@@ -158,52 +158,6 @@ void new_cluster_settings(struct new_cluster *c, const struct content *content)
     }
 }
 
-bool new_cluster_dir_ok(const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
-{
-    DIR *d = opendir(dir);
-    bool empty = true;
-    if (d == NULL) {
-        if (errno == ENOENT) {
-            return true;
-        }
-        snprintf(error, NEW_CLUSTER_ERROR_MAX, "%.400s: %s", dir, strerror(errno));
-        return false;
-    }
-    for (struct dirent *entry = readdir(d); entry != NULL && empty; entry = readdir(d)) {
-        /* The last two are left by a node that did not get as far as writing data, or by a `restore` that failed. */
-        empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-                strcmp(entry->d_name, "lock") == 0 || (strcmp(entry->d_name, "state") == 0 && data_dir_is_marked(dir));
-    }
-    (void)closedir(d);
-    if (!empty) {
-        snprintf(error, NEW_CLUSTER_ERROR_MAX, "%.400s is not empty: give a directory that is empty or does not exist",
-                 dir);
-    }
-    return empty;
-}
-
-/* Marks the directory as unfinished, or removes the mark, on stable storage. Without the mark, a node that is started
- * on an interrupted restore would be an empty cluster. */
-static bool mark_unfinished(const char *dir, bool unfinished, char error[NEW_CLUSTER_ERROR_MAX])
-{
-    const int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = dir_fd >= 0;
-    if (ok && unfinished) {
-        const int fd = openat(dir_fd, "unfinished", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        ok = fd >= 0 && close(fd) == 0;
-    } else if (ok) {
-        ok = unlinkat(dir_fd, "unfinished", 0) == 0;
-    }
-    ok = ok && fsync(dir_fd) == 0;
-    if (!ok) {
-        snprintf(error, NEW_CLUSTER_ERROR_MAX, "can't write to the directory %.500s: %s", dir, strerror(errno));
-    }
-    if (dir_fd >= 0) {
-        (void)close(dir_fd);
-    }
-    return ok;
-}
-
 static bool text_write(const char *dir, const char *name, const char *text, char error[NEW_CLUSTER_ERROR_MAX])
 {
     char path[4200];
@@ -221,64 +175,84 @@ static bool text_write(const char *dir, const char *name, const char *text, char
     return ok;
 }
 
-/* docs/internals/FORMATS.md, section Data directory: the files `joined` and, with regions, `groups`. */
-static bool names_write(const struct new_cluster_group *groups, unsigned n, const char *dir, const char *folder,
-                        char error[NEW_CLUSTER_ERROR_MAX])
+/* docs/internals/FORMATS.md, section Joining. */
+static void joined_format(const struct new_cluster_group *groups, unsigned n, char joined[JOINED_BYTES])
 {
     const struct configuration_settings *settings = &groups[0].settings;
     const bool regions = groups[0].name[0] != '\0';
-    char joined[256 + NEW_CLUSTER_GROUPS_MAX * 64], list[64 + NEW_CLUSTER_GROUPS_MAX * 32], uuid[33];
+    char uuid[33];
 
     hex_format(uuid, groups[0].uuid, sizeof groups[0].uuid);
     int len =
-        snprintf(joined, sizeof joined,
+        snprintf(joined, JOINED_BYTES,
                  "lockstep-join %u\ncluster %s\nelection-timeout-ms %u\nheartbeat-ms %u\n"
                  "clock-rate-error-ppm %u\n",
                  regions ? 2u : 1u, uuid, settings->election_timeout_ms, settings->heartbeat_ms, settings->rho_ppm);
-    int list_len = snprintf(list, sizeof list, "lockstep-groups 1\n");
     for (unsigned i = 0; i < n && regions; i++) {
         hex_format(uuid, groups[i].uuid, sizeof groups[i].uuid);
-        len += snprintf(joined + len, sizeof joined - (size_t)len, "group %s %s\n", groups[i].name, uuid);
-        list_len += snprintf(list + list_len, sizeof list - (size_t)list_len, "%u %s\n", i + 1, groups[i].name);
+        len += snprintf(joined + len, JOINED_BYTES - (size_t)len, "group %s %s\n", groups[i].name, uuid);
     }
-    snprintf(joined + len, sizeof joined - (size_t)len, "end\n");
-    snprintf(list + list_len, sizeof list - (size_t)list_len, "end\n");
-    return (!regions || text_write(dir, "groups", list, error)) && text_write(folder, "joined", joined, error);
+    snprintf(joined + len, JOINED_BYTES - (size_t)len, "end\n");
 }
 
-/* Snapshot and `state`: creating the latter syncs the directory, and so the names of all files. */
-static bool group_write(const struct new_cluster *c, struct new_cluster_group *g, struct env *env,
-                        char error[NEW_CLUSTER_ERROR_MAX])
+/* With regions, the file `groups` lists those that `joined` names: docs/internals/FORMATS.md, section Data directory.
+ */
+static bool groups_write(const char *joined, const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
 {
+    char list[64 + NEW_CLUSTER_GROUPS_MAX * 32], name[REGION_NAME_MAX + 1];
+    int len = snprintf(list, sizeof list, "lockstep-groups 1\n");
+    unsigned n = 0;
+
+    for (const char *line = strstr(joined, "\ngroup ");
+         line != NULL && n < NEW_CLUSTER_GROUPS_MAX && sscanf(line, " group %16s", name) == 1;
+         line = strstr(line + 1, "\ngroup ")) {
+        len += snprintf(list + len, sizeof list - (size_t)len, "%u %s\n", ++n, name);
+    }
+    snprintf(list + len, sizeof list - (size_t)len, "end\n");
+    return n == 0 || text_write(dir, "groups", list, error);
+}
+
+static bool members_write(const struct new_cluster *c, const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
+{
+    char text[RESTORED_FILE_BYTES] = RESTORED_FILE_HEAD;
+
+    for (unsigned i = 0; i < c->n_nodes; i++) {
+        const size_t len = strlen(text);
+        snprintf(text + len, sizeof text - len, RESTORED_MEMBER_FORMAT, c->nodes[i].id, c->nodes[i].client.host,
+                 c->nodes[i].client.port);
+    }
+    return text_write(dir, RESTORED_FILE, text, error);
+}
+
+struct node_files {
+    const struct new_cluster *cluster;
+    const char *joined;
+    struct new_cluster_group *groups; /* NULL: there is no data, and only the first group gets a folder */
+    unsigned n;
+};
+
+/* Snapshot and `state`: creating the latter syncs the folder, and so the names of all its files. */
+static bool group_write(const struct node_files *f, unsigned i, struct env *env, char error[NEW_CLUSTER_ERROR_MAX])
+{
+    const struct new_cluster *c = f->cluster;
     struct configuration_server servers[REPLICA_SERVERS_MAX];
-    struct new_group group = {.id = c->id,
-                              .made_ms = c->made_ms,
-                              .servers = servers,
-                              .n_servers = servers_of(c, &g->settings.placement, servers),
-                              .settings = &g->settings};
+    struct new_group group = {.id = c->id, .made_ms = c->made_ms, .servers = servers};
+
+    if (f->groups == NULL) {
+        memcpy(group.uuid, c->uuid, sizeof group.uuid);
+        return new_group_write_state(&group, 0, env, error);
+    }
+    struct new_cluster_group *g = &f->groups[i];
     memcpy(group.uuid, g->uuid, sizeof group.uuid);
+    group.n_servers = servers_of(c, &g->settings.placement, servers);
+    group.settings = &g->settings;
     return new_group_write(&group, &g->content, env, error);
 }
 
-/* Makes the data directory without the folder of the group. */
-static bool dir_make(const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
-{
-    int why = data_dir_make(dir);
-    if (why == 0) {
-        why = data_dir_mark(dir);
-    }
-    if (why != 0) {
-        snprintf(error, NEW_CLUSTER_ERROR_MAX, "can't make the directory %.500s: %s", dir, strerror(why));
-    }
-    return why == 0;
-}
-
-/* Writes the folder of group `i`. That of the first group stays marked as unfinished. */
-static bool folder_write(const struct new_cluster *c, struct new_cluster_group *groups, unsigned n, unsigned i,
-                         const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
+static bool folder_write(const struct node_files *f, unsigned i, const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
 {
     char folder[4200], why[FILE_ENV_ERROR_MAX];
-    const struct file_env_config config = {.dir = folder, .mode = FILE_ENV_WRITE, .lock = true};
+    const struct file_env_config config = {.dir = folder, .mode = FILE_ENV_WRITE};
 
     snprintf(folder, sizeof folder, "%.4000s/group-%u", dir, i + 1);
     struct env *env = file_env_new(&config, why);
@@ -286,41 +260,49 @@ static bool folder_write(const struct new_cluster *c, struct new_cluster_group *
         snprintf(error, NEW_CLUSTER_ERROR_MAX, "%s", why);
         return false;
     }
-    const bool ok = (i > 0 || (mark_unfinished(folder, true, error) && names_write(groups, n, dir, folder, error))) &&
-                    group_write(c, &groups[i], env, error);
+    const bool ok = (i > 0 || text_write(folder, "joined", f->joined, error)) && group_write(f, i, env, error);
     file_env_free(env);
     return ok;
 }
 
-bool new_cluster_write_groups(const struct new_cluster *c, struct new_cluster_group *groups, unsigned n,
-                              const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
+static bool fill_cb(void *ctx, const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
 {
-    char first[4200];
+    const struct node_files *f = ctx;
+    bool ok = groups_write(f->joined, dir, error) && members_write(f->cluster, dir, error);
+
+    for (unsigned i = 0; i < f->n && ok; i++) {
+        ok = folder_write(f, i, dir, error);
+    }
+    return ok;
+}
+
+bool new_cluster_write_joiner(const struct new_cluster *c, const char *joined, struct target_dir *to,
+                              char error[NEW_CLUSTER_ERROR_MAX])
+{
+    return target_dir_write(to, fill_cb, &(struct node_files){.cluster = c, .joined = joined, .n = 1}, error);
+}
+
+bool new_cluster_write_groups(const struct new_cluster *c, struct new_cluster_group *groups, unsigned n,
+                              struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX])
+{
+    char joined[JOINED_BYTES];
 
     for (unsigned i = 0; i < n; i++) {
         if (!new_group_check(&groups[i].content, error)) {
             return false;
         }
     }
-    if (!new_cluster_dir_ok(dir, error) || !dir_make(dir, error)) {
-        return false;
-    }
-    for (unsigned i = 0; i < n; i++) {
-        if (!folder_write(c, groups, n, i, dir, error)) {
-            return false;
-        }
-    }
-    snprintf(first, sizeof first, "%.4000s/group-1", dir);
-    return mark_unfinished(first, false, error);
+    joined_format(groups, n, joined);
+    return target_dir_write(to, fill_cb, &(struct node_files){c, joined, groups, n}, error);
 }
 
-bool new_cluster_write(const struct new_cluster *c, struct content *content, const char *dir,
+bool new_cluster_write(const struct new_cluster *c, struct content *content, struct target_dir *to,
                        char error[NEW_CLUSTER_ERROR_MAX])
 {
     struct new_cluster_group group = {.settings = c->settings, .content = *content};
 
     memcpy(group.uuid, c->uuid, sizeof group.uuid);
-    const bool ok = new_cluster_write_groups(c, &group, 1, dir, error);
+    const bool ok = new_cluster_write_groups(c, &group, 1, to, error);
     *content = group.content;
     return ok;
 }
@@ -336,24 +318,29 @@ static void flags_print(const char *address)
            colon + 1, (int)(client - 1 - (peer + 1)), peer + 1);
 }
 
-void new_cluster_advice(const struct new_cluster *c, const char *again, const char *dir, const char *old_dir)
+void new_cluster_advice(const struct new_cluster *c, const char *again, const struct target_dir *to,
+                        const char *old_dir)
 {
+    char old_files[PATH_MAX];
+
     for (unsigned i = 0; i < c->n_nodes; i++) {
         if (c->nodes[i].id == c->id) {
-            printf("Start it with: lockstepd --id %" PRIu64 " --dir %s", c->id, dir);
+            printf("Start it with: lockstepd --id %" PRIu64 " --dir %s", c->id, to->path);
             flags_print(c->nodes[i].address);
         }
     }
     if (c->n_nodes > 1 && old_dir != NULL) {
+        target_dir_locate(to, old_dir, old_files);
         printf("All nodes must begin with the same data. First copy %s to the hosts of the other nodes.\n"
                "Never use the data directories that they have. Then run on each host, with the path of the copy:\n",
-               old_dir);
+               old_files);
     } else if (c->n_nodes > 1) {
         printf("Make the data directories of the other nodes, each on its host:\n");
     }
     for (unsigned i = 0; i < c->n_nodes; i++) {
         if (c->nodes[i].id != c->id) {
-            printf("  %s --id %" PRIu64 " --to DATADIR\n", again, c->nodes[i].id);
+            printf("  %s --id %" PRIu64 " --to DATADIR%s\n", again, c->nodes[i].id,
+                   to->set_aside ? " --set-aside" : "");
         }
     }
 }

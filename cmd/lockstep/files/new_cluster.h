@@ -4,6 +4,7 @@
 
 #include "cmd/files/content.h"
 #include "cmd/files/new_group.h"
+#include "cmd/lockstep/files/target_dir.h"
 #include "cmd/lockstep/options.h"
 #include "consensus/members/configuration.h"
 #include "consensus/members/region.h"
@@ -42,17 +43,18 @@ bool new_cluster_nodes(struct new_cluster *cluster, char *list);
 bool new_cluster_uuid(struct new_cluster *cluster, const char *text);
 /* Takes the timeouts from the configuration in the data, or the defaults, unless another one was chosen. */
 void new_cluster_settings(struct new_cluster *cluster, const struct content *content);
-/* True if `dir` is empty or does not exist. False: `error` says why. */
-bool new_cluster_dir_ok(const char *dir, char error[NEW_CLUSTER_ERROR_MAX]);
-/* Writes the data directory. Until this returns true, the directory holds a file `unfinished`, with which no node
- * starts. The revision of the data is lifted (new_group_write). */
-bool new_cluster_write(const struct new_cluster *cluster, struct content *content, const char *dir,
+/* Writes the data directory, as target_dir_write does. The revision of the data is lifted (new_group_write). */
+bool new_cluster_write(const struct new_cluster *cluster, struct content *content, struct target_dir *to,
                        char error[NEW_CLUSTER_ERROR_MAX]);
 /* The same for a cluster with regions, the first group first. */
 bool new_cluster_write_groups(const struct new_cluster *cluster, struct new_cluster_group *groups, unsigned n,
-                              const char *dir, char error[NEW_CLUSTER_ERROR_MAX]);
+                              struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
+/* The same for a member that gets the data from its leader. `joined` is a member's reply to LOCKSTEP JOIN. */
+bool new_cluster_write_joiner(const struct new_cluster *cluster, const char *joined, struct target_dir *to,
+                              char error[NEW_CLUSTER_ERROR_MAX]);
 /* Prints what to do next. `again` is the command for the other nodes, without --id and --to. It names the data COPY, if
  * they come from the node directory `old_dir`, and not from a backup (NULL). */
-void new_cluster_advice(const struct new_cluster *cluster, const char *again, const char *dir, const char *old_dir);
+void new_cluster_advice(const struct new_cluster *cluster, const char *again, const struct target_dir *to,
+                        const char *old_dir);
 
 #endif

@@ -280,21 +280,21 @@ bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group
 }
 
 bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct content *content,
-                      const char *dir, char error[NEW_CLUSTER_ERROR_MAX])
+                      struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX])
 {
     const uint64_t revision = store_revision(content->store);
     struct new_cluster_group group = {.settings = cluster->settings, .content = *content};
 
     memcpy(group.uuid, cluster->uuid, sizeof group.uuid);
     const bool ok =
-        new_shards_settle(shards, &group, 0, error) && new_cluster_write_groups(cluster, &group, 1, dir, error);
+        new_shards_settle(shards, &group, 0, error) && new_cluster_write_groups(cluster, &group, 1, to, error);
     *content = group.content;
     content->meta.revision = revision;
     return ok;
 }
 
 void new_shards_advice(const struct new_shards *shards, const struct new_cluster *cluster, const char *again,
-                       const char *dir)
+                       const struct target_dir *to)
 {
     struct new_cluster alone = {.id = cluster->id, .n_nodes = 1};
 
@@ -304,14 +304,14 @@ void new_shards_advice(const struct new_shards *shards, const struct new_cluster
         }
     }
     printf("It is of the shard %s, one of %u\n", shards->at[shards->own].name, shards->n);
-    new_cluster_advice(&alone, again, dir, NULL);
+    new_cluster_advice(&alone, again, to, NULL);
     printf("Make the data directories of the other nodes, each on its host:\n");
     for (unsigned i = 0; i < shards->n; i++) {
         const struct new_cluster *members = &shards->at[i].members;
         for (unsigned k = 0; k < members->n_nodes; k++) {
             if (i != shards->own || members->nodes[k].id != cluster->id) {
-                printf("  %s --shard %s --id %" PRIu64 " --to DATADIR\n", again, shards->at[i].name,
-                       members->nodes[k].id);
+                printf("  %s --shard %s --id %" PRIu64 " --to DATADIR%s\n", again, shards->at[i].name,
+                       members->nodes[k].id, to->set_aside ? " --set-aside" : "");
             }
         }
     }

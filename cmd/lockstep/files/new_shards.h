@@ -39,9 +39,9 @@ bool new_shards_settle(const struct new_shards *shards, struct new_cluster_group
                        char error[NEW_CLUSTER_ERROR_MAX]);
 /* As new_cluster_write, for what new_shards_take has gathered. `cluster` has the first shard's uuid. */
 bool new_shards_write(const struct new_shards *shards, const struct new_cluster *cluster, struct content *content,
-                      const char *dir, char error[NEW_CLUSTER_ERROR_MAX]);
+                      struct target_dir *to, char error[NEW_CLUSTER_ERROR_MAX]);
 /* As new_cluster_advice, for several shards. */
 void new_shards_advice(const struct new_shards *shards, const struct new_cluster *cluster, const char *again,
-                       const char *dir);
+                       const struct target_dir *to);
 
 #endif

@@ -55,7 +55,10 @@ static const char restore_usage[] =
     "or /var/tmp. lockstep backup --help names the variables with the credentials.\n"
     "For a repository, an archive or a backup of all shards, write s3://BUCKET/NAME/.\n"
     "\n"
-    "  --to DATADIR     directory to make; it must be empty or not exist\n"
+    "  --to DATADIR     directory to make; it must be empty or not exist. It may be a\n"
+    "                   mount point. As root, the files get the directory's owner\n"
+    "  --set-aside      DATADIR may have files: those of a stopped node are moved to\n"
+    "                   DATADIR/old-N, and others stay\n"
     "  --id N           id of this node; 3.blue stands for --id 3 --shard blue\n"
     "  --nodes LIST     all nodes of the new cluster, the same for each of them:\n"
     "                   ID[.SHARD]=HOST:PORT[:PEERPORT][/REGION],... Nodes without the\n"
@@ -88,7 +91,7 @@ static const char recover_usage[] =
     "\n"
     "WRITES THAT NEVER REACHED THIS NODE ARE LOST. Without --accept-data-loss this is\n"
     "a dry run: it prints what the node has, and writes nothing. OLDDIR is the data\n"
-    "directory of the stopped node, and is not changed. If several nodes are left, use\n"
+    "directory of the stopped node, whose files are kept. If several nodes are left, use\n"
     "the node whose last log entry has the highest term. If the terms are equal, use the\n"
     "highest index. lockstep verify prints both. If the log is damaged, this takes the\n"
     "entries before the damage, and names those that are lost. But first start all nodes:\n"
@@ -97,7 +100,10 @@ static const char recover_usage[] =
     "All nodes of the new cluster must begin with the same data. So copy this OLDDIR to\n"
     "the hosts of the other nodes. Never use the data directories that they have.\n"
     "\n"
-    "  --to DATADIR        directory to make; it must be empty or not exist\n"
+    "  --to DATADIR        directory to make; it must be empty or not exist. It may be a\n"
+    "                      mount point. As root, the files get the directory's owner\n"
+    "  --set-aside         DATADIR may have files: those of a stopped node are moved to\n"
+    "                      DATADIR/old-N, and others stay. So DATADIR may be OLDDIR\n"
     "  --id N              id of this node\n"
     "  --nodes LIST        all nodes of the new cluster:\n"
     "                      ID=HOST:PORT[:PEERPORT][/REGION],...\n"
@@ -124,7 +130,8 @@ struct restore {
     uint32_t group;                /* of a data directory */
     const struct backup_set *set;  /* `from` is a backup of all shards; else NULL */
     struct restore_point *instant; /* `from` is a repository; else NULL */
-    char *to, *uuid, *shard;
+    struct target_dir to;
+    char *uuid, *shard;
     char *node_list;
     struct point point;
     struct data_ends wanted, loaded; /* --data, and what was read */
@@ -208,26 +215,27 @@ static void done_print(const struct restore *r, const struct content *content)
     snprintf(digest, sizeof digest, "%016" PRIx64, r->loaded.at[0].digest); /* in the old cluster, at this revision */
     snprintf(new_digest, sizeof new_digest, "%016" PRIx64, store_digest(content->store));
     if (r->json) {
-        json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir", r->to,
-                             "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision", (json_int_t)m->revision,
-                             "index", (json_int_t)m->index, "term", (json_int_t)m->term, "time_ms",
-                             (json_int_t)store_time_ms(content->store), "keys", (json_int_t)store_keys(content->store),
-                             "digest", digest, "new_revision", (json_int_t)store_revision(content->store), "new_digest",
-                             new_digest, "data", data, "password", restore_password_is_kept(content->store), "point_ms",
+        json_print(json_pack("{s:s, s:I, s:s, s:I, s:I, s:I, s:I, s:I, s:s, s:I, s:s, s:s, s:b, s:o*}", "dir",
+                             r->to.path, "id", (json_int_t)r->cluster.id, "uuid", uuid, "revision",
+                             (json_int_t)m->revision, "index", (json_int_t)m->index, "term", (json_int_t)m->term,
+                             "time_ms", (json_int_t)store_time_ms(content->store), "keys",
+                             (json_int_t)store_keys(content->store), "digest", digest, "new_revision",
+                             (json_int_t)store_revision(content->store), "new_digest", new_digest, "data", data,
+                             "password", restore_password_is_kept(content->store), "point_ms",
                              r->instant != NULL ? json_integer((json_int_t)r->instant->time_ms) : NULL));
         return;
     }
     point_format_time(when, store_time_ms(content->store));
-    printf("%s: revision %" PRIu64 ", entry %" PRIu64 ", cluster time %s, %" PRIu64 " keys, digest %s\n", r->to,
+    printf("%s: revision %" PRIu64 ", entry %" PRIu64 ", cluster time %s, %" PRIu64 " keys, digest %s\n", r->to.path,
            m->revision, m->index, when, store_keys(content->store), digest);
     printf("node %" PRIu64 " of the new cluster %s\n", r->cluster.id, uuid);
     printf("The new cluster counts revisions from %" PRIu64 ", and its digest is %s\n", store_revision(content->store),
            new_digest);
     again_format(r, again, sizeof again);
     if (r->shards->n > 1) {
-        new_shards_advice(r->shards, &r->cluster, again, r->to);
+        new_shards_advice(r->shards, &r->cluster, again, &r->to);
     } else {
-        new_cluster_advice(&r->cluster, again, r->to, r->recover ? r->from : NULL);
+        new_cluster_advice(&r->cluster, again, &r->to, r->recover ? r->from : NULL);
     }
     restore_password_warn(content->store);
 }
@@ -258,15 +266,35 @@ static bool is_inside(const char *dir, const char *of)
     return strncmp(parent, outer, len) == 0 && (parent[len] == '\0' || parent[len] == '/');
 }
 
+/* False: the reason has been printed. */
+static bool target_is_ready(const struct restore *r)
+{
+    char why[TARGET_DIR_ERROR_MAX];
+    const bool is_dry_run = r->recover && !r->accept;
+
+    if (!(is_dry_run ? target_dir_check(&r->to, why) : target_dir_prepare(&r->to, why))) {
+        fprintf(stderr, "lockstep: %s\n", why);
+        return false;
+    }
+    return true;
+}
+
+/* False: the reason has been printed. */
+static bool target_is_outside(const struct restore *r)
+{
+    if (!is_inside(r->to.path, r->from)) {
+        return true;
+    }
+    fprintf(stderr, "lockstep: %s lies inside %s, which must not change: give another directory%s\n", r->to.path,
+            r->from, r->recover ? ", or that one itself with --set-aside" : "");
+    return false;
+}
+
 /* Can the data be read from one path, and written to the other? `source` gets the path of the group's data. False: the
  * reason has been printed. */
 static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MAX])
 {
-    char why[NEW_CLUSTER_ERROR_MAX], no_group[DATADIR_ERROR_MAX];
-    if (r->to != NULL && !new_cluster_dir_ok(r->to, why)) {
-        fprintf(stderr, "lockstep: %s\n", why);
-        return false;
-    }
+    char no_group[DATADIR_ERROR_MAX];
     if (!storage_name_is_remote(r->from) && access(r->from, R_OK) != 0) {
         fprintf(stderr, "lockstep: %s: %s\n", r->from, strerror(errno));
         return false;
@@ -281,11 +309,7 @@ static bool paths_are_right(const struct restore *r, char source[DATADIR_PATH_MA
                            : "the data directory of a node. If a majority is lost, use lockstep recover");
         return false;
     }
-    if (is_inside(r->to, r->from)) {
-        fprintf(stderr, "lockstep: %s lies inside %s, which must not change: give another directory\n", r->to, r->from);
-        return false;
-    }
-    return true;
+    return target_is_outside(r);
 }
 
 static bool load_one(struct restore *r, const char *source, struct content *content, char error[POINT_ERROR_MAX])
@@ -355,8 +379,8 @@ static int restore_run(struct restore *r)
     }
     if (ok) {
         new_cluster_settings(&r->cluster, &content);
-        ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, &content, r->to, why)
-                           : new_cluster_write(&r->cluster, &content, r->to, why);
+        ok = r->is_divided ? new_shards_write(r->shards, &r->cluster, &content, &r->to, why)
+                           : new_cluster_write(&r->cluster, &content, &r->to, why);
         snprintf(error, sizeof error, "%s", why);
     }
     if (ok) {
@@ -373,7 +397,7 @@ static int restore_run(struct restore *r)
 static bool arguments_ok(struct restore *r, const char *name)
 {
     bool member = false;
-    if (r->to == NULL || r->cluster.id == 0 || r->node_list == NULL) {
+    if (r->to.path == NULL || r->cluster.id == 0 || r->node_list == NULL) {
         fprintf(stderr, "lockstep %s: --to, --id and --nodes are needed (lockstep %s --help)\n", name, name);
         return false;
     }
@@ -441,7 +465,7 @@ static int groups_run(struct restore *r, int n, char *const *sources)
                                     .instant = r->instant,
                                     .cluster = &r->cluster,
                                     .shards = r->shards,
-                                    .to = r->to,
+                                    .to = &r->to,
                                     .node_list = r->node_list,
                                     .json = r->json,
                                     .old_dir = r->recover ? r->from : NULL,
@@ -455,12 +479,8 @@ static int groups_run(struct restore *r, int n, char *const *sources)
             r->recover ? "recover" : "restore");
         return EXIT_USAGE;
     }
-    if (r->recover && is_inside(r->to, r->from)) {
-        fprintf(stderr, "lockstep: %s lies inside %s, which must not change: give another directory\n", r->to, r->from);
-        return EXIT_FAILED;
-    }
     if (r->recover) {
-        return recover_groups_run(&groups);
+        return target_is_outside(r) ? recover_groups_run(&groups) : EXIT_FAILED;
     }
     if (r->point.by_revision) {
         fprintf(stderr, "lockstep restore: each group has revisions of its own: use --to-time\n");
@@ -471,8 +491,6 @@ static int groups_run(struct restore *r, int n, char *const *sources)
 
 static int shards_run(struct restore *r, const struct backup_set *set)
 {
-    char why[NEW_CLUSTER_ERROR_MAX];
-
     if (r->point.by_revision || r->point.by_time) {
         fputs("lockstep restore: " SHARD_SOURCE_ONE_INSTANT "\n", stderr);
         return EXIT_USAGE;
@@ -483,10 +501,6 @@ static int shards_run(struct restore *r, const struct backup_set *set)
                 "group: GROUP=DIR...\n",
                 r->from);
         return EXIT_USAGE;
-    }
-    if (!new_cluster_dir_ok(r->to, why)) {
-        fprintf(stderr, "lockstep: %s\n", why);
-        return EXIT_FAILED;
     }
     r->set = set;
     const int code = restore_run(r);
@@ -521,16 +535,12 @@ static int set_run(struct restore *r)
 
 static int instant_run(struct restore *r, char *const *repository)
 {
-    char why[NEW_CLUSTER_ERROR_MAX], when[40];
+    char when[40];
     const bool has_regions = r->instant->groups[0][0] != '\0';
 
     if (r->shards->has_regions && !has_regions) {
         fprintf(stderr, "lockstep restore: the cluster had no regions: leave them out of --nodes\n");
         return EXIT_USAGE;
-    }
-    if (!new_cluster_dir_ok(r->to, why)) {
-        fprintf(stderr, "lockstep: %s\n", why);
-        return EXIT_FAILED;
     }
     if (!r->json) {
         point_format_time(when, r->instant->time_ms);
@@ -574,6 +584,9 @@ static int command_run(struct restore *r, const struct command_line *line, int a
     if (!arguments_ok(r, r->recover ? "recover" : "restore")) {
         return EXIT_USAGE;
     }
+    if (!target_is_ready(r)) {
+        return EXIT_FAILED;
+    }
     const bool regions = region_of(r->cluster.nodes[0].address)[0] != '\0';
     if (r->recover ? regions : argc - optind > 1 || restore_groups_wanted(argv[optind])) {
         return groups_run(r, argc - optind, argv + optind);
@@ -596,7 +609,8 @@ static int command_run(struct restore *r, const struct command_line *line, int a
 int command_restore(int argc, char **argv)
 {
     struct restore r = {0};
-    const struct option_rule rules[] = {{.name = "to", .text = &r.to},
+    const struct option_rule rules[] = {{.name = "to", .text = &r.to.path},
+                                        {.name = "set-aside", .flag = &r.to.set_aside},
                                         {.name = "id", .take = id_take, .ctx = &r},
                                         {.name = "nodes", .text = &r.node_list},
                                         {.name = "shard", .text = &r.shard},
@@ -623,7 +637,8 @@ int command_restore(int argc, char **argv)
 int command_recover(int argc, char **argv)
 {
     struct restore r = {.recover = true};
-    const struct option_rule rules[] = {{.name = "to", .text = &r.to},
+    const struct option_rule rules[] = {{.name = "to", .text = &r.to.path},
+                                        {.name = "set-aside", .flag = &r.to.set_aside},
                                         {.name = "id", .u64 = &r.cluster.id, .min = 1, .max = INT64_MAX},
                                         {.name = "nodes", .text = &r.node_list},
                                         {.name = "uuid", .text = &r.uuid},

@@ -9,6 +9,7 @@
 
 #include "cmd/files/artifact.h"
 #include "cmd/files/datadir.h"
+#include "cmd/files/restored_dir.h"
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_uuid.h"
 #include "cmd/lockstep/command.h"
@@ -477,8 +478,8 @@ static void print_json(const struct work *w, const char *uuid, const char *data)
                               "new_revision", (json_int_t)store_revision(store), "time_ms",
                               (json_int_t)store_time_ms(store), "keys", (json_int_t)store_keys(store)));
     }
-    json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to, "id", (json_int_t)w->r->cluster->id,
-                         "uuid", uuid, "data", data, "groups", groups, "password",
+    json_print(json_pack("{s:s, s:I, s:s, s:s, s:o, s:b, s:o*}", "dir", w->r->to->path, "id",
+                         (json_int_t)w->r->cluster->id, "uuid", uuid, "data", data, "groups", groups, "password",
                          restore_password_is_kept(w->groups[0].content.store), "point_ms",
                          w->r->instant != NULL ? json_integer((json_int_t)w->r->instant->time_ms) : NULL));
 }
@@ -552,7 +553,7 @@ int restore_groups_run(const struct restore_groups *r)
         return EXIT_FAILED;
     }
     w->r = r;
-    const bool ok = new_cluster_dir_ok(r->to, w->error) && make(w);
+    const bool ok = make(w);
     if (ok) {
         report(w);
     } else {
@@ -572,6 +573,10 @@ int recover_groups_run(struct restore_groups *r)
     char *sources[NEW_CLUSTER_GROUPS_MAX], path[DATADIR_PATH_MAX], name[REGION_NAME_MAX + 1];
     unsigned number;
 
+    if (restored_dir_is_unfinished(r->old_dir)) {
+        fprintf(stderr, "lockstep: %s: " RESTORED_UNFINISHED "\n", r->old_dir);
+        return EXIT_FAILED;
+    }
     (void)snprintf(path, sizeof path, "%.4000s/groups", r->old_dir);
     FILE *list = fopen(path, "re");
     if (list == NULL || fscanf(list, "lockstep-groups 1 ") != 0) {

@@ -15,7 +15,8 @@ struct restore_groups {
     struct restore_point *instant; /* not NULL: all groups come from there, and `sources` is its repository */
     struct new_cluster *cluster;   /* this node's shard, with the uuid of the first one */
     struct new_shards *shards;
-    const char *to, *node_list; /* --to, and --nodes as it was given */
+    struct target_dir *to; /* prepared */
+    const char *node_list; /* --nodes as it was given */
     bool json;
     const char *old_dir;          /* `lockstep recover`: the data directory of the node that is left; NULL otherwise */
     bool accept;                  /* ... and writes may be lost */

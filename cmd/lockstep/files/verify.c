@@ -13,6 +13,7 @@
 
 #include "cmd/files/archive_file.h"
 #include "cmd/files/artifact.h"
+#include "cmd/files/restored_dir.h"
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/files/content.h"
@@ -595,10 +596,6 @@ static void data_directory(struct verify *v, const char *path)
     }
     known->v = v;
     known->path = path;
-    if (access(join(file, path, "unfinished"), F_OK) == 0) {
-        row(v, RESULT_DAMAGED, ARTIFACT_DATADIR, path,
-            "`lockstep restore` or `recover` did not finish: delete the directory and run it again");
-    }
     slots_row(v, &d, path);
     nodes_row(v, join(file, path, "nodes"));
     mirrors_rows(v, path);
@@ -715,6 +712,10 @@ static void slots_file(struct verify *v, const char *path)
 static void verify_local(struct verify *v, const char *given)
 {
     char path[DATADIR_PATH_MAX], error[DATADIR_ERROR_MAX], dir[4096];
+    if (restored_dir_is_unfinished(given)) {
+        row(v, RESULT_DAMAGED, ARTIFACT_DATADIR, given, RESTORED_UNFINISHED);
+        return;
+    }
     if (!datadir_folder(given, v->group, path, error)) {
         row(v, RESULT_UNREADABLE, ARTIFACT_DATADIR, given, "%s", error);
         return;

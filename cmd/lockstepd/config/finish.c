@@ -89,8 +89,7 @@ static bool finish_spare(struct config *config, const struct config_member **own
     }
     if (*own == NULL) {
         *own = m;
-        return config->join != NULL ||
-               refuse(error, "spare needs join: HOST:PORT of a node of the shard that it is for");
+        return true; /* without join, the data directory must name the cluster: spare_knows_cluster */
     }
     return (strcmp(m->host, (*own)->host) == 0 && m->port == (*own)->port && m->peer_port == (*own)->peer_port &&
             strcmp(m->region, (*own)->region) == 0) ||

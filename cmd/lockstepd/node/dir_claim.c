@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "cmd/files/restored_dir.h"
 #include "cmd/lockstepd/node/small_files/check.h"
 #include "cmd/lockstepd/node/small_files/lock_tag.h"
 #include "cmd/lockstepd/util/staged_file.h"
@@ -36,7 +37,7 @@ static enum start_error fail(const struct claim *d, int error)
 /* All but `state`, which may be the mark. */
 static bool is_group_file(const char *name)
 {
-    static const char *const names[] = {"state.new", "nodes", "nodes.new", "joined", "joined.new", "unfinished"};
+    static const char *const names[] = {"state.new", "nodes", "nodes.new", "joined", "joined.new"};
     static const char *const prefixes[] = {"wal-",     "snapshot-",    "quarantined-snapshot", "checkpoint-",
                                            "damaged-", "mirror-nodes", "mirror-joined"};
 
@@ -220,6 +221,10 @@ enum start_error dir_claim(const char *path, struct log *log, int *lock_fd)
     (void)snprintf(d.unfinished, sizeof d.unfinished, "%s.new", d.group);
     enum start_error error = lock(&d);
     *lock_fd = d.lock_fd;
+    if (error == START_OK && restored_dir_is_unfinished(path)) {
+        log_printf(log, LOG_LEVEL_ERROR, "%s: " RESTORED_UNFINISHED, path);
+        error = START_CONFIG;
+    }
     if (error == START_OK) {
         error = convert(&d);
     }

@@ -277,13 +277,6 @@ bool join_prepare(struct config *config, struct node_dir *node_dir, unsigned pat
     const char *dir = node_dir_group(node_dir, 0);
     char text[JOIN_TEXT_MAX];
 
-    if (small_file_exists(dir, "unfinished")) {
-        (void)snprintf(
-            error, CONFIG_ERROR_MAX,
-            "`lockstep restore` or `recover` did not finish in %.400s: remove the directory and run it again",
-            config->dir);
-        return false;
-    }
     if (small_file_read(dir, file_name, text, sizeof text)) {
         if (small_file_is_newer(text, "lockstep-join ", 2)) {
             (void)snprintf(error, CONFIG_ERROR_MAX, "a newer version wrote %.400s/%s: start that version", dir,

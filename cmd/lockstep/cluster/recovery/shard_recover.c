@@ -1,8 +1,6 @@
 #include "cmd/lockstep/cluster/recovery/shard_recover.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "cmd/files/merge_uuid.h"
 #include "cmd/files/shard_succession.h"
@@ -13,14 +11,13 @@
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/files/restore_merge.h"
 #include "cmd/lockstep/format.h"
-#include "consensus/env/data_dir.h"
 #include "consensus/members/feature_level.h"
 #include "store/settings.h"
 
 #define RANGES_SHOWN 60 /* bytes */
 
 struct recovery {
-    const struct shard_recover_options *options;
+    struct shard_recover_options *options;
     struct lost_shard lost;
     struct new_cluster nodes;
     unsigned self; /* among them */
@@ -159,12 +156,11 @@ static void format_row(const struct recovery *r, char row[STORE_SETTING_VALUE_MA
 static bool write_shard(struct recovery *r)
 {
     struct lost_shard *lost = &r->lost;
-    const char *to = r->options->to;
+    struct target_dir *to = &r->options->to;
     char row[STORE_SETTING_VALUE_MAX];
-    const int failure = data_dir_make(to);
 
-    if (failure != 0 || access(to, W_OK) != 0) {
-        return lost_shard_fail(lost, "can't write to %s: %s", to, strerror(failure != 0 ? failure : errno));
+    if (!target_dir_make(to, lost->error)) {
+        return false;
     }
     format_row(r, row);
     r->nodes.made_ms = wall_ms();
@@ -184,7 +180,7 @@ static bool write_shard(struct recovery *r)
             return false;
         }
     }
-    fprintf(stderr, "writing %s\n", to);
+    fprintf(stderr, "writing %s\n", to->path);
     return new_cluster_write_groups(&r->nodes, r->groups, r->n, to, lost->error);
 }
 
@@ -243,7 +239,7 @@ static bool confirm(struct recovery *r)
 
 static void print_start(const struct recovery *r, unsigned i, const char *dir)
 {
-    fprintf(r->out, "  lockstepd --id %" PRIu64 " --dir %s --bind %s --port %u --peer-port %u", r->nodes.nodes[i].id,
+    fprintf(r->out, "  lockstepd --id %" PRIu64 " --dir %s --bind %s --port %u --peer-port %u\n", r->nodes.nodes[i].id,
             dir, r->nodes.nodes[i].client.host, r->nodes.nodes[i].client.port, r->nodes.nodes[i].peer_port);
 }
 
@@ -252,13 +248,16 @@ static void advise(const struct recovery *r)
     char address[ADDRESS_TEXT_MAX];
 
     address_format(address, &r->nodes.nodes[r->self].client);
-    fputs("Start the nodes with their usual options, but without `member`, `shard-of` and `spare`:\n", r->out);
-    print_start(r, r->self, r->options->to);
-    fputs("\n", r->out);
+    fputs("Start this node with its usual options:\n", r->out);
+    print_start(r, r->self, r->options->to.path);
+    if (r->nodes.n_nodes > 1) {
+        fputs("Then make the data directory of each other node on its host, and start it likewise:\n", r->out);
+    }
     for (unsigned i = 0; i < r->nodes.n_nodes; i++) {
         if (i != r->self) {
-            print_start(r, i, "EMPTYDIR");
-            fprintf(r->out, " --join %s\n", address);
+            fprintf(r->out, "  lockstep shard recover %s --join %s --id %" PRIu64 " --to DATADIR --set-aside\n",
+                    r->lost.row.name, address, r->nodes.nodes[i].id);
+            print_start(r, i, "DATADIR");
         }
     }
     fputs("When they all have the data, the shard serves, and `lockstep shard status` shows it up.\n", r->out);
@@ -301,7 +300,7 @@ static bool run(struct recovery *r)
 {
     const struct shard_recover_options *o = r->options;
 
-    if ((!o->dry_run && !new_cluster_dir_ok(o->to, r->lost.error)) || !lost_shard_find(&r->lost, o->seeds, o->name)) {
+    if ((!o->dry_run && !target_dir_prepare(&o->to, r->lost.error)) || !lost_shard_find(&r->lost, o->seeds, o->name)) {
         return false;
     }
     if (r->lost.running != 0 && !o->dry_run) {
@@ -325,12 +324,12 @@ static bool run(struct recovery *r)
     return true;
 }
 
-int shard_recover(const struct shard_recover_options *o)
+int shard_recover(struct shard_recover_options *o)
 {
     static struct recovery r; /* too large for the stack */
 
     if ((o->from != NULL) == o->empty || (o->from != NULL && o->from[0] == '\0') ||
-        (!o->dry_run && (o->to == NULL || o->id == 0))) {
+        (!o->dry_run && (o->to.path == NULL || o->id == 0))) {
         fputs("lockstep shard: recover needs either --from or --empty, and --to and --id (lockstep shard --help)\n",
               stderr);
         return EXIT_USAGE;

@@ -3,18 +3,20 @@
 #ifndef LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_RECOVER_H
 #define LOCKSTEP_LOCKSTEP_CLUSTER_RECOVERY_SHARD_RECOVER_H
 
+#include "cmd/lockstep/files/target_dir.h"
 #include "cmd/lockstep/options.h"
 
 struct shard_recover_options {
     const struct seeds *seeds;
     const char *name;
-    char *from, *to, *nodes;
+    char *from, *join, *nodes;
+    struct target_dir to;
     uint64_t id;
     uint32_t wait_s;
     bool empty, dry_run, yes, json;
 };
 
 /* Returns the exit code. */
-int shard_recover(const struct shard_recover_options *options);
+int shard_recover(struct shard_recover_options *options);
 
 #endif

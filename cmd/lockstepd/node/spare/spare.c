@@ -307,6 +307,30 @@ static bool wait_as_spare(struct config *config, struct node_dir *dir, char *err
     return has_id;
 }
 
+static bool has_joined(const char *dir)
+{
+    unsigned numbers[DATA_DIR_GROUPS_MAX];
+    const unsigned n = data_dir_groups(dir, numbers);
+    char name[DATA_DIR_NAME_BYTES], folder[PATH_MAX + DATA_DIR_NAME_BYTES];
+    bool has = false;
+
+    for (unsigned i = 0; i < n && !has; i++) {
+        data_dir_group_name(numbers[i], name);
+        (void)snprintf(folder, sizeof folder, "%s/%s", dir, name);
+        has = small_file_exists(folder, "joined");
+    }
+    return has;
+}
+
+bool spare_knows_cluster(const struct config *config, char *error)
+{
+    if (config->spare == NULL || config->join != NULL || config->n_members > 0 || has_joined(config->dir)) {
+        return true;
+    }
+    (void)snprintf(error, CONFIG_ERROR_MAX, "spare needs join: HOST:PORT of a node of the shard that it is for");
+    return false;
+}
+
 bool spare_prepare(struct config *config, struct node_dir *dir, char *error)
 {
     unsigned numbers[DATA_DIR_GROUPS_MAX];

@@ -10,6 +10,9 @@
 
 #include "cmd/lockstepd/node/node.h"
 
+/* A spare finds its cluster through `join`, member lines, or a data directory that belongs to one. Without any of them
+ * it would found a cluster of its own. Changes nothing. False: `error` (CONFIG_ERROR_MAX bytes) says what to do. */
+bool spare_knows_cluster(const struct config *config, char *error);
 /* Before the loop runs. Blocks while this node is a spare; SIGTERM and SIGINT end the process meanwhile. If the cluster
  * has given this node an id, now or earlier, `config` gets it, and loses its member lines. False: `error`
  * (CONFIG_ERROR_MAX bytes) says what to do. */
