@@ -11,8 +11,8 @@ import tempfile
 from pathlib import Path
 
 import privileges
-from cluster import CALM, HOST, Node, Process, lockstepd_path, wait_for
-from harness import cluster_test, expect, expect_equal, expect_refuses_start
+from cluster import CALM, HOST, Cluster, Node, Process, lockstepd_path, wait_for
+from harness import cluster_test, expect, expect_equal, expect_refuses_start, register_as
 from shards import sharded_test
 from test_backup import run, run_json
 from test_shard_backup import address
@@ -96,11 +96,24 @@ def an_interrupted_recovery_in_place_is_refused_and_can_be_repeated(cluster):
     expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the recovered value")
 
 
+def privileged_test(*needed):
+    """Registers a test that takes a running cluster of one node, and is skipped without these privileges."""
+
+    def register(function):
+        def run_if_allowed():
+            for privilege in needed:
+                privileges.require(privilege)
+            with Cluster(1) as cluster:
+                return function(cluster)
+
+        return register_as(function, run_if_allowed)
+
+    return register
+
+
 @contextlib.contextmanager
 def volume(size):
     """A file system as after mkfs and chown. Other users can reach it, and the copy of the server beside it."""
-    privileges.require(privileges.MOUNT)
-    privileges.require(privileges.OTHER_USER)
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
         path = Path(folder, "volume")
@@ -124,7 +137,7 @@ def start_as_user(node):
     return node.wait_up()
 
 
-@cluster_test(1)
+@privileged_test(privileges.MOUNT, privileges.OTHER_USER)
 def root_restores_and_recovers_a_volume_for_its_owner(cluster):
     node = cluster.nodes[0]
     backup = back_up(cluster)
@@ -134,6 +147,7 @@ def root_restores_and_recovers_a_volume_for_its_owner(cluster):
         for command in (["restore", backup], ["recover", path, "--set-aside", "--accept-data-loss"]):
             run(*command, *in_place(node))
             expect_equal(owners(node.files), {(USER, USER + 1)}, "the owners")
+            expect_equal(stat.S_IMODE(os.stat(node.files).st_mode), 0o700, "the mode of the folder")
             expect_equal(start_as_user(node).call("GET", "k"), b"v", "the value")
             node.stop()
         expect_equal(owners(path / "lost+found"), {(0, 0)}, "the owner of lost+found")
@@ -146,7 +160,7 @@ def root_restores_and_recovers_a_volume_for_its_owner(cluster):
         node.stop()
 
 
-@cluster_test(1)
+@privileged_test(privileges.MOUNT, privileges.OTHER_USER)
 def a_volume_that_is_too_small_keeps_its_old_files(cluster):
     node = cluster.nodes[0]
     small = os.path.join(cluster.dir, "small")
@@ -162,9 +176,8 @@ def a_volume_that_is_too_small_keeps_its_old_files(cluster):
         expect_equal(contents(path), before, "the files")
 
 
-@cluster_test(1)
+@privileged_test(privileges.OTHER_USER)
 def root_gives_away_only_what_it_has_made(cluster):
-    privileges.require(privileges.OTHER_USER)
     backup = back_up(cluster)
     words = ["restore", backup, "--id", 1, "--nodes", listed(cluster.nodes[0]), "--set-aside", "--to"]
     home, outside = Path(cluster.dir, "home"), Path(cluster.dir, "outside")
@@ -316,9 +329,10 @@ def a_damaged_backup_gets_no_advice_for_nodes(cluster):
     cluster.nodes[0].call("SET", "large", os.urandom(200000))
     backup = Path(back_up(cluster))
     whole = backup.read_bytes()
+    restore = ["restore", "--id", 1, "--nodes", listed(cluster.nodes[0]), "--to", backup.with_name("new")]
     flipped = [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:] for at in (40, len(whole) // 2, len(whole) - 20)]
     for damaged in (*flipped, whole[:len(whole) // 2], whole[:100]):
         backup.write_bytes(damaged)
-        for command in (["verify"], ["dump", "--keys"], ["restore", *in_place(cluster.nodes[0])[2:], "--to", str(backup) + "2"]):
+        for command in (["verify"], ["dump", "--keys"], restore):
             text = run(*command, backup, code=1).replace(cluster.dir, "")
             expect("backup" in text and "node" not in text and "peers" not in text, "%s: %s", command[0], text)

@@ -71,8 +71,8 @@ int __wrap_fsync(int fd)
 
 /* A name that ends with a slash is a folder. */
 static const char *const no_files[] = {NULL};
-static const char *const with_groups[] = {
-    "group-1/", "group-1/wal-00000001", "group-3/", "group-3/state", "groups", "mirror-groups", "state", NULL};
+static const char *const with_groups[] = {"group-1/", "group-1/wal-00000001", "group-3/", "group-3/state",
+                                          "groups",   "mirror-groups",        "state",    NULL};
 static const char *const without_groups[] = {"state", "wal-00000001", "nodes", NULL}; /* of an older version */
 static const char *const *const old_files[] = {no_files, with_groups, without_groups};
 static const char *const new_files[] = {"groups", "group-1/state", "group-2/", "group-2/state", NULL};
@@ -192,7 +192,8 @@ static enum outcome run(bool writes, enum trouble kind, int calls)
         (void)open("/dev/null", O_WRONLY);
         trouble = kind;
         calls_left = calls;
-        const bool ok = target_dir_prepare(&target, error) && (!writes || target_dir_write(&target, fill_cb, NULL, error));
+        const bool ok =
+            target_dir_prepare(&target, error) && (!writes || target_dir_write(&target, fill_cb, NULL, error));
         _exit(!ok ? FAILED : kind != TROUBLE_NONE && calls_left >= 0 ? UNTROUBLED : DONE);
     }
     ck_assert_int_eq(waitpid(child, &status, 0), child);

@@ -32,8 +32,8 @@ struct work {
     const struct target_dir *target;
     int dir_fd, lock_fd;
     char aside[TARGET_DIR_ASIDE_BYTES]; /* "": nothing is set aside */
-    unsigned last_aside; /* the highest number of such a folder */
-    int to_fd; /* the folder to which files are being moved */
+    unsigned last_aside;                /* the highest number of such a folder */
+    int to_fd;                          /* the folder to which files are being moved */
     struct stat owner;                  /* of the directory */
     char name[NAME_MAX + 1];            /* the entry at which each_entry has stopped */
     char *error;
@@ -175,7 +175,8 @@ static int give_fd(const struct stat *owner, int fd)
     if (!S_ISDIR(st.st_mode) && (!S_ISREG(st.st_mode) || st.st_nlink != 1)) {
         return EPERM;
     }
-    return errno_unless(st.st_uid == owner->st_uid || (fchown(fd, owner->st_uid, owner->st_gid) == 0 && fsync(fd) == 0));
+    return errno_unless(st.st_uid == owner->st_uid ||
+                        (fchown(fd, owner->st_uid, owner->st_gid) == 0 && fsync(fd) == 0));
 }
 
 static int give(struct work *w, int dir_fd, const char *name)
@@ -292,6 +293,8 @@ static int marker_step(struct work *w, enum marker_step step)
     const int group_fd = open_folder(w->dir_fd, RESTORED_FIRST_GROUP);
     int status = -1;
 
+    /* While the folder is root's, the node's user must be able to see the marker in it. */
+    (void)fchmod(group_fd, step == MARKER_REMOVE ? 0700 : 0711);
     if (group_fd >= 0 && step == MARKER_TO_WRITING) {
         status = renameat(w->dir_fd, RESTORED_MARKER_MOVING, group_fd, RESTORED_MARKER_NAME);
     } else if (group_fd >= 0 && step == MARKER_TO_MOVING) {

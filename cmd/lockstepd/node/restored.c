@@ -51,7 +51,8 @@ static bool note_stale(const struct config *config, char text[RESTORED_FILE_BYTE
     for (const struct config_member *m = config->members; m < config->members + config->n_members; m++) {
         const size_t len = strlen(text);
         if (!has_line(text, "", m)) {
-            (void)snprintf(text + len, RESTORED_FILE_BYTES - len, STALE RESTORED_MEMBER_FORMAT, m->id, m->host, m->port);
+            (void)snprintf(text + len, RESTORED_FILE_BYTES - len, STALE RESTORED_MEMBER_FORMAT, m->id, m->host,
+                           m->port);
         }
     }
     return small_file_write(config->dir, RESTORED_FILE, text);
