@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#define SAVED_TEXT_BLANKS " \t\r\n"
+
 /* The bytes of the UTF-8 byte order mark at the start of `text`; 0: there is none. */
 static inline size_t saved_text_mark_bytes(const char *text, size_t len)
 {
@@ -44,6 +46,58 @@ static inline const char *saved_text_lookalike(const char *text, size_t len)
         }
     }
     return NULL;
+}
+
+/* Skips a byte order mark, blanks and line breaks around a value. Returns its start, and sets `*len`. */
+static inline const char *saved_text_trim(const char *text, size_t *len)
+{
+    text += saved_text_mark_bytes(text, strlen(text));
+    text += strspn(text, SAVED_TEXT_BLANKS);
+    *len = strlen(text);
+    while (*len > 0 && strchr(SAVED_TEXT_BLANKS, text[*len - 1]) != NULL) {
+        --*len;
+    }
+    return text;
+}
+
+static inline bool saved_text_is_quoted(const char *text, size_t len)
+{
+    return len >= 2 && (text[0] == '"' || text[0] == '\'') && text[len - 1] == text[0];
+}
+
+/* Like saved_text_trim, and skips one pair of quotes. Not for passwords, in which any character may be meant. */
+static inline const char *saved_text_value(const char *text, size_t *len)
+{
+    text = saved_text_trim(text, len);
+    if (!saved_text_is_quoted(text, *len)) {
+        return text;
+    }
+    *len -= 2;
+    return text + 1;
+}
+
+/* Names what a password or token has that its owner probably did not mean, and says what to do. The words follow "has",
+ * and quote nothing of the secret. NULL: there is nothing, or `secret` is NULL. */
+static inline const char *saved_text_secret_flaw(const char *secret)
+{
+    const size_t len = secret != NULL ? strlen(secret) : 0;
+
+    if (len == 0) {
+        return NULL;
+    }
+    if (len >= 2 && saved_text_is_utf16(secret, len)) {
+        return "the byte order mark of UTF-16: save it as UTF-8";
+    }
+    if (saved_text_mark_bytes(secret, len) > 0) {
+        return "a byte order mark: save it as UTF-8 without BOM";
+    }
+    if (strpbrk(secret, "\r\n") != NULL) {
+        return "a line break: remove it";
+    }
+    if (strchr(SAVED_TEXT_BLANKS, secret[0]) != NULL || strchr(SAVED_TEXT_BLANKS, secret[len - 1]) != NULL) {
+        return "a blank at its start or end: remove it";
+    }
+    return saved_text_is_quoted(secret, len) ? "quotes around it: remove them" : saved_text_lookalike(secret, len);
 }
 
 #endif

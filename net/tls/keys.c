@@ -1,6 +1,7 @@
 #include "net/tls/keys.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <stdio.h>
@@ -11,8 +12,22 @@
 
 #include "net/tls/internal.h"
 
+/* As PowerShell saves the output of a command. OpenSSL finds nothing in such a file, and does not say why. */
+static bool is_utf16(const char *file)
+{
+    char start[2];
+    const int fd = file != NULL ? open(file, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return false;
+    const bool is_read = pread(fd, start, sizeof start, 0) == sizeof start;
+    (void)close(fd);
+    return is_read && (memcmp(start, "\xff\xfe", 2) == 0 || memcmp(start, "\xfe\xff", 2) == 0 ||
+                       (start[0] == '\0') != (start[1] == '\0'));
+}
+
 static bool fail(char error[TLS_ERROR_MAX], const char *what, const char *file, const char *why)
 {
+    why = is_utf16(file) ? "it is in UTF-16: save it as UTF-8" : why;
     (void)snprintf(error, TLS_ERROR_MAX, "%s %.300s: %.150s", what, file, why);
     return false;
 }

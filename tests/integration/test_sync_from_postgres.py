@@ -132,6 +132,8 @@ def from_postgres_copies_and_streams_the_same_values():
         expect(values[1].startswith(b'"f":"-Infinity","n":-1.50,"b":false,"j":null'), "the second row: %.99r", values[1])
         r.follow("json", table + '=v:{i"d}', conninfo="password=wrong")
         r.stops("password authentication failed")
+        r.follow("json", table + '=v:{i"d}', conninfo="password='wrong '")
+        r.stops("the password has a blank")
 
 
 @test

@@ -440,7 +440,9 @@ static bool conn_take(struct bench_load *load, struct load_conn *conn, const cha
             continue;
         }
         if (event == REPLY_SKIP_DONE && conn->greets) {
-            worker_fail(load->worker, "%s: %s", connection_login_failure(conn->reply.text), conn->reply.text);
+            char why[CONNECTION_ERROR_MAX];
+            connection_login_failure(conn->reply.text, strlen(conn->reply.text), why);
+            worker_fail(load->worker, "%s", why);
             conn_lost(load, conn, load->worker->failure);
             return false;
         }

@@ -12,6 +12,7 @@
 #include "cmd/lockstep/client/reply_skip.h"
 #include "cmd/lockstep/clock.h"
 #include "net/tls/client.h"
+#include "cmd/files/saved_text.h"
 
 #define READ_BYTES 16384u
 #define SLOWEST_BYTES_PER_MS 64u /* of a long answer */
@@ -44,28 +45,60 @@ const char *connection_user(void)
     return user != NULL && user[0] != '\0' ? user : "default";
 }
 
-const char *connection_login_failure(const char *reply)
+/* The password is in the environment: arguments can be seen by everybody on the machine. */
+static const char *given_password(void)
 {
-    return strncmp(reply, "WRONGPASS", 9) == 0 ? "the password in " CONNECTION_PASSWORD_VARIABLE " is refused"
-                                               : "can't log in";
+    return uses_other_login ? other_login.password : getenv(CONNECTION_PASSWORD_VARIABLE);
 }
 
-/* The password is in the environment: arguments can be seen by everybody on the machine. */
+const char *connection_password_flaw(const char *password)
+{
+    return saved_text_secret_flaw(password);
+}
+
+void connection_login_failure(const char *reply, size_t len, char error[CONNECTION_ERROR_MAX])
+{
+    const bool is_wrong = len >= 9 && strncmp(reply, "WRONGPASS", 9) == 0;
+    const char *flaw = is_wrong ? connection_password_flaw(given_password()) : NULL;
+
+    snprintf(error, CONNECTION_ERROR_MAX, "%s: %.*s%s%s",
+             is_wrong ? "the password in " CONNECTION_PASSWORD_VARIABLE " is refused" : CONNECTION_LOGIN_FAILED,
+             len < 150 ? (int)len : 150, reply, flaw != NULL ? " The password has " : "", flaw != NULL ? flaw : "");
+}
+
+/* A variable that was filled from a file ends with a line break, which nodes drop from their own password. So the first
+ * attempt is without it. The second is for a user whose password really ends so. False: there is no answer. */
+static bool send_auth(struct connection *connection, const char *password, struct reply_item *reply)
+{
+    size_t len = strlen(password);
+    while (len > 0 && (password[len - 1] == '\n' || password[len - 1] == '\r')) {
+        len--;
+    }
+    char *line = password[len] != '\0' ? strndup(password, len) : NULL;
+    const char *words[] = {"AUTH", connection_user(), line != NULL ? line : password};
+    bool answered = connection_call(connection, 3, words, reply);
+    if (answered && line != NULL && reply_has_code(reply, "WRONGPASS")) {
+        words[2] = password;
+        answered = connection_call(connection, 3, words, reply);
+    }
+    free(line);
+    return answered;
+}
+
 static bool give_password(struct connection *connection, unsigned timeout_ms, bool *is_loading,
                           char error[CONNECTION_ERROR_MAX])
 {
-    const char *password = uses_other_login ? other_login.password : getenv(CONNECTION_PASSWORD_VARIABLE);
+    const char *password = given_password();
     if (password == NULL || password[0] == '\0') {
         return true;
     }
-    const char *const words[] = {"AUTH", connection_user(), password};
     struct reply_item reply = {0};
     connection_limit(connection, timeout_ms, CONNECTION_ANSWER_BYTES);
-    const bool answered = connection_call(connection, 3, words, &reply), ok = answered && !reply_is_error(&reply);
+    const bool answered = send_auth(connection, password, &reply), ok = answered && !reply_is_error(&reply);
     *is_loading = answered && reply_has_code(&reply, "LOADING");
     if (!ok) {
-        snprintf(error, CONNECTION_ERROR_MAX, "%s: %.*s", connection_login_failure(answered ? reply.text : ""),
-                 answered && reply.len < 150 ? (int)reply.len : 150, answered ? reply.text : connection->error);
+        connection_login_failure(answered ? reply.text : connection->error,
+                                 answered ? reply.len : strlen(connection->error), error);
     }
     connection_limit(connection, 0, 0);
     return ok;

@@ -16,8 +16,11 @@
 /* The user whose password it is; not set: `default`. */
 #define CONNECTION_USER_VARIABLE "LOCKSTEP_USER"
 const char *connection_user(void);
-/* What to say before the server's error reply to AUTH. */
-const char *connection_login_failure(const char *reply);
+/* Why a refused password may not be the one that was meant, in words that follow "has". NULL: nothing suggests that. */
+const char *connection_password_flaw(const char *password);
+/* Explains the server's error reply to AUTH. Unless the password is wrong, the text begins with these words: */
+#define CONNECTION_LOGIN_FAILED "can't log in"
+void connection_login_failure(const char *reply, size_t len, char error[CONNECTION_ERROR_MAX]);
 /* "yes" or "no": TLS for all connections to nodes. The names of files in PEM format: without "yes" or "no", they mean
  * TLS. The options --tls, --cacert, --cert and --key set these variables. */
 #define CONNECTION_TLS_VARIABLE "LOCKSTEP_TLS"

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/config/internal.h"
 #include "cmd/lockstepd/config/password.h"
 #include "store/eviction.h"
+#include "cmd/files/saved_text.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * KIB)
@@ -276,6 +277,7 @@ bool config_set(struct config *config, const struct config_option *option, const
         ok = strlen(value) <= PASSWORD_BYTES_MAX;
         if (ok) {
             password_hash(value, config_field(config, option));
+            config->flaws[config_option_number(option)] = saved_text_secret_flaw(value);
         } else {
             (void)snprintf(error, CONFIG_ERROR_MAX, "%s: a password has at most %u bytes", option->name,
                            PASSWORD_BYTES_MAX);

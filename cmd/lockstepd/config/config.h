@@ -162,6 +162,7 @@ struct config {
                                           on this node only, since the feature level was too low */
     bool included[CONFIG_OPTIONS_MAX]; /* private: by place in the table: an included file has the option */
     bool given[CONFIG_OPTIONS_MAX];    /* private: did file or flags give the option at this place of the table? */
+    const char *flaws[CONFIG_OPTIONS_MAX]; /* by place in the table: saved_text_secret_flaw of a password */
 };
 
 /* Who answers linearizable reads from memory. */

@@ -526,6 +526,19 @@ static void warn_if_public(struct node *node)
     }
 }
 
+/* The secret stays as it is: clients and the other nodes may have it with the same flaw. */
+static void warn_of_flawed_secrets(struct node *node)
+{
+    const struct config_option *option;
+
+    for (unsigned i = 0; (option = config_option_at(i)) != NULL; i++) {
+        if (node->config->flaws[i] != NULL) {
+            node_log(node, 1, "%s has %s, unless you mean it. It counts as a part of the secret", option->name,
+                     node->config->flaws[i]);
+        }
+    }
+}
+
 /* A node that has just joined serves nobody before it is a member. */
 static void say_if_alone(struct node *node)
 {
@@ -586,6 +599,7 @@ enum start_error node_start(uv_loop_t *loop, struct config *config, const struct
         node_log(node, 2, "serving clients on %s:%u%s, data in %s", config->host, config_client_port(config),
                  config->port == 0 ? " with TLS" : "", config->dir);
         warn_if_public(node);
+        warn_of_flawed_secrets(node);
         say_if_alone(node);
     }
     return error;

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/client/connection.h"
 
 #define STOP_CHECK_MS 100u
 #define CANCEL_WAIT_S 1
@@ -80,10 +81,15 @@ static enum sync_status refused(struct pg_session *session)
     for (size_t i = 0; i < sizeof lasting / sizeof *lasting; i++) {
         is_lasting = is_lasting || strstr(message, lasting[i]) != NULL;
     }
+    const char *flaw =
+        strstr(message, " 28P01: ") != NULL ? connection_password_flaw(PQpass(session->connection)) : NULL;
     (void)pg_failed(session, NULL);
     char *location = strstr(session->sync->error, " LOCATION: ");
     if (location != NULL) {
         *location = '\0';
+    }
+    if (flaw != NULL) {
+        return sync_fail(session->sync, SYNC_STOP, "%s; the password has %s", session->sync->error, flaw);
     }
     return is_lasting ? sync_fail(session->sync, SYNC_STOP, "%s; check --postgres, the role and pg_hba.conf",
                                   session->sync->error)

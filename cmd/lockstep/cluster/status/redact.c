@@ -58,7 +58,7 @@ static bool visit(json_t *pending, const char *field, json_t *value)
     if (!is_in(harmless_fields, field)) {
         return json_string_set(value, REDACTED) == 0;
     }
-    const char *failure = connection_login_failure(""),
+    const char *failure = CONNECTION_LOGIN_FAILED,
                *login = strstr(text, failure); /* a server that doesn't know AUTH repeats its arguments */
     return login == NULL || json_string_setn(value, text, (size_t)(login - text) + strlen(failure)) == 0;
 }

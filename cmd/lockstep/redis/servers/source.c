@@ -81,7 +81,9 @@ struct connection *source_connect(const struct source_access *a, unsigned timeou
         if (!connection_call(connection, argc, words, &item)) {
             snprintf(why, sizeof why, "%s", connection_error(connection));
         } else if (reply_is_error(&item)) {
-            snprintf(why, sizeof why, "%s: %.*s", words[0], (int)(item.len < 250 ? item.len : 250), item.text);
+            const char *flaw = connection_password_flaw(a->password);
+            snprintf(why, sizeof why, "%s: %.*s%s%s", words[0], (int)(item.len < 250 ? item.len : 250), item.text,
+                     flaw != NULL ? " The password has " : "", flaw != NULL ? flaw : "");
         } else {
             return connection;
         }

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -25,9 +23,9 @@ func (p *pass) readSecrets(ctx context.Context) error {
 		if err := p.kube.Get(ctx, client.ObjectKey{Name: spec.SecretName}, &secret); err != nil {
 			return err
 		}
-		text := strings.TrimRight(string(secret.Data[spec.Key]), "\n") // as the nodes do
-		if strings.TrimSpace(text) == "" || strings.ContainsAny(text, "\r\n\x00") || !utf8.ValidString(text) {
-			return fmt.Errorf("the key %s of the Secret %s must hold one line of text", spec.Key, spec.SecretName)
+		text, err := parsePassword(string(secret.Data[spec.Key]), p.Record.Password)
+		if err != nil {
+			return fmt.Errorf("the key %s of the Secret %s %w", spec.Key, spec.SecretName, err)
 		}
 		p.Password = text
 	}
