@@ -99,8 +99,6 @@ def signature_of(handler):
     words = dict(re.findall("(\\w+)=([^, ]+)", handler.headers["Authorization"]))
     signed, scope = words["SignedHeaders"].split(";"), words["Credential"].partition("/")[2]
     expect(signed == sorted(signed) and "host" in signed, "signed: %s", signed)
-    unsigned = [name for name in handler.headers if name.lower().startswith("x-amz-") and name.lower() not in signed]
-    expect(not unsigned, "headers that are not signed: %s", unsigned)
     return words["Signature"], sign(handler.command, handler.path, handler.headers, signed, scope)
 
 
@@ -154,6 +152,12 @@ class Storage(http.server.BaseHTTPRequestHandler):
             self.refuse(400, "BadDigest")
             return
         given, wanted = signature_of(self)
+        unsigned = [name for name in map(str.lower, self.headers) if re.match("x-amz-|content-type$", name) and
+                    name not in re.split("[=;,]", self.headers["Authorization"])]
+        if unsigned:
+            server.unsigned += unsigned
+            self.refuse(403, "AccessDenied")
+            return
         if given != wanted:
             self.refuse(403, "SignatureDoesNotMatch")
             return
@@ -256,6 +260,7 @@ class FakeStorage(socketserver.ThreadingMixIn, http.server.HTTPServer):
         (self.port,) = free_ports(1)
         super().__init__((HOST, self.port), Storage)
         self.objects, self.uploads, self.requests, self.faults = {}, {}, [], list(faults)
+        self.unsigned = []  # headers that need a signature, and came without
         self.lock, self.numbers = threading.RLock(), itertools.count()
         self.thread = threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.05}, daemon=True)
 
@@ -274,6 +279,7 @@ class FakeStorage(socketserver.ThreadingMixIn, http.server.HTTPServer):
         self.shutdown()
         self.server_close()
         release_ports([self.port])
+        expect(not self.unsigned, "headers that are not signed: %s", self.unsigned)  # a refused DELETE may go unnoticed
 
 
 def once(condition, act):

@@ -144,6 +144,37 @@ def transfers_survive_a_bad_connection():
 
 
 @test
+def a_conflict_at_the_end_of_an_upload_begins_a_new_one():
+    """An upload that has got 409 can never be completed, so it is aborted."""
+    def completes(handler):
+        return handler.command == "POST" and "uploadId" in handler.query
+
+    def conflict(handler):
+        if completes(handler):
+            handler.refuse(409, "ConditionalRequestConflict")
+        return completes(handler)
+
+    def methods(name, *faults, code=0):
+        storage.faults, storage.requests = faults, []
+        text = run(["backup", "s3://backups/" + name, "--addr", addr(cluster)], env, code)
+        expect(code == 0 or "409 ConditionalRequestConflict" in text and "All 3 uploads" in text, text)
+        expect_equal(storage.uploads, {}, "unfinished uploads")
+        return " ".join(request.split()[0] for request in storage.requests[1:])
+
+    upload = "POST PUT PUT POST"
+    with FakeStorage() as storage, Cluster(1) as cluster:
+        env = environment(storage.port, TMPDIR=cluster.dir)
+        fill(cluster, 9)
+        expect_equal(methods("second", once(completes, conflict)), f"{upload} DELETE {upload}", "requests")
+        run(["verify", "s3://backups/second"], env)
+        expect_equal(methods("never", conflict, code=1), " ".join([upload + " DELETE"] * 3), "requests")
+        # The conflict is with its own first attempt, whose answer was lost. The object is then no stranger's.
+        expect_equal(methods("own", once(completes, serve_and_drop), once(completes, conflict)),
+                     f"{upload} POST DELETE {upload} GET DELETE", "requests")
+        expect_equal(sorted(storage.objects), ["/backups/own", "/backups/second"], "objects")
+
+
+@test
 def half_a_backup_never_appears():
     """The storage refuses a part for good, or the command is stopped during the upload: the parts are deleted."""
     asked = []

@@ -30,7 +30,7 @@ class Issuer(Storage):
             self.answer(*cloud.outages.pop(0))
         elif given != IDENTITY % cloud.generation:
             self.answer(400, b"<ErrorResponse><Error><Code>InvalidIdentityToken</Code><Message>not %s</Message></Error>"
-                        b"</ErrorResponse>" % str(given).encode())
+                        b"</ErrorResponse>" % str(given).encode("utf-8" if form else "latin-1"))
         elif self.path == "/container":
             keys["Token"] = keys.pop("SessionToken")
             self.answer(200, json.dumps(keys).encode())
@@ -172,3 +172,29 @@ def s3_credentials_survive_an_outage_of_their_issuer():
     with tempfile.TemporaryDirectory() as home, Cloud(home) as cloud:
         cloud.before_first("GET", cloud.rotate, lambda: cloud.outages.extend([(503,), (200, b"<Assume"), (200,)]))
         expect_equal(cloud.read(FOUND_NOTHING, "sts"), ["/sts"] * 5, "requests")
+
+
+@test
+def s3_credentials_are_read_as_people_save_them():
+    with tempfile.TemporaryDirectory() as home, Cloud(home) as cloud:
+        def save(key, secret):
+            (cloud.home / ".aws/credentials").write_text(
+                f"[files]\naws_access_key_id = {key}\n \t\naws_secret_access_key = {secret}\nregion = 'eu-west-1'\n"
+                'aws_session_token = "session+token=1"\n')
+
+        save(f'"{KEY}"', f'"{SECRET}"')
+        cloud.read(FOUND_NOTHING, "files", AWS_ENDPOINT_URL='"%s"' % cloud.env["AWS_ENDPOINT_URL"])
+        cloud.read(FOUND_NOTHING, "files", AWS_REGION="eu-west-1\n")
+        expect_equal(cloud.regions, {"eu-west-1"}, "regions")
+        save(KEY, f'"{SECRET}"')
+        cloud.read("The secret access key has quotes around it", "files")
+        cloud.read("has a byte order mark", AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY="\ufeff" + SECRET)
+        cloud.read(FOUND_NOTHING, "container", AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="",
+                   AWS_CONTAINER_AUTHORIZATION_TOKEN=IDENTITY % 1 + " \n")
+        for source in ("sts", "container"):
+            (cloud.home / "identity").write_text(" \n %s \n \n" % IDENTITY % 1)
+            cloud.read(FOUND_NOTHING, source)
+            (cloud.home / "identity").write_text(IDENTITY % 1 + "\u200b")
+            cloud.read("the token has an invisible character", source)
+        (cloud.home / "identity").write_text(" \n")
+        cloud.read("identity is empty", "sts")

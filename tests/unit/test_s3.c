@@ -50,6 +50,30 @@ START_TEST(urls_are_those_that_the_storage_signs)
 }
 END_TEST
 
+START_TEST(each_partition_has_its_domain)
+{
+    static const char *const regions[][2] = {
+        {"eu-west-1", "amazonaws.com"},       {"us-gov-west-1", "amazonaws.com"},
+        {"cn-north-1", "amazonaws.com.cn"},   {"cn-northwest-1", "amazonaws.com.cn"},
+        {"eusc-de-east-1", "amazonaws.eu"},   {"us-iso-east-1", "c2s.ic.gov"},
+        {"us-isob-east-1", "sc2s.sgov.gov"},  {"eu-isoe-west-1", "cloud.adc-e.uk"},
+        {"us-isof-south-1", "csp.hci.ic.gov"}};
+    const struct s3_name plain = {"bucket", "a"}, dots = {"my.bucket", "a"};
+    char urls[3][S3_URL_MAX], wanted[3][100];
+    for (size_t i = 0; i < sizeof regions / sizeof regions[0]; i++) {
+        const char *region = regions[i][0], *domain = regions[i][1];
+        ck_assert(s3_url(&plain, NULL, region, "", urls[0]) && s3_url(&dots, NULL, region, "", urls[1]));
+        s3_sts_url(NULL, region, urls[2]);
+        (void)snprintf(wanted[0], sizeof wanted[0], "https://bucket.s3.%s.%s/a", region, domain);
+        (void)snprintf(wanted[1], sizeof wanted[1], "https://s3.%s.%s/my.bucket/a", region, domain);
+        (void)snprintf(wanted[2], sizeof wanted[2], "https://sts.%s.%s/", region, domain);
+        for (size_t j = 0; j < 3; j++) {
+            ck_assert_str_eq(urls[j], wanted[j]);
+        }
+    }
+}
+END_TEST
+
 START_TEST(texts_are_found_in_xml)
 {
     static const char xml[] = " \n<?xml version='1.0'?><s:Error xmlns:s='urn:s'><!-- <Code>no</Code> -->"
@@ -110,6 +134,7 @@ int main(void)
     TCase *tests = tcase_create("s3");
     tcase_add_test(tests, names_have_a_bucket_and_a_key);
     tcase_add_test(tests, urls_are_those_that_the_storage_signs);
+    tcase_add_test(tests, each_partition_has_its_domain);
     tcase_add_test(tests, texts_are_found_in_xml);
     tcase_add_test(tests, a_page_is_whole_or_rejected);
     suite_add_tcase(suite, tests);

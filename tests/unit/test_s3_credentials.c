@@ -59,6 +59,24 @@ START_TEST(profiles_are_read_as_people_write_them)
 }
 END_TEST
 
+START_TEST(a_secret_loses_quotes_and_marks_only_if_its_key_has_them_too)
+{
+    static const char *const rows[][3] = {{"\"k\"", "\"s\"\r\n", "s"},
+                                          {"'k' ", "'s'", "s"},
+                                          {"\ufeffk", "\ufeffs\n", "s"},
+                                          {"k", "\"s\"", "\"s\""},
+                                          {"k", "\ufeffs\n", "\ufeffs"}};
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *which = NULL;
+        ck_assert(aws_keys_set(&keys, rows[i][0], rows[i][1], "\ufeff\"t\" "));
+        ck_assert_str_eq(keys.key, "k");
+        ck_assert_str_eq(keys.secret, rows[i][2]);
+        ck_assert_str_eq(keys.token, "t");
+        ck_assert((aws_keys_flaw(&keys, &which) == NULL) == (strcmp(rows[i][2], "s") == 0));
+    }
+}
+END_TEST
+
 START_TEST(expiry_may_have_a_fraction_and_an_offset)
 {
     static const char *const times[] = {"2030-01-01T00:00:00Z", "2030-01-01T00:00:00.123456789+00:00",
@@ -154,6 +172,7 @@ int main(void)
     TCase *tests = tcase_create("s3_credentials");
     tcase_add_test(tests, container_endpoints_are_local_or_use_tls);
     tcase_add_test(tests, profiles_are_read_as_people_write_them);
+    tcase_add_test(tests, a_secret_loses_quotes_and_marks_only_if_its_key_has_them_too);
     tcase_add_test(tests, expiry_may_have_a_fraction_and_an_offset);
     tcase_add_test(tests, a_process_is_limited_in_time_and_output);
     tcase_add_test(tests, credentials_are_renewed_early_and_outlast_a_failing_source);

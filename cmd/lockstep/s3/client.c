@@ -172,12 +172,18 @@ struct url_parts {
     char *port; /* NULL: the scheme's default */
 };
 
+/* The body may be empty. libcurl gives such a request a Content-Type if it has none, and that one would be unsigned. */
+static bool has_body(const struct s3_request *r)
+{
+    return strcmp(r->method, "PUT") == 0 || strcmp(r->method, "POST") == 0;
+}
+
 /* The storage refuses a body that does not match its hash. A bucket with Object Lock also demands a checksum header,
  * and Content-MD5 is the one that all servers know. The headers are added in the order that the signature needs.
  * False: out of memory. */
 static bool headers_add(const struct s3_request *r, const struct url_parts *url, struct curl_slist **list)
 {
-    const bool has_body = r->body != NULL || strcmp(r->method, "PUT") == 0;
+    const bool has_checksum = r->body != NULL || strcmp(r->method, "PUT") == 0;
     const void *body = r->body != NULL ? r->body : "";
     char hash[SIGNATURE_HASH_MAX], md5[SIGNATURE_MD5_MAX], date[32];
     const time_t now = time(NULL);
@@ -185,10 +191,10 @@ static bool headers_add(const struct s3_request *r, const struct url_parts *url,
 
     (void)strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
     bool ok = signature_hash(body, r->body_bytes, hash);
-    if (has_body && signature_md5(body, r->body_bytes, md5)) {
+    if (has_checksum && signature_md5(body, r->body_bytes, md5)) {
         ok = ok && header_add(list, "content-md5: %s", md5);
     }
-    ok = ok && (!has_body || header_add(list, "content-type: application/octet-stream"));
+    ok = ok && (!has_body(r) || header_add(list, "content-type: application/octet-stream"));
     ok = ok && (url->port != NULL ? header_add(list, "host: %s:%s", url->host, url->port)
                                   : header_add(list, "host: %s", url->host));
     ok = ok && (r->header == NULL || header_add(list, "%s", r->header));
@@ -240,7 +246,6 @@ static struct curl_slist *headers_of(struct s3 *s3, const struct s3_request *r, 
 
 static void prepare(struct s3 *s3, struct s3_request *r, const char *url, void *body_data)
 {
-    const bool head = strcmp(r->method, "HEAD") == 0, get = strcmp(r->method, "GET") == 0;
     const char *authorities = aws.source.ca_bundle;
     CURL *c = s3->curl;
 
@@ -258,20 +263,19 @@ static void prepare(struct s3 *s3, struct s3_request *r, const char *url, void *
     (void)curl_easy_setopt(c, CURLOPT_WRITEDATA, body_data);
     (void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, header_cb);
     (void)curl_easy_setopt(c, CURLOPT_HEADERDATA, r);
-    (void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, NULL);
+    (void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, r->method);
     (void)curl_easy_setopt(c, CURLOPT_FRESH_CONNECT, r->connects ? 1L : 0L);
     if (authorities != NULL) {
         (void)curl_easy_setopt(c, CURLOPT_CAINFO, authorities);
     }
-    if (head) {
+    if (strcmp(r->method, "HEAD") == 0) {
         (void)curl_easy_setopt(c, CURLOPT_NOBODY, 1L);
-    } else if (get) {
+    } else if (!has_body(r)) {
         (void)curl_easy_setopt(c, CURLOPT_HTTPGET, 1L);
     } else {
         (void)curl_easy_setopt(c, CURLOPT_POST, 1L);
         (void)curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body_bytes);
         (void)curl_easy_setopt(c, CURLOPT_POSTFIELDS, r->body != NULL ? r->body : "");
-        (void)curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, r->method);
     }
 }
 
@@ -317,10 +321,13 @@ static bool awaits_renewal(const struct s3_request *r)
 static void advise(struct s3 *s3, const struct s3_request *r)
 {
     char *error = s3->error;
+    const char *which = NULL, *flaw = aws_keys_flaw(&aws.keys, &which);
 
     if (is_in_other_region(r)) {
         (void)s3_fail(error, "%s. The bucket is not in the region %s: set AWS_REGION=%s", error, aws.source.region,
                       r->region);
+    } else if (flaw != NULL && s3_refusal_verdict(r) != AWS_NO_VERDICT && s3_refusal_verdict(r) != AWS_EXPIRED) {
+        (void)s3_fail(error, "%s. The %s has %s", error, which, flaw);
     } else if (s3->last.refusal == S3_EXPIRED || may_hide_expiry(r)) {
         (void)s3_fail(error, "%s. AWS_SESSION_TOKEN %s expired: get new credentials", error,
                       s3->last.refusal == S3_EXPIRED ? "has" : "may have");

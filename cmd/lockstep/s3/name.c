@@ -47,6 +47,33 @@ bool s3_encode(const char *text, bool keeps_slashes, char *to, size_t size)
     return true;
 }
 
+/* Each partition of AWS has its own domain (partitions.json in Amazon's SDKs). GovCloud shares the usual one. */
+static const char *domain_of(const char *region)
+{
+    static const struct {
+        const char *prefix, *domain;
+    } partitions[] = {
+        {"cn-", "amazonaws.com.cn"}, {"eusc-", "amazonaws.eu"},     {"eu-isoe-", "cloud.adc-e.uk"},
+        {"us-iso-", "c2s.ic.gov"},   {"us-isob-", "sc2s.sgov.gov"}, {"us-isof-", "csp.hci.ic.gov"},
+    };
+
+    for (size_t i = 0; i < sizeof partitions / sizeof partitions[0]; i++) {
+        if (strncmp(region, partitions[i].prefix, strlen(partitions[i].prefix)) == 0) {
+            return partitions[i].domain;
+        }
+    }
+    return "amazonaws.com";
+}
+
+void s3_sts_url(const char *endpoint, const char *region, char url[S3_URL_MAX])
+{
+    if (endpoint != NULL) {
+        (void)snprintf(url, S3_URL_MAX, "%s", endpoint);
+    } else {
+        (void)snprintf(url, S3_URL_MAX, "https://sts.%s.%s/", region, domain_of(region));
+    }
+}
+
 /* Amazon wants the bucket in the host. Its certificate is for one more label, so a bucket with dots can't stand there.
  * Other servers know only their own host. */
 bool s3_url(const struct s3_name *name, const char *endpoint, const char *region, const char *query,
@@ -64,11 +91,11 @@ bool s3_url(const struct s3_name *name, const char *endpoint, const char *region
         len =
             snprintf(url, S3_URL_MAX, "%.*s/%s/%s%s%s", (int)(host - slash), endpoint, name->bucket, key, mark, query);
     } else if (strchr(name->bucket, '.') != NULL) {
-        len =
-            snprintf(url, S3_URL_MAX, "https://s3.%s.amazonaws.com/%s/%s%s%s", region, name->bucket, key, mark, query);
+        len = snprintf(url, S3_URL_MAX, "https://s3.%s.%s/%s/%s%s%s", region, domain_of(region), name->bucket, key,
+                       mark, query);
     } else {
-        len =
-            snprintf(url, S3_URL_MAX, "https://%s.s3.%s.amazonaws.com/%s%s%s", name->bucket, region, key, mark, query);
+        len = snprintf(url, S3_URL_MAX, "https://%s.s3.%s.%s/%s%s%s", name->bucket, region, domain_of(region), key,
+                       mark, query);
     }
     return len > 0 && len < (int)S3_URL_MAX;
 }

@@ -51,10 +51,17 @@ enum aws_verdict s3_refusal_verdict(const struct s3_request *r)
     return denied && !is_full(r) ? AWS_DENIED : AWS_NO_VERDICT;
 }
 
+bool s3_refusal_ends_upload(const struct s3_request *r)
+{
+    const bool completes = strcmp(r->method, "POST") == 0 && r->body != NULL;
+
+    return completes && (r->status == 409 || has_code(r, "ConditionalRequestConflict")) && !is_full(r);
+}
+
 /* A wrong host name or certificate stays wrong, but the next attempt costs little. */
 bool s3_refusal_is_transient(const struct s3_request *r)
 {
-    if (s3_refusal_of(r) != S3_OTHER || r->status == 501) {
+    if (s3_refusal_of(r) != S3_OTHER || r->status == 501 || s3_refusal_ends_upload(r)) {
         return false;
     }
     return r->status < 300 || r->status >= 500 || r->status == 408 || r->status == 429 ||

@@ -10,7 +10,9 @@
 #include <unistd.h>
 
 #include "cmd/lockstep/progress.h"
+#include "cmd/lockstep/s3/refusal.h"
 
+#define UPLOADS_MAX 3u /* multipart uploads of one file */
 #define ONLY_NEW "if-none-match: *"
 #define EXISTS "it exists: a backup never replaces an object; give another name"
 
@@ -147,6 +149,7 @@ struct upload {
     char id[3 * 1024]; /* of the upload, encoded for queries */
     char *list;        /* the parts, for the last step */
     size_t list_len;
+    unsigned attempts; /* to make the object appear, in all uploads of this file */
 };
 
 /* An earlier attempt, whose answer was lost, may have created the object. Only the content proves that: another
@@ -173,7 +176,7 @@ static bool was_done(const struct upload *u, char *error)
 }
 
 /* The request that makes the object appear. */
-static bool create_object(const struct upload *u, struct s3_request *r, char *error)
+static bool create_object(struct upload *u, struct s3_request *r, char *error)
 {
     r->header = u->condition;
     r->connects = true;
@@ -188,7 +191,8 @@ static bool create_object(const struct upload *u, struct s3_request *r, char *er
     const enum s3_refusal refusal = s3_last(u->s3)->refusal;
     const bool may_exist = refusal == S3_EXISTS || refusal == S3_FULL || r->status == 404 || r->status == 200;
     (void)s3_fail(error, "%s", refusal == S3_EXISTS ? EXISTS : s3_error(u->s3));
-    return r->attempts > 1 && may_exist && was_done(u, error);
+    u->attempts += r->attempts;
+    return u->attempts > 1 && may_exist && was_done(u, error);
 }
 
 static bool read_part(const struct upload *u, uint64_t offset, size_t len, char *error)
@@ -233,16 +237,6 @@ static bool send_parts(struct upload *u, FILE *list, char *error)
     return true;
 }
 
-static bool join_parts(struct upload *u, char *error)
-{
-    char query[sizeof u->id + 16];
-    struct s3_request post = {
-        .method = "POST", .query = query, .body = u->list, .body_bytes = u->list_len, .wants = "/ETag"};
-
-    (void)snprintf(query, sizeof query, "uploadId=%s", u->id);
-    return create_object(u, &post, error);
-}
-
 static void delete_parts(const struct upload *u)
 {
     char query[sizeof u->id + 16];
@@ -252,7 +246,22 @@ static void delete_parts(const struct upload *u)
     (void)s3_call(u->s3, &drop);
 }
 
-static bool upload_parts(struct upload *u, char *error)
+static bool join_parts(struct upload *u, bool *has_conflict, char *error)
+{
+    char query[sizeof u->id + 16];
+    struct s3_request post = {
+        .method = "POST", .query = query, .body = u->list, .body_bytes = u->list_len, .wants = "/ETag"};
+
+    (void)snprintf(query, sizeof query, "uploadId=%s", u->id);
+    const bool ok = create_object(u, &post, error);
+    *has_conflict = s3_refusal_ends_upload(&post);
+    if (ok && s3_refusal_of(&post) == S3_EXISTS) { /* an earlier upload has made the object */
+        delete_parts(u);
+    }
+    return ok;
+}
+
+static bool try_upload_parts(struct upload *u, bool *has_conflict, char *error)
 {
     struct s3_request begin = {.method = "POST", .query = "uploads=", .wants = "/UploadId"};
 
@@ -267,17 +276,32 @@ static bool upload_parts(struct upload *u, char *error)
     if (list != NULL && fclose(list) != 0) {
         ok = s3_fail(error, "out of memory");
     }
-    ok = ok && join_parts(u, error);
+    ok = ok && join_parts(u, has_conflict, error);
     if (!ok) {
         const enum s3_refusal refusal = s3_last(u->s3)->refusal;
         delete_parts(u);
         (void)s3_give_up(u->s3, refusal, error);
     }
     free(u->list);
+    u->list = NULL;
     return ok;
 }
 
-static bool upload_whole(const struct upload *u, char *error)
+static bool upload_parts(struct upload *u, char *error)
+{
+    for (unsigned i = 0; i < UPLOADS_MAX; i++) {
+        bool has_conflict = false;
+        const bool ok = try_upload_parts(u, &has_conflict, error);
+        if (ok || !has_conflict) {
+            return ok;
+        }
+    }
+    (void)s3_fail(error, "%s. All %u uploads ended so: stop what else writes or deletes this object", error,
+                  UPLOADS_MAX);
+    return s3_give_up(u->s3, S3_OTHER, error);
+}
+
+static bool upload_whole(struct upload *u, char *error)
 {
     struct s3_request put = {.method = "PUT", .body = u->part, .body_bytes = (size_t)u->size};
 

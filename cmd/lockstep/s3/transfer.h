@@ -1,7 +1,7 @@
 /* Copies whole files to and from object storage. Needs little memory, whatever the size of the file is.
  *
  * A large file is uploaded in parts. The object appears when the last step joins them, so there is never half of it. If
- * the upload fails, the parts are deleted.
+ * the upload fails, the parts are deleted. After a conflict with another write, the upload begins again.
  *
  * After each function, s3_last describes the whole transfer. */
 #ifndef LOCKSTEP_LOCKSTEP_S3_TRANSFER_H

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cmd/files/saved_text.h"
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/s3/credentials/profile.h"
 #include "cmd/lockstep/s3/xml.h"
@@ -104,7 +105,8 @@ static bool ask(const struct aws_issuer *issuer, struct exchange *x, struct aws_
         }
         spent_ms = now_ms() - begun_ms + PAUSE_MS;
         if (attempts == ATTEMPTS || spent_ms >= issuer->timeout_ms || !is_transient(x)) {
-            return false;
+            const char *flaw = x->status / 100 == 4 ? saved_text_secret_flaw(x->token) : NULL;
+            return flaw != NULL ? s3_fail(error, "%s (the token has %s)", error, flaw) : false;
         }
         pause_ms(PAUSE_MS);
     }
@@ -125,12 +127,34 @@ static char *form_of(const struct aws_issuer *issuer, const char *token)
     return ok ? form : NULL;
 }
 
+/* Gives the token from the file or the variable (free), without blanks and quotes around it. "": there is none. */
+static char *token_of(const struct aws_issuer *issuer, char *error)
+{
+    char *text = NULL;
+    size_t len = 0;
+
+    if (issuer->token_file != NULL && (text = aws_read_text(issuer->token_file, error)) == NULL) {
+        return NULL;
+    }
+    const char *start = saved_text_value(text != NULL ? text : issuer->token != NULL ? issuer->token : "", &len);
+    char *token = strndup(start, len);
+    free(text);
+    if (token == NULL) {
+        (void)s3_fail(error, "out of memory");
+    }
+    return token;
+}
+
 bool aws_issuer_ask_sts(const struct aws_issuer *issuer, struct aws_keys *keys, char error[S3_ERROR_MAX])
 {
-    char *token = aws_read_text(issuer->token_file, error);
+    char *token = token_of(issuer, error);
 
     if (token == NULL) {
         return false;
+    }
+    if (token[0] == '\0') {
+        free(token);
+        return s3_fail(error, "the token file %s is empty: check AWS_WEB_IDENTITY_TOKEN_FILE", issuer->token_file);
     }
     char *form = form_of(issuer, token);
     const bool ok = form != NULL ? ask(issuer, &(struct exchange){.form = form, .token = token}, keys, error)
@@ -156,10 +180,7 @@ static bool ask_container(const struct aws_issuer *issuer, const char *token, st
 
 bool aws_issuer_ask_container(const struct aws_issuer *issuer, struct aws_keys *keys, char error[S3_ERROR_MAX])
 {
-    if (issuer->token_file == NULL) {
-        return ask_container(issuer, issuer->token != NULL ? issuer->token : "", keys, error);
-    }
-    char *token = aws_read_text(issuer->token_file, error);
+    char *token = token_of(issuer, error);
     const bool ok = token != NULL && ask_container(issuer, token, keys, error);
     free(token);
     return ok;

@@ -7,15 +7,8 @@
 #include "cmd/files/saved_text.h"
 #include "cmd/lockstep/s3/xml.h"
 
-#define BLANKS " \t\r\n"
-
-static bool copy_value(char *to, size_t size, const char *text)
+static bool copy_text(char *to, size_t size, const char *text, size_t len)
 {
-    text = text != NULL ? text + strspn(text, BLANKS) : "";
-    size_t len = strlen(text);
-    while (len > 0 && strchr(BLANKS, text[len - 1]) != NULL) {
-        len--;
-    }
     if (len >= size || strcspn(text, "\r\n") < len) {
         return false;
     }
@@ -24,11 +17,49 @@ static bool copy_value(char *to, size_t size, const char *text)
     return true;
 }
 
+static bool copy_value(char *to, size_t size, const char *text)
+{
+    size_t len = 0;
+
+    text = saved_text_value(text != NULL ? text : "", &len);
+    return copy_text(to, size, text, len);
+}
+
+/* Outside of AWS a secret can be any password, so quotes and a byte order mark may belong to it. They don't if the key
+ * was saved in the same way. */
+static bool copy_secret(struct aws_keys *keys, const char *key, const char *secret)
+{
+    size_t len = 0;
+    const char *trimmed_key = saved_text_trim(key, &len);
+    const bool is_quoted = saved_text_is_quoted(trimmed_key, len);
+    const char *start = is_quoted ? saved_text_value(secret, &len) : saved_text_trim(secret, &len);
+
+    if (saved_text_mark_bytes(secret, strlen(secret)) > saved_text_mark_bytes(key, strlen(key))) {
+        len += (size_t)(start - secret);
+        start = secret;
+    }
+    return copy_text(keys->secret, sizeof keys->secret, start, len);
+}
+
 bool aws_keys_set(struct aws_keys *keys, const char *key, const char *secret, const char *token)
 {
     keys->expires_ms = 0;
-    return copy_value(keys->key, sizeof keys->key, key) && copy_value(keys->secret, sizeof keys->secret, secret) &&
-           copy_value(keys->token, sizeof keys->token, token) && keys->key[0] != '\0' && keys->secret[0] != '\0';
+    return key != NULL && secret != NULL && copy_value(keys->key, sizeof keys->key, key) &&
+           copy_secret(keys, key, secret) && copy_value(keys->token, sizeof keys->token, token) &&
+           keys->key[0] != '\0' && keys->secret[0] != '\0';
+}
+
+const char *aws_keys_flaw(const struct aws_keys *keys, const char **which)
+{
+    const char *const values[][2] = {
+        {"access key", keys->key}, {"secret access key", keys->secret}, {"session token", keys->token}};
+    const char *flaw = NULL;
+
+    for (size_t i = 0; flaw == NULL && i < sizeof values / sizeof values[0]; i++) {
+        *which = values[i][0];
+        flaw = saved_text_secret_flaw(values[i][1]);
+    }
+    return flaw;
 }
 
 bool aws_keys_set_expiry(struct aws_keys *keys, const char *text)

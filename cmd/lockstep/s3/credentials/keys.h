@@ -16,9 +16,11 @@ struct aws_keys {
     uint64_t expires_ms;       /* since 1970; 0: not known */
 };
 
-/* Drops blanks around the values, which may be NULL. False: the key or the secret is missing, or a value is too long
- * or has a line break in it. */
+/* Drops blanks, quotes and byte order marks around the values, which may be NULL. False: the key or the secret is
+ * missing, or a value is too long or has a line break in it. */
 bool aws_keys_set(struct aws_keys *keys, const char *key, const char *secret, const char *token);
+/* As saved_text_secret_flaw, for the first value that has a flaw. `*which` gets its name. */
+const char *aws_keys_flaw(const struct aws_keys *keys, const char **which);
 /* A time of RFC 3339, rounded down to the second. NULL and "" mean none. */
 bool aws_keys_set_expiry(struct aws_keys *keys, const char *text);
 

@@ -51,7 +51,6 @@ char *aws_read_text(const char *path, char error[S3_ERROR_MAX])
         return NULL;
     }
     memmove(text, text + mark, len - mark + 1);
-    (void)trim(text);
     return text;
 }
 

@@ -9,7 +9,7 @@
 
 /* The first of two variables that is set and not empty, or NULL. `other` may be NULL. */
 const char *aws_variable(const char *name, const char *other);
-/* Gives the text of a file (free), without a byte order mark and blanks at its end. */
+/* Gives the text of a file (free), without a byte order mark. */
 char *aws_read_text(const char *path, char error[S3_ERROR_MAX]);
 
 const char *aws_profile_name(void);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cmd/files/saved_text.h"
 #include "cmd/lockstep/s3/credentials/issuer.h"
 #include "cmd/lockstep/s3/credentials/process.h"
 #include "cmd/lockstep/s3/credentials/profile.h"
@@ -9,11 +10,20 @@
 #define RELATIVE_URI "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
 #define FULL_URI "AWS_CONTAINER_CREDENTIALS_FULL_URI"
 
+/* From a variable, or else from the profile; without blanks and quotes around it. The profile keeps the text under the
+ * variable's name, until the next call for that variable. */
 static const char *setting(const struct aws_source *s, const char *variable, const char *other, const char *name)
 {
     const char *value = aws_variable(variable, other);
+    size_t len = 0;
 
-    return value != NULL ? value : aws_profile_get(s->profile, name);
+    value = value != NULL ? value : aws_profile_get(s->profile, name);
+    if (value == NULL) {
+        return NULL;
+    }
+    const char *start = saved_text_value(value, &len);
+    const bool is_kept = json_object_set_new(s->profile, variable, json_stringn_nocheck(start, len)) == 0;
+    return is_kept ? aws_profile_get(s->profile, variable) : value;
 }
 
 static bool has(const struct aws_source *s, const char *name)
@@ -126,11 +136,7 @@ static bool from_sts(const struct aws_source *s, unsigned timeout_ms, struct aws
                                 .session = s->session,
                                 .timeout_ms = timeout_ms};
 
-    if (endpoint != NULL) {
-        (void)snprintf(issuer.url, sizeof issuer.url, "%s", endpoint);
-    } else {
-        (void)snprintf(issuer.url, sizeof issuer.url, "https://sts.%s.amazonaws.com/", s->region);
-    }
+    s3_sts_url(endpoint, s->region, issuer.url);
     return aws_issuer_ask_sts(&issuer, keys, error);
 }
 
