@@ -1,6 +1,7 @@
 /* Key files, the format of encrypted files, and the storage layer on a directory. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -145,6 +146,44 @@ START_TEST(a_failed_write_fails_the_close)
     FILE *plain = cipher_open(keys.at, out);
     (void)fwrite(content, 1, 100, plain);
     ck_assert_int_ne(fclose(plain), 0);
+    (void)fclose(out);
+}
+END_TEST
+
+static bool library_fails;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+__typeof__(crypto_kdf_derive_from_key) __real_crypto_kdf_derive_from_key, __wrap_crypto_kdf_derive_from_key;
+__typeof__(crypto_secretstream_xchacha20poly1305_init_push) __real_crypto_secretstream_xchacha20poly1305_init_push,
+    __wrap_crypto_secretstream_xchacha20poly1305_init_push;
+
+int __wrap_crypto_kdf_derive_from_key(unsigned char *subkey, size_t len, uint64_t id,
+                                      const char context[crypto_kdf_CONTEXTBYTES],
+                                      const unsigned char key[crypto_kdf_KEYBYTES])
+{
+    return library_fails ? -1 : __real_crypto_kdf_derive_from_key(subkey, len, id, context, key);
+}
+
+int __wrap_crypto_secretstream_xchacha20poly1305_init_push(
+    crypto_secretstream_xchacha20poly1305_state *state,
+    unsigned char header[crypto_secretstream_xchacha20poly1305_HEADERBYTES], const unsigned char key[KEY_BYTES])
+{
+    return library_fails ? -1 : __real_crypto_secretstream_xchacha20poly1305_init_push(state, header, key);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+START_TEST(a_failure_of_libsodium_gives_no_key_and_no_file)
+{
+    struct keys parsed;
+    FILE *out = fmemopen(sealed, sizeof sealed, "w");
+    library_fails = true;
+    ck_assert(!keys_init(&parsed, file_of("saved", KEY), error));
+    ck_assert(!keys_add("new", error));
+    FILE *plain = cipher_open(keys.at, out);
+    library_fails = false;
+    (void)fwrite(content, 1, 100, plain);
+    ck_assert_int_ne(fclose(plain), 0);
+    ck_assert_int_eq(ftell(out), 0);
     (void)fclose(out);
 }
 END_TEST
@@ -297,6 +336,7 @@ int main(void)
     tcase_add_test(tests, the_golden_file_is_read);
     tcase_add_loop_test(tests, every_cut_and_every_changed_bit_is_damage, 0, 3);
     tcase_add_test(tests, lost_and_foreign_chunks_and_a_wiped_header_are_damage);
+    tcase_add_test(tests, a_failure_of_libsodium_gives_no_key_and_no_file);
     tcase_add_test(tests, a_failed_write_fails_the_close);
     tcase_add_loop_test(tests, key_files_are_read_as_editors_save_them, 0, 3);
     tcase_add_test(tests, a_bad_key_file_is_explained_but_not_quoted);

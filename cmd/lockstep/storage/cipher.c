@@ -115,8 +115,9 @@ enum cipher_status cipher_read(const struct keys *keys, FILE *in, FILE *out, cha
     if (id[0] == '\0') {
         return fwrite(&s.header, 1, len, out) == len ? cipher_copy(in, out) : CIPHER_WRITE_FAILED;
     }
-    (void)crypto_secretstream_xchacha20poly1305_init_pull(&s.state, s.header.nonce, keys_find(keys, id)->secret);
-    status = pull_chunks(&s, in, out);
+    const uint8_t *secret = keys_find(keys, id)->secret;
+    const bool has_begun = crypto_secretstream_xchacha20poly1305_init_pull(&s.state, s.header.nonce, secret) == 0;
+    status = has_begun ? pull_chunks(&s, in, out) : CIPHER_DAMAGED;
     sodium_memzero(&s.state, sizeof s.state);
     return status;
 }
@@ -128,11 +129,19 @@ static void emit(struct stream *s, const void *bytes, size_t len)
     }
 }
 
+/* A failure of libsodium counts as a failed write, so nothing more is emitted. */
+static void note_result(struct stream *s, int result)
+{
+    if (result != 0 && s->write_errno == 0) {
+        s->write_errno = EIO;
+    }
+}
+
 static void push_chunk(struct stream *s, const void *plain, size_t len)
 {
-    (void)crypto_secretstream_xchacha20poly1305_push(&s->state, s->sealed, NULL, plain, len,
-                                                     (const uint8_t *)&s->header, sizeof s->header,
-                                                     len == CIPHER_CHUNK_BYTES ? TAG_MORE : TAG_LAST);
+    note_result(s, crypto_secretstream_xchacha20poly1305_push(&s->state, s->sealed, NULL, plain, len,
+                                                              (const uint8_t *)&s->header, sizeof s->header,
+                                                              len == CIPHER_CHUNK_BYTES ? TAG_MORE : TAG_LAST));
     emit(s, s->sealed, len + CIPHER_TAG_BYTES);
     s->len = 0;
 }
@@ -183,7 +192,7 @@ FILE *cipher_open(const struct key *key, FILE *out)
     s->header.version = htole64(VERSION);
     memcpy(s->header.magic, MAGIC, sizeof s->header.magic);
     memcpy(s->header.id, key->id, sizeof s->header.id);
-    (void)crypto_secretstream_xchacha20poly1305_init_push(&s->state, s->header.nonce, key->secret);
+    note_result(s, crypto_secretstream_xchacha20poly1305_init_push(&s->state, s->header.nonce, key->secret));
     s->header.sum = sum_of(&s->header);
     emit(s, &s->header, sizeof s->header);
     return file;

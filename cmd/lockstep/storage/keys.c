@@ -55,13 +55,12 @@ static const char *text_read(struct text *text, const char *path)
 static bool key_parse(struct key *key, const char *digits, size_t len)
 {
     uint8_t master[KEY_BYTES], id[crypto_kdf_BYTES_MIN];
-    const bool ok = len == KEY_DIGITS && sodium_hex2bin(master, sizeof master, digits, len, NULL, NULL, NULL) == 0;
+    const bool ok =
+        len == KEY_DIGITS && sodium_hex2bin(master, sizeof master, digits, len, NULL, NULL, NULL) == 0 &&
+        crypto_kdf_derive_from_key(id, sizeof id, SUBKEY_ID, KDF_CONTEXT, master) == 0 &&
+        crypto_kdf_derive_from_key(key->secret, sizeof key->secret, SUBKEY_SECRET, KDF_CONTEXT, master) == 0 &&
+        sodium_bin2hex(key->id, sizeof key->id, id, KEY_ID_DIGITS / 2) != NULL;
 
-    if (ok) {
-        (void)crypto_kdf_derive_from_key(id, sizeof id, SUBKEY_ID, KDF_CONTEXT, master);
-        (void)crypto_kdf_derive_from_key(key->secret, sizeof key->secret, SUBKEY_SECRET, KDF_CONTEXT, master);
-        (void)sodium_bin2hex(key->id, sizeof key->id, id, KEY_ID_DIGITS / 2);
-    }
     sodium_memzero(master, sizeof master);
     return ok;
 }
@@ -196,9 +195,11 @@ static bool write_rotated(int fd, const char *path, char error[KEYS_ERROR_MAX])
     const bool is_new = lstat(path, &(struct stat){0}) != 0 && errno == ENOENT;
 
     crypto_kdf_keygen(w.master);
-    (void)key_parse(&w.key, sodium_bin2hex(w.line, sizeof w.line, w.master, sizeof w.master), KEY_DIGITS);
+    const bool has_key =
+        key_parse(&w.key, sodium_bin2hex(w.line, sizeof w.line, w.master, sizeof w.master), KEY_DIGITS);
     (void)snprintf(w.line + KEY_DIGITS, sizeof w.line - KEY_DIGITS, "  # key %.16s\n", w.key.id);
-    const bool ok = (is_new || load(&w.keys, &w.old, error)) &&
+    const bool ok = (has_key || fail(path, "libsodium can't derive a key", error)) &&
+                    (is_new || load(&w.keys, &w.old, error)) &&
                     ((w.keys.n < KEYS_MAX && w.old.len + sizeof w.line <= KEYS_FILE_BYTES_MAX) ||
                      fail(path, "it is full: remove the keys that no file needs (lockstep key list)", error)) &&
                     (((is_new || durable_inherit(fd, path)) && temporary_append(fd, w.line, strlen(w.line)) &&
