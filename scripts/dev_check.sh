@@ -29,6 +29,7 @@ dev_check() {
         fi
         "$ROOT/dev" deps browser || warn "no browser: the tests of the console will be skipped"
         "$ROOT/dev" deps minio || warn "no MinIO: the tests with a real object storage will be skipped"
+        "$ROOT/dev" deps peers || warn "no newer Redis and Valkey: the test that loads exports in them will be skipped"
     fi
     unset LOCKSTEPD LOCKSTEP # they would name other programs than those of this working tree
     # With these settings, clones share the compiler's results, and a miss costs no extra run of the preprocessor.

@@ -2,14 +2,15 @@
 #
 # usage: ./dev deps [GROUP...]
 #
-# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, browser, lint, fuzz,
+# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, fuzz,
 # model, jepsen, ci, bench, bare, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
 # sources of libraft and yyjson from Debian's archive, test redis-py and lint ruff (with pip), lint
-# also actionlint (with go), kafka a Kafka broker (with mvn), and minio MinIO (with micromamba).
+# also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and peers newer releases
+# of Redis and Valkey (both with micromamba).
 
 # shellcheck source=scripts/debian.sh
 . "$ROOT/scripts/debian.sh"
@@ -133,15 +134,21 @@ deps_kafka() {
     mv "$folder.part" "$folder"
 }
 
-# Debian has no package of MinIO.
-deps_minio() {
-    local folder=$DEPS_ROOT/minio version=2025.01.20.14.49.07
-    compgen -G "$folder/conda-meta/minio-server-$version-*" >/dev/null && return
-    command -v micromamba >/dev/null || die "MinIO comes from conda-forge: install micromamba"
-    say "installing with micromamba: MinIO $version"
+# usage: deps_conda FOLDER PACKAGE VERSION. For programs that Debian lacks, or has in another version.
+deps_conda() {
+    local folder=$DEPS_ROOT/$1 package=$2 version=$3
+    compgen -G "$folder/conda-meta/$package-$version-*" >/dev/null && return
+    command -v micromamba >/dev/null || die "$package comes from conda-forge: install micromamba"
+    say "installing with micromamba: $package $version"
     rm -rf "$folder"
-    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "minio-server=$version" ||
-        die "installing MinIO into $folder failed"
+    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "$package=$version" ||
+        die "installing $package into $folder failed"
+}
+
+deps_peers() {
+    deps_conda peers/redis-7.4 redis-server 7.4.7
+    deps_conda peers/redis-8 redis-server 8.8.0
+    deps_conda peers/valkey-9 valkey-server 9.1.0
 }
 
 dev_deps() {
@@ -159,7 +166,8 @@ dev_deps() {
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff && deps_actionlint
         [ "$group" = kafka ] && deps_kafka
-        [ "$group" = minio ] && deps_minio
+        [ "$group" = minio ] && deps_conda minio minio-server 2025.01.20.14.49.07
+        [ "$group" = peers ] && deps_peers
     done
     return 0
 }

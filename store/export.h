@@ -7,14 +7,17 @@
 
 #include "store/store.h"
 
+#define STORE_EXPORT_FIELD_TTLS "the deadlines of fields" /* a `what` of left_out */
+
 struct store_export {
     /* Set by the caller */
     void (*put)(void *ctx, const void *data,
                 size_t len); /* the bytes of the file, in order; borrowed until it returns */
-    /* Called for each key of which something is left out, because redis-server 7.0 doesn't have it; `what` says what.
-     */
+    /* Called for each key of which something is left out, because the format lacks it; `what` says what. */
     void (*left_out)(void *ctx, unsigned database, struct iovec name, const char *what);
     void *ctx;
+    unsigned version; /* of the format (store/rdb.h): RDB_VERSION, RDB_VERSION_FIELD_TTLS or RDB_VERSION_VALKEY; 0: the
+                         first */
     /* Nothing but ledgers is left out: the format of Valkey 9, with the streams of Redis 8.8. Only Lockstep reads that.
      */
     bool for_import;

@@ -10,10 +10,11 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define RDB_VERSION 10u         /* of Redis 7.0, which is written */
-#define RDB_VERSION_STREAMS 14u /* of Redis 8.8, for streams with producers or released entries */
-#define RDB_VERSION_MAX 82u     /* of Valkey 10, the newest that is read */
-/* From here on versions are Valkey's: only they have hashes whose fields have deadlines. */
+#define RDB_VERSION 10u            /* of Redis 7.0, which is written */
+#define RDB_VERSION_FIELD_TTLS 12u /* of Redis 7.4, which has its own types for hashes whose fields have deadlines */
+#define RDB_VERSION_STREAMS 14u    /* of Redis 8.8, for streams with producers or released entries */
+#define RDB_VERSION_MAX 82u        /* of Valkey 10, the newest that is read */
+/* From here on versions are Valkey's. Its type for hashes with deadlines is the one that DUMP writes. */
 #define RDB_VERSION_VALKEY 80u
 /* Behind the payload of a DUMP: the version and the checksum of all before it. */
 #define RDB_FOOTER_BYTES 10u

@@ -19,7 +19,7 @@ SETTINGS = re.compile(r"LOCKSTEP_(?!DEPS$|BASE$|TEST_DIR$).*|CK_.*|CC|CFLAGS|LDF
 # Tests skip themselves without these programs, which ./dev check may be unable to install, or without privileges.
 OPTIONAL_PROGRAMS = ("cargo", "chromedriver", "groff", "java", "kube-apiserver", "man", "micromamba", "npm")
 PRIVILEGES = ("id -u; unshare --mount --net true; echo $? ${MINIO:+minio}; "
-              'ls "${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}/minio/bin"')
+              'ls "${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}/minio/bin" "${LOCKSTEP_DEPS:-$HOME/.cache/lockstep}/peers"')
 
 
 def output_of(script: str) -> str:

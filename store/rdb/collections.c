@@ -1,6 +1,7 @@
 /* The codecs of lists, sets, sorted sets, hashes and streams. */
 #include "store/rdb/codec.h"
 #include "store/rdb/stream.h"
+#include "store/rdb/types.h"
 #include "store/value/hash.h"
 #include "store/value/set.h"
 #include "store/value/zset.h"
@@ -11,16 +12,16 @@ enum {
     TYPE_HASH = 4,
     TYPE_ZSET = 5,
     TYPE_STREAM = 19,
-    TYPE_HASH_TIMED = 22,
+    TYPE_HASH_OF_VALKEY = 22,
+    TYPE_HASH_OF_REDIS = 24,
     TYPE_STREAM_NEW = 27
 };
 
-static bool save_elements(const struct rdb_saving *s, uint64_t count,
-                          bool (*save)(const struct rdb_saving *s, struct iovec element))
+static bool save_elements(const struct rdb_saving *s, bool (*save)(const struct rdb_saving *s, struct iovec element))
 {
     struct place place;
     bool goes_on = true;
-    rdb_write_length(s->writer, count);
+    rdb_write_length(s->writer, s->value.count);
     for (bool more = value_at(&s->value, 0, &place); more && goes_on; more = place_next(&place)) {
         goes_on = save(s, place.element);
     }
@@ -51,7 +52,7 @@ static bool load_elements(struct rdb_reader *reader, const struct rdb_type *type
 static bool save_list(const struct rdb_saving *s)
 {
     rdb_save_begin(s, TYPE_LIST, RDB_VERSION);
-    return save_elements(s, s->value.count, rdb_save_text);
+    return save_elements(s, rdb_save_text);
 }
 
 static bool add_item(struct value_change *list, const struct rdb_element *element)
@@ -75,7 +76,7 @@ const struct rdb_codec rdb_codec_list = {.save = save_list, .load = load_list};
 static bool save_set(const struct rdb_saving *s)
 {
     rdb_save_begin(s, TYPE_SET, RDB_VERSION);
-    return save_elements(s, s->value.count, rdb_save_text);
+    return save_elements(s, rdb_save_text);
 }
 
 static bool add_member(struct value_change *set, const struct rdb_element *element)
@@ -105,7 +106,7 @@ static bool save_scored(const struct rdb_saving *s, struct iovec element)
 static bool save_zset(const struct rdb_saving *s)
 {
     rdb_save_begin(s, TYPE_ZSET, RDB_VERSION);
-    return save_elements(s, s->value.count, save_scored);
+    return save_elements(s, save_scored);
 }
 
 static bool add_scored(struct value_change *zset, const struct rdb_element *element)
@@ -132,20 +133,54 @@ const struct rdb_codec rdb_codec_zset = {.save = save_zset, .load = load_zset};
 
 /* --- Hashes ------------------------------------------------------------------------------------------------------- */
 
-static bool keeps_deadlines(const struct rdb_saving *s)
+/* The latest deadline that Redis lets a field have, in the year 4199. */
+#define REDIS_DEADLINE_MS_MAX ((UINT64_C(1) << 46) - 1)
+
+/* How one hash is written. */
+struct hash_layout {
+    enum rdb_deadlines deadlines;
+    uint64_t first_ms; /* for Redis: the earliest deadline of a field that is written */
+};
+
+static uint64_t deadline_for_redis(uint64_t deadline_ms)
 {
-    return s->value.timed && !s->writer->old;
+    return deadline_ms < REDIS_DEADLINE_MS_MAX ? deadline_ms : REDIS_DEADLINE_MS_MAX;
 }
 
-static bool save_field(const struct rdb_saving *s, struct iovec element)
+static struct hash_layout layout_of(const struct rdb_saving *s)
+{
+    uint64_t first_ms = KEYSPACE_NO_DEADLINE;
+    struct hash_field field;
+    struct place place;
+    if (!s->value.timed || s->writer->target == RDB_VERSION) {
+        return (struct hash_layout){.deadlines = RDB_NO_DEADLINES};
+    }
+    if (s->writer->target != RDB_VERSION_FIELD_TTLS) {
+        return (struct hash_layout){.deadlines = RDB_DEADLINES_OF_VALKEY};
+    }
+    for (bool more = value_at(&s->value, 0, &place); more; more = place_next(&place)) {
+        hash_field_read(&field, place.element);
+        if (field.deadline_ms > store_time_ms(s->store) && field.deadline_ms < first_ms) {
+            first_ms = field.deadline_ms;
+        }
+    }
+    return (struct hash_layout){first_ms != KEYSPACE_NO_DEADLINE ? RDB_DEADLINES_OF_REDIS : RDB_NO_DEADLINES,
+                                deadline_for_redis(first_ms)};
+}
+
+static bool save_field(const struct rdb_saving *s, const struct hash_layout *layout, struct iovec element)
 {
     struct hash_field field;
     hash_field_read(&field, element);
     if (field.deadline_ms <= store_time_ms(s->store)) {
         return keyspace_goes_on(s->store, KEYSPACE_WORK_ELEMENT);
     }
+    if (layout->deadlines == RDB_DEADLINES_OF_REDIS) {
+        const bool is_timed = field.deadline_ms != KEYSPACE_NO_DEADLINE;
+        rdb_write_length(s->writer, is_timed ? deadline_for_redis(field.deadline_ms) - layout->first_ms + 1 : 0);
+    }
     const bool goes_on = rdb_save_text(s, field.name) && rdb_save_text(s, field.value);
-    if (keeps_deadlines(s)) { /* none is UINT64_MAX, which is -1 there */
+    if (layout->deadlines == RDB_DEADLINES_OF_VALKEY) { /* none is UINT64_MAX, which is -1 there */
         rdb_write_number(s->writer, field.deadline_ms, sizeof field.deadline_ms);
     }
     return goes_on;
@@ -153,10 +188,22 @@ static bool save_field(const struct rdb_saving *s, struct iovec element)
 
 static bool save_hash(const struct rdb_saving *s)
 {
-    const bool is_timed = keeps_deadlines(s);
-    rdb_save_begin(s, is_timed ? TYPE_HASH_TIMED : TYPE_HASH, is_timed ? RDB_VERSION_VALKEY : RDB_VERSION);
-    return save_elements(s, s->value.timed ? hash_count(&s->value, store_time_ms(s->store)) : s->value.count,
-                         save_field);
+    const struct hash_layout layout = layout_of(s);
+    struct place place;
+    bool goes_on = true;
+    if (layout.deadlines == RDB_DEADLINES_OF_REDIS) {
+        rdb_save_begin(s, TYPE_HASH_OF_REDIS, RDB_VERSION_FIELD_TTLS);
+        rdb_write_number(s->writer, layout.first_ms, sizeof layout.first_ms);
+    } else if (layout.deadlines == RDB_DEADLINES_OF_VALKEY) {
+        rdb_save_begin(s, TYPE_HASH_OF_VALKEY, RDB_VERSION_VALKEY);
+    } else {
+        rdb_save_begin(s, TYPE_HASH, RDB_VERSION);
+    }
+    rdb_write_length(s->writer, hash_count(&s->value, store_time_ms(s->store)));
+    for (bool more = value_at(&s->value, 0, &place); more && goes_on; more = place_next(&place)) {
+        goes_on = save_field(s, &layout, place.element);
+    }
+    return goes_on;
 }
 
 static bool add_field(struct value_change *hash, const struct rdb_element *element)
@@ -177,7 +224,7 @@ const struct rdb_codec rdb_codec_hash = {.save = save_hash, .load = load_hash};
 
 static bool save_stream(const struct rdb_saving *s)
 {
-    const bool is_new = !s->writer->old && rdb_stream_is_new(s->store, &s->value);
+    const bool is_new = s->writer->target == 0 && rdb_stream_is_new(s->store, &s->value);
     rdb_save_begin(s, is_new ? TYPE_STREAM_NEW : TYPE_STREAM, is_new ? RDB_VERSION_STREAMS : RDB_VERSION);
     return rdb_save_stream(s->store, &s->value, is_new, s->writer);
 }

@@ -89,8 +89,8 @@ static void write_head(struct saving *saving)
     struct store_export *figures = saving->figures;
     char header[16];
     figures->keys = figures->libraries = 0;
-    snprintf(header, sizeof header, figures->for_import ? "VALKEY%03u" : "REDIS%04u",
-             figures->for_import ? RDB_VERSION_VALKEY : RDB_VERSION);
+    const unsigned version = figures->for_import ? RDB_VERSION_VALKEY : saving->writer.target;
+    snprintf(header, sizeof header, version == RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", version);
     rdb_write(&saving->writer, header, strlen(header));
     write_libraries(saving);
     report_indexes(saving);
@@ -98,9 +98,11 @@ static void write_head(struct saving *saving)
 
 void store_export_rdb(struct store *store, struct store_export *figures)
 {
-    struct saving saving = {.store = store,
-                            .figures = figures,
-                            .writer = {.put = figures->put, .ctx = figures->ctx, .old = !figures->for_import}};
+    const unsigned version = figures->version != 0 ? figures->version : RDB_VERSION;
+    struct saving saving = {
+        .store = store,
+        .figures = figures,
+        .writer = {.put = figures->put, .ctx = figures->ctx, .target = figures->for_import ? 0 : version}};
     if (figures->is_begun) {
         saving.writer.len = figures->bytes;
         saving.writer.crc = figures->crc;

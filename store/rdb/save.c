@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "store/arg.h"
+#include "store/export.h"
 #include "store/keyspace/plain.h"
 #include "store/rdb/codec.h"
 #include "store/rdb/stream.h"
@@ -125,8 +126,8 @@ bool rdb_saves(const struct store *store, const struct key *key)
 const char *rdb_save_omits(const struct store *store, const struct key *key, const struct rdb_writer *w)
 {
     struct value stream;
-    if (!w->old || key_type(key) != KEYSPACE_STREAM) {
-        return w->old && is_timed(key) ? "the deadlines of fields" : NULL;
+    if (w->target == 0 || key_type(key) != KEYSPACE_STREAM) {
+        return w->target == RDB_VERSION && is_timed(key) ? STORE_EXPORT_FIELD_TTLS : NULL;
     }
     value_open(&stream, key, KEYSPACE_STREAM);
     return rdb_stream_has_producers(store, &stream) ? "the settings and idempotent IDs of its producers" : NULL;

@@ -11,7 +11,7 @@ struct rdb_writer {
     /* public */
     void (*put)(void *ctx, const void *data, size_t len); /* NULL: the bytes are only counted */
     void *ctx;
-    bool old;         /* for RDB_VERSION: fields of hashes lose their deadlines, and streams their producers */
+    unsigned target;  /* the version of a file for Redis or Valkey: what it lacks is left out; 0: nothing is left out */
     unsigned version; /* after rdb_save: from which on the value can be read */
     uint64_t len;     /* so far */
     uint64_t crc;

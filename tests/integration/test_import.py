@@ -23,10 +23,10 @@ from dumps import READS, contents, streams  # noqa: E402
 class Redis:
     """A redis-server with a directory of its own."""
 
-    def __init__(self, cluster, *options):
+    def __init__(self, cluster, *options, program="redis-server"):
         self.port, = free_ports(1)
         self.dir = tempfile.mkdtemp(prefix="redis-", dir=cluster.dir)  # an earlier server may have had the same port
-        self.process = Process([shutil.which("redis-server"), "--port", self.port, "--bind", HOST, "--save", "", "--dir",
+        self.process = Process([shutil.which(program), "--port", self.port, "--bind", HOST, "--save", "", "--dir",
                                 self.dir, "--repl-diskless-sync-delay", 0] + list(options), os.path.join(self.dir, "log"))
         wait_for(self.answers, what="redis-server to answer")
 

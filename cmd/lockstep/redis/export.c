@@ -16,6 +16,7 @@
 #include "cmd/lockstep/progress.h"
 #include "cmd/lockstep/storage/keys.h"
 #include "store/export.h"
+#include "store/rdb.h"
 
 #define TIMEOUT_MS_DEFAULT 5000
 #define REPORTS_MAX 10u
@@ -25,7 +26,7 @@ static const char usage_text[] =
     "Write all data of a cluster to a file that redis-server 7.0 and later load.\n"
     "\n"
     "The file holds all databases, TTLs and functions, as they were at one moment\n"
-    "after the command began. What Redis does not have is left out, and listed. FILE\n"
+    "after the command began. What the format lacks is left out, and listed. FILE\n"
     "must not exist. This needs as much memory as a node.\n"
     "\n"
     "Of a sharded cluster, or the directory of its backup, FILE gets the keys of all\n"
@@ -34,6 +35,10 @@ static const char usage_text[] =
     "  --addr HOST:PORT[,...]  nodes of the cluster (default: ports 7379 to 7381 on this\n"
     "                          machine)\n"
     "  --backup BACKUP         take the data from this backup, not from a cluster\n"
+    "  --format FORMAT         redis-7.0 (default): for Redis 7.0 and later and for\n"
+    "                          Valkey, without the TTLs of hash fields. With them:\n"
+    "                          redis-7.4 for Redis 7.4 and later, or valkey-9 for\n"
+    "                          Valkey 9 and later\n"
     "  --group NAME            in a cluster with regions: write the keys of this group\n"
     "  --timeout-ms T          timeout to connect and for each reply (default 5000)\n" KEYS_TEXT
     "  --json                  print one JSON object\n"
@@ -49,14 +54,26 @@ static const char usage_text[] =
     "\n"
     "See also: lockstep import, lockstep backup, and the guide Migrate\n";
 
+/* The first is the default. */
+static const struct format {
+    const char *name, *server;
+    unsigned version;
+} formats[] = {
+    {"redis-7.0", "Redis 7.0", RDB_VERSION},
+    {"redis-7.4", "Redis 7.4", RDB_VERSION_FIELD_TTLS},
+    {"valkey-9", "Valkey 9", RDB_VERSION_VALKEY},
+};
+
 struct export
 {
     const char *path;
+    const struct format *format;
     struct group_data dataset;
     bool json;
     FILE *file;
     int write_errno; /* of the first write to the file that has failed */
     uint64_t left_out;
+    bool lacks_field_ttls;
 };
 
 static int fail(const char *path, const char *what)
@@ -86,6 +103,7 @@ static void put(void *ctx, const void *data, size_t len)
 static void left_out(void *ctx, unsigned database, struct iovec name, const char *what)
 {
     struct export *export = ctx;
+    export->lacks_field_ttls = export->lacks_field_ttls || strcmp(what, STORE_EXPORT_FIELD_TTLS) == 0;
     if (export->left_out++ >= REPORTS_MAX) {
         return;
     }
@@ -106,9 +124,13 @@ static int summary(const struct export *export, const struct store_export *figur
         printf("%s: %" PRIu64 " keys%s, %" PRIu64 " bytes\n", export->path, figures->keys,
                figures->libraries > 0 ? " and the functions" : "", figures->bytes);
         if (export->left_out > 0) {
-            printf("%" PRIu64 " keys are not complete: the format of Redis 7.0 can't hold what was LEFT OUT\n",
-                   export->left_out);
+            printf("%" PRIu64 " keys are not complete: the format of %s can't hold what was LEFT OUT\n",
+                   export->left_out, export->format->server);
         }
+    }
+    if (export->lacks_field_ttls) {
+        (void)fail("", "these hash fields will never expire. To keep their TTLs, give --format redis-7.4 or "
+                       "--format valkey-9");
     }
     if (export->dataset.is_of_one_shard) {
         (void)fail(export->dataset.backup,
@@ -129,7 +151,7 @@ static bool write_cb(void *ctx, struct store *store)
 /* The file appears under its name when it is complete. */
 static int save(struct export *export)
 {
-    struct store_export figures = {.put = put, .left_out = left_out, .ctx = export};
+    struct store_export figures = {.put = put, .left_out = left_out, .ctx = export, .version = export->format->version};
     char part[PATH_MAX];
     bool ok = true;
     snprintf(part, sizeof part, "%s.part", export->path);
@@ -165,13 +187,26 @@ static int export_run(struct export *export)
     return code;
 }
 
+static bool take_format(void *ctx, char *name)
+{
+    struct export *export = ctx;
+    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+        if (strcmp(name, formats[i].name) == 0) {
+            export->format = &formats[i];
+            return true;
+        }
+    }
+    return refuse("--format", "give redis-7.0, redis-7.4 (also for Redis 8) or valkey-9");
+}
+
 int command_export(int argc, char **argv)
 {
     char none[] = "", *group = none, *backup = none;
-    struct export export = {.dataset.fetch = {.timeout_ms = TIMEOUT_MS_DEFAULT}};
+    struct export export = {.format = formats, .dataset.fetch = {.timeout_ms = TIMEOUT_MS_DEFAULT}};
     const struct option_rule rules[] = {
         {.name = "addr", .seeds = &export.dataset.seeds},
         {.name = "backup", .text = &backup},
+        {.name = "format", .take = take_format, .ctx = &export},
         {.name = "group", .text = &group},
         {.name = "timeout-ms", .u32 = &export.dataset.fetch.timeout_ms, .min = 1, .max = 3600000},
         KEYS_RULE,
