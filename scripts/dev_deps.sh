@@ -2,14 +2,14 @@
 #
 # usage: ./dev deps [GROUP...]
 #
-# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, fuzz,
-# model, jepsen, ci, bench, bare, package and package-test.
+# Groups: build, raft, sync, unit, test (these five are the default), kafka, minio, peers, browser, lint, site,
+# fuzz, model, jepsen, ci, bench, bare, package and package-test.
 # scripts/packages.txt lists their packages, and docs/internals/DEPENDENCIES.md says why each is needed.
 # It uses sudo if it is not run by root. Without sudo, it prints the command to run instead.
 #
 # Some groups also put files into ~/.cache/lockstep (LOCKSTEP_DEPS names another directory): raft the
-# sources of libraft and yyjson from Debian's archive, test redis-py and lint ruff (with pip), lint
-# also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and peers newer releases
+# sources of libraft and yyjson from Debian's archive, test redis-py, lint ruff and site MkDocs (with pip),
+# lint also actionlint (with go), kafka a Kafka broker (with mvn), minio MinIO, and peers newer releases
 # of Redis and Valkey (both with micromamba).
 
 # shellcheck source=scripts/debian.sh
@@ -121,6 +121,17 @@ deps_redis_py() {
     cp "$requirements" "$folder"
 }
 
+# Debian 12's MkDocs is too old for scripts/manual/hooks.py.
+deps_mkdocs() {
+    local requirements=$ROOT/scripts/manual/requirements.txt venv=$DEPS_ROOT/mkdocs
+    cmp -s "$requirements" "$venv/requirements.txt" && return
+    say "installing with pip: MkDocs"
+    rm -rf "$venv"
+    { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"; } ||
+        die "installing MkDocs into $venv failed"
+    cp "$requirements" "$venv"
+}
+
 # Debian has no package of Kafka. The folder gets its name when it is complete.
 deps_kafka() {
     local pom=$ROOT/scripts/kafka.pom.xml folder
@@ -165,6 +176,7 @@ dev_deps() {
         [ "$group" = raft ] && deps_pinned raft && deps_pinned yyjson
         [ "$group" = test ] && deps_redis_py
         [ "$group" = lint ] && deps_ruff && deps_actionlint
+        [ "$group" = site ] && deps_mkdocs
         [ "$group" = kafka ] && deps_kafka
         [ "$group" = minio ] && deps_conda minio minio-server 2025.01.20.14.49.07
         [ "$group" = peers ] && deps_peers

@@ -307,7 +307,8 @@ def check_checkers() -> None:
 
 def anchors_of(lines):
     """The anchors of a page's headings, as GitHub makes them."""
-    heads = [line.lstrip("#").strip().lower() for line in lines if re.match(r"#+ ", line)]
+    prose = re.sub(r"(?ms)^```.*?^```", "", "\n".join(lines))  # a comment in a code block is no heading
+    heads = [head.strip().lower() for head in re.findall(r"(?m)^#+ (.*)", prose)]
     return {re.sub(r"[^\w\- ]", "", head).replace(" ", "-") for head in heads}
 
 

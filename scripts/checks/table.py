@@ -107,6 +107,7 @@ CHECKS = [
     Check("lint/go", "python3 scripts/lint_tools.py", ALL, gate=True),  # at idle priority, its downloads can time out
     Check("lint/operator", "cd deploy/operator && CGO_ENABLED=0 go vet ./...", ("deploy/operator/*",), gate=True,
           needs=(NEW_GO,)),
+    Check("lint/site", "./dev site", ALL, gate=True),
     Check("test", "./dev test", TESTS, gate=True, after="build/release"),
     *clusters("slow", "--slow", "release", parts=6, in_gate=1),
     Check("slow/sim", "./dev test --slow sim", (*SIMULATOR, *CTEST), after="build/release"),
