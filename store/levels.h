@@ -5,7 +5,7 @@
 
 /* The newest feature level whose commands and options the store knows. An entry of a higher level is one of a newer
  * version. Entries that were written before there were levels are of level 1. */
-#define STORE_LEVEL_MAX 10u
+#define STORE_LEVEL_MAX 11u
 /* The level from which on there are databases beside 0. */
 #define STORE_LEVEL_DATABASES 3u
 /* From this level on
@@ -36,5 +36,7 @@
 #define STORE_LEVEL_DOCUMENTS 9u
 /* The level that brought compressed strings (store/value/compressed.h). */
 #define STORE_LEVEL_COMPRESSION 10u
+/* The level that brought the change TRY of LEDGER.REPLAY. */
+#define STORE_LEVEL_REPLAY_TRY 11u
 
 #endif

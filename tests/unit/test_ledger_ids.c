@@ -117,6 +117,78 @@ START_TEST(an_id_from_a_lagging_time_never_pays_twice)
 }
 END_TEST
 
+/* Gives the refusals of b to the ledger c, a page of one element at a time, while time passes. */
+static unsigned copy_refusals(uint64_t since_ms, uint64_t page_ms)
+{
+    char cursor[2 * DUE_BYTES_MAX + 1] = "0";
+    unsigned n = 0;
+    do {
+        const char *page = expect(&probe, "%3 ...", "LEDGER.REFUSALS b %s SINCE %" PRIu64 " COUNT 1", cursor, since_ms),
+                   *refusals = field_of(page, "refusals");
+        snprintf(cursor, sizeof cursor, "%s", word_at(field_of(page, "cursor")).text);
+        if (number_at(refusals) > 0) {
+            char words[300] = "";
+            const char *at = inside(inside(refusals));
+            for (unsigned i = 0; i < 5; i++, at = after(at)) {
+                append_text(words, sizeof words, " %s", word_at(at).text);
+            }
+            n += (unsigned)number_at(expect(&probe, ":...", "LEDGER.REFUSE c 0%s", words));
+        }
+        pass(page_ms);
+    } while (strcmp(cursor, "0") != 0);
+    return n;
+}
+
+START_TEST(a_scan_misses_no_refusal_that_grows_old_meanwhile)
+{
+    struct word ids[20];
+    probe_script(&probe, "LEDGER.CONFIG c TIMEDIDS; LEDGER.OPEN c bank; LEDGER.OPEN c ann NOFLOOR");
+    const uint64_t since_ms = probe.time_ms;
+    for (unsigned i = 0; i < 20; i++) {
+        ids[i] = timed_id(probe.time_ms - i * HOUR_MS, i);
+        expect(&probe, "-NOFUNDS ...", "LEDGER.TRANSFER b %s ann bank 5000", ids[i].text);
+        expect(&probe, "$...", "LEDGER.TRANSFER b %s bank ann 1 PENDING 500", timed_id(probe.time_ms, 100 + i).text);
+        pass((unsigned)_i * MINUTE_MS);
+    }
+    pass(1);
+    ck_assert_uint_eq(copy_refusals(probe.time_ms, 0), 0);
+    ck_assert_uint_eq(copy_refusals(since_ms, 2 * MINUTE_MS), 20);
+    for (unsigned i = 0; i < 20; i++) {
+        expect(&probe, "-NOFUNDS ...", "LEDGER.TRANSFER c %s ann bank 5000", spelled(ids[i], SPELLING_ULID).text);
+        expect(&probe, "-IDREUSED ...", "LEDGER.TRANSFER c %s ann bank 1", ids[i].text);
+    }
+}
+END_TEST
+
+START_TEST(a_restored_watermark_expires_only_unknown_ids)
+{
+    const struct word paid = timed_id(probe.time_ms - 5, 0), unknown = timed_id(probe.time_ms - 5, 2);
+    const uint64_t watermark_ms = probe.time_ms - 1;
+    expect(&probe, "$...", "LEDGER.TRANSFER b %s bank ann 1", paid.text);
+    expect(&probe, "-ERR a reason...", "LEDGER.REFUSE b %" PRIu64 " %s 1 0 99 0", watermark_ms, unknown.text);
+    expect(&probe, "-ERR the watermark...", "LEDGER.REFUSE b %" PRIu64, probe.time_ms + 2 * DAY_MS);
+    expect(&probe, "_", "LEDGER.GET b %s", unknown.text);
+    expect(&probe, ":0", "LEDGER.REFUSE b %" PRIu64 " %s 1 0 3 0", watermark_ms, paid.text);
+    expect(&probe, ":0", "LEDGER.REFUSE b 7");
+    ck_assert_uint_eq(number_at(field_of(say(&probe, "LEDGER.INFO b"), "watermark")), watermark_ms);
+    expect(&probe, "-IDEXPIRED ...", "LEDGER.TRANSFER b %s bank ann 1", unknown.text);
+    expect(&probe, "...$replayed :1", "LEDGER.TRANSFER b %s bank ann 1 WITHSTATUS", paid.text);
+    expect(&probe, "$...", "LEDGER.TRANSFER b %s bank ann 1", timed_id(probe.time_ms, 4).text);
+}
+END_TEST
+
+START_TEST(a_tried_replay_moves_no_money)
+{
+    const struct word id = timed_id(probe.time_ms, 0);
+    expect(&probe, "-NOFUNDS ...", "LEDGER.REPLAY 1 0 0 TRY b %s ann bank 1", id.text);
+    expect(&probe, "$0-0", "LEDGER.REPLAY 1 0 0 TRY b %s bank ann 1", id.text);
+    expect(&probe, "_", "LEDGER.GET b %s", id.text);
+    expect(&probe, "*1 *2 :0 :0", "LEDGER.BALANCE b ann");
+    probe.level = STORE_LEVEL_CHAIN;
+    expect(&probe, "-ERR syntax error", "LEDGER.REPLAY 1 0 0 TRY b %s bank ann 1", id.text);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("ledger_ids");
@@ -127,6 +199,9 @@ int main(void)
     tcase_add_test(tcase, a_declined_id_never_pays);
     tcase_add_test(tcase, refusals_take_bounded_memory);
     tcase_add_test(tcase, an_id_from_a_lagging_time_never_pays_twice);
+    tcase_add_loop_test(tcase, a_scan_misses_no_refusal_that_grows_old_meanwhile, 0, 2);
+    tcase_add_test(tcase, a_restored_watermark_expires_only_unknown_ids);
+    tcase_add_test(tcase, a_tried_replay_moves_no_money);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

@@ -1,25 +1,34 @@
 /* LEDGER.REPLAY ms n previous-id change key ...: makes a change again that a restore has lost. */
 #include "store/commands/growth.h"
 #include "store/commands/ledger/changes.h"
+#include "store/levels.h"
 #include "store/value/ledger/ledger_rewind.h"
 
 /* The words before those of the change. */
 #define PREFIX_WORDS 4u
 
+/* Two halves of a payment are tried before either is made, as in LEDGER.SEND. */
+static void run_trial(struct store_call *call, const struct ledger_replay *replay)
+{
+    struct ledger_replay trial = *replay;
+    trial.is_trial = true;
+    ledger_run_transfer(call, &trial);
+}
+
 static const struct change {
     const char *name;
     unsigned argc_min, argc_max;
     void (*run)(struct store_call *call, const struct ledger_replay *replay);
-} changes[] = {{"OPEN", 3, UINT32_MAX, ledger_run_open},      {"STATE", 4, 4, ledger_run_state},
-               {"LIMIT", 4, UINT32_MAX, ledger_run_limit},    {"TRANSFER", 6, UINT32_MAX, ledger_run_transfer},
-               {"POST", 3, UINT32_MAX, ledger_run_post},      {"VOID", 3, UINT32_MAX, ledger_run_void},
-               {"TIMEOUT", 3, UINT32_MAX, ledger_run_timeout}};
+} changes[] = {{"OPEN", 3, UINT32_MAX, ledger_run_open},       {"STATE", 4, 4, ledger_run_state},
+               {"LIMIT", 4, UINT32_MAX, ledger_run_limit},     {"TRANSFER", 6, UINT32_MAX, ledger_run_transfer},
+               {"POST", 3, UINT32_MAX, ledger_run_post},       {"VOID", 3, UINT32_MAX, ledger_run_void},
+               {"TIMEOUT", 3, UINT32_MAX, ledger_run_timeout}, {"TRY", 6, UINT32_MAX, run_trial}};
 
 static const struct change *change_of(const struct store_call *call)
 {
     for (const struct change *c = changes; c < changes + sizeof changes / sizeof changes[0]; c++) {
         if (arg_is(call->argv[0], c->name) && call->argc >= c->argc_min && call->argc <= c->argc_max) {
-            return c;
+            return c->run != run_trial || call->level >= STORE_LEVEL_REPLAY_TRY ? c : NULL;
         }
     }
     return NULL;
@@ -55,7 +64,7 @@ void cmd_ledger_replay(struct store_call *call)
     const struct ledger_range past = {"the time in milliseconds", 1,
                                       (int64_t)(store_time_ms(call->store) + TIMED_ID_LAG_MS_MAX)};
     struct store_call inner = *call;
-    struct ledger_replay replay;
+    struct ledger_replay replay = {0};
     struct value_change ledger;
     struct stream_id previous;
     uint64_t n;

@@ -1,6 +1,8 @@
 #include "store/value/ledger/ledger_refusal.h"
 
+#include "store/value/ledger/ledger_id.h"
 #include "store/value/ledger/ledger_order.h"
+#include "store/value/ledger/ledger_retention.h"
 
 /* The kind, the id, the hash of the arguments, and the reason with the leg. */
 #define REFUSAL_BYTES (1 + STREAM_ID_BYTES + 8 + 1)
@@ -72,6 +74,53 @@ void refusal_remove(struct value_change *ledger, const struct timed_id *id)
 {
     uint8_t label[STREAM_ID_BYTES];
     (void)ledger_remove(ledger, ELEMENT_REFUSAL, label_of(label, id));
+}
+
+static bool has_timed_ids(const struct value *ledger)
+{
+    const unsigned wanted = LEDGER_TIMED_IDS | LEDGER_EXTENDED;
+    return (ledger_flags(ledger) & wanted) == wanted;
+}
+
+void refusal_keep(struct value_change *ledger, const struct record *record)
+{
+    struct ledger_head head;
+    struct timed_id id;
+    if (has_timed_ids(&ledger->value) && timed_id_parse(record->id, &id)) {
+        ledger_head_read(&ledger->value, &head);
+        refusal_add(ledger, &head, &id, record);
+        ledger_head_write(ledger, &head);
+        ledger_schedule(ledger);
+    }
+}
+
+bool refusal_restore(struct value_change *ledger, const struct record *record)
+{
+    const unsigned flags = ledger_flags(&ledger->value);
+    struct record restored = *record, known;
+    struct ledger_id id;
+    if (ledger_id_find(&ledger->value, flags, record->id, &id, &known) != LEDGER_ID_NEW) {
+        return false;
+    }
+    if (record->due_ms <= store_time_ms(ledger->store)) {
+        refusal_keep(ledger, record);
+        return id.is_timed;
+    }
+    restored.id = id.text;
+    ledger_id_note(ledger, flags, &id);
+    record_write(ledger, &restored, NULL);
+    return true;
+}
+
+void refusals_raise_watermark(struct value_change *ledger, uint64_t ms)
+{
+    struct ledger_head head;
+    if (has_timed_ids(&ledger->value) && ms > ledger_watermark_ms(&ledger->value)) {
+        ledger_head_read(&ledger->value, &head);
+        forget_until(&head, ms);
+        ledger_head_write(ledger, &head);
+        ledger_schedule(ledger);
+    }
 }
 
 uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *head)

@@ -18,6 +18,15 @@ void refusal_add(struct value_change *ledger, struct ledger_head *head, const st
                  const struct record *record);
 void refusal_remove(struct value_change *ledger, const struct timed_id *id);
 
+/* The next three write the head themselves. This one keeps a refusal whose ten minutes are over, if the ledger has
+ * TIMEDIDS. */
+void refusal_keep(struct value_change *ledger, const struct record *record);
+/* Remembers a refusal that a restore has lost. False, and nothing has changed: its id is remembered or expired, or the
+ * ledger would have forgotten it by now. */
+bool refusal_restore(struct value_change *ledger, const struct record *record);
+/* Does nothing without TIMEDIDS, or if the watermark is at least `ms`. */
+void refusals_raise_watermark(struct value_change *ledger, uint64_t ms);
+
 /* When refusals_purge has work next. */
 uint64_t refusals_due_ms(const struct value *ledger, const struct ledger_head *head);
 /* Forgets all that are due, and removes some. Gives the number of those. */

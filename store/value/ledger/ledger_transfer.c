@@ -407,6 +407,9 @@ void ledger_transfer(struct value_change *ledger, unsigned flags, const struct l
         plan_transfer(&plan, ledger, flags, transfer, result);
     } while (result->outcome == LEDGER_NO_FUNDS && lacks_reserved(&plan, &transfer->legs.at[result->leg]) &&
              ledger_end_overdue(ledger, store_budgets()->step_legs) > 0);
+    if (transfer->replay != NULL && transfer->replay->is_trial) {
+        return;
+    }
     if (result->outcome == LEDGER_DONE) {
         plan.time_ms = a.time_ms;
         result->id = plan_write(&plan, a.id.text, transfer->legs.data, alone);
@@ -514,20 +517,6 @@ void ledger_end_hold(struct value_change *ledger, struct iovec id, const struct 
     }
 }
 
-/* Under TIMEDIDS, a refusal outlives its record. */
-static void keep_refusal(struct value_change *ledger, const struct record *record)
-{
-    const unsigned wanted = LEDGER_TIMED_IDS | LEDGER_EXTENDED;
-    struct ledger_head head;
-    struct timed_id id;
-    if ((ledger_flags(&ledger->value) & wanted) == wanted && timed_id_parse(record->id, &id)) {
-        ledger_head_read(&ledger->value, &head);
-        refusal_add(ledger, &head, &id, record);
-        ledger_head_write(ledger, &head);
-        ledger_schedule(ledger);
-    }
-}
-
 /* A leg takes as long as removing a key, and so does a refusal. */
 unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
 {
@@ -547,7 +536,7 @@ unsigned ledger_end_overdue(struct value_change *ledger, unsigned budget)
             n++;
             value_remove(ledger, &place);
             (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);
-            keep_refusal(ledger, &record);
+            refusal_keep(ledger, &record);
             (void)keyspace_goes_on(ledger->store, WORK_LEG);
         }
     }

@@ -19,6 +19,7 @@ struct ledger_result {
 struct ledger_replay {
     uint64_t ms;   /* of its entries, unless the journal has later ones */
     bool is_exact; /* the journal ends where it did then, so the change is known to be missing */
+    bool is_trial; /* of a transfer: it gives its outcome, but makes no entries */
 };
 
 struct ledger_transfer {
