@@ -2,27 +2,31 @@
 #ifndef LOCKSTEP_LOCKSTEP_LEDGER_ACTIONS_H
 #define LOCKSTEP_LOCKSTEP_LEDGER_ACTIONS_H
 
+#include <limits.h>
+
 #include "cmd/lockstep/command.h"
 #include "cmd/lockstep/ledger/books.h"
 #include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/listing.h"
 #include "cmd/lockstep/ledger/period.h"
 
-/* Stands for each key in the --archive of several ledgers. */
+/* Stands for each key in the place of several ledgers' archives. */
 #define LEDGER_KEY_MARK "{key}"
+/* Gives `place`: the pattern, with the key for its mark. */
+const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *key);
 
 /* Texts that were not given are NULL. */
 struct ledger_options {
-    const char *operand; /* the one after KEY */
+    const char *operand; /* the one after the keys */
     char *archive, *backup, *consumer, *match, *from, *to, *clearing, *head_text;
-    char **keys; /* of an audit */
+    char **keys; /* of an audit or a replay */
     unsigned n_keys;
     struct chain head;
     struct period period; /* from `from` to `to` */
     enum listing_format format;
     uint32_t database;           /* UINT32_MAX: not given */
     uint32_t interval_s, hold_s; /* 0: not given */
-    bool once, edited, quiet, adopt, reindex;
+    bool once, edited, quiet, adopt, reindex, append, expire_ids;
 };
 
 int action_list(struct books *books, const struct ledger_options *options);

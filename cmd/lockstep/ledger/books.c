@@ -57,6 +57,11 @@ bool books_got(const struct books *books, const char *code)
     return strncmp(books->error, code, strlen(code)) == 0 && books->error[strlen(code)] == ' ';
 }
 
+bool books_is_unknown_command(const struct books *books)
+{
+    return books_got(books, "ERR") && strstr(books->error, "unknown command") != NULL;
+}
+
 /* Later errors of a transaction only follow from the first. */
 static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
 {
@@ -101,6 +106,16 @@ bool books_call(struct books *books, const char *const *words, struct iovec *arr
     return ok;
 }
 
+bool books_request(struct books *books, const struct iovec *argv, unsigned argc)
+{
+    struct reply_item reply;
+    if (!target_call(books->target, &(struct target_request){.database = books->database, .argv = argv, .argc = argc},
+                     &reply)) {
+        return books_unreachable(books);
+    }
+    return !reply_is_error(&reply) || books_refused(books, &reply);
+}
+
 bool books_call_both(struct books *books, const char *const *first, const char *const *second, struct iovec replies[2])
 {
     return books_transact(books, (const char *const *const[]){first, second}, 2, replies);
@@ -142,6 +157,13 @@ bool books_info(struct books *books, struct record *info)
     info->n = 0;
     return books_call(books, BOOKS_WORDS("LEDGER.INFO", books_key), &reply) &&
            ((record_append_reply(info, reply) && record_get(info, "added").iov_len > 0) || books_malformed(books));
+}
+
+bool books_reach_all_shards(struct books *books)
+{
+    const bool ok = target_find_shards(books->target) || books_unreachable(books);
+    books->target->is_sharded = false;
+    return ok;
 }
 
 struct group_history books_history(const struct books *books)

@@ -21,6 +21,7 @@ struct search {
     bool is_timed;
     struct timed_id timed;
     bool is_unique;     /* the id can't have been used again */
+    bool is_remembered; /* as paid, by the ledger before the search began */
     uint64_t expired_n; /* an entry at which it had expired; 0: none is known */
     struct listing listing;
 };
@@ -42,10 +43,21 @@ static bool matches(const struct search *s, const struct record *entry)
                        : record_has(entry, "id", s->id);
 }
 
-/* Once the watermark has passed an id, no transfer can begin with it. */
+/* Entries that are not in the index are not acknowledged, so the ledger remembers their ids. */
+static bool is_remembered(struct books *books, const char *id)
+{
+    struct record transfer = {0};
+    struct iovec reply;
+    return books_call(books, BOOKS_WORDS("LEDGER.GET", books_key, id), &reply)
+               ? record_append_reply(&transfer, reply) && record_get(&transfer, "entry").iov_len > 0
+               : books->is_transient;
+}
+
+/* Once the watermark has passed an id, only a replay can begin a transfer with it. */
 static bool is_too_late(struct search *s, const struct history *h)
 {
-    if (s->expired_n == 0 && s->is_unique && h->is_sealed && timed_id_ms(&s->timed) <= h->segment.watermark_ms) {
+    if (s->expired_n == 0 && s->is_unique && !s->is_remembered && h->is_sealed &&
+        h->segment.number >= history_late_segment(h) && timed_id_ms(&s->timed) <= h->segment.watermark_ms) {
         s->expired_n = h->segment.added;
     }
     return s->expired_n > 0 && h->n > s->expired_n && s->listing.rows.len == 0;
@@ -95,6 +107,7 @@ int action_find(struct books *books, const struct ledger_options *options)
     struct search s = {
         .id = options->operand, .period = options->period, .listing = {.name = "entries", .columns = columns}};
     struct history h = {0};
+    s.is_remembered = options->archive != NULL && books->target != NULL && is_remembered(books, s.id);
     const bool ok =
         history_init(&h, books, options->archive, false) && seek(&s, &h, options->from == NULL) && collect(&s, &h);
     int code = ok ? listing_print(&s.listing, options->format, NULL) : EXIT_FAILED;

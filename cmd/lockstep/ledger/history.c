@@ -363,6 +363,11 @@ enum history_status history_next_past(struct history *h)
     return h->n < h->info.added ? history_next(h) : HISTORY_END;
 }
 
+uint64_t history_late_segment(const struct history *h)
+{
+    return h->index.path[0].late;
+}
+
 bool history_has_more_files(const struct history *h)
 {
     return h->is_unproven || has_segment(h) || (h->lines == &h->segment.content && h->at < h->lines->len);

@@ -57,6 +57,8 @@ void history_seek_segment(struct history *history, uint64_t number);
 enum history_status history_next(struct history *history);
 /* The same, but ends with the entry that was the newest at history_init. */
 enum history_status history_next_past(struct history *history);
+/* The `late` of the sealed index (archive/index.h). */
+uint64_t history_late_segment(const struct history *history);
 /* Are files left to read, or entries unproven? */
 bool history_has_more_files(const struct history *history);
 /* Reads on until the entries so far are proven. Call it before anything is reported. */

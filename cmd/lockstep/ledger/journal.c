@@ -26,6 +26,17 @@ uint64_t journal_id_ms(struct iovec id)
     return ms;
 }
 
+struct iovec journal_canonical_id(struct iovec id, char text[TIMED_ID_TEXT_MAX])
+{
+    struct timed_id timed;
+    if (!timed_id_parse(id, &timed)) {
+        return id;
+    }
+    id = timed_id_format(&timed, SPELLING_UUID, text);
+    return timed_id_parse(id, &(struct timed_id){0}) ? id
+                                                     : timed_id_format(&timed, SPELLING_ULID + SPELLING_UPPER, text);
+}
+
 static bool find_consumer(const struct record *info, const char *name, struct record *consumer)
 {
     struct reply_cursor all = record_inside(record_get(info, "consumers"));

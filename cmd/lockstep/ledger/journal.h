@@ -6,6 +6,7 @@
 #include "cmd/lockstep/ledger/books.h"
 #include "cmd/lockstep/ledger/chain.h"
 #include "cmd/lockstep/ledger/money.h"
+#include "store/timed_id.h"
 
 #define JOURNAL_ID_MAX 48u
 #define JOURNAL_PAGE_ENTRIES 1000u
@@ -19,6 +20,8 @@ struct journal_position {
 void journal_position_set(struct journal_position *position, const struct record *entry);
 /* The time in an entry id; 0 for null. */
 uint64_t journal_id_ms(struct iovec id);
+/* The same bytes for all spellings of a transfer's id: a UUID if it is one. Borrows from `id` or from `text`. */
+struct iovec journal_canonical_id(struct iovec id, char text[TIMED_ID_TEXT_MAX]);
 
 #define JOURNAL_SEAL_MAX 129u
 

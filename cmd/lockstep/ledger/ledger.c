@@ -24,12 +24,14 @@ static const char usage_text[] =
     "                          trim it\n"
     "  audit KEY...            verify the hash chain, and recompute all balances and\n"
     "                          reserves; with several ledgers, also check their clearing\n"
-    "  replay KEY PLACE        after a restore: make the archived transfers again\n"
+    "  replay KEY... PLACE     after a restore: bring back what is archived; name\n"
+    "                          all ledgers that pay each other\n"
     "  export KEY FILE         write the ledger to a new file as JSON Lines; this needs\n"
     "                          as much memory as a node\n"
     "  import KEY FILE         create the ledger from such a file (-: standard input)\n"
     "\n"
     "PLACE is a directory or s3://BUCKET/PREFIX, with the variables of lockstep backup.\n"
+    "With several ledgers, {key} in it stands for each one's key.\n"
     "TIME is 2027, 2027-03, 2027-03-31, 2027-03-31T14:30[:00[.000]], today, yesterday,\n"
     "or milliseconds since 1970. It is in UTC unless an offset such as +02:00 follows.\n"
     "\n"
@@ -41,12 +43,13 @@ static const char usage_text[] =
     "  --from TIME             statement, find: from the start of this day, month, etc.;\n"
     "                          audit: from the last checkpoint before it\n"
     "  --to TIME               statement, find: until its end\n"
-    "  --archive PLACE         statement, find, audit: read trimmed entries from there;\n"
-    "                          with several ledgers, {key} stands for each one's key\n"
+    "  --archive PLACE         statement, find, audit: read trimmed entries from there\n"
     "  --head N:HASH           audit, replay: verify a head that an earlier audit printed\n"
     "  --clearing ACCOUNT      audit: this account of all ledgers must add up to 0\n"
     "  --hold-seconds S        replay: when the replayed open holds time out (default\n"
     "                          604800, a week)\n"
+    "  --append                replay: go on after a payment that one archive lacks\n"
+    "  --expire-ids            replay: refuse all unknown timed ids from before now\n"
     "  --offline               with --archive: read only the archive, without a cluster\n"
     "  --consumer NAME         archive: the consumer of a new archive (default: archive)\n"
     "  --interval SECONDS      archive: time between files that are not full (default 60,\n"
@@ -75,7 +78,7 @@ static const char usage_text[] =
 
 static const struct action {
     const char *name, *operands;
-    int n_operands;
+    int n_operands;      /* with one key; an audit and a replay take more */
     const char *options; /* each between blanks; besides those of all actions */
     int (*run)(struct books *books, const struct ledger_options *options);
 } actions[] = {
@@ -85,18 +88,34 @@ static const struct action {
     {"find", "KEY ID", 2, " from to archive offline csv json ", action_find},
     {"archive", "KEY PLACE", 2, " consumer interval once adopt reindex ", action_archive},
     {"audit", "KEY", 1, " archive offline from head clearing json ", action_audit},
-    {"replay", "KEY PLACE", 2, " head hold-seconds csv json ", action_replay},
+    {"replay", "KEY PLACE", 2, " head hold-seconds append expire-ids csv json ", action_replay},
     {"export", "KEY FILE", 2, " backup json ", action_export},
     {"import", "KEY FILE", 2, " edited json ", action_import},
 };
 #define COMMON_RULES 5u
+
+const char *ledger_place(char place[PATH_MAX], const char *pattern, const char *key)
+{
+    const char *mark = strstr(pattern, LEDGER_KEY_MARK);
+    if (mark != NULL) {
+        snprintf(place, PATH_MAX, "%.*s%s%s", (int)(mark - pattern), pattern, key, mark + strlen(LEDGER_KEY_MARK));
+    } else {
+        snprintf(place, PATH_MAX, "%s", pattern);
+    }
+    return place;
+}
+
+static bool takes_several(const struct action *action)
+{
+    return action->run == action_audit || action->run == action_replay;
+}
 
 /* NULL: books->error says what is wrong. */
 static const struct action *choose_action(struct books *books, int argc, char **argv)
 {
     for (const struct action *action = actions; action < actions + sizeof actions / sizeof actions[0]; action++) {
         if (strcmp(action->name, argv[0]) == 0) {
-            const bool fits = (action->run == action_audit ? argc > 1 : argc - 1 == action->n_operands) &&
+            const bool fits = (takes_several(action) ? argc > action->n_operands : argc - 1 == action->n_operands) &&
                               (argc < 3 || argv[2][0] != '\0');
             return fits || books_fail(books, "%s wants %s", action->name, action->operands) ? action : NULL;
         }
@@ -133,7 +152,8 @@ static bool read_time(struct books *books, const char *option, const char *text,
 static bool check_keys(struct books *books, const struct ledger_options *o)
 {
     if (o->n_keys < 2) {
-        return o->clearing == NULL || books_fail(books, "--clearing needs several ledgers");
+        return (o->clearing == NULL && !o->append) ||
+               books_fail(books, "%s needs several ledgers", o->append ? "--append" : "--clearing");
     }
     for (unsigned i = 1; i < o->n_keys; i++) {
         for (unsigned k = 0; k < i; k++) {
@@ -145,8 +165,10 @@ static bool check_keys(struct books *books, const struct ledger_options *o)
     if (o->head_text != NULL || books->target == NULL) {
         return books_fail(books, "--head and --offline are for one ledger");
     }
-    return o->archive == NULL || strstr(o->archive, LEDGER_KEY_MARK) != NULL ||
-           books_fail(books, "each ledger has its own archive: write " LEDGER_KEY_MARK " for its key in --archive");
+    const char *place = o->operand != NULL ? o->operand : o->archive;
+    return place == NULL || strstr(place, LEDGER_KEY_MARK) != NULL ||
+           books_fail(books, "each ledger has its own archive: write " LEDGER_KEY_MARK " for its key in %s",
+                      o->operand != NULL ? "PLACE" : "--archive");
 }
 
 static bool check_values(struct books *books, struct ledger_options *o)
@@ -195,6 +217,8 @@ int command_ledger(int argc, char **argv)
                                         {.name = "head", .text = &o.head_text},
                                         {.name = "clearing", .text = &o.clearing},
                                         {.name = "hold-seconds", .u32 = &o.hold_s, .min = 1, .max = 366 * 86400},
+                                        {.name = "append", .flag = &o.append},
+                                        {.name = "expire-ids", .flag = &o.expire_ids},
                                         {.name = "backup", .text = &o.backup},
                                         {.name = "edited", .flag = &o.edited},
                                         {.name = "csv", .flag = &csv},
@@ -209,14 +233,14 @@ int command_ledger(int argc, char **argv)
     struct books books = {.target = offline ? NULL : &target, .database = o.database != UINT32_MAX ? o.database : 0};
     const struct action *action = choose_action(&books, argc - optind, argv + optind);
     o.keys = argv + optind + 1;
-    o.n_keys = action != NULL && action->run == action_audit ? (unsigned)(argc - optind - 1) : 0;
+    o.n_keys = action != NULL && takes_several(action) ? (unsigned)(argc - optind - action->n_operands) : 0;
+    o.operand = action != NULL && action->n_operands > 1 ? argv[argc - 1] : NULL;
     if (action == NULL || !check_rules(&books, action, rules + COMMON_RULES) || !check_values(&books, &o) ||
         !check_keys(&books, &o) || (csv && json && !books_fail(&books, "give either --csv or --json"))) {
         fprintf(stderr, "lockstep ledger: %s (lockstep ledger --help)\n", books.error);
         return EXIT_USAGE;
     }
     books.key = request_word(action->n_operands > 0 ? argv[optind + 1] : "");
-    o.operand = action->n_operands > 1 ? argv[optind + 2] : NULL;
     o.format = json ? LISTING_JSON : csv ? LISTING_CSV : LISTING_TABLE;
     target_init(&target);
     code = action->run(&books, &o);

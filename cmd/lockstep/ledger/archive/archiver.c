@@ -15,6 +15,7 @@
 #include "cmd/lockstep/ledger/actions.h"
 #include "cmd/lockstep/ledger/archive/indexer.h"
 #include "cmd/lockstep/ledger/archive/owner.h"
+#include "cmd/lockstep/ledger/archive/refusals.h"
 
 #define SEGMENT_BYTES ((size_t)16 << 20)
 #define INTERVAL_S_DEFAULT 60u
@@ -30,12 +31,14 @@ struct archiver {
     struct segment open;              /* being filled */
     uint64_t stored_number, stored_n; /* the last segment and entry before it */
     uint64_t due_ms;                  /* when it is written even if it is not full */
+    uint64_t refusals_due_ms;         /* when they are stored even without a segment */
     bool is_registered;               /* only once: a consumer that an operator has destroyed stays so */
     bool is_new;                      /* this process registers the consumer, and has not seen a file yet */
     bool reindexes;                   /* until the ledger has the new seal */
     struct journal_month month;       /* of the open segment */
     struct indexer indexer;
     struct owner owner;
+    struct refusals refusals;
     char seal[JOURNAL_SEAL_MAX]; /* the ledger's, from which the indexer has continued */
     struct journal_info info;    /* the last one */
 };
@@ -258,7 +261,7 @@ static enum step store(struct archiver *a)
 {
     char name[SEGMENT_NAME_MAX];
     enum step step = check_consumer(a);
-    a->due_ms = now_ms() + interval_ms(a);
+    a->due_ms = a->refusals_due_ms = now_ms() + interval_ms(a);
     if (step != STEP_CONTINUE || lacks_indexer(a)) {
         return step == STEP_FAILED ? step : STEP_RESUME;
     }
@@ -269,6 +272,10 @@ static enum step store(struct archiver *a)
     memcpy(a->open.index, a->indexer.node.link, sizeof a->open.index);
     a->open.watermark_ms = a->info.has_timed_ids ? a->info.watermark_ms : 0;
     a->open.added = a->info.added;
+    if (!refusals_store(&a->refusals, &a->segments, a->open.watermark_ms)) {
+        return STEP_FAILED;
+    }
+    a->open.has_refusals = a->refusals.are_stored;
     if (!segment_write(&a->segments, &a->open)) {
         return a->segments.storage.failure == STORAGE_EXISTS ? STEP_RESUME : STEP_FAILED;
     }
@@ -283,6 +290,13 @@ static enum step store(struct archiver *a)
     return step;
 }
 
+/* A ledger can refuse payments and forget ids without adding an entry. */
+static enum step store_refusals(struct archiver *a)
+{
+    a->refusals_due_ms = now_ms() + interval_ms(a);
+    return refusals_store(&a->refusals, &a->segments, a->open.watermark_ms) ? STEP_CONTINUE : STEP_FAILED;
+}
+
 /* `goal` is the entry after which --once ends. */
 static enum step advance(struct archiver *a, uint64_t goal)
 {
@@ -294,6 +308,8 @@ static enum step advance(struct archiver *a, uint64_t goal)
         (is_done || a->month.is_over || a->open.content.len >= SEGMENT_BYTES ||
          (is_current && now_ms() >= a->due_ms))) {
         step = store(a);
+    } else if (step == STEP_CONTINUE && a->open.last.n == a->stored_n && (is_done || now_ms() >= a->refusals_due_ms)) {
+        step = store_refusals(a);
     }
     if (step == STEP_CONTINUE && is_current && !is_done) {
         pause_ms(POLL_MS);
@@ -339,6 +355,7 @@ int action_archive(struct books *books, const struct ledger_options *options)
 {
     struct archiver a = {
         .books = books, .options = options, .seeds = books->target->seeds, .reindexes = options->reindex};
+    a.refusals.owner = &a.owner;
     if (!options->once) {
         books->target->patience_ms = OUTAGE_MS;
         (void)signal(SIGINT, stop_cb);

@@ -27,6 +27,9 @@ struct index_node {
     uint64_t first;      /* the segment with which the index begins */
     uint64_t checkpoint; /* the newest one so far that has a checkpoint; 0: none */
     uint64_t due_bytes;  /* of further segments until the next one */
+    /* The newest segment so far that has a transfer whose id is below its watermark; 0: none. A replay makes such
+     * transfers, and the watermarks of earlier segments don't hold for them. */
+    uint64_t late;
     struct lines content;
 };
 bool index_node_read(struct segments *segments, const char *link, struct index_node *node);

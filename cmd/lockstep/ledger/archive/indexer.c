@@ -101,6 +101,14 @@ static bool fail_foreign(struct indexer *x, const struct segment *segment)
                       x->segments->storage.name, segment_name(segment->number, name));
 }
 
+static bool is_late(const struct segment *segment, const struct record *entry)
+{
+    struct timed_id id;
+    return segment->watermark_ms > 0 && timed_id_parse(record_get(entry, "id"), &id) &&
+           timed_id_ms(&id) <= segment->watermark_ms &&
+           (record_has(entry, "kind", "transfer") || record_has(entry, "kind", "pending"));
+}
+
 static bool follow_entries(struct indexer *x, const struct segment *segment, struct index_node *node)
 {
     struct lines room = {0};
@@ -112,6 +120,7 @@ static bool follow_entries(struct indexer *x, const struct segment *segment, str
         ok = record_from_lines(&entry, &segment->content, &at, &room) && record_number(&entry, "n") == ++node->n &&
              chain_add(&node->chain, &entry) &&
              (!x->has_balances || balances_follow(&x->balances, x->segments->books, &entry));
+        node->late = ok && is_late(segment, &entry) ? segment->number : node->late;
     }
     free(room.data);
     return ok || fail_foreign(x, segment);

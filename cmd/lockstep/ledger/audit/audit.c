@@ -12,7 +12,6 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/ledger/archive/checkpoint.h"
-#include "cmd/lockstep/ledger/audit/payments.h"
 #include "cmd/lockstep/ledger/history.h"
 #include "cmd/lockstep/progress.h"
 
@@ -32,17 +31,18 @@ struct audit {
     struct books *books;
     struct history history;
     const struct ledger_options *options;
-    void *accounts;       /* a tree of tallies */
-    struct balances open; /* the holds of this stretch */
-    struct payments payments;
-    bool has_checkpoint; /* the replay begins with one */
+    void *accounts;            /* a tree of tallies */
+    struct balances open;      /* the holds of this stretch */
+    struct sorter payments;    /* the entries that have moved money, by id */
+    struct matching *matching; /* NULL: the ledger is audited alone */
+    bool has_checkpoint;       /* the replay begins with one */
     bool has_met_head;
     struct history journal; /* alone, for the archived entries that no hash covers */
     bool has_journal;
     uint64_t n_unverified; /* of those, the ones that it lacks and that are not sealed */
     uint64_t n_unchained;  /* entries that no hash covers */
     uint64_t stretch;      /* counts the runs of entries without a gap, from 1 */
-    uint64_t first_n, last_n, n_accounts;
+    uint64_t first_n, first_ms, last_n, n_accounts;
     uint64_t listed_n;   /* the accounts that existed at this entry must be listed */
     uint64_t n_openings; /* accounts that had money before their first entry */
     money_t openings;    /* the sum of that */
@@ -182,6 +182,7 @@ static void compare_with_journal(struct audit *a)
 static bool replay_entry(struct audit *a)
 {
     const struct history *h = &a->history;
+    char text[TIMED_ID_TEXT_MAX];
     struct journal_leg leg;
     if (a->last_n > 0 && h->n != a->last_n + 1) {
         a->stretch++;
@@ -191,6 +192,7 @@ static bool replay_entry(struct audit *a)
     if (h->checkpoint != NULL && !take_checkpoint(a)) {
         return false;
     }
+    a->first_ms = a->first_n > 0 ? a->first_ms : h->ms;
     a->first_n = a->first_n > 0 ? a->first_n : a->last_n;
     if (h->before.n + 1 != h->chain.n && h->n != h->journal_n) {
         a->n_unchained++;
@@ -214,7 +216,19 @@ static bool replay_entry(struct audit *a)
     }
     const bool pays = leg.moves && !a->open.is_within;
     balances_follow_holds(&a->open, &h->entry, &leg);
-    return !pays || payments_add(&a->payments, a->books, record_get(&h->entry, "id"), h->n);
+    const struct sorter_item payment = {.key = journal_canonical_id(record_get(&h->entry, "id"), text), .n = h->n};
+    return (!pays || sorter_add(&a->payments, a->books, &payment)) &&
+           (a->matching == NULL || matching_add(a->matching, h, &leg));
+}
+
+static void check_paid_once_cb(void *audit, const struct sorter_item *payments, size_t n)
+{
+    struct audit *a = audit;
+    for (size_t i = 1; i < n; i++) {
+        books_fail(a->books, "the id \"%.*s\" has paid twice, at the entries %" PRIu64 " and %" PRIu64,
+                   RECORD_SHOWN(payments[i].key), payments[i - 1].n, payments[i].n);
+        note_fault(a);
+    }
 }
 
 /* `n` UINT64_MAX: to the end of the files. */
@@ -420,9 +434,20 @@ static bool seek(struct audit *a)
            (found || history_seek(&a->history, 0));
 }
 
-json_t *audit_ledger(struct books *books, const struct ledger_options *options, const char *archive)
+/* Balances that were imported stand for earlier entries. */
+static uint64_t known_ms_of(const struct audit *a)
+{
+    if (a->history.known_ms == 0 && a->n_openings > 0) {
+        return a->first_n > 0 ? a->first_ms : UINT64_MAX;
+    }
+    return a->history.known_ms;
+}
+
+json_t *audit_ledger(struct books *books, const struct ledger_options *options, const char *archive,
+                     struct matching *matching)
 {
     struct audit a = {.books = books,
+                      .matching = matching,
                       .options = options,
                       .stretch = 1,
                       .faults = json_array(),
@@ -435,14 +460,17 @@ json_t *audit_ledger(struct books *books, const struct ledger_options *options, 
         check_acknowledged(&a);
         check_start(&a);
         check_head(&a);
-        result = payments_compare(&a.payments, books, note_fault, &a) ? report(&a, archive != NULL) : NULL;
+        result = sorter_drain(&a.payments, books, check_paid_once_cb, &a) ? report(&a, archive != NULL) : NULL;
+    }
+    if (matching != NULL) {
+        matching_end_ledger(matching, known_ms_of(&a));
     }
     progress_clear();
     history_fini(&a.history);
     history_fini(&a.journal);
     tdestroy(a.accounts, free);
     balances_fini(&a.open);
-    payments_fini(&a.payments);
+    sorter_fini(&a.payments);
     json_decref(a.faults);
     return result;
 }

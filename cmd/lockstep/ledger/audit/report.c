@@ -57,16 +57,13 @@ static void print_ledger(const json_t *report)
            number_of(report, "faults"), ok ? ": all balances and reserves agree" : "");
 }
 
-static json_t *audit_one_of_several(struct books *books, const struct ledger_options *o, const char *key)
+static json_t *audit_one_of_several(struct books *books, const struct ledger_options *o, const char *key,
+                                    struct matching *matching)
 {
-    const char *mark = o->archive != NULL ? strstr(o->archive, LEDGER_KEY_MARK) : NULL;
     char archive[PATH_MAX];
-    if (mark != NULL) {
-        snprintf(archive, sizeof archive, "%.*s%s%s", (int)(mark - o->archive), o->archive, key,
-                 mark + strlen(LEDGER_KEY_MARK));
-    }
     books->key = request_word(key);
-    json_t *report = audit_ledger(books, o, mark != NULL ? archive : NULL);
+    json_t *report =
+        audit_ledger(books, o, o->archive != NULL ? ledger_place(archive, o->archive, key) : NULL, matching);
     if (report == NULL) {
         books_fail(books, "%s: %s", key, books->error);
     } else if (o->format != LISTING_JSON) {
@@ -80,15 +77,20 @@ static json_t *audit_one_of_several(struct books *books, const struct ledger_opt
 
 static int audit_several(struct books *books, const struct ledger_options *o)
 {
+    struct matching matching = {0};
     json_t *ledgers = json_array();
-    int code = target_find_shards(books->target) || books_unreachable(books) ? EXIT_OK : EXIT_FAILED;
-    books->target->is_sharded = false; /* commands keep their order */
+    int code = books_reach_all_shards(books) && matching_init(&matching, books, o) ? EXIT_OK : EXIT_FAILED;
     for (unsigned i = 0; code != EXIT_FAILED && i < o->n_keys; i++) {
-        json_t *report = audit_one_of_several(books, o, o->keys[i]);
+        json_t *report = audit_one_of_several(books, o, o->keys[i], &matching);
         code = worse(code, report);
         (void)json_array_append_new(ledgers, report);
     }
-    json_t *clearing = code != EXIT_FAILED ? audit_clearing(books, o) : NULL;
+    json_t *clearing = code != EXIT_FAILED ? clearing_compare_sums(books, o, false) : NULL;
+    if (clearing != NULL && !matching_report(&matching, clearing)) {
+        json_decref(clearing);
+        clearing = NULL;
+    }
+    matching_fini(&matching);
     code = worse(code, clearing);
     if (clearing != NULL && o->format == LISTING_JSON) {
         json_print(json_pack("{s:b, s:O, s:O}", "ok", code == EXIT_OK, "ledgers", ledgers, "clearing", clearing));
@@ -107,7 +109,7 @@ int action_audit(struct books *books, const struct ledger_options *options)
     if (options->n_keys > 1) {
         return audit_several(books, options);
     }
-    json_t *report = audit_ledger(books, options, options->archive);
+    json_t *report = audit_ledger(books, options, options->archive, NULL);
     const int code = worse(EXIT_OK, report);
     if (report != NULL && options->format == LISTING_JSON) {
         json_print(json_incref(report));

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/timed_id.h"
-
 enum { SUBJECT_FLOOR, SUBJECT_STATE, SUBJECT_LIMIT };
 
 struct counted {
@@ -79,9 +77,8 @@ enum conflict conflicts_judge(struct conflicts *c, const struct record *entry)
 {
     struct iovec id = record_get(entry, "id");
     char text[TIMED_ID_TEXT_MAX];
-    struct timed_id timed;
     if (record_has(entry, "kind", "transfer") || record_has(entry, "kind", "pending")) {
-        id = timed_id_parse(id, &timed) ? timed_id_format(&timed, SPELLING_ULID, text) : id;
+        id = journal_canonical_id(id, text);
         struct counted *uses = named_add(&c->ids, (struct named){id, 0}, sizeof *uses);
         return uses->n++ > 0 ? CONFLICT_REUSED_ID : CONFLICT_NONE;
     }

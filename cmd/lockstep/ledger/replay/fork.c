@@ -65,6 +65,11 @@ static bool take_entry(struct comparison *c, struct fork *f)
         f->common = f->end;
         c->chain = h->chain;
     }
+    if (c->has_parted) {
+        f->lost_ms = h->ms < f->lost_ms ? h->ms : f->lost_ms;
+        f->lacks_refusals = f->lacks_refusals || !h->segment.has_refusals;
+    }
+    f->watermark_ms = h->segment.watermark_ms > f->watermark_ms ? h->segment.watermark_ms : f->watermark_ms;
     return true;
 }
 
@@ -84,6 +89,25 @@ static bool check_kinship(struct comparison *c, struct fork *f)
     return f->common.hash != 0 || c->info.added == 0 || fail_foreign(c);
 }
 
+/* An exact replay can take back timeouts, and nothing else. */
+static bool check_used(struct comparison *c, struct fork *f)
+{
+    struct record entry;
+    c->read = f->common;
+    for (uint64_t before = UINT64_MAX; f->common.n < f->end.n && !f->is_used && c->read.n != before;) {
+        before = c->read.n;
+        c->page.len = 0;
+        const enum journal_status status = journal_fetch(c->books, &c->read, &c->page, NULL);
+        if (status != JOURNAL_OK) {
+            return status != JOURNAL_FAILED && fail_foreign(c);
+        }
+        for (size_t at = 0; record_from_lines(&entry, &c->page, &at, &c->room);) {
+            f->is_used = f->is_used || !record_has(&entry, "kind", "timeout");
+        }
+    }
+    return true;
+}
+
 /* An interrupted replay may have passed the head. */
 static bool seek(struct comparison *c, const struct chain *head)
 {
@@ -97,11 +121,11 @@ static bool seek(struct comparison *c, const struct chain *head)
     return ok;
 }
 
-static bool walk(struct comparison *c, const struct ledger_options *options, struct fork *f)
+static bool walk(struct comparison *c, const char *place, const struct chain *head, struct fork *f)
 {
     struct history *h = &c->archive;
     enum history_status status = HISTORY_FAILED;
-    if (!history_init(h, &c->offline, options->operand, false)) {
+    if (!history_init(h, &c->offline, place, false)) {
         return books_fail(c->books, "%s", c->offline.error);
     }
     if (!journal_info(c->books, h->segments.consumer, &c->info)) {
@@ -110,11 +134,11 @@ static bool walk(struct comparison *c, const struct ledger_options *options, str
     c->base = c->info.has_consumer ? c->info.acknowledged : c->info.trimmed;
     c->base.hash = 0;
     c->read = c->base;
-    *f = (struct fork){.common = c->base, .has_consumer = c->info.has_consumer};
-    const bool ok = seek(c, &options->head);
+    *f = (struct fork){.common = c->base, .has_consumer = c->info.has_consumer, .lost_ms = UINT64_MAX};
+    const bool ok = seek(c, head);
     while (ok && (status = history_next(h)) == HISTORY_ENTRY) {
-        c->has_met_head = c->has_met_head || chain_is_same_point(&h->chain, &options->head);
-        if (h->n > c->base.n && h->n <= options->head.n && h->before.n + 1 != h->chain.n) {
+        c->has_met_head = c->has_met_head || chain_is_same_point(&h->chain, head);
+        if (h->n > c->base.n && h->n <= head->n && h->before.n + 1 != h->chain.n) {
             return books_fail(c->books,
                               "--head does not cover entry %" PRIu64
                               ": the files were edited, or the backup is older than the hash chain",
@@ -127,14 +151,13 @@ static bool walk(struct comparison *c, const struct ledger_options *options, str
     if (status != HISTORY_END) {
         return books_fail(c->books, "%s", c->offline.error);
     }
-    return !options->head.exists || c->has_met_head ||
-           books_fail(c->books, "the archive's entries don't lead to --head");
+    return !head->exists || c->has_met_head || books_fail(c->books, "the archive's entries don't lead to --head");
 }
 
-bool fork_find(struct books *books, const struct ledger_options *options, struct fork *fork)
+bool fork_find(struct books *books, const char *place, const struct chain *head, struct fork *fork)
 {
     struct comparison c = {.books = books, .offline = {.key = books->key, .database = books->database}};
-    const bool ok = walk(&c, options, fork) && check_kinship(&c, fork);
+    const bool ok = walk(&c, place, head, fork) && check_kinship(&c, fork) && check_used(&c, fork);
     history_fini(&c.archive);
     free(c.page.data);
     free(c.room.data);

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "cmd/lockstep/format.h"
-#include "cmd/lockstep/ledger/audit/audit.h"
 #include "cmd/lockstep/ledger/balances.h"
+#include "cmd/lockstep/ledger/clearing.h"
 #include "store/ledger.h"
 
 #define ACCOUNT_MAX 160u
@@ -17,7 +17,7 @@ struct clearing {
     void *compared; /* names of accounts, each with the number of its ledger */
     json_int_t n_compared;
     json_t *faults;
-    bool ok;
+    bool with_partners, ok;
 };
 
 /* An account that does not exist counts as 0. */
@@ -85,31 +85,38 @@ static bool read_account(struct books *books, const char *key, const char *name,
            (record_append_reply(account, reply) || books_malformed(books));
 }
 
-static void name_for(char name[ACCOUNT_MAX], const char *key, struct iovec unit)
+/* Users may name an account "clearing:visa" although no ledger has that key. */
+static bool is_readable_ledger(struct clearing *c, const char *key)
 {
-    snprintf(name, ACCOUNT_MAX, STORE_LEDGER_CLEARING "%s%s%.*s", key, unit.iov_len > 0 ? ":" : "", RECORD_SHOWN(unit));
+    const bool is_read = books_call(c->books, BOOKS_WORDS("LEDGER.INFO", key), NULL);
+    c->ok = is_read || !c->books->is_transient;
+    return is_read;
 }
 
 static void account_cb(void *ctx, void *item)
 {
     struct clearing *c = ctx;
     const struct named *own = item;
-    char name[ACCOUNT_MAX], other[ACCOUNT_MAX];
-    struct record account;
-    snprintf(name, sizeof name, "%.*s", RECORD_SHOWN(own->name));
-    if (!c->ok || named_find(&c->compared, *own) != NULL) {
+    const char *key = c->options->keys[own->leg];
+    char name[ACCOUNT_MAX], other_key[ACCOUNT_MAX], other[2 * ACCOUNT_MAX];
+    struct clearing_units units = {0};
+    struct iovec partner = {0};
+    c->books->key = request_word(key);
+    if (c->ok && named_find(&c->compared, *own) == NULL) {
+        c->ok = clearing_partner(&units, c->books, own->name, &partner);
+        clearing_units_fini(&units);
+    }
+    if (partner.iov_base == NULL) {
         return;
     }
-    const char *key = c->options->keys[own->leg];
-    c->ok = read_account(c->books, key, name, &account);
-    for (unsigned i = 0; c->ok && i < c->options->n_keys; i++) {
-        name_for(other, c->options->keys[i], record_get(&account, "unit"));
-        if (i != own->leg && strcmp(name, other) == 0) {
-            name_for(other, key, record_get(&account, "unit"));
-            (void)named_add(&c->compared, (struct named){request_word(other), i}, sizeof *own);
-            compare(c, BOOKS_WORDS(key, c->options->keys[i]), BOOKS_WORDS(name, other), 2);
-            return;
-        }
+    const unsigned i = clearing_key_index(c->options, partner);
+    snprintf(name, sizeof name, "%.*s", RECORD_SHOWN(own->name));
+    snprintf(other_key, sizeof other_key, "%.*s", RECORD_SHOWN(partner));
+    snprintf(other, sizeof other, STORE_LEDGER_CLEARING "%s%s", key,
+             name + strlen(STORE_LEDGER_CLEARING) + strlen(other_key));
+    if (i != own->leg && (i < c->options->n_keys || (c->with_partners && is_readable_ledger(c, other_key)))) {
+        (void)named_add(&c->compared, (struct named){request_word(other), i}, sizeof *own);
+        compare(c, BOOKS_WORDS(key, other_key), BOOKS_WORDS(name, other), 2);
     }
 }
 
@@ -149,9 +156,10 @@ static void compare_shared(struct clearing *c)
     free((void *)accounts);
 }
 
-json_t *audit_clearing(struct books *books, const struct ledger_options *options)
+json_t *clearing_compare_sums(struct books *books, const struct ledger_options *options, bool with_partners)
 {
-    struct clearing c = {.books = books, .options = options, .faults = json_array(), .ok = true};
+    struct clearing c = {
+        .books = books, .options = options, .faults = json_array(), .with_partners = with_partners, .ok = true};
     void *accounts = NULL;
     for (unsigned i = 0; c.ok && i < options->n_keys; i++) {
         c.ok = find_accounts(&c, i, &accounts);

@@ -1,0 +1,241 @@
+#include "cmd/lockstep/ledger/archive/refusals.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/ledger/balances.h"
+
+#define FOLDER "refusals"
+#define SUFFIX ".jsonl"
+#define MS_PER_FOLDER UINT64_C(100000000) /* about a day */
+#define FILE_BYTES ((size_t)16 << 20)
+
+const char *const refusal_fields[REFUSAL_FIELDS] = {"id", "hash", "deadline", "reason", "leg"};
+
+/* --- Reading ------------------------------------------------------------------------------------------------------ */
+
+/* The names in a folder that begin with a number of at least `least`. */
+struct names {
+    const char *suffix;
+    uint64_t least;
+    void *tree; /* of struct named, with that number */
+};
+
+static void name_cb(void *ctx, const char *name, uint64_t stamp)
+{
+    struct names *names = ctx;
+    const struct named key = {request_word(name), journal_id_ms(request_word(name))};
+    (void)stamp;
+    if (key.leg >= names->least && name[0] >= '0' && name[0] <= '9' &&
+        strcmp(name + strspn(name, "0123456789abcdef-"), names->suffix) == 0) {
+        (void)named_add(&names->tree, key, sizeof key);
+    }
+}
+
+static void sorted_cb(void *sorted, void *item)
+{
+    const struct named *name = item;
+    lines_add(sorted, name->name.iov_base, name->name.iov_len);
+    lines_add(sorted, "\n", 1);
+}
+
+/* Appends the names as lines, in ascending order. */
+static bool list(struct segments *s, const char *folder, const char *suffix, uint64_t least, struct lines *to)
+{
+    struct names names = {.suffix = suffix, .least = least};
+    const bool ok = storage_list(&s->storage, folder, name_cb, &names) || segments_fail_storage(s);
+    named_each(names.tree, sorted_cb, to);
+    tdestroy(names.tree, free);
+    return ok;
+}
+
+static bool list_files(struct segments *s, struct iovec day, uint64_t from_ms, struct lines *to)
+{
+    char folder[STORAGE_FILE_MAX];
+    snprintf(folder, sizeof folder, FOLDER "/%.*s", RECORD_SHOWN(day));
+    to->len = 0;
+    return list(s, folder, SUFFIX, from_ms, to);
+}
+
+static bool read_file(struct segments *s, const char *name, bool (*each)(void *ctx, const struct record *line),
+                      void *ctx)
+{
+    struct lines content = {0}, room = {0};
+    char digest[TRAILER_DIGEST_MAX];
+    struct record line;
+    struct iovec last;
+    bool ok = segments_read_file(s, name, &content);
+    if (ok) {
+        ok = lines_previous(&content, &content.len, &last) &&
+             record_from_json(&line, last, &room, (char[RECORD_ERROR_MAX]){0});
+        trailer_digest_of(&content, digest);
+        ok = (ok && record_has(&line, "sha256", digest)) ||
+             books_fail(s->books, "%s/%s is damaged or was edited: restore it from a copy, or move it elsewhere",
+                        s->storage.name, name);
+    }
+    for (size_t at = 0; ok && record_from_lines(&line, &content, &at, &room);) {
+        ok = each(ctx, &line);
+    }
+    free(content.data);
+    free(room.data);
+    return ok;
+}
+
+bool refusals_read(struct segments *s, uint64_t from_ms, bool (*each)(void *ctx, const struct record *line), void *ctx)
+{
+    struct lines days = {0}, files = {0};
+    struct iovec day, file;
+    bool ok = list(s, FOLDER, "", from_ms / MS_PER_FOLDER, &days);
+    for (size_t day_at = 0; ok && lines_next(&days, &day_at, &day);) {
+        ok = list_files(s, day, from_ms, &files);
+        for (size_t at = 0; ok && lines_next(&files, &at, &file);) {
+            char name[STORAGE_FILE_MAX];
+            snprintf(name, sizeof name, FOLDER "/%.*s/%.*s", RECORD_SHOWN(day), RECORD_SHOWN(file));
+            ok = read_file(s, name, each, ctx);
+        }
+    }
+    free(days.data);
+    free(files.data);
+    return ok;
+}
+
+/* --- Storing ------------------------------------------------------------------------------------------------------ */
+
+static bool header_cb(void *ctx, const struct record *header)
+{
+    struct refusals *r = ctx;
+    r->until_ms = record_number(header, "until");
+    r->watermark_ms = record_number(header, "watermark");
+    return false;
+}
+
+/* Continues after the newest file. If that can't be read, all refusals that the ledger has are stored again. */
+static bool resume(struct refusals *r, struct segments *s)
+{
+    struct lines days = {0}, files = {0};
+    struct iovec day, file;
+    r->has_resumed =
+        list(s, FOLDER, "", 0, &days) && (!lines_previous(&days, &days.len, &day) || list_files(s, day, 0, &files));
+    if (r->has_resumed && lines_previous(&files, &files.len, &file)) {
+        snprintf(r->newest, sizeof r->newest, FOLDER "/%.*s/%.*s", RECORD_SHOWN(day), RECORD_SHOWN(file));
+        (void)read_file(s, r->newest, header_cb, r);
+    }
+    free(days.data);
+    free(files.data);
+    return r->has_resumed;
+}
+
+struct scan {
+    char cursor[BOOKS_CURSOR_MAX];
+    uint64_t time_ms; /* of the first page */
+    struct lines lines;
+    bool has_refusals, has_timed_ids;
+};
+
+static bool take_refusal(struct scan *scan, struct iovec reply)
+{
+    struct reply_cursor words = record_inside(reply);
+    struct record line = {0};
+    struct iovec word;
+    record_append(&line, "type", request_word("refusal"));
+    for (unsigned i = 0; i < REFUSAL_FIELDS; i++) {
+        if (!record_take_value(&words, &word)) {
+            return false;
+        }
+        record_append(&line, refusal_fields[i], word);
+    }
+    record_to_json(&scan->lines, &line);
+    scan->has_refusals = true;
+    return true;
+}
+
+static bool read_page(struct scan *scan, struct books *books, uint64_t since_ms)
+{
+    char since[RECORD_DIGITS_MAX];
+    struct record page = {0};
+    struct iovec reply;
+    (void)record_digits(since, since_ms);
+    if (!books_call(books, BOOKS_WORDS("LEDGER.REFUSALS", books_key, scan->cursor, "SINCE", since, "COUNT", "1000"),
+                    &reply)) {
+        return false;
+    }
+    bool ok = record_append_reply(&page, reply) && record_get(&page, "cursor").iov_len > 0;
+    for (struct reply_cursor all = record_inside(record_get(&page, "refusals")); ok && all.at < all.end;) {
+        ok = record_take_value(&all, &reply) && take_refusal(scan, reply);
+    }
+    snprintf(scan->cursor, sizeof scan->cursor, "%.*s", RECORD_SHOWN(record_get(&page, "cursor")));
+    scan->time_ms = scan->time_ms > 0 ? scan->time_ms : record_number(&page, "time");
+    return ok || books_malformed(books);
+}
+
+/* The checksum is in the name, so archivers that run side by side can't take each other's names. */
+static bool write_file(struct refusals *r, struct segments *s, struct scan *scan, uint64_t until_ms)
+{
+    char digits[2][RECORD_DIGITS_MAX], digest[TRAILER_DIGEST_MAX], name[STORAGE_FILE_MAX];
+    struct record header = {0};
+    struct lines file = {0};
+    record_append(&header, "type", request_word("refusals"));
+    record_append(&header, "until", record_digits(digits[0], until_ms));
+    record_append(&header, "watermark", record_digits(digits[1], r->watermark_ms));
+    record_append(&header, "timedids", request_word(scan->has_timed_ids ? "1" : "0"));
+    record_to_json(&file, &header);
+    lines_add(&file, scan->lines.data, scan->lines.len);
+    scan->lines.len = 0;
+    trailer_digest_of(&file, digest);
+    trailer_write(&file, digest);
+    snprintf(name, sizeof name, FOLDER "/%07" PRIu64 "/%015" PRIu64 "-%.16s" SUFFIX, scan->time_ms / MS_PER_FOLDER,
+             scan->time_ms, digest);
+    const bool ok =
+        strcmp(name, r->newest) == 0 || (owner_check(s, OWNER_NEVER, r->owner) && segments_add_file(s, name, &file));
+    memcpy(r->newest, name, sizeof name);
+    free(file.data);
+    return ok;
+}
+
+/* The watermark is read last: it has passed the refusals that the ledger forgot during the scan. */
+static bool store(struct refusals *r, struct segments *s, struct scan *scan, uint64_t archived_watermark_ms)
+{
+    struct journal_info info;
+    while (strcmp(scan->cursor, "0") != 0) {
+        if ((scan->lines.len >= FILE_BYTES && !write_file(r, s, scan, r->until_ms)) ||
+            !read_page(scan, s->books, r->until_ms)) {
+            return false;
+        }
+    }
+    if (!journal_info(s->books, "", &info)) {
+        return false;
+    }
+    const uint64_t watermark_ms = info.has_timed_ids ? info.watermark_ms : 0;
+    const bool has_news =
+        scan->has_refusals || (watermark_ms > r->watermark_ms && watermark_ms > archived_watermark_ms);
+    scan->has_timed_ids = info.has_timed_ids;
+    r->until_ms = scan->time_ms;
+    r->watermark_ms = has_news ? watermark_ms : r->watermark_ms;
+    return !has_news || write_file(r, s, scan, r->until_ms);
+}
+
+bool refusals_store(struct refusals *r, struct segments *s, uint64_t archived_watermark_ms)
+{
+    struct books *books = s->books;
+    struct scan scan = {.cursor = "0"};
+    bool ok = (r->has_resumed || resume(r, s)) && read_page(&scan, books, r->until_ms);
+    if (ok) {
+        ok = r->are_stored = store(r, s, &scan, archived_watermark_ms);
+    } else if (books_is_unknown_command(books) || books_got(books, "NOPERM")) {
+        if (!r->has_warned && books_got(books, "NOPERM")) {
+            fputs("lockstep ledger archive: warning: a refused payment could pay after a restore, until this user has "
+                  "+ledger.refusals\n",
+                  stderr);
+            r->has_warned = true;
+        }
+        r->are_stored = false;
+        ok = true;
+    }
+    if (!ok) {
+        *r = (struct refusals){.owner = r->owner, .has_warned = r->has_warned};
+    }
+    free(scan.lines.data);
+    return ok;
+}

@@ -1,0 +1,33 @@
+/* The refusals in a ledger's archive (docs/guides/ledger-archive.md, File formats). They are not in the journal, so
+ * they have files of their own, which are named by the cluster time at which the archiver read them. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REFUSALS_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_ARCHIVE_REFUSALS_H
+
+#include "cmd/lockstep/ledger/archive/owner.h"
+
+/* The fields of a refusal, in the order of LEDGER.REFUSALS and LEDGER.REFUSE. */
+#define REFUSAL_FIELDS 5u
+extern const char *const refusal_fields[REFUSAL_FIELDS];
+
+/* What an archiver knows of them. Starts as zeros but for `owner`. */
+struct refusals {
+    /* public */
+    struct owner *owner; /* checked before each file is written */
+    /* public, read only */
+    bool are_stored; /* the last refusals_store could read the ledger's */
+    /* private */
+    bool has_resumed, has_warned;
+    uint64_t until_ms;     /* the archive has all refusals before this time */
+    uint64_t watermark_ms; /* the highest that it has */
+    char newest[STORAGE_FILE_MAX];
+};
+
+/* Stores the ledger's new refusals. Also stores a watermark above `archived_watermark_ms`, which the caller's segments
+ * have or will have. Succeeds without doing so if the cluster is too old, or the user lacks the permission. */
+bool refusals_store(struct refusals *refusals, struct segments *segments, uint64_t archived_watermark_ms);
+
+/* Calls `each` for the header and for each refusal of the files from this time on, until it returns false. */
+bool refusals_read(struct segments *segments, uint64_t from_ms, bool (*each)(void *ctx, const struct record *line),
+                   void *ctx);
+
+#endif

@@ -1,0 +1,122 @@
+#include "cmd/lockstep/ledger/audit/matching.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "cmd/lockstep/format.h"
+
+/* What precedes the id in a sorter's key. */
+struct pair {
+    uint16_t ledgers[2]; /* the lower index first */
+    uint32_t unit_hash;
+};
+
+/* A sorter's value. */
+struct half {
+    money_t amount; /* by which the clearing account grows */
+    uint64_t ms;
+    unsigned side; /* in `pair.ledgers` */
+};
+
+bool matching_init(struct matching *m, struct books *books, const struct ledger_options *options)
+{
+    *m = (struct matching){
+        .options = options, .books = books, .ledgers = record_allocated(calloc(options->n_keys, sizeof *m->ledgers))};
+    for (unsigned i = 0; i < options->n_keys; i++) {
+        struct record info;
+        books->key = request_word(options->keys[i]);
+        if (!books_info(books, &info)) {
+            return books_fail(books, "%s: %s", options->keys[i], books->error);
+        }
+        m->ledgers[i].added = record_number(&info, "added");
+    }
+    return true;
+}
+
+void matching_fini(struct matching *m)
+{
+    clearing_units_fini(&m->units);
+    sorter_fini(&m->halves);
+    free(m->ledgers);
+}
+
+static bool add_account(struct matching *m, const struct history *h, struct iovec account, money_t amount)
+{
+    char text[TIMED_ID_TEXT_MAX], key[SORTER_BYTES_MAX];
+    struct iovec partner;
+    if (!clearing_partner(&m->units, m->books, account, &partner)) {
+        return false;
+    }
+    const unsigned other = partner.iov_base != NULL ? clearing_key_index(m->options, partner) : m->current;
+    if (other == m->current || other == m->options->n_keys) {
+        return true;
+    }
+    const char *unit = (const char *)partner.iov_base + partner.iov_len;
+    struct half half = {.amount = amount, .ms = h->ms, .side = m->current > other};
+    struct pair pair = {.unit_hash = XXH32(unit, (size_t)((const char *)account.iov_base + account.iov_len - unit), 0)};
+    pair.ledgers[half.side] = (uint16_t)m->current;
+    pair.ledgers[1 - half.side] = (uint16_t)other;
+    struct iovec id = journal_canonical_id(record_get(&h->entry, "id"), text);
+    id.iov_len = id.iov_len < sizeof key - sizeof pair ? id.iov_len : sizeof key - sizeof pair;
+    memcpy(mempcpy(key, &pair, sizeof pair), id.iov_len > 0 ? id.iov_base : "", id.iov_len);
+    return sorter_add(&m->halves, m->books,
+                      &(struct sorter_item){{key, sizeof pair + id.iov_len}, {&half, sizeof half}, h->n});
+}
+
+bool matching_add(struct matching *m, const struct history *h, const struct journal_leg *leg)
+{
+    return !leg->moves || (add_account(m, h, leg->accounts[JOURNAL_FROM], -leg->amount) &&
+                           add_account(m, h, leg->accounts[JOURNAL_TO], leg->amount));
+}
+
+void matching_end_ledger(struct matching *m, uint64_t known_ms)
+{
+    clearing_units_fini(&m->units);
+    m->ledgers[m->current++].known_ms = known_ms;
+}
+
+/* False: the other half may be newer or older than what was read of the partner. */
+static bool was_partner_read(const struct matching *m, const struct pair *pair, const struct half *half, uint64_t n)
+{
+    const uint64_t known_ms = m->ledgers[pair->ledgers[1 - half->side]].known_ms;
+    return n <= m->ledgers[pair->ledgers[half->side]].added &&
+           (known_ms == 0 || (half->ms >= known_ms && half->ms - known_ms >= CLEARING_SKEW_MS));
+}
+
+static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
+{
+    struct matching *m = ctx;
+    char one[MONEY_TEXT_MAX], other[MONEY_TEXT_MAX];
+    money_t sums[2] = {0};
+    bool is_whole = true;
+    struct pair pair;
+    struct half half = {0};
+    memcpy(&pair, items->key.iov_base, sizeof pair);
+    for (size_t i = 0; i < n; i++) {
+        memcpy(&half, items[i].value.iov_base, sizeof half);
+        sums[half.side] += half.amount;
+        is_whole = is_whole && was_partner_read(m, &pair, &half, items[i].n);
+    }
+    if (!is_whole || sums[0] + sums[1] == 0) {
+        return;
+    }
+    const struct iovec id = {(char *)items->key.iov_base + sizeof pair, items->key.iov_len - sizeof pair};
+    json_t *faults = json_object_get(m->report, "faults");
+    books_fail(m->books,
+               "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64
+               "), but that of %s by %s",
+               RECORD_SHOWN(id), m->options->keys[pair.ledgers[half.side]], money_format(one, sums[half.side]),
+               items[n - 1].n, m->options->keys[pair.ledgers[1 - half.side]], money_format(other, sums[1 - half.side]));
+    (void)json_array_append_new(json_object_get(m->report, "messages"),
+                                json_bytes(m->books->error, strlen(m->books->error), &(bool){false}));
+    (void)json_integer_set(faults, json_integer_value(faults) + 1);
+    (void)json_object_set_new(m->report, "ok", json_false());
+}
+
+bool matching_report(struct matching *m, json_t *report)
+{
+    m->report = report;
+    return sorter_drain(&m->halves, m->books, compare_cb, m);
+}

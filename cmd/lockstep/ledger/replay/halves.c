@@ -1,0 +1,370 @@
+#include "cmd/lockstep/ledger/replay/halves.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/ledger/clearing.h"
+
+static struct half *begin_of(const struct replay_ledger *l)
+{
+    return (void *)l->halves.data;
+}
+
+static size_t count_of(const struct replay_ledger *l)
+{
+    return l->halves.len / sizeof(struct half);
+}
+
+static struct iovec id_of(const struct replay *r, const struct half *half)
+{
+    return (struct iovec){r->texts.data + half->text_at, half->id_len};
+}
+
+struct iovec half_partner_key(const struct replay *r, const struct half *half)
+{
+    return (struct iovec){r->texts.data + half->text_at + half->id_len, half->partner_len};
+}
+
+size_t halves_of_change(const struct replay_ledger *l, uint64_t n, struct half **first)
+{
+    size_t low = 0, count = 0;
+    for (size_t high = count_of(l); low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        *(begin_of(l)[middle].n < n ? &low : &high) = middle + (begin_of(l)[middle].n < n);
+    }
+    while (low + count < count_of(l) && begin_of(l)[low + count].n == n) {
+        count++;
+    }
+    *first = count > 0 ? begin_of(l) + low : NULL;
+    return count;
+}
+
+bool half_is_alone(const struct half *half)
+{
+    return half->mate != NULL ? half->mate->state == HALF_LEFT_OUT
+                              : half->answer == ANSWER_LACKS || half->answer == ANSWER_MAY_HAVE_FORGOTTEN;
+}
+
+/* --- Reading the archives ----------------------------------------------------------------------------------------- */
+
+struct reader {
+    struct replay *replay;
+    struct replay_ledger *ledger;
+    struct history history;
+    struct clearing_units units;
+    uint64_t change_n;   /* the first entry of the current change */
+    struct lines opened; /* the account that the entry before that one has opened ... */
+    uint64_t opened_ms;  /* ... at this time */
+};
+
+static bool repeats_partner(const struct reader *rd, struct iovec partner)
+{
+    struct half *first;
+    bool found = false;
+    for (size_t i = halves_of_change(rd->ledger, rd->change_n, &first); i-- > 0;) {
+        found = found || record_compare(half_partner_key(rd->replay, first + i), partner) == 0;
+    }
+    return found;
+}
+
+static bool take_account(struct reader *rd, struct iovec account)
+{
+    struct replay *r = rd->replay;
+    struct replay_ledger *l = rd->ledger;
+    const struct iovec id = record_get(&rd->history.entry, "id");
+    struct iovec partner;
+    if (!clearing_partner(&rd->units, &l->books, account, &partner)) {
+        return false;
+    }
+    if (partner.iov_base == NULL || id.iov_len > UINT8_MAX || partner.iov_len > UINT8_MAX ||
+        record_compare(partner, l->books.key) == 0 || repeats_partner(rd, partner)) {
+        return true;
+    }
+    const unsigned index = clearing_key_index(r->options, partner);
+    const struct half half = {.n = rd->change_n,
+                              .ms = rd->history.ms,
+                              .ledger = l,
+                              .partner = index < r->n ? &r->ledgers[index] : NULL,
+                              .state = rd->change_n <= l->fork.common.n ? HALF_MADE : HALF_LOST,
+                              .opens_account =
+                                  rd->opened_ms == rd->history.ms &&
+                                  record_compare(account, (struct iovec){rd->opened.data, rd->opened.len}) == 0,
+                              .id_len = (uint8_t)id.iov_len,
+                              .partner_len = (uint8_t)partner.iov_len,
+                              .text_at = r->texts.len};
+    lines_add(&r->texts, id.iov_base, id.iov_len);
+    lines_add(&r->texts, partner.iov_base, partner.iov_len);
+    lines_add(&l->halves, &half, sizeof half);
+    return true;
+}
+
+static bool take_entry(struct reader *rd)
+{
+    const struct history *h = &rd->history;
+    struct journal_leg leg;
+    rd->change_n = rd->change_n > 0 ? rd->change_n : h->n;
+    clearing_units_follow(&rd->units, &h->entry);
+    if (!journal_leg_of(&rd->ledger->books, &h->entry, &leg) ||
+        (leg.moves && leg.amount != 0 &&
+         !(take_account(rd, leg.accounts[JOURNAL_FROM]) && take_account(rd, leg.accounts[JOURNAL_TO])))) {
+        return false;
+    }
+    rd->opened.len = 0;
+    if (record_has(&h->entry, "kind", "open")) {
+        lines_add(&rd->opened, leg.accounts[JOURNAL_FROM].iov_base, leg.accounts[JOURNAL_FROM].iov_len);
+        rd->opened_ms = h->ms;
+    }
+    rd->change_n = record_has(&h->entry, "left", "0") ? 0 : rd->change_n;
+    return true;
+}
+
+/* Reads the lost entries, and the earlier ones from this time on. */
+static bool read_archive(struct replay *r, struct replay_ledger *l, uint64_t from_ms)
+{
+    struct books offline = {.key = l->books.key, .database = l->books.database};
+    struct reader rd = {.replay = r, .ledger = l};
+    struct history *h = &rd.history;
+    if (l->fork.common.n == l->fork.end.n && journal_id_ms(request_word(l->fork.end.id)) < from_ms) {
+        return true;
+    }
+    bool ok = true, is_read = history_init(h, &offline, l->place, false) &&
+                              history_seek(h, from_ms < l->fork.lost_ms ? from_ms : l->fork.lost_ms);
+    while (ok && is_read && h->n < l->fork.end.n && (is_read = history_next(h) == HISTORY_ENTRY)) {
+        ok = (h->n <= l->fork.common.n && h->ms < from_ms) || take_entry(&rd);
+    }
+    history_fini(h);
+    clearing_units_fini(&rd.units);
+    free(rd.opened.data);
+    return is_read ? ok : books_fail(&l->books, "%s", offline.error);
+}
+
+/* --- Pairing ------------------------------------------------------------------------------------------------------ */
+
+static int compare_pointers(const void *a, const void *b)
+{
+    return ((uintptr_t)a > (uintptr_t)b) - ((uintptr_t)a < (uintptr_t)b);
+}
+
+/* 0 if both have the same id and the same two ledgers. */
+static int compare_payments(const struct replay *r, const struct half *a, const struct half *b)
+{
+    char one[TIMED_ID_TEXT_MAX], other[TIMED_ID_TEXT_MAX];
+    const bool is_a_low = a->ledger < a->partner, is_b_low = b->ledger < b->partner;
+    int order = compare_pointers(is_a_low ? a->ledger : a->partner, is_b_low ? b->ledger : b->partner);
+    order = order != 0 ? order : compare_pointers(is_a_low ? a->partner : a->ledger, is_b_low ? b->partner : b->ledger);
+    return order != 0
+               ? order
+               : record_compare(journal_canonical_id(id_of(r, a), one), journal_canonical_id(id_of(r, b), other));
+}
+
+static int compare_cb(const void *one, const void *other, void *replay)
+{
+    const struct half *a = *(struct half *const *)one, *b = *(struct half *const *)other;
+    const int order = compare_payments(replay, a, b);
+    return order != 0 ? order : a->ms != b->ms ? (a->ms > b->ms) - (a->ms < b->ms) : compare_pointers(a, b);
+}
+
+/* Without TIMEDIDS, an id can pay again after DEDUP. The halves of each payment are then neighbours in time. */
+static void pair(struct replay *r)
+{
+    struct lines array = {0};
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        for (size_t i = 0; i < count_of(l); i++) {
+            struct half *half = begin_of(l) + i;
+            lines_add(&array, (const void *)&half, half->partner != NULL ? sizeof(struct half *) : 0);
+        }
+    }
+    struct half **all = (struct half **)(void *)array.data;
+    const size_t n = array.len / sizeof(struct half *);
+    if (n > 1) {
+        qsort_r((void *)all, n, sizeof(struct half *), compare_cb, r);
+    }
+    for (size_t i = 1; i < n; i++) {
+        if (all[i - 1]->mate == NULL && all[i - 1]->ledger != all[i]->ledger &&
+            compare_payments(r, all[i - 1], all[i]) == 0) {
+            all[i - 1]->mate = all[i];
+            all[i]->mate = all[i - 1];
+        }
+    }
+    free((void *)all);
+}
+
+/* --- Asking the partners ------------------------------------------------------------------------------------------ */
+
+/* The partner may have a half that its archive lacks: a client has retried the payment since the restore, or the backup
+ * is newer than the archive, or the partner is not replayed. */
+
+struct partner {
+    struct named key;
+    bool is_known, is_absent, was_paid;
+    uint64_t forgotten_ms; /* it remembers all later payments */
+};
+
+static bool read_partner(struct books *books, struct partner *p)
+{
+    const struct iovec argv[] = {request_word("LEDGER.INFO"), p->key.name};
+    struct record info = {0};
+    p->is_known = true;
+    if (!books_request(books, argv, 2)) {
+        p->is_absent = books_got(books, "NOLEDGER") || books_got(books, "WRONGTYPE");
+        return !books->is_transient;
+    }
+    (void)record_append_reply(&info, books_inside(books));
+    const uint64_t watermark_ms = record_number(&info, "watermark"),
+                   trimmed_ms = journal_id_ms(record_get(&info, "last-trimmed"));
+    p->forgotten_ms = trimmed_ms == 0                                ? 0
+                      : trimmed_ms + CLEARING_SKEW_MS < watermark_ms ? trimmed_ms + CLEARING_SKEW_MS
+                                                                     : watermark_ms;
+    return true;
+}
+
+static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
+{
+    const struct replay_ledger *l = ctx;
+    struct record transfer = {0};
+    if (reply_is_aggregate(reply) && !reply->is_null && record_append_reply(&transfer, books_inside(&l->books)) &&
+        (record_has(&transfer, "state", "done") || record_has(&transfer, "state", "posted"))) {
+        begin_of(l)[tag].answer = ANSWER_HAS;
+    }
+}
+
+static bool ask(struct replay *r, struct half *half, void **partners, uint64_t lost_ms)
+{
+    struct books *books = &half->ledger->books;
+    struct partner *p = named_add(partners, (struct named){half_partner_key(r, half), 0}, sizeof *p);
+    if (!p->is_known && !read_partner(books, p)) {
+        return false;
+    }
+    p->was_paid = p->was_paid || half->opens_account;
+    if (p->is_absent) {
+        half->answer = p->was_paid ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
+        return true;
+    }
+    /* Nothing is in doubt if the partner's archive was read from before the payment. */
+    const bool is_archive_read = half->partner != NULL && half->ms >= lost_ms;
+    half->answer = !is_archive_read && half->ms <= p->forgotten_ms ? ANSWER_MAY_HAVE_FORGOTTEN : ANSWER_LACKS;
+    const struct iovec argv[] = {request_word("LEDGER.GET"), p->key.name, id_of(r, half)};
+    const struct target_request request = {
+        .database = books->database, .argv = argv, .argc = 3, .tag = (uint64_t)(half - begin_of(half->ledger))};
+    books->target->answered = answered_cb;
+    books->target->ctx = half->ledger;
+    return target_add(books->target, &request) || books_unreachable(books);
+}
+
+static bool ask_partners(struct replay *r, struct replay_ledger *l, uint64_t lost_ms)
+{
+    void *partners = NULL;
+    bool ok = true;
+    for (size_t i = 0; ok && i < count_of(l); i++) {
+        ok = begin_of(l)[i].mate != NULL || ask(r, begin_of(l) + i, &partners, lost_ms);
+    }
+    tdestroy(partners, free);
+    return ok && (target_finish(l->books.target) || books_unreachable(&l->books));
+}
+
+/* A ledger that an earlier replay has reached may have trimmed and forgotten the halves that its partners still lack.
+ * So all archives are read from the oldest entry that any ledger lacks. */
+bool halves_collect(struct replay *r)
+{
+    uint64_t lost_ms = UINT64_MAX;
+    r->texts.len = 0;
+    for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        lost_ms = l->fork.lost_ms < lost_ms ? l->fork.lost_ms : lost_ms;
+        l->halves.len = 0;
+    }
+    const uint64_t skew_ms = r->n > 1 ? CLEARING_SKEW_MS : 0, from_ms = lost_ms > skew_ms ? lost_ms - skew_ms : 0;
+    for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        if (!read_archive(r, l, from_ms)) {
+            return replay_fail(r, l);
+        }
+    }
+    pair(r);
+    for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        if (!ask_partners(r, l, lost_ms)) {
+            return replay_fail(r, l);
+        }
+    }
+    return true;
+}
+
+/* --- The cut ------------------------------------------------------------------------------------------------------ */
+
+/* Leaves out the ledger's changes from this half on. The mates of these are appended to `alone`. */
+static void cut_at(const struct half *half, struct lines *alone)
+{
+    struct replay_ledger *l = half->ledger;
+    struct half *later;
+    if (half->state != HALF_LOST) {
+        return;
+    }
+    l->cut_n = half->n;
+    (void)halves_of_change(l, half->n, &later);
+    for (; later < begin_of(l) + count_of(l) && later->state == HALF_LOST; later++) {
+        later->state = HALF_LEFT_OUT;
+        lines_add(alone, (const void *)&later->mate, later->mate != NULL ? sizeof(struct half *) : 0);
+    }
+}
+
+void halves_cut(struct replay *r)
+{
+    struct lines alone = {0};
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        for (size_t i = 0; i < count_of(l); i++) {
+            if (half_is_alone(begin_of(l) + i)) {
+                cut_at(begin_of(l) + i, &alone);
+            }
+        }
+    }
+    while (alone.len > 0) {
+        const struct half *half;
+        alone.len -= sizeof(struct half *);
+        memcpy((void *)&half, alone.data + alone.len, sizeof(struct half *));
+        cut_at(half, &alone);
+    }
+    free(alone.data);
+}
+
+/* --- The result --------------------------------------------------------------------------------------------------- */
+
+static void check_half(struct replay *r, const struct half *half, bool sums_differ)
+{
+    const bool is_doubtful = half->mate == NULL && half->answer == ANSWER_MAY_HAVE_FORGOTTEN;
+    const struct iovec id = id_of(r, half), partner = half_partner_key(r, half);
+    if (half->state == HALF_MADE && half_is_alone(half) && (sums_differ || !is_doubtful)) {
+        replay_note(r, half->ledger, "TORN: the payment \"%.*s\" (entry %" PRIu64 ") is in this ledger, but %s in %.*s",
+                    RECORD_SHOWN(id), half->n, is_doubtful ? "not remembered" : "not", RECORD_SHOWN(partner));
+        r->n_halves++;
+    } else if (half->state == HALF_LEFT_OUT && half->mate == NULL && half->answer == ANSWER_HAS) {
+        replay_note(r, half->ledger, "TORN: the payment \"%.*s\" is in %.*s, but not in this ledger", RECORD_SHOWN(id),
+                    RECORD_SHOWN(partner));
+        r->n_halves++;
+    }
+}
+
+bool halves_check(struct replay *r)
+{
+    json_t *sums = clearing_compare_sums(r->books, r->options, true);
+    const json_t *messages = json_object_get(sums, "messages");
+    if (sums == NULL) {
+        return false;
+    }
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        for (size_t i = 0; i < count_of(l); i++) {
+            check_half(r, begin_of(l) + i, json_array_size(messages) > 0);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(messages); i++) {
+        replay_note(r, NULL, "TORN: %s", json_string_value(json_array_get(messages, i)));
+    }
+    if (r->n_halves > 0 || json_array_size(messages) > 0) {
+        r->is_incomplete = true;
+        replay_note(r, NULL,
+                    "money has appeared or vanished. Keep the clients stopped, and replay all ledgers that pay each "
+                    "other in one command. If halves remain, restore the cluster again before that command, or make "
+                    "them as the guide says");
+    }
+    json_decref(sums);
+    return true;
+}

@@ -1,0 +1,45 @@
+/* The payments between the ledgers of a replay (clearing.h): finds their halves in the archives, pairs them by id, and
+ * chooses the last point at which each payment is in both ledgers or in neither. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_HALVES_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_HALVES_H
+
+#include "cmd/lockstep/ledger/replay/replay.h"
+
+enum half_state { HALF_LOST, HALF_MADE, HALF_LEFT_OUT };
+
+/* What a partner that has no such half in its archive says of the id. */
+enum half_answer {
+    ANSWER_LACKS,
+    ANSWER_HAS,
+    ANSWER_MAY_HAVE_FORGOTTEN,
+    ANSWER_NO_PAYMENT /* no ledger has the key: the account only looks like a clearing account */
+};
+
+struct half {
+    uint64_t n, ms; /* of the first entry of its change */
+    struct replay_ledger *ledger;
+    struct replay_ledger *partner; /* NULL: it is not replayed */
+    struct half *mate;             /* the other half in the partner's archive; NULL: there is none */
+    enum half_state state;
+    enum half_answer answer; /* without a mate */
+    bool opens_account;      /* as the first LEDGER.SEND to a partner does */
+    /* private */
+    uint8_t id_len, partner_len;
+    size_t text_at;
+};
+
+/* Fills `halves` of all ledgers, whose forks are known. */
+bool halves_collect(struct replay *replay);
+/* Sets `cut_n` of all ledgers. */
+void halves_cut(struct replay *replay);
+
+/* The halves of the change that begins with entry `n`. Gives their number. */
+size_t halves_of_change(const struct replay_ledger *ledger, uint64_t n, struct half **first);
+/* True if the partner neither has the other half, nor will get it. */
+bool half_is_alone(const struct half *half);
+struct iovec half_partner_key(const struct replay *replay, const struct half *half);
+
+/* After the changes: names each payment that only one ledger has, and compares the sums of the clearing accounts. */
+bool halves_check(struct replay *replay);
+
+#endif

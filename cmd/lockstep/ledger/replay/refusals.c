@@ -1,0 +1,110 @@
+/* Brings back the ids that must not pay: the archived refusals, and the watermark. It does not depend on where the
+ * ledger's journal ends, so an interrupted replay can be repeated. */
+#include "cmd/lockstep/ledger/archive/refusals.h"
+
+#include <stdlib.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/ledger/replay/replay.h"
+
+#define BATCH_REFUSALS 200u
+#define FIRST_WORDS 3u
+/* How long before the time in its id a payment can be refused. */
+#define AHEAD_MS (TIMED_ID_LAG_MS_MAX + 60000)
+
+struct refuser {
+    struct books *books;
+    bool has_timed_ids;
+    uint64_t watermark_ms; /* the highest of the archive so far */
+    struct lines words;
+    struct iovec argv[FIRST_WORDS + BATCH_REFUSALS * REFUSAL_FIELDS];
+    unsigned argc;
+};
+
+/* Sends the batch. No id was made after now, whatever an edited file says. */
+static bool flush(struct refuser *f, uint64_t watermark_ms)
+{
+    const uint64_t latest_ms = wall_ms() + 60000;
+    char digits[RECORD_DIGITS_MAX], *at = f->words.data;
+    const unsigned argc = f->argc;
+    f->argv[0] = request_word("LEDGER.REFUSE");
+    f->argv[1] = f->books->key;
+    f->argv[2] = record_digits(digits, watermark_ms < latest_ms ? watermark_ms : latest_ms);
+    for (unsigned i = FIRST_WORDS; i < argc; at += f->argv[i++].iov_len) {
+        f->argv[i].iov_base = at;
+    }
+    f->argc = FIRST_WORDS;
+    f->words.len = 0;
+    return books_request(f->books, f->argv, argc);
+}
+
+/* The setting can't be undone, so a ledger that lacks it was restored from before it was made. */
+static bool require_timed_ids(struct refuser *f)
+{
+    f->has_timed_ids =
+        f->has_timed_ids || books_call(f->books, BOOKS_WORDS("LEDGER.CONFIG", books_key, "TIMEDIDS"), NULL);
+    return f->has_timed_ids;
+}
+
+static bool line_cb(void *ctx, const struct record *line)
+{
+    struct refuser *f = ctx;
+    if (record_has(line, "type", "refusals")) {
+        const uint64_t watermark_ms = record_number(line, "watermark");
+        f->watermark_ms = watermark_ms > f->watermark_ms ? watermark_ms : f->watermark_ms;
+        return !record_has(line, "timedids", "1") || require_timed_ids(f);
+    }
+    for (unsigned i = 0; i < REFUSAL_FIELDS && record_has(line, "type", "refusal"); i++) {
+        f->argv[f->argc] = record_get(line, refusal_fields[i]);
+        lines_add(&f->words, f->argv[f->argc].iov_base, f->argv[f->argc].iov_len);
+        f->argc++;
+    }
+    return f->argc < sizeof f->argv / sizeof f->argv[0] || flush(f, 0);
+}
+
+/* Refusals in older files are forgotten: the watermark has passed their ids, or without TIMEDIDS ten minutes have. */
+static bool send_refusals(struct refuser *f, const struct replay_ledger *l, uint64_t forgotten_ms)
+{
+    struct segments segments;
+    const bool ok = segments_init(&segments, f->books, l->place) &&
+                    refusals_read(&segments, forgotten_ms > AHEAD_MS ? forgotten_ms - AHEAD_MS : 0, line_cb, f);
+    segments_fini(&segments);
+    return ok;
+}
+
+static uint64_t max_of(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+bool replay_refusals(struct replay *r, struct replay_ledger *l)
+{
+    struct refuser f = {.books = &l->books, .watermark_ms = l->fork.watermark_ms, .argc = FIRST_WORDS};
+    struct journal_info info;
+    if (!journal_info(&l->books, "", &info)) {
+        return replay_fail(r, l);
+    }
+    f.has_timed_ids = info.has_timed_ids;
+    const uint64_t expire_ms = r->options->expire_ids ? wall_ms() : 0;
+    bool ok = (f.watermark_ms == 0 || require_timed_ids(&f)) &&
+              send_refusals(&f, l,
+                            f.has_timed_ids ? max_of(max_of(f.watermark_ms, info.watermark_ms), expire_ms) : wall_ms());
+    char error[BOOKS_ERROR_MAX];
+    snprintf(error, sizeof error, "%s", l->books.error);
+    const uint64_t watermark_ms = f.has_timed_ids ? max_of(f.watermark_ms, expire_ms) : 0;
+    if ((f.argc > FIRST_WORDS || watermark_ms > info.watermark_ms) && !flush(&f, watermark_ms)) {
+        snprintf(error, sizeof error, "%s", l->books.error);
+        ok = false;
+    }
+    if (!ok) {
+        replay_note(r, l,
+                    "ids that were refused or had expired could pay again: %s. When that is resolved, run the same "
+                    "command again",
+                    error);
+    } else if (r->options->expire_ids && !f.has_timed_ids) {
+        replay_note(r, l, "note: --expire-ids does nothing without TIMEDIDS");
+    }
+    r->is_incomplete = r->is_incomplete || !ok;
+    free(f.words.data);
+    return true;
+}

@@ -1,0 +1,56 @@
+/* What the parts of `lockstep ledger replay` share: the state of each ledger. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_REPLAY_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_REPLAY_H
+
+#include "cmd/lockstep/ledger/balances.h"
+#include "cmd/lockstep/ledger/replay/fork.h"
+
+struct replay_ledger {
+    struct books books; /* all have the same target */
+    char place[PATH_MAX];
+    struct fork fork;
+    /* The plan */
+    bool is_exact;       /* its changes get their old numbers and times. Otherwise they are appended */
+    uint64_t cut_n;      /* the entry from which on changes are left out; UINT64_MAX: none is */
+    struct lines halves; /* of struct half (halves.h), in the order of their entries */
+    /* The result */
+    uint64_t n_replayed, n_present, n_left_out;
+    uint64_t exact_n;      /* the last entry that was sent with its old number */
+    uint64_t cut_segment;  /* the file with entry `cut_n` */
+    struct lines left_out; /* the entries, each with its `ledger` and `error` */
+    struct balances open;  /* the replayed holds */
+};
+
+struct replay {
+    const struct ledger_options *options;
+    struct books *books; /* gets the error */
+    struct replay_ledger *ledgers;
+    unsigned n;
+    bool is_side_by_side;               /* a half may be refused, so it is sent together with its mate */
+    const struct replay_ledger *failed; /* whose error `books` has */
+    struct lines texts;                 /* of the halves */
+    uint64_t n_halves;                  /* payments that only one ledger has in the end */
+    bool is_incomplete;                 /* for a reason that has been printed */
+};
+
+#define REPLAY_HOLD_S_DEFAULT (7u * 24 * 60 * 60)
+
+static inline uint32_t replay_hold_s(const struct replay *replay)
+{
+    return replay->options->hold_s > 0 ? replay->options->hold_s : REPLAY_HOLD_S_DEFAULT;
+}
+
+/* Passes on the error of a ledger. Returns false. */
+bool replay_fail(struct replay *replay, const struct replay_ledger *ledger);
+/* Prints a line on standard error. `ledger` may be NULL. */
+__attribute__((format(printf, 3, 4))) void replay_note(const struct replay *replay, const struct replay_ledger *ledger,
+                                                       const char *format, ...);
+
+/* Sends the changes of all ledgers, as planned (sender.c). */
+bool replay_changes(struct replay *replay);
+/* Brings back what the lost ledger had refused, or had let expire (refusals.c). */
+bool replay_refusals(struct replay *replay, struct replay_ledger *ledger);
+/* Prints the result, and gives the exit code (report.c). */
+int replay_report(const struct replay *replay);
+
+#endif

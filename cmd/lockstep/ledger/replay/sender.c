@@ -1,0 +1,397 @@
+/* Sends the lost changes of a replay. Each ledger has a sender, which reads its archive and pipelines the commands.
+ *
+ * An exact change can't be refused, so such ledgers are replayed one after the other. An appended one can. So if any of
+ * several ledgers is appended to, a sender that reaches a half waits for the partner's sender, and a script then makes
+ * both halves or neither. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/lockstep/clock.h"
+#include "cmd/lockstep/ledger/replay/change.h"
+#include "cmd/lockstep/ledger/replay/conflicts.h"
+#include "cmd/lockstep/ledger/replay/halves.h"
+#include "cmd/lockstep/progress.h"
+
+#define PAID_BEFORE "the id had paid before"
+
+/* ARGV has the number of words of the first LEDGER.REPLAY, and then the words of both. */
+static const char pair_script[] = "local n = ARGV[1] + 1\n"
+                                  "local halves = {{unpack(ARGV, 2, n)}, {unpack(ARGV, n + 1)}}\n"
+                                  "for _, words in ipairs(halves) do\n"
+                                  "  local reply = redis.pcall(words[1], words[2], words[3], words[4], 'TRY', "
+                                  "unpack(words, 6))\n"
+                                  "  if type(reply) == 'table' and reply.err then return reply end\n"
+                                  "end\n"
+                                  "return {redis.call(unpack(halves[1])), redis.call(unpack(halves[2]))}";
+
+struct sender {
+    struct replay *replay;
+    struct replay_ledger *ledger;
+    struct books offline;
+    struct history history;
+    struct conflicts conflicts;
+    struct progress progress;
+    struct lines sent, room; /* the entries of the current file; a command's tag is where its own begin */
+    /* The current change */
+    struct change change;
+    size_t change_at;
+    uint64_t change_n;
+    bool is_transfer, is_timeout;
+    enum conflict conflict;
+    bool has_change; /* false: the archive has no more */
+    bool has_failed;
+};
+
+static void set_halves(const struct sender *s, uint64_t n, enum half_state state)
+{
+    struct half *first;
+    for (size_t i = halves_of_change(s->ledger, n, &first); i-- > 0;) {
+        first[i].state = state;
+    }
+}
+
+/* --- Replies ------------------------------------------------------------------------------------------------------ */
+
+static void note_left_out(struct sender *s, size_t at, struct iovec error)
+{
+    struct record entry;
+    s->ledger->n_left_out++;
+    for (bool more = true; more && record_from_lines(&entry, &s->sent, &at, &s->room);
+         more = !record_has(&entry, "left", "0")) {
+        set_halves(s, record_number(&entry, "n"), HALF_LEFT_OUT);
+        entry.n = entry.n < RECORD_FIELDS_MAX - 2 ? entry.n : RECORD_FIELDS_MAX - 2;
+        record_append(&entry, "ledger", s->ledger->books.key);
+        record_append(&entry, "error", error);
+        record_to_json(&s->ledger->left_out, &entry);
+    }
+}
+
+/* Other errors are not about the change, and would hit the next ones too. */
+static bool is_refusal(const struct reply_item *reply)
+{
+    static const char *const codes[] = {"NOACCOUNT", "NOTSAMEUNIT", "NOFUNDS",    "OVERFLOW", "FROZEN", "CLOSED",
+                                        "IDREUSED",  "IDEXPIRED",   "NOTPENDING", "INUSE",    "ERR"};
+    bool found = false;
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        found = found || reply_has_code(reply, codes[i]);
+    }
+    return found;
+}
+
+static struct iovec text_of(const struct reply_item *reply)
+{
+    return (struct iovec){(void *)(uintptr_t)reply->text, reply->len};
+}
+
+/* `map` is the reply of WITHSTATUS, or null. */
+static void note_made(struct sender *s, size_t at, struct iovec map)
+{
+    struct record status = {0};
+    if (!record_append_reply(&status, map) || !record_has(&status, "replayed", "1")) {
+        s->ledger->n_replayed++;
+    } else if (journal_id_ms(record_get(&status, "entry")) < journal_id_ms(request_word(s->ledger->fork.common.id))) {
+        note_left_out(s, at, request_word(PAID_BEFORE));
+    } else {
+        s->ledger->n_present++;
+    }
+}
+
+/* A tag is twice the position of the entries, plus 1 if the change is exact. */
+static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
+{
+    struct sender *s = ctx;
+    if (!reply_is_error(reply)) {
+        note_made(s, tag / 2, reply_is_aggregate(reply) ? books_inside(&s->ledger->books) : (struct iovec){0});
+    } else if (tag % 2 == 0 && is_refusal(reply)) {
+        note_left_out(s, tag / 2, text_of(reply));
+    } else {
+        s->has_failed = s->has_failed || !books_refused(&s->ledger->books, reply);
+    }
+}
+
+static bool finish(struct sender *s)
+{
+    struct books *books = &s->ledger->books;
+    return (target_finish(books->target) || books_unreachable(books)) && !s->has_failed;
+}
+
+/* --- Reading ------------------------------------------------------------------------------------------------------ */
+
+/* The acknowledgement compares the hashes, and lets the ledger trim during a long replay. */
+static bool end_file(struct sender *s)
+{
+    struct replay_ledger *l = s->ledger;
+    const struct history *h = &s->history;
+    const bool ok = finish(s);
+    s->sent.len = 0;
+    if (!s->replay->options->quiet) {
+        progress_bar(&s->progress);
+    }
+    return ok && (l->exact_n != h->n || !l->fork.is_same_chain || !l->fork.has_consumer || h->chain.n != h->n ||
+                  journal_acknowledge(&l->books, h->segments.consumer, &h->segment.last, &h->chain, NULL));
+}
+
+static bool take_entry(struct sender *s)
+{
+    const struct record *entry = &s->history.entry;
+    struct replay_ledger *l = s->ledger;
+    struct journal_leg leg;
+    if (!journal_leg_of(&l->books, entry, &leg) || !change_add(&s->change, entry)) {
+        return books_fail(&l->books, "entry %" PRIu64 " of the archive is invalid", s->history.n);
+    }
+    s->is_transfer = record_has(entry, "kind", "transfer");
+    s->is_timeout = record_has(entry, "kind", "timeout");
+    if (s->history.n < l->cut_n || s->is_timeout) {
+        balances_follow_holds(&l->open, entry, &leg);
+    }
+    record_to_json(&s->sent, entry);
+    s->progress.done = ++s->progress.n;
+    s->has_change = s->change.is_whole;
+    s->conflict = s->has_change && !s->change.is_exact ? conflicts_judge(&s->conflicts, entry) : CONFLICT_NONE;
+    return true;
+}
+
+static bool fail_archive(struct sender *s)
+{
+    return books_fail(&s->ledger->books, "the archive can no longer be read: %s", s->offline.error);
+}
+
+/* Advances to the next change. */
+static bool advance(struct sender *s)
+{
+    const struct fork *fork = &s->ledger->fork;
+    struct history *h = &s->history;
+    if (s->has_change && (h->n == h->segment.last.n || s->has_failed) && !end_file(s)) {
+        return false;
+    }
+    s->has_change = false;
+    s->change_at = s->sent.len;
+    s->change_n = (h->n > fork->common.n ? h->n : fork->common.n) + 1;
+    while (!s->has_change && s->change_n <= fork->end.n && h->n < fork->end.n) {
+        if (history_next(h) != HISTORY_ENTRY) {
+            return fail_archive(s);
+        }
+        if (h->n > fork->common.n && !take_entry(s)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool sender_init(struct sender *s, struct replay *r, struct replay_ledger *l)
+{
+    const struct fork *fork = &l->fork;
+    *s = (struct sender){
+        .replay = r,
+        .ledger = l,
+        .offline = {.key = l->books.key, .database = l->books.database},
+        .progress = {.begun_ms = now_ms(), .things = "entries", .of = fork->end.n - fork->common.n},
+        .change = {.key = l->books.key, .is_exact = l->is_exact, .previous = fork->common, .hold_s = replay_hold_s(r)}};
+    if (fork->common.n == fork->end.n) {
+        return true;
+    }
+    if (!history_init(&s->history, &s->offline, l->place, false) || !history_seek(&s->history, fork->lost_ms)) {
+        return fail_archive(s);
+    }
+    return (l->is_exact ||
+            conflicts_init(&s->conflicts, &l->books, fork->common, journal_id_ms(request_word(fork->end.id)))) &&
+           advance(s);
+}
+
+static void sender_fini(struct sender *s)
+{
+    history_fini(&s->history);
+    conflicts_fini(&s->conflicts);
+    change_fini(&s->change);
+    free(s->sent.data);
+    free(s->room.data);
+    *s = (struct sender){0};
+}
+
+/* --- Sending ------------------------------------------------------------------------------------------------------ */
+
+/* The later changes can't have their old numbers any more. */
+static void leave_out(struct sender *s, struct iovec error)
+{
+    struct replay_ledger *l = s->ledger;
+    note_left_out(s, s->change_at, error);
+    s->change.is_exact = false;
+    l->is_exact = l->is_exact && s->change_n >= l->cut_n;
+    l->cut_segment = s->change_n == l->cut_n ? s->history.segment.number : l->cut_segment;
+}
+
+static void note_sent(struct sender *s)
+{
+    set_halves(s, s->change_n, HALF_MADE);
+    s->ledger->exact_n = s->change.is_exact ? s->history.n : s->ledger->exact_n;
+}
+
+static bool send_change(struct sender *s)
+{
+    struct books *books = &s->ledger->books;
+    const struct target_request request = {.database = books->database,
+                                           .argv = s->change.argv,
+                                           .argc = s->change.argc,
+                                           .tag = 2 * s->change_at + s->change.is_exact};
+    note_sent(s);
+    books->target->answered = answered_cb;
+    books->target->ctx = s;
+    return target_add(books->target, &request) || books_unreachable(books);
+}
+
+/* Gives NULL, or why the change must not be sent. A timeout after the cut is sent, so that its hold stays expired. */
+static const char *obstacle_of(const struct sender *s, char text[BOOKS_ERROR_MAX])
+{
+    struct half *first;
+    for (size_t i = s->replay->n > 1 ? halves_of_change(s->ledger, s->change_n, &first) : 0; i-- > 0;) {
+        const struct iovec partner = half_partner_key(s->replay, first + i);
+        if (half_is_alone(first + i)) {
+            snprintf(text, BOOKS_ERROR_MAX,
+                     first[i].mate != NULL      ? "its half in %.*s is left out"
+                     : first[i].partner != NULL ? "the archive of %.*s lacks its other half"
+                                                : "its other half is in %.*s, which was not named",
+                     RECORD_SHOWN(partner));
+            return text;
+        }
+    }
+    if (s->change_n >= s->ledger->cut_n && !s->is_timeout) {
+        return "it follows a payment that is left out";
+    }
+    return s->conflict == CONFLICT_REUSED_ID       ? PAID_BEFORE
+           : s->conflict == CONFLICT_NEWER_SETTING ? "the setting has changed since the restore"
+                                                   : NULL;
+}
+
+/* Sends or leaves out the change, and advances. */
+static bool step(struct sender *s)
+{
+    char text[BOOKS_ERROR_MAX];
+    const char *obstacle = obstacle_of(s, text);
+    if (obstacle != NULL) {
+        leave_out(s, request_word(obstacle));
+    } else if (s->conflict == CONFLICT_PRESENT) {
+        s->ledger->n_present++;
+    } else if (!send_change(s)) {
+        return false;
+    }
+    return advance(s);
+}
+
+static bool send_pair(struct sender *const pair[2])
+{
+    struct books *books = &pair[0]->ledger->books;
+    char digits[RECORD_DIGITS_MAX];
+    struct iovec argv[6 + 2 * CHANGE_WORDS_MAX] = {
+        request_word("EVAL"), request_word(pair_script),  request_word("2"),
+        books->key,           pair[1]->ledger->books.key, record_digits(digits, pair[0]->change.argc)};
+    struct target_request request = {.database = books->database, .argv = argv, .argc = 6};
+    struct reply_item reply;
+    for (unsigned i = 0; i < 2; request.argc += pair[i++]->change.argc) {
+        memcpy(argv + request.argc, pair[i]->change.argv, pair[i]->change.argc * sizeof *argv);
+    }
+    if (!target_call(books->target, &request, &reply)) {
+        return books_unreachable(books);
+    }
+    if (pair[0]->has_failed) {
+        return false;
+    }
+    if (reply_has_code(&reply, "ERR")) {
+        return books_fail(books, "%.*s. Appending to several ledgers needs feature level 11", (int)reply.len,
+                          reply.text);
+    }
+    if (reply_is_error(&reply) && !is_refusal(&reply)) {
+        return books_refused(books, &reply);
+    }
+    struct reply_cursor replies = books->target->inside;
+    for (unsigned i = 0; i < 2; i++) {
+        struct iovec map = {0};
+        if (reply_is_error(&reply)) {
+            leave_out(pair[i], text_of(&reply));
+        } else {
+            note_sent(pair[i]);
+            (void)record_take_value(&replies, &map);
+            note_made(pair[i], pair[i]->change_at, map);
+        }
+    }
+    return true;
+}
+
+/* The half for whose mate the change waits; NULL: it can go on. */
+static const struct half *awaited(const struct sender *s)
+{
+    char text[BOOKS_ERROR_MAX];
+    struct half *first;
+    const bool waits = s->is_transfer && halves_of_change(s->ledger, s->change_n, &first) == 1 && first->mate != NULL &&
+                       first->mate->state == HALF_LOST && obstacle_of(s, text) == NULL;
+    return waits ? first->mate : NULL;
+}
+
+/* Goes on until the sender waits for a partner that has not reached the payment. */
+static bool run_until_blocked(struct sender *senders, struct sender *s, bool *has_moved)
+{
+    while (s->has_change) {
+        const struct half *mate = awaited(s);
+        struct sender *other = mate != NULL ? &senders[mate->ledger - s->replay->ledgers] : NULL;
+        if (mate != NULL && (!other->has_change || other->change_n != mate->n || awaited(other) == NULL)) {
+            break;
+        }
+        *has_moved = true;
+        if (mate == NULL ? !step(s) : !send_pair((struct sender *const[]){s, other}) || !advance(s)) {
+            return replay_fail(s->replay, s->ledger);
+        }
+        if (mate != NULL && !advance(other)) {
+            return replay_fail(s->replay, other->ledger);
+        }
+    }
+    return finish(s) || replay_fail(s->replay, s->ledger);
+}
+
+/* LEDGER.SEND has the same order in all journals. Halves that clients made themselves may not, and wait in a circle. */
+static bool send_side_by_side(struct replay *r, struct sender *senders)
+{
+    for (struct sender *waiting = senders; waiting != NULL;) {
+        bool has_moved = false;
+        waiting = NULL;
+        for (struct sender *s = senders; s < senders + r->n; s++) {
+            if (!run_until_blocked(senders, s, &has_moved)) {
+                return false;
+            }
+            waiting = s->has_change && (waiting == NULL || s->history.ms < waiting->history.ms) ? s : waiting;
+        }
+        if (waiting != NULL && !has_moved && !(step(waiting) && finish(waiting))) {
+            return replay_fail(r, waiting->ledger);
+        }
+    }
+    return true;
+}
+
+static bool send_alone(struct sender *s)
+{
+    bool ok = true;
+    while (ok && s->has_change) {
+        ok = step(s);
+    }
+    return ok;
+}
+
+bool replay_changes(struct replay *r)
+{
+    struct sender *senders = record_allocated(calloc(r->n, sizeof *senders));
+    bool ok = true;
+    for (unsigned i = 0; ok && i < r->n; i++) {
+        ok = (sender_init(&senders[i], r, &r->ledgers[i]) && (r->is_side_by_side || send_alone(&senders[i]))) ||
+             replay_fail(r, &r->ledgers[i]);
+        if (ok && !r->is_side_by_side) {
+            sender_fini(&senders[i]);
+        }
+    }
+    ok = ok && (!r->is_side_by_side || send_side_by_side(r, senders));
+    (void)target_finish(r->books->target); /* no reply may reach a sender that is gone */
+    progress_clear();
+    for (unsigned i = 0; i < r->n; i++) {
+        sender_fini(&senders[i]);
+    }
+    free(senders);
+    return ok;
+}
