@@ -1,6 +1,7 @@
 /* BLAKE2b takes a typical entry in one block, and is fast without special instructions. */
 #include "store/value/ledger/ledger_hash.h"
 
+#include <assert.h>
 #include <sodium.h>
 
 /* After the previous hash, an entry has its kind. */
@@ -9,12 +10,15 @@
 /* Selects the vector instructions. The results are the same without. */
 __attribute__((constructor)) static void library_init(void)
 {
-    (void)!sodium_init();
+    const int result = sodium_init();
+    assert(result >= 0);
 }
 
 static void digest(struct ledger_hash *hash, const uint8_t *bytes, const uint8_t *end)
 {
-    (void)crypto_generichash_blake2b(hash->bytes, sizeof hash->bytes, bytes, (size_t)(end - bytes), NULL, 0);
+    const int result =
+        crypto_generichash_blake2b(hash->bytes, sizeof hash->bytes, bytes, (size_t)(end - bytes), NULL, 0);
+    assert(result == 0);
 }
 
 struct ledger_identity ledger_identity_of(struct iovec key, uint64_t time_ms)
@@ -22,8 +26,9 @@ struct ledger_identity ledger_identity_of(struct iovec key, uint64_t time_ms)
     struct ledger_identity identity;
     uint8_t salt[crypto_generichash_blake2b_KEYBYTES_MIN] = {0};
     (void)put_number(salt, time_ms);
-    (void)crypto_generichash_blake2b(identity.bytes, sizeof identity.bytes, key.iov_base, key.iov_len, salt,
-                                     sizeof salt);
+    const int result =
+        crypto_generichash_blake2b(identity.bytes, sizeof identity.bytes, key.iov_base, key.iov_len, salt, sizeof salt);
+    assert(result == 0);
     return identity;
 }
 
