@@ -1,5 +1,6 @@
 #include "cmd/lockstep/format.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,20 @@ void bytes_format(char *text, size_t size, uint64_t bytes)
         value /= 1024;
     }
     (void)snprintf(text, size, "%.*f %s", unit > 0, value, units[unit]);
+}
+
+const char *span_format(char text[SPAN_BYTES], uint64_t s)
+{
+    if (s < 60) {
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "s", s);
+    } else if (s < 3600) {
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
+    } else if (s < 86400) {
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
+    } else {
+        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "d%02" PRIu64 "h", s / 86400, s / 3600 % 24);
+    }
+    return text;
 }
 
 void hex_format(char *text, const uint8_t *bytes, size_t n)

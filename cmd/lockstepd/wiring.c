@@ -45,8 +45,8 @@ static void tick_cb(struct sessions *sessions)
 
 static bool figures_cb(struct sessions *sessions, uint64_t id, const void *frame, size_t len)
 {
-    return *(const uint8_t *)frame == REPOSITORIES_CHANNEL ? notices_receive(sessions->notices, frame, len)
-                                                           : overview_hear(sessions, id, frame, len);
+    return *(const uint8_t *)frame == FIGURES_CHANNEL ? overview_hear(sessions, id, frame, len)
+                                                      : notices_receive(sessions->notices, frame, len);
 }
 
 static bool job_frame_cb(struct sessions *sessions, struct group *group, uint64_t peer, struct iovec frame)

@@ -78,6 +78,28 @@ def a_notice_shows_everywhere_and_changes_no_data():
         expect(not warns(node), "a forgotten repository is overdue")
 
 
+@test
+def a_rehearsal_shows_everywhere():
+    def report(rehearsal_s, deadline_ms):
+        snapshot(node, "NOTE", PLACE, history_of(node), now_s * 1000, HOUR_S * 1000, rehearsal_s * 1000, deadline_ms)
+
+    with health_port() as port, Cluster(1, flags=["--health-port", port]) as cluster:
+        node, now_s = cluster.nodes[0], int(time.time())
+        report(0, (now_s + HOUR_S) * 1000)
+        expect_equal(metrics(port)["lockstep_rehearsal_age_seconds"], -1, "before the first one")
+        expect(b"rehearsal" not in node.call("LOCKSTEP", "WARNINGS"), "the first one is overdue")
+        report(now_s - 3 * HOUR_S, (now_s - HOUR_S) * 1000)
+        node.stop()
+        cluster.start()
+        expect("overdue" in wait_shown(port, "rehearsal")["title"], "the title")
+        shown = wait_status(addr(cluster), 0, "rehearsal")["rehearsal"]
+        expect_equal({shown["time_s"], document(port)["rehearsal_s"]}, {now_s - 3 * HOUR_S}, "the time")
+        expect_equal({shown["age_s"] // HOUR_S, metrics(port)["lockstep_rehearsal_age_seconds"] // HOUR_S}, {3}, "the age")
+        expect("rehearsal of a restore: 3h0" in run("status", "--addr", addr(cluster), *PATIENT), "status has no age")
+        report(now_s, 1)
+        wait_for(lambda: "has failed" in wait_shown(port, "rehearsal")["title"], what="the failure")
+
+
 @cluster_test(1)
 def a_notice_of_a_daily_backup_does_not_hide_a_dead_service(cluster):
     node = cluster.nodes[0]

@@ -102,7 +102,7 @@ static void report_cb(void *ctx, struct resp_buffer *out, bool with_view)
     (void)ctx;
     n_reports++;
     n_views += with_view;
-    health_report_write(out, &none, (struct fact_levels){0}, 0, 0);
+    health_report_write(out, &none, (struct fact_levels){0}, 0, 0, 0);
 }
 
 static void setup(void)

@@ -416,7 +416,7 @@ static struct fact_shard *view_from_another_shard(void)
         blue.members[i] = (struct shard_member){.id = i + 1, .host = "h", .is_linked = facts.nodes[i].is_up};
     }
     warnings_find_in_shard(&facts, &found);
-    health_report_write(&out, &found, facts_levels(&facts), facts.protection_of_shard, 0);
+    health_report_write(&out, &found, facts_levels(&facts), facts.protection_of_shard, 0, 0);
     ck_assert_uint_le(out.len, sizeof bytes);
     memcpy(bytes, out.data, out.len);
     ck_assert(health_report_read(&report, (struct iovec){bytes, out.len}));
@@ -660,7 +660,7 @@ static bool report_has_text(const char *text)
 {
     struct resp_buffer out = {0};
 
-    health_report_write(&out, &found, facts_levels(&facts), 0, 0);
+    health_report_write(&out, &found, facts_levels(&facts), 0, 0, 0);
     const bool has = memmem(out.data, out.len, text, strlen(text)) != NULL;
     resp_buffer_fini(&out);
     return has;

@@ -342,6 +342,7 @@ static void write_head(struct resp_buffer *out, const struct sessions *owner, co
     number(out, "point_s", HISTORY_POINT_S);
     number(out, "backup_s", facts->backup_s != 0 ? facts->backup_s : FIGURE_UNKNOWN);
     number(out, "restore_point_s", facts->restore_point_s != 0 ? facts->restore_point_s : FIGURE_UNKNOWN);
+    number(out, "rehearsal_s", facts->rehearsal_s != 0 ? facts->rehearsal_s : FIGURE_UNKNOWN);
     if (rights->user != NULL) {
         string(out, "user", rights->user);
     }
@@ -464,7 +465,7 @@ void document_write_report(void *sessions, struct resp_buffer *out, bool with_vi
     facts_measure(&found->facts, sessions);
     warnings_find_in_shard(&found->facts, &found->warnings);
     health_report_write(out, &found->warnings, facts_levels(&found->facts), found->facts.protection_of_shard,
-                        found->facts.restore_point_s);
+                        found->facts.restore_point_s, found->facts.rehearsal_s);
     if (with_view) {
         text(out, "{");
         write_view(out, sessions, &found->facts);

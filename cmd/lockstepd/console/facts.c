@@ -203,6 +203,8 @@ void facts_measure(struct facts *facts, struct sessions *owner)
     facts->jobs = &owner->jobs->table;
     facts->backup_s = owner->overview->backup_s;
     facts->restore_point_s = notices_point_s(owner->notices);
+    facts->rehearsal_s = notices_rehearsal_s(owner->notices);
+    facts->rehearsal_deadline_ms = repositories_rehearsal_deadline_ms(notices_list(owner->notices));
     facts->repository = repositories_newest(notices_list(owner->notices));
     facts->restore_point_age_ms_max = repositories_age_ms_max(notices_list(owner->notices));
 }

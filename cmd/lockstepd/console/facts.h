@@ -146,6 +146,8 @@ struct facts {
     const struct job_table *jobs;              /* NULL: there are none */
     const struct known_repository *repository; /* that has it; NULL: none is known, or this is a further shard */
     uint64_t restore_point_age_ms_max;         /* 0: no limit */
+    uint64_t rehearsal_s;                      /* the last good one, since 1970; 0: not known */
+    uint64_t rehearsal_deadline_ms;            /* as in node/backups/repositories.h */
 };
 
 struct sessions;

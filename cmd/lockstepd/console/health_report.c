@@ -8,7 +8,8 @@
 struct wire_report {
     uint32_t warning_bytes, level, level_max;
     uint16_t counts[WARNING_SEVERITIES];
-    uint8_t is_checked, protection, unused[2];
+    uint8_t is_checked, protection;
+    uint16_t rehearsal; /* 0: none; else 1 + the minutes from the last good one to the restore point */
     uint32_t restore_point_s;
 };
 static_assert(sizeof(struct wire_report) == 24, "wire format");
@@ -42,12 +43,16 @@ static void write_warning(struct resp_buffer *out, const struct warning *w)
 }
 
 void health_report_write(struct resp_buffer *out, const struct warnings *warnings, struct fact_levels levels,
-                         unsigned protection, uint64_t restore_point_s)
+                         unsigned protection, uint64_t restore_point_s, uint64_t rehearsal_s)
 {
+    const uint64_t minutes = rehearsal_s < restore_point_s ? restore_point_s / 60 - rehearsal_s / 60 : 0;
     struct wire_report head = {.level = levels.used,
                                .level_max = levels.known,
                                .is_checked = warnings->is_checked,
                                .protection = (uint8_t)protection,
+                               .rehearsal = (uint16_t)(rehearsal_s == 0       ? 0
+                                                       : minutes < UINT16_MAX ? minutes + 1
+                                                                              : UINT16_MAX),
                                .restore_point_s = (uint32_t)restore_point_s};
     const size_t start = out->len;
 
@@ -143,6 +148,9 @@ bool health_report_read(struct health_report *report, struct iovec bytes)
                                      .restore_point_s = head.restore_point_s,
                                      .warnings = {bytes.iov_base, head.warning_bytes},
                                      .view = bytes};
+    if (head.rehearsal != 0 && head.rehearsal <= head.restore_point_s / 60) {
+        report->rehearsal_s = (uint64_t)(head.restore_point_s / 60 + 1 - head.rehearsal) * 60;
+    }
     skip(&report->view, head.warning_bytes);
     for (unsigned i = 0; i < WARNING_SEVERITIES; i++) {
         report->counts[i] = head.counts[i];

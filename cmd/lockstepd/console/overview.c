@@ -294,7 +294,7 @@ static void follow_shards(struct overview *o, struct notices *notices)
         o->is_shard_down[number] = is_down;
         o->protection_of_others |= shard.report != NULL ? shard.report->protection : 0u;
         if (number == 0 && shard.report != NULL) {
-            notices_set_reported(notices, shard.report->restore_point_s);
+            notices_set_reported(notices, shard.report->restore_point_s, shard.report->rehearsal_s);
         }
     }
 }

@@ -20,7 +20,7 @@ struct warning_kind {
     const char *code;
     bool is_violation; /* of an invariant: `lockstep status` fails */
 };
-#define WARNING_KINDS 15u
+#define WARNING_KINDS 16u
 extern const struct warning_kind warning_kinds[WARNING_KINDS];
 /* NULL: it is none of them. */
 const struct warning_kind *warning_kind_find(const char *code);

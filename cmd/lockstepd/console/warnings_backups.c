@@ -43,8 +43,30 @@ static void check_restore_point(struct finder *f)
          "lockstep cli %s LOCKSTEP SNAPSHOT FORGET PLACE", f->addresses);
 }
 
+static void check_rehearsal(struct finder *f)
+{
+    const uint64_t deadline_ms = f->facts->rehearsal_deadline_ms, good_s = f->facts->rehearsal_s,
+                   now_s = f->facts->now_s;
+
+    if (deadline_ms == 0 || now_s * 1000 <= deadline_ms || f->facts->groups[0].leader == 0) {
+        return;
+    }
+    struct warning *w = add(f, WARNING_NORMAL, "rehearsal", 0);
+    title(w, "The rehearsal of a restore %s.",
+          deadline_ms == REPOSITORIES_REHEARSAL_FAILED ? "has failed" : "is overdue");
+    if (good_s == 0) {
+        explain(w, "None has succeeded so far, so the backups may be of no use.");
+    } else {
+        explain(w, "The last good one is %s old. Later backups may be of no use.",
+                span_of(now_s > good_s ? now_s - good_s : 0).text);
+    }
+    step(w, "See the cause.", NULL, "lockstep autobackup REPOSITORY --status");
+    step(w, "See where the repositories are.", NULL, "lockstep cli %s LOCKSTEP SNAPSHOT REPOSITORIES", f->addresses);
+}
+
 void finder_check_backups(struct finder *f)
 {
     check_last_backup(f);
     check_restore_point(f);
+    check_rehearsal(f);
 }

@@ -87,11 +87,9 @@ static int64_t ledgers_full_s(const struct group_sample *g, unsigned n)
     return least != LEDGERS_NEVER ? (int64_t)least : -1;
 }
 
-static int64_t restore_point_age_s(const struct sample *s)
+static int64_t age_s(const struct sample *s, uint64_t time_s)
 {
-    const uint64_t point_s = notices_point_s(s->owner->notices);
-
-    return point_s != 0 ? (int64_t)minus(s->now_us / 1000000, point_s) : -1;
+    return time_s != 0 ? (int64_t)minus(s->now_us / 1000000, time_s) : -1;
 }
 
 static int64_t or_minus_one(struct metric_value value)

@@ -96,6 +96,8 @@ static bool status_read(const json_t *root, struct node_status *status)
     (void)get_u64(root, "feature_level_max", &status->feature_level_max);
     (void)get_u64(root, "restore_point_s", &status->restore_point_s);
     (void)get_u64(root, "restore_point_age_s", &status->restore_point_age_s);
+    (void)get_u64(root, "rehearsal_s", &status->rehearsal_s);
+    (void)get_u64(root, "rehearsal_age_s", &status->rehearsal_age_s);
     const json_t *cross = json_object_get(root, "cross_shard");
     (void)get_u64(cross, "routed", &status->routed);
     (void)get_u64(cross, "crossing", &status->crossing);

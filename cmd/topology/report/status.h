@@ -73,6 +73,7 @@ struct node_status {
     uint64_t routed, crossing; /* requests of plain clients in the last minute, and those that crossed shards */
     uint64_t locked_slots, locked_s;
     uint64_t restore_point_s, restore_point_age_s; /* the newest one, since 1970; 0: none is known */
+    uint64_t rehearsal_s, rehearsal_age_s;         /* the same for the last good rehearsal of a restore */
     uint64_t process;                              /* differs after each restart */
     bool is_restarting;
     char version[32];

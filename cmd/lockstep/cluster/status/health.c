@@ -154,14 +154,18 @@ struct levels health_levels(const struct census *census)
 }
 
 /* Further shards repeat what the first one has reported, so they count only while it is down. */
-const struct node_status *health_restore_point(const struct census *census)
+struct backup_times health_backup_times(const struct census *census)
 {
     const bool has_first = cluster_view_speaker(&census->shards[0].view) != NULL;
-    const struct node_status *newest = NULL;
+    struct backup_times newest = {0};
 
     for (struct census_cursor at = {0}; census_next(census, &at) && (at.shard == 0 || !has_first);) {
-        if (at.node->up && at.node->status.restore_point_s > (newest != NULL ? newest->restore_point_s : 0)) {
-            newest = &at.node->status;
+        const struct node_status *status = &at.node->status;
+        if (at.node->up && status->restore_point_s > newest.point.time_s) {
+            newest.point = (struct aged){status->restore_point_s, status->restore_point_age_s};
+        }
+        if (at.node->up && status->rehearsal_s > newest.rehearsal.time_s) {
+            newest.rehearsal = (struct aged){status->rehearsal_s, status->rehearsal_age_s};
         }
     }
     return newest;

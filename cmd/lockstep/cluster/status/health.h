@@ -16,7 +16,12 @@ struct levels {
 };
 struct levels health_levels(const struct census *census);
 
-/* The status with the newest restore point, borrowed from the census. NULL: no node knows one. */
-const struct node_status *health_restore_point(const struct census *census);
+/* The newest restore point, and the last good rehearsal of a restore, that any node knows. */
+struct backup_times {
+    struct aged {
+        uint64_t time_s, age_s; /* time 0: none is known */
+    } point, rehearsal;
+};
+struct backup_times health_backup_times(const struct census *census);
 
 #endif

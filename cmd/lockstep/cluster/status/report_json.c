@@ -71,11 +71,11 @@ static json_t *shard_json(const struct cluster_view *view)
     return shard;
 }
 
-static json_t *restore_point_json(const struct node_status *status)
+static json_t *aged_json(struct aged aged)
 {
-    return status == NULL ? json_null()
-                          : json_pack("{s:I, s:I}", "time_s", (json_int_t)status->restore_point_s, "age_s",
-                                      (json_int_t)status->restore_point_age_s);
+    return aged.time_s == 0
+               ? json_null()
+               : json_pack("{s:I, s:I}", "time_s", (json_int_t)aged.time_s, "age_s", (json_int_t)aged.age_s);
 }
 
 /* `leader` and `nodes` are those of the shard that was asked, since programs look nodes up there by their ids. */
@@ -83,6 +83,7 @@ json_t *status_report_json(const struct status_report *report)
 {
     const struct census *census = report->census;
     const struct levels levels = health_levels(census);
+    const struct backup_times backups = health_backup_times(census);
     json_t *root = shard_json(&census->own->view), *sharding = json_deep_copy(census->list), *all = json_array();
 
     for (unsigned i = 0; i < census->n; i++) {
@@ -97,7 +98,8 @@ json_t *status_report_json(const struct status_report *report)
                                                  "warnings", report->warnings, "feature_level",
                                                  number_or_null(levels.used), "feature_level_max",
                                                  number_or_null(levels.known_by_all), "sharding", sharding));
-    (void)json_object_set_new(root, "restore_point", restore_point_json(health_restore_point(census)));
+    (void)json_object_set_new(root, "restore_point", aged_json(backups.point));
+    (void)json_object_set_new(root, "rehearsal", aged_json(backups.rehearsal));
     (void)json_object_set_new(root, "advice", advice_find(census));
     return root;
 }

@@ -15,22 +15,7 @@
 #include "store/merge.h"
 
 #define DAY_MS 86400000u
-#define SPAN_BYTES 32u
 #define SCRUB_SHOWN_S 60u
-
-static const char *span_format(char text[SPAN_BYTES], uint64_t s)
-{
-    if (s < 60) {
-        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "s", s);
-    } else if (s < 3600) {
-        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "m%02" PRIu64 "s", s / 60, s % 60);
-    } else if (s < 86400) {
-        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "h%02" PRIu64 "m", s / 3600, s / 60 % 60);
-    } else {
-        (void)snprintf(text, SPAN_BYTES, "%" PRIu64 "d%02" PRIu64 "h", s / 86400, s / 3600 % 24);
-    }
-    return text;
-}
 
 static void row_add(struct table *table, const struct cluster_view *view, const struct cluster_node *node)
 {
@@ -189,12 +174,15 @@ static void founding_advice_print(const struct census *census)
     }
 }
 
-static void restore_point_print(const struct node_status *status)
+static void backups_print(struct backup_times backups)
 {
     char span[SPAN_BYTES];
 
-    if (status != NULL) {
-        printf("newest restore point: %s old\n", span_format(span, status->restore_point_age_s));
+    if (backups.point.time_s != 0) {
+        printf("newest restore point: %s old\n", span_format(span, backups.point.age_s));
+    }
+    if (backups.rehearsal.time_s != 0) {
+        printf("last good rehearsal of a restore: %s old\n", span_format(span, backups.rehearsal.age_s));
     }
 }
 
@@ -241,7 +229,7 @@ void status_report_print(const struct status_report *report)
         shard_print_status(census->list);
         crossing_print(census);
     }
-    restore_point_print(health_restore_point(census));
+    backups_print(health_backup_times(census));
     scrub_print(census);
     founding_advice_print(census);
     warnings_print(report->warnings);

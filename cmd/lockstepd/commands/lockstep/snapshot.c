@@ -127,9 +127,9 @@ void run_lockstep_snapshot(struct call *call)
         run_lockstep_snapshot_cut(call);
     } else if (arg_is(call->argv[2], "release") && call->argc == 3) {
         run_lockstep_snapshot_release(call);
-    } else if (arg_is(call->argv[2], "mark") && call->argc <= 4) {
+    } else if (arg_is(call->argv[2], "mark") && call->argc <= 5) {
         run_lockstep_snapshot_mark(call);
-    } else if (arg_is(call->argv[2], "note") && call->argc == 7) {
+    } else if (arg_is(call->argv[2], "note") && (call->argc == 7 || call->argc == 9)) {
         run_lockstep_snapshot_note(call);
     } else if (arg_is(call->argv[2], "repositories") && call->argc == 3) {
         run_lockstep_snapshot_repositories(call);
@@ -137,7 +137,8 @@ void run_lockstep_snapshot(struct call *call)
         run_lockstep_snapshot_forget(call);
     } else {
         call_error(call, "ERR usage: LOCKSTEP SNAPSHOT TAKE | LIST | READ index term offset bytes [SHARD] | SHARDS | "
-                         "HOLD | CUT index term | RELEASE | MARK [ms] | NOTE place history point-ms max-age-ms | "
+                         "HOLD | CUT index term | RELEASE | MARK [ms] [DIGEST] | NOTE place history point-ms "
+                         "max-age-ms [rehearsal-ms deadline-ms] | "
                          "REPOSITORIES | FORGET place");
     }
 }

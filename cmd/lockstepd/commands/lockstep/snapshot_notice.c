@@ -85,22 +85,28 @@ void run_lockstep_snapshot_note(struct call *call)
     struct known_repository change = {0};
     char text[HISTORY_TEXT_BYTES];
     const uint64_t history = arg_text(call->argv[4], text, sizeof text) ? history_id_parse(text) : 0;
-    int64_t point_ms, age_ms_max;
+    uint64_t *const numbers[] = {&change.point_ms, &change.age_ms_max, &change.rehearsal_ms,
+                                 &change.rehearsal_deadline_ms};
+    bool ok = history != 0 || arg_is(call->argv[4], "0");
 
-    if ((history == 0 && !arg_is(call->argv[4], "0")) || !arg_integer(call->argv[5], &point_ms) || point_ms < 0 ||
-        !arg_integer(call->argv[6], &age_ms_max) || age_ms_max < 0) {
-        call_error(call, "ERR LOCKSTEP SNAPSHOT NOTE takes a place, a history id or 0, and two numbers from 0");
+    for (unsigned i = 0; ok && i < sizeof numbers / sizeof numbers[0] && 5 + i < call->argc; i++) {
+        int64_t number = 0;
+        ok = arg_integer(call->argv[5 + i], &number) && number >= 0;
+        *numbers[i] = (uint64_t)number;
+    }
+    if (!ok) {
+        call_error(call, "ERR LOCKSTEP SNAPSHOT NOTE takes a place, a history id or 0, and two or four numbers from 0");
         return;
     }
     if (!take_place(call, &change) || !check_node(call)) {
         return;
     }
-    if (!notices_is_own(call->session->owner->notices, history, (uint64_t)point_ms)) {
+    if (!notices_is_own(call->session->owner->notices, history, change.point_ms)) {
         call_error(call, "ERR this restore point is of another history than the cluster: take a new backup");
         return;
     }
-    change.point_ms = (uint64_t)point_ms < now_ms ? (uint64_t)point_ms : now_ms; /* a future one would mute the alert */
-    change.age_ms_max = (uint64_t)age_ms_max;
+    change.point_ms = change.point_ms < now_ms ? change.point_ms : now_ms; /* a future one would mute the alert */
+    change.rehearsal_ms = change.rehearsal_ms < now_ms ? change.rehearsal_ms : now_ms;
     submit(call, &change);
 }
 

@@ -10,6 +10,7 @@
 #include "cmd/lockstepd/commands/lockstep/snapshot_hold.h"
 #include "cmd/lockstepd/errors/errors.h"
 #include "cmd/lockstepd/session/session.h"
+#include "consensus/entries/export.h"
 #include "consensus/plant.h"
 #include "store/prepared.h"
 #include "store/recovery.h"
@@ -109,6 +110,56 @@ void run_lockstep_snapshot_release(struct call *call)
 
 /* For restore points (docs/internals/BACKUPS.md): the last entry, the term, and a bit for each shard. With an argument,
  * holds writes for so many ms; 0 ends that. No snapshot follows, so it also works during one, and without shards. */
+/* Once the entry is applied, nobody can ask for its digest any more. So MARK DIGEST begins to watch for it at once. */
+struct mark_wait {
+    struct wait wait; /* first */
+    struct replica *replica;
+    struct replica_digest_watch watch;
+    uint64_t term, shards;
+};
+
+static bool mark_answer_cb(struct wait *wait, bool late)
+{
+    const struct mark_wait *w = (struct mark_wait *)wait;
+    struct call call = wait_call(wait);
+
+    if (w->watch.done) {
+        const uint64_t numbers[] = {w->watch.index, w->term, w->shards, w->watch.digest, w->watch.formula};
+        resp_write_array(call.out, 5);
+        for (unsigned i = 0; i < 5; i++) {
+            resp_write_integer(call.out, (int64_t)numbers[i]);
+        }
+    } else if (late) {
+        refuse(&call, "its last entry was not applied in time");
+    }
+    return w->watch.done || late;
+}
+
+static void mark_release_cb(struct wait *wait)
+{
+    struct mark_wait *w = (struct mark_wait *)wait;
+
+    replica_digest_unwatch(w->replica, &w->watch);
+    free(w);
+}
+
+static void mark_await_digest(struct call *call, const struct replica_info *info, uint64_t shards)
+{
+    struct mark_wait *w = calloc(1, sizeof *w);
+
+    if (w == NULL) {
+        call_error(call, ERROR_NO_MEMORY);
+        return;
+    }
+    *w = (struct mark_wait){.replica = group_replica(call->group), .term = info->term, .shards = shards};
+    (void)replica_digest_watch(w->replica, &w->watch, info->last); /* if not, the deadline ends the wait */
+    w->wait = (struct wait){.answer = mark_answer_cb,
+                            .release = mark_release_cb,
+                            .deadline_ms = uv_now(call->session->owner->loop) +
+                                           (uint64_t)APPLY_TIMEOUTS * replica_election_timeout_ms(w->replica)};
+    session_wait(call->session, &w->wait);
+}
+
 void run_lockstep_snapshot_mark(struct call *call)
 {
     const struct sessions *owner = call->session->owner;
@@ -116,10 +167,12 @@ void run_lockstep_snapshot_mark(struct call *call)
     const uint32_t ms_max = replica_election_timeout_ms(replica);
     struct replica_info info;
     uint64_t shards = 0;
+    const bool wants_digest = arg_is(call->argv[call->argc - 1], "digest");
+    const bool has_ms = call->argc > (wants_digest ? 4 : 3);
     int64_t ms = 0;
 
-    if (call->argc == 4 && (!arg_integer(call->argv[3], &ms) || ms < 0)) {
-        call_error(call, "ERR LOCKSTEP SNAPSHOT MARK [ms]: this is a number from 0");
+    if (has_ms && (!arg_integer(call->argv[3], &ms) || ms < 0 || (call->argc == 5 && !wants_digest))) {
+        call_error(call, "ERR LOCKSTEP SNAPSHOT MARK [ms] [DIGEST]: ms is a number from 0");
         return;
     }
     if (!replica_is_leader(replica)) {
@@ -134,8 +187,12 @@ void run_lockstep_snapshot_mark(struct call *call)
         shards |= shards_get(owner->shards, i) != NULL ? UINT64_C(1) << i : 0;
     }
     replica_info(replica, &info);
-    if (call->argc == 4) {
+    if (has_ms) {
         executor_hold_writes(group_executor(call->group), ms < ms_max ? (uint32_t)ms : ms_max);
+    }
+    if (wants_digest) {
+        mark_await_digest(call, &info, shards);
+        return;
     }
     resp_write_array(call->out, 3);
     resp_write_integer(call->out, (int64_t)info.last);

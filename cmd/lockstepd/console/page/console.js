@@ -420,7 +420,9 @@ function events(data) {
 }
 function backups(data) {
   if (data.restore_point_s) return el("div", { class: "sheet none" },
-    el("p", null, `The newest restore point is ${span(Math.max(0, data.time_s - data.restore_point_s))} old, from ${clock(data.restore_point_s)}.`));
+    el("p", null, `The newest restore point is ${span(Math.max(0, data.time_s - data.restore_point_s))} old, from ${clock(data.restore_point_s)}.`),
+    el("p", null, data.rehearsal_s ? `The last good rehearsal of a restore is ${span(Math.max(0, data.time_s - data.rehearsal_s))} old.`
+      : "No restore has been rehearsed (autobackup --rehearse-every)."));
   const where = data.self ? ` --addr ${host_of(data.self)}:${data.self.port}` : "";
   const last = part => part.backup_s ?? Math.max(0, ...part.nodes.map(node => node.now?.backup_s ?? 0));
   const oldest = Math.min(...data.parts.map(last)), lacking = data.parts.some(last) && data.parts.find(part => !last(part));

@@ -15,7 +15,7 @@ static const char file_name[] = "repositories";
 struct notices {
     struct node *node;
     uv_loop_t *loop;
-    uint64_t reported_s;
+    uint64_t reported_s, reported_rehearsal_s;
     uint64_t changed, begun, settled; /* numbers of changes; the file is being written while begun > settled */
     int error, logged_error;          /* errno of the last write */
     struct repositories list, received;
@@ -70,7 +70,7 @@ static void write_begin(struct notices *n)
 {
     if (n->begun == n->settled && n->changed > n->begun) {
         n->begun = n->changed;
-        (void)repositories_format(&n->list, n->write.text);
+        (void)repositories_format(&n->list, repositories_version(&n->list), n->write.text);
         (void)uv_queue_work(n->loop, &n->write.work, write_work_cb, write_done_cb);
     }
 }
@@ -81,10 +81,13 @@ static void save(struct notices *n)
     write_begin(n);
 }
 
+/* Nodes of release 0.5.0 get only version 1. The others get version 2 first, so that version 1 changes nothing. */
 static void broadcast(struct notices *n)
 {
-    n->frame[0] = REPOSITORIES_CHANNEL;
-    node_tell(n->node, n->frame, 1 + repositories_format(&n->list, n->frame + 1) + 1);
+    for (unsigned version = repositories_version(&n->list); version > 0; version--) {
+        n->frame[0] = version > 1 ? REHEARSALS_CHANNEL : REPOSITORIES_CHANNEL;
+        node_tell(n->node, n->frame, 1 + repositories_format(&n->list, version, n->frame + 1) + 1);
+    }
 }
 
 /* The list outlives an upgrade that draws the id, and the recovery of a region, in which the service may have died. A
@@ -168,9 +171,17 @@ bool notices_is_settled(const struct notices *n, uint64_t change)
     return n->settled >= change;
 }
 
-void notices_set_reported(struct notices *n, uint64_t point_s)
+void notices_set_reported(struct notices *n, uint64_t point_s, uint64_t rehearsal_s)
 {
     n->reported_s = point_s;
+    n->reported_rehearsal_s = rehearsal_s;
+}
+
+uint64_t notices_rehearsal_s(struct notices *n)
+{
+    const uint64_t rehearsal_ms = repositories_rehearsal_ms(notices_list(n));
+
+    return rehearsal_ms != 0 ? rehearsal_ms / 1000 : n->reported_rehearsal_s;
 }
 
 uint64_t notices_point_s(struct notices *n)

@@ -1,6 +1,6 @@
 /* What backup services have reported to the cluster (repositories.h). It is not in the log: else each restore point
  * would give the service a new entry to store. The nodes of the first shard send each other their lists every second,
- * and keep them in a file. Other shards only learn the time of the newest point. Loop thread only. */
+ * and keep them in a file. Other shards only learn the times of the newest point and rehearsal. Loop thread only. */
 #ifndef LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_NOTICES_H
 #define LOCKSTEP_LOCKSTEPD_NODE_BACKUPS_NOTICES_H
 
@@ -15,7 +15,7 @@ struct notices;
 struct notices *notices_new(struct node *node, uv_loop_t *loop);
 /* Call it every second. */
 void notices_tick(struct notices *notices);
-/* A frame of REPOSITORIES_CHANNEL from a member. False: it is malformed. */
+/* A frame of REPOSITORIES_CHANNEL or REHEARSALS_CHANNEL from a member. False: it is malformed. */
 bool notices_receive(struct notices *notices, const void *frame, size_t len);
 
 /* Borrowed until the loop goes on. */
@@ -28,8 +28,10 @@ uint64_t notices_change(struct notices *notices, const struct known_repository *
 bool notices_is_settled(const struct notices *notices, uint64_t change);
 
 /* In a further shard: what the first one has reported. */
-void notices_set_reported(struct notices *notices, uint64_t point_s);
+void notices_set_reported(struct notices *notices, uint64_t point_s, uint64_t rehearsal_s);
 /* The newest restore point, in seconds since 1970; 0: none is known. */
 uint64_t notices_point_s(struct notices *notices);
+/* The same for the last good rehearsal of a restore. */
+uint64_t notices_rehearsal_s(struct notices *notices);
 
 #endif

@@ -5,16 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HEAD "lockstep-repositories 1\n"
+#define HEAD "lockstep-repositories "
 #define END "end\n"
 
 static const char digits[] = "0123456789abcdef";
 
-/* A total order, since two nodes may give out the same version. */
+/* A total order, since two nodes may give out the same version. A copy that has lost its rehearsal is earlier. */
 static bool is_later(const struct known_repository *a, const struct known_repository *b)
 {
-    const uint64_t x[] = {a->version, a->is_forgotten, a->point_ms, a->age_ms_max};
-    const uint64_t y[] = {b->version, b->is_forgotten, b->point_ms, b->age_ms_max};
+    const uint64_t x[] = {a->version,    a->is_forgotten, a->point_ms,
+                          a->age_ms_max, a->rehearsal_ms, a->rehearsal_deadline_ms};
+    const uint64_t y[] = {b->version,    b->is_forgotten, b->point_ms,
+                          b->age_ms_max, b->rehearsal_ms, b->rehearsal_deadline_ms};
 
     for (size_t i = 0; i < sizeof x / sizeof x[0]; i++) {
         if (x[i] != y[i]) {
@@ -100,13 +102,44 @@ uint64_t repositories_age_ms_max(const struct repositories *list)
     return lowest;
 }
 
-size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES])
+uint64_t repositories_rehearsal_ms(const struct repositories *list)
 {
-    size_t len = (size_t)snprintf(text, REPOSITORIES_TEXT_BYTES, HEAD "%" PRIu64 "\n", list->history);
+    uint64_t newest = 0;
+
+    for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
+        newest = r->rehearsal_ms > newest ? r->rehearsal_ms : newest;
+    }
+    return newest;
+}
+
+uint64_t repositories_rehearsal_deadline_ms(const struct repositories *list)
+{
+    uint64_t earliest = 0;
+
+    for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
+        if (r->rehearsal_deadline_ms != 0 && (earliest == 0 || r->rehearsal_deadline_ms < earliest)) {
+            earliest = r->rehearsal_deadline_ms;
+        }
+    }
+    return earliest;
+}
+
+unsigned repositories_version(const struct repositories *list)
+{
+    return repositories_rehearsal_ms(list) != 0 || repositories_rehearsal_deadline_ms(list) != 0 ? 2 : 1;
+}
+
+size_t repositories_format(const struct repositories *list, unsigned version, char text[REPOSITORIES_TEXT_BYTES])
+{
+    size_t len = (size_t)snprintf(text, REPOSITORIES_TEXT_BYTES, HEAD "%u\n%" PRIu64 "\n", version, list->history);
 
     for (const struct known_repository *r = list->at; r < list->at + list->n; r++) {
         len += (size_t)snprintf(text + len, REPOSITORIES_TEXT_BYTES - len, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %d ",
                                 r->version, r->point_ms, r->age_ms_max, r->is_forgotten);
+        if (version > 1) {
+            len += (size_t)snprintf(text + len, REPOSITORIES_TEXT_BYTES - len, "%" PRIu64 " %" PRIu64 " ",
+                                    r->rehearsal_ms, r->rehearsal_deadline_ms);
+        }
         for (const unsigned char *c = (const unsigned char *)r->place; *c != '\0'; c++) {
             text[len++] = digits[*c >> 4];
             text[len++] = digits[*c & 15];
@@ -148,15 +181,19 @@ static bool take_place(const char **at, char place[REPOSITORIES_PLACE_BYTES])
 bool repositories_parse(struct repositories *list, const char *text)
 {
     bool ok = strncmp(text, HEAD, strlen(HEAD)) == 0;
+    uint64_t version = 0;
 
     list->n = 0;
     text += ok ? strlen(HEAD) : 0;
-    ok = ok && take_number(&text, '\n', UINT64_MAX, &list->history);
+    ok = ok && take_number(&text, '\n', 2, &version) && version > 0 &&
+         take_number(&text, '\n', UINT64_MAX, &list->history);
     while (ok && strcmp(text, END) != 0) {
         struct known_repository r = {0};
         uint64_t is_forgotten;
         ok = take_number(&text, ' ', INT64_MAX, &r.version) && take_number(&text, ' ', INT64_MAX, &r.point_ms) &&
              take_number(&text, ' ', INT64_MAX, &r.age_ms_max) && take_number(&text, ' ', 1, &is_forgotten) &&
+             (version == 1 || (take_number(&text, ' ', INT64_MAX, &r.rehearsal_ms) &&
+                               take_number(&text, ' ', INT64_MAX, &r.rehearsal_deadline_ms))) &&
              take_place(&text, r.place);
         if (ok) {
             r.is_forgotten = is_forgotten != 0;

@@ -9,15 +9,19 @@
 #include <stdint.h>
 
 #define REPOSITORIES_CHANNEL 10u
+#define REHEARSALS_CHANNEL 12u           /* the same list, in version 2 */
+#define REPOSITORIES_REHEARSAL_FAILED 1u /* as a deadline */
 #define REPOSITORIES_MAX 8u
 #define REPOSITORIES_PLACE_BYTES 4096u /* with the NUL */
-#define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (80u + 2u * REPOSITORIES_PLACE_BYTES))
+#define REPOSITORIES_TEXT_BYTES (64u + REPOSITORIES_MAX * (120u + 2u * REPOSITORIES_PLACE_BYTES))
 
 struct known_repository {
-    uint64_t version;    /* ms since 1970, or above all earlier versions */
-    uint64_t point_ms;   /* since 1970; 0: it has no restore point */
-    uint64_t age_ms_max; /* 0: the next point is never overdue */
-    bool is_forgotten;   /* a tombstone, for nodes that are down */
+    uint64_t version;               /* ms since 1970, or above all earlier versions */
+    uint64_t point_ms;              /* since 1970; 0: it has no restore point */
+    uint64_t age_ms_max;            /* 0: the next point is never overdue */
+    uint64_t rehearsal_ms;          /* the point of its last good rehearsal; 0: none */
+    uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected */
+    bool is_forgotten;              /* a tombstone, for nodes that are down */
     char place[REPOSITORIES_PLACE_BYTES];
 };
 
@@ -38,8 +42,15 @@ const struct known_repository *repositories_newest(const struct repositories *li
 /* The lowest limit of all, so that a rare backup to another place does not hide a dead service. 0: none has one. */
 uint64_t repositories_age_ms_max(const struct repositories *list);
 
+/* The newest good rehearsal of all; 0: none. */
+uint64_t repositories_rehearsal_ms(const struct repositories *list);
+/* The earliest deadline of a rehearsal; 0: none has one. */
+uint64_t repositories_rehearsal_deadline_ms(const struct repositories *list);
+
+/* The lowest version of the text that holds the whole list: 2 with rehearsals, else 1, which release 0.5.0 reads. */
+unsigned repositories_version(const struct repositories *list);
 /* Returns the length, without the NUL. */
-size_t repositories_format(const struct repositories *list, char text[REPOSITORIES_TEXT_BYTES]);
+size_t repositories_format(const struct repositories *list, unsigned version, char text[REPOSITORIES_TEXT_BYTES]);
 /* False: the text is malformed, and the list is empty. */
 bool repositories_parse(struct repositories *list, const char *text);
 

@@ -14,6 +14,7 @@ bool deliver_frame(const struct node_links_config *to, uint64_t peer, uint64_t c
     switch (*(const uint8_t *)frame.iov_base) {
     case FIGURES_CHANNEL:
     case REPOSITORIES_CHANNEL:
+    case REHEARSALS_CHANNEL:
         return to->figures(to->ctx, peer, frame.iov_base, frame.iov_len);
     case WAITERS_CHANNEL:
     case CENSUS_CHANNEL:

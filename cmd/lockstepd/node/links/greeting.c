@@ -52,7 +52,7 @@ struct hello greeting_own(const struct greeting *g, uint64_t peer)
                           .feature_level = info.feature_level_max,
                           .port = self.peer_port,
                           .takes = HELLO_FIGURES | HELLO_WAITERS | HELLO_CENSUS | HELLO_HANDOVER | HELLO_JOBS |
-                                   HELLO_RESTART | HELLO_REPOSITORIES,
+                                   HELLO_RESTART | HELLO_REPOSITORIES | HELLO_REHEARSALS,
                           .sentinel_port = (uint16_t)config->sentinel_port,
                           .redirect_port = (uint16_t)config_redirect_port(config),
                           .history = group_history(g->group)->id,

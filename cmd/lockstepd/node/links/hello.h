@@ -23,7 +23,8 @@ enum hello_takes {
     HELLO_HANDOVER = 8,      /* HANDOVER_CHANNEL (handover.h) */
     HELLO_RESTART = 16,      /* RESTART_CHANNEL (restarts.h) */
     HELLO_REPOSITORIES = 32, /* REPOSITORIES_CHANNEL (node/backups/repositories.h) */
-    HELLO_JOBS = 64          /* JOBS_CHANNEL (deliver.h) */
+    HELLO_JOBS = 64,         /* JOBS_CHANNEL (deliver.h) */
+    HELLO_REHEARSALS = 128   /* REHEARSALS_CHANNEL (node/backups/repositories.h) */
 };
 
 struct hello {

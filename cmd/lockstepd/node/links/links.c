@@ -755,7 +755,10 @@ bool node_links_send(struct node_links *l, uint64_t peer, const struct iovec *pi
 void node_links_tell(struct node_links *l, const void *frame, size_t len)
 {
     const struct iovec piece = {(void *)(uintptr_t)frame, len};
-    const uint32_t needs = *(const uint8_t *)frame == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES : HELLO_FIGURES;
+    const uint8_t channel = *(const uint8_t *)frame;
+    const uint32_t needs = channel == REPOSITORIES_CHANNEL ? HELLO_REPOSITORIES
+                           : channel == REHEARSALS_CHANNEL ? HELLO_REHEARSALS
+                                                           : HELLO_FIGURES;
 
     for (unsigned i = 0; i < l->nodes.n && l->peers != NULL; i++) {
         if ((l->nodes.list[i].takes & needs) != 0 && greeting_is_member(&l->greeting, l->nodes.list[i].id)) {
