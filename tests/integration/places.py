@@ -108,6 +108,12 @@ class Bucket(Place):
         self.storage = FakeStorage()
         super().__init__(cluster, "s3:/" + self.PREFIX, environment(self.storage.port))
         self.enter_context(self.storage).page = 1000
+        self.denied = {}  # by name: the code with which a GET is refused, though the listing has the object unchanged
+        self.storage.faults.append(self.deny)
+
+    def deny(self, handler):
+        code = self.denied.get(handler.name.removeprefix(self.PREFIX)) if handler.command == "GET" else None
+        return code and not handler.refuse(403, code)
 
     def names(self):
         return [key.removeprefix(self.PREFIX) for key in self.storage.objects.copy()]

@@ -54,6 +54,92 @@ def status_misses_each_file_that_is_lost_or_changed():
 
 
 @test
+def status_opens_the_files_that_a_restore_reads():
+    """Their listing is unchanged."""
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        advance(place, 4)
+        for name in [*place.files("snapshot-"), *place.files("entries-")[-2:], place.files("points/")[-1]]:
+            place.denied = {name: "InvalidObjectState"}
+            expect(name in place.restore(), "restore does without %s", name)
+            expect(name in str(place.status(code=3)["problems"]), "%s is not named", name)
+        place.denied = {}
+        place.storage.requests.clear()
+        place.status()
+        expect_equal({request.split()[0] for request in place.storage.requests} - {"GET", "HEAD"}, set(), "other requests")
+
+
+@test
+def status_misses_a_key_that_only_older_points_need():
+    """The former key file has come back, and the service has gone on with it. Monitoring has no key."""
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        keys, keyless = Path(cluster.dir, "keys"), dict(place.env)
+        place.env["LOCKSTEP_ENCRYPTION_KEY_FILE"] = str(keys)
+        run("key", "new", keys)
+        former = keys.read_text()
+        advance(place, 2)
+        run("key", "new", keys)
+        both = keys.read_text()
+        lost_ms, = advance(place, 1)
+        keys.write_text(former + both)
+        advance(place, 1)
+        keys.write_text(former)
+        expect("add that key" in place.restore(), "the newest point needs only one key")
+        expect("a restore would fail" in str(place.status(code=3)["problems"]), "the refusal is not shown")
+        cluster.leader().call("INCR", "n")
+        place.once("--timeout-ms", 1000, code=1)
+        expect_equal(place.restore(), {"n": "5"}, "the keys, from a new base backup")
+        status = json.loads(place.run("autobackup", "--status", "--json", env=keyless, code=3).stdout)
+        expect(status["lost"][0]["from_ms"] == lost_ms and "add that key" in str(status["problems"]), "%r", status)
+        keys.write_text(both)
+        advance(place, 1)
+        expect_equal(place.status()["lost"], [], "lost points with both keys")
+
+
+@test
+def the_small_files_that_are_written_once_may_expire():
+    def expire():
+        for name in small:
+            place.remove(name)
+
+    for kind in (Directory, Bucket):
+        with Cluster(1) as cluster, kind(cluster) as place:
+            keys, keyless = Path(cluster.dir, "keys"), dict(place.env)
+            place.env["LOCKSTEP_ENCRYPTION_KEY_FILE"] = str(keys)
+            run("key", "new", keys)
+            advance(place, 2, "--keep", 5)
+            small = ["lockstep-repository.json", *place.files("log.json"), *place.files("run-")]
+            expire()
+            expect_equal(place.restore(), {"n": "2"}, "the keys")
+            place.status(code=3)
+            place.once(env=keyless, code=1)
+            service = place.service()
+            for _ in range(2):
+                service.wait_status(lambda status: status["ok"] and set(small) <= set(place.files()), "the files")
+                expect_equal([place.status()[name] for name in ("keep", "encrypted")], [5, True], "the settings")
+                service.process.pause()
+                expire()
+                os.kill(service.process.pid, signal.SIGCONT)
+            service.stop()
+            expire()
+            place.remove("status.json")
+            expect_equal(place.restore(), {"n": "2"}, "the keys without a status")
+            expect("--new" in place.once(code=1).stderr, "the place may have been emptied")
+            expect("key" in place.once("--new", env=keyless, code=1).stderr, "it goes on in plain")
+            advance(place, 1, "--new")
+            expect_equal(place.restore(), {"n": "3"}, "the keys after --new")
+
+
+@test
+def a_released_repository_is_restored_without_its_small_files():
+    for folder, answers in each_stored("repository"):
+        for pattern in ("lockstep-repository.json", "logs/*/log.json", "logs/*/run-*"):
+            for path in (folder / "repository").glob(pattern):
+                path.unlink()
+        done = run("restore", folder / "repository", "--to", folder / "new", "--id", 1, "--nodes", "1=127.0.0.1:1", "--json")
+        expect_equal(json.loads(done)["point_ms"], max(map(int, answers)), "the point")
+
+
+@test
 def a_lost_file_leads_to_a_new_base_backup():
     with Cluster(1) as cluster, Bucket(cluster) as place:
         points = advance(place, 3)

@@ -47,7 +47,7 @@ static bool occupy(struct service *s)
     enum repository_state state =
         storage_init(r, s->options.repository) ? repository_examine(r, &s->settings) : REPOSITORY_FAILED;
     const bool creates =
-        state == REPOSITORY_EMPTY ? may_create(s) : state == REPOSITORY_OCCUPIED && s->options.begins_anew;
+        state == REPOSITORY_EMPTY ? may_create(s) : state != REPOSITORY_FAILED && s->options.begins_anew;
 
     if (!(creates || state >= REPOSITORY_UNMARKED) || !scratch_prepare(r, REPOSITORY_LOGS) ||
         !claim_lease(&s->lease, r, s->options.upload_ms)) {
@@ -58,7 +58,8 @@ static bool occupy(struct service *s)
         return !s->settings.is_encrypted || storage_encrypts() ||
                storage_fail(r, "%s is encrypted: give --encryption-key-file", r->name);
     }
-    s->settings = (struct repository_settings){.keep = s->options.keep, .is_encrypted = storage_encrypts()};
+    s->settings.keep = s->options.keep != 0 ? s->options.keep : s->settings.keep;
+    s->settings.is_encrypted = s->settings.is_encrypted || storage_encrypts();
     return creates && state != REPOSITORY_FAILED && repository_save(r, &s->settings);
 }
 
@@ -78,18 +79,22 @@ static bool read_catalog(struct service *s)
     return ok;
 }
 
-/* Files under another key would have to be restored together with the old ones. */
+/* Plain files, or files under another key, would have to be restored together with the old ones. The settings may be
+ * lost, so the files decide. */
 static bool has_keys(struct service *s)
 {
     const struct span *newest = catalog_newest(&s->catalog);
+    char file[STORAGE_FILE_MAX];
     bool ok = true;
 
-    for (size_t i = 0; ok && storage_encrypts() && i < s->catalog.n_logs; i++) {
+    for (size_t i = 0; ok && i < s->catalog.n_logs; i++) {
         const char *folder = s->catalog.logs[i].name.folder;
         struct log_files files;
         if (newest == NULL || json_object_get(newest->needs, folder) != NULL) {
             ok = log_files_init(&files, &s->repository, folder) &&
-                 (files.bases.n == 0 || log_files_has_key(&files, files.bases.n - 1));
+                 (files.bases.n == 0 ||
+                  storage_check_key(&s->repository, log_files_file(&files, LOG_FILE_BASE, files.bases.n - 1, file)) ||
+                  s->repository.failure != STORAGE_KEY);
             log_files_fini(&files);
         }
     }

@@ -6,6 +6,7 @@
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/shard_ask.h"
 #include "cmd/lockstep/command.h"
+#include "cmd/lockstep/files/restore_point.h"
 #include "cmd/lockstep/format.h"
 #include "cmd/lockstep/repository/audit.h"
 
@@ -43,7 +44,13 @@ static json_t *read_report(struct storage *r, struct catalog *catalog)
         add_problem(status, "no recent restore point", "see whether the service runs, and read its log");
     } else if (wall_ms() > shard_number(status, "backup_deadline_ms")) {
         add_problem(status, "no recent backup of the whole cluster", "read the service's log");
+    } else if (shard_number(status, "rehearsal_deadline_ms") != 0 &&
+               wall_ms() > shard_number(status, "rehearsal_deadline_ms")) {
+        add_problem(status, "no recent rehearsal of a restore", "read the service's log");
     }
+    (void)json_object_update_missing_new(status,
+                                         json_pack("{s:n, s:n, s:n, s:b}", "rehearsal_ms", "rehearsal_deadline_ms",
+                                                   "rehearsal_error", "rehearsing", false));
     return status;
 }
 
@@ -70,7 +77,8 @@ static bool was_pruned_since(struct storage *r, const struct catalog *known)
     return was;
 }
 
-/* Replaces what the report offers. False: the result may be due to a pruning that has begun meanwhile. */
+/* Replaces what the report offers, and tries the steps of a restore. False: the result may be due to a pruning that has
+ * begun meanwhile. */
 static bool compare_files(struct storage *r, json_t *status, const struct catalog *known, bool reads_all)
 {
     struct audit audit = {.repository = r,
@@ -78,7 +86,9 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
                           .is_bounded = known->points.n > 0,
                           .reads_all = reads_all,
                           .until_ms = reads_all ? 0 : now_ms() + READING_MS_MAX};
-    const bool ok = audit_run(&audit), is_clean = ok && audit.loss[0] == '\0';
+    char refusal[STORAGE_ERROR_MAX];
+    const bool ok = audit_run(&audit), restores = restore_point_probe(r->name, refusal);
+    const bool is_clean = ok && restores && audit.loss[0] == '\0';
 
     if (ok) {
         catalog_describe(&audit.found, status);
@@ -87,6 +97,7 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
     } else {
         add_problem(status, "can't check the files", r->error);
     }
+    add_problem(status, "a restore would fail", restores ? "" : refusal);
     audit_fini(&audit);
     return is_clean || !was_pruned_since(r, known);
 }
@@ -122,6 +133,18 @@ static const char *time_of(const json_t *object, const char *member, char when[4
     return shard_number(object, member) != 0 ? when : "none";
 }
 
+static void print_rehearsal(const json_t *status)
+{
+    const uint64_t time_ms = shard_number(status, "rehearsal_ms"), now = wall_ms();
+    char when[40], span[SPAN_BYTES];
+
+    printf("%-21s %s", "last good rehearsal", time_of(status, "rehearsal_ms", when));
+    if (time_ms != 0) {
+        printf(" (%s ago)", span_format(span, now > time_ms ? (now - time_ms) / 1000 : 0));
+    }
+    puts(shard_number(status, "rehearsal_deadline_ms") == 0 ? " (--rehearse-every is off)" : "");
+}
+
 static void print_periods(const char *label, const json_t *periods, size_t spared)
 {
     char from[40], to[40];
@@ -154,6 +177,7 @@ static void print_text(const json_t *status)
     printf("%-21s %s\n", "oldest restore point", time_of(status, "oldest_point_ms", when));
     printf("%-21s %s\n", "newest restore point", time_of(status, "newest_point_ms", when));
     printf("%-21s %s\n", "last backup", time_of(status, "backup_ms", when));
+    print_rehearsal(status);
     if (shard_number(status, "keep") != 0) {
         printf("%-21s %" PRIu64 "\n", "backups to keep", shard_number(status, "keep"));
     }
@@ -176,7 +200,7 @@ int status_print(const char *repository, enum status_depth depth, bool json)
     struct storage r;
     const enum repository_state state =
         storage_init(&r, repository) ? repository_examine(&r, &settings) : REPOSITORY_FAILED;
-    json_t *status = state >= REPOSITORY_UNMARKED ? find_status(&r, depth) : NULL;
+    json_t *status = state >= REPOSITORY_REMAINS ? find_status(&r, depth) : NULL;
 
     storage_fini(&r);
     if (status == NULL) {
@@ -185,7 +209,11 @@ int status_print(const char *repository, enum status_depth depth, bool json)
     }
     repository_describe(&settings, status);
     add_problem(status, REPOSITORY_MARKER,
-                state == REPOSITORY_UNMARKED ? "it is missing or damaged. A running service writes it again" : "");
+                state == REPOSITORY_UNMARKED ? "it is missing or damaged. A running service writes it again"
+                : state == REPOSITORY_REMAINS
+                    ? "it is missing, and so are the oldest restore points. If this is the right "
+                      "place, run autobackup once with --new, which keeps the files"
+                    : "");
     const bool ok = json_array_size(json_object_get(status, "problems")) == 0;
     (void)json_object_set_new(status, "ok", json_boolean(ok));
     if (json) {

@@ -7,7 +7,7 @@
 
 enum status_depth {
     STATUS_QUICK,   /* only the report */
-    STATUS_LISTED,  /* lists all files, and reads those that have changed */
+    STATUS_LISTED,  /* lists all files, reads those that have changed, and opens those that a restore would */
     STATUS_VERIFIED /* reads all files */
 };
 

@@ -46,9 +46,11 @@ static void send_note(const struct tail *t, enum note_kind kind, struct span spa
 static void stored_cb(void *ctx, const struct listed *file, uint64_t last)
 {
     struct tail *t = ctx;
+    struct span span = span_of_file(file, last);
 
+    memcpy(span.key_id, t->repository->key_id, sizeof span.key_id);
     t->stored = last;
-    send_note(t, NOTE_ENTRIES, span_of_file(file, last));
+    send_note(t, NOTE_ENTRIES, span);
 }
 
 static void note_position(struct tail *t)

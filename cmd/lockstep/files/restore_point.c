@@ -9,6 +9,7 @@
 #include "store/prepared.h"
 
 #define PIN_ATTEMPTS 5u
+#define PROBE_FILES 128u /* of entries, in all logs together */
 
 struct gathering {
     struct restore_point *point;
@@ -35,7 +36,9 @@ static bool find_and_pin(struct restore_point *p, uint64_t time_ms)
         json_decref(p->batch);
         p->batch = points_find(r, time_ms, &p->at);
         if (p->batch != NULL) {
-            claim_pin(&p->pin, r, points_time_ms(p->batch, 0));
+            if (p->sample == 0) {
+                claim_pin(&p->pin, r, points_time_ms(p->batch, 0));
+            }
             if (storage_has(r, listing_timed_file(file, REPOSITORY_POINTS, points_time_ms(p->batch, 0)))) {
                 p->time_ms = points_time_ms(p->batch, p->at);
                 return true;
@@ -90,13 +93,35 @@ static bool load_log(struct restore_point *p, size_t log, struct content *conten
 
     *content = (struct content){0};
     (void)points_log(p->batch, log, &name);
-    const bool ok = log_files_init(&files, &p->repository, name.folder) &&
-                    log_files_load(&files, points_index(p->batch, p->at, log), content);
+    bool ok = log_files_init(&files, &p->repository, name.folder);
+    files.sample = p->sample;
+    ok = ok && log_files_load(&files, points_index(p->batch, p->at, log), content);
     log_files_fini(&files);
     if (!ok) {
         content_fini(content);
     }
     return ok;
+}
+
+bool restore_point_probe(const char *repository, char error[STORAGE_ERROR_MAX])
+{
+    struct restore_point p = {.sample = PROBE_FILES};
+    bool ok = repository_open(&p.repository, repository) && choose(&p, UINT64_MAX);
+    const size_t n_logs = json_array_size(json_object_get(p.batch, "logs"));
+
+    for (size_t log = 0; ok && log < n_logs; log++) {
+        struct content content;
+        p.sample = PROBE_FILES / n_logs + 1;
+        ok = load_log(&p, log, &content);
+    }
+    memcpy(error, p.repository.error, STORAGE_ERROR_MAX);
+    restore_point_fini(&p);
+    return ok;
+}
+
+uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest)
+{
+    return position == 0 ? digest : XXH3_64bits_withSeed(&digest, sizeof digest, so_far);
 }
 
 /* Ends `source`. */
@@ -147,8 +172,7 @@ static bool take_owned(struct gathering *g, struct old_shard *old)
         return false;
     }
     const bool has_table = store_is_sharded(source.store);
-    const uint64_t digest = store_digest(source.store);
-    g->digest = old == g->old ? digest : XXH3_64bits_withSeed(&digest, sizeof digest, g->digest);
+    g->digest = restore_point_digest(g->digest, (unsigned)(old - g->old), store_digest(source.store));
     for (unsigned slot = 0; slot < KEY_SLOTS; slot++) {
         const enum store_slot_state state = has_table ? store_slot_state(source.store, slot) : without_table;
         if (state == STORE_SLOT_OPEN || state == STORE_SLOT_FROZEN) {

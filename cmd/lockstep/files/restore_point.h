@@ -16,6 +16,7 @@ struct restore_point {
     json_t *batch;
     size_t at;
     struct claim pin;
+    size_t sample; /* as in log_files.h; not 0: nothing is pinned */
 };
 
 /* Chooses the point as points_find does, and pins it. Call restore_point_fini in any case. */
@@ -25,5 +26,11 @@ void restore_point_fini(struct restore_point *point);
  * content_fini in any case. False: point->repository.error says why. */
 bool restore_point_load(struct restore_point *point, const char *group, struct new_shards *shards,
                         struct content *content, struct point_end *end);
+/* The digest in that `end` covers the group's log in each old shard. This adds the one at `position`, from 0. */
+uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest);
+
+/* Takes the steps of a restore of the newest point, but only opens the files, and of many only a sample. Writes
+ * nothing. False: `error` is what the restore would say. */
+bool restore_point_probe(const char *repository, char error[STORAGE_ERROR_MAX]);
 
 #endif

@@ -62,6 +62,9 @@ static bool read_data(const struct walk *w, struct span *span)
                                              : log_files_replay_file(w->files, w->next, &content, UINT64_MAX);
 
     span->end = ok ? content.meta.index : span->first;
+    if (ok && w->kind == LOG_FILE_ENTRIES) {
+        memcpy(span->key_id, w->audit->repository->key_id, sizeof span->key_id);
+    }
     content_fini(&content);
     return ok;
 }
@@ -157,13 +160,23 @@ static void note_loss(const struct walk *w, const struct span *span)
     }
 }
 
-/* Points that have lost a file are read again, to find out which of them needed it. */
+/* A listing shows neither keys, nor permissions, nor cold storage. The files of a span have one key, and rules by age
+ * reach its first file first. Points that have lost a file are read again, to find out which of them needed it. */
+static bool is_usable(const struct walk *w, const struct span *span)
+{
+    if (w->log == NULL) {
+        return catalog_can_restore(&w->audit->found, span->needs);
+    }
+    w->audit->cost += storage_is_remote(w->audit->repository);
+    return log_files_open(w->files, w->kind, w->next);
+}
+
 static bool check_span(struct walk *w, struct span span)
 {
     struct audit *a = w->audit;
 
     if (!a->reads_all && !(a->reads_damaged && span.is_lost && span.needs == NULL) && span_matches(&span, w->listing) &&
-        (w->log != NULL || span.is_lost || catalog_can_restore(&a->found, span.needs))) {
+        (span.is_lost || is_usable(w, &span))) {
         w->next = listing_up_to(w->listing, span.last);
         span.needs = json_deep_copy(span.needs);
         add(w, span);
@@ -193,13 +206,11 @@ static bool walk_series(struct walk w)
     return ok && (w.audit->is_bounded || read_up_to(&w, UINT64_MAX));
 }
 
-/* The catalog does not know which keys the files need. The oldest base backup has the key that is dropped first. */
-static void check_key(struct audit *a, const struct catalog_log *log, const struct log_files *f)
+/* A rule that deletes files by age takes the one that names the current run. */
+static void repair_runs(const struct audit *a, struct log_files *f)
 {
-    const size_t n = log->bases.n > 0 ? listing_up_to(&f->bases, log->bases.at[0].first) : 0;
-
-    if (n > 0 && !log_files_has_key(f, n - 1)) {
-        note_once(a->unreadable, a->repository->error);
+    if (a->repairs && f->runs.n == 0 && f->entries.n > 0 && storage_has(a->repository, REPOSITORY_MARKER)) {
+        (void)log_files_begin_run(f, f->entries.at[0].key); /* the next audit tries again */
     }
 }
 
@@ -213,7 +224,7 @@ static bool check_log(struct audit *a, size_t i)
     w.known = &known->bases;
     w.listing = &w.files->bases;
     const bool ok = walk_series(w);
-    check_key(a, w.log, w.files);
+    repair_runs(a, w.files);
     w.kind = LOG_FILE_ENTRIES;
     w.known = &known->entries;
     w.listing = &w.files->entries;

@@ -1,5 +1,5 @@
-/* Finds out what a repository can restore. Lists all its files, and reads those that an earlier catalog does not
- * account for. A writer may run meanwhile. */
+/* Finds out what a repository can restore. Lists all its files, opens one of each span of an earlier catalog, and
+ * reads those that this does not account for. A writer may run meanwhile. */
 #ifndef LOCKSTEP_LOCKSTEP_REPOSITORY_AUDIT_H
 #define LOCKSTEP_LOCKSTEP_REPOSITORY_AUDIT_H
 
@@ -12,7 +12,7 @@ struct audit {
     bool is_bounded;             /* ignores the files before and after the known ones, which a writer is working on */
     bool reads_all;              /* also finds damage that has left a file's stamp unchanged */
     bool reads_damaged;          /* a failing disk may have made a good file look so */
-    bool repairs;                /* writes lost names of logs again, and deletes duplicates of entries */
+    bool repairs;                /* writes lost names and runs of logs again, and deletes duplicates of entries */
     uint64_t until_ms;           /* fails if there are files left to read at this time (now_ms); 0: never */
     /* Results */
     struct catalog found;

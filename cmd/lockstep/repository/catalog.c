@@ -171,7 +171,7 @@ void catalog_add_files(struct catalog_log *log, enum log_file kind, struct span 
 {
     struct span *before = kind == LOG_FILE_ENTRIES && !span.is_lost ? extensible(&log->entries, &span) : NULL;
 
-    if (before != NULL && before->end + 1 == span.first) {
+    if (before != NULL && before->end + 1 == span.first && strcmp(before->key_id, span.key_id) == 0) {
         extend(before, &span);
     } else {
         insert(kind == LOG_FILE_ENTRIES ? &log->entries : &log->bases, span);

@@ -9,12 +9,13 @@
 #define SPAN_FILES_MAX 1024u
 
 struct span {
-    uint64_t first, last;   /* keys of its files */
-    uint64_t end;           /* its last entry, or the time of its last point */
-    uint64_t count;         /* of files; 0: restore points whose files are missing */
-    uint64_t names, stamps; /* sums over the files, which a listing must reproduce */
-    bool is_lost;           /* a damaged file, or points that can't be restored */
-    json_t *needs;          /* of readable points: for each log's folder, the lowest and the highest index */
+    uint64_t first, last;           /* keys of its files */
+    uint64_t end;                   /* its last entry, or the time of its last point */
+    uint64_t count;                 /* of files; 0: restore points whose files are missing */
+    uint64_t names, stamps;         /* sums over the files, which a listing must reproduce */
+    bool is_lost;                   /* a damaged file, or points that can't be restored */
+    json_t *needs;                  /* of readable points: for each log's folder, the lowest and the highest index */
+    char key_id[KEY_ID_DIGITS + 1]; /* of entries: all the files have this key; "": they are plain, or it is unknown */
 };
 
 /* Ascending, and without overlaps. */

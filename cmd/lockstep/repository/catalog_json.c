@@ -8,9 +8,10 @@ static json_t *pack_series(const struct series *series)
 
     for (size_t i = 0; i < series->n; i++) {
         const struct span *s = &series->at[i];
-        (void)json_array_append_new(rows, json_pack("[I, I, I, I, I, I, b, O*]", (json_int_t)s->first,
+        (void)json_array_append_new(rows, json_pack("[I, I, I, I, I, I, b, O*, s*]", (json_int_t)s->first,
                                                     (json_int_t)s->last, (json_int_t)s->end, (json_int_t)s->count,
-                                                    (json_int_t)s->names, (json_int_t)s->stamps, s->is_lost, s->needs));
+                                                    (json_int_t)s->names, (json_int_t)s->stamps, s->is_lost, s->needs,
+                                                    s->key_id[0] != '\0' ? s->key_id : NULL));
     }
     return rows;
 }
@@ -44,7 +45,9 @@ static bool unpack_series(struct series *series, const json_t *rows)
             *fields[i] = (uint64_t)json_integer_value(json_array_get(row, i));
         }
         s->is_lost = !json_is_false(json_array_get(row, i));
-        s->needs = json_deep_copy(json_array_get(row, i + 1));
+        const json_t *extra = json_array_get(row, i + 1);
+        s->needs = json_is_object(extra) ? json_deep_copy(extra) : NULL;
+        (void)snprintf(s->key_id, sizeof s->key_id, "%s", json_is_string(extra) ? json_string_value(extra) : "");
         ok = before < s->first && s->first <= s->last;
         before = s->last;
     }

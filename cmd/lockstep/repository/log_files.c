@@ -142,20 +142,24 @@ bool log_files_is_ours(const struct log_files *f, const uint8_t cluster[16])
     return f->uuid[0] == '\0' || strcmp(uuid, f->uuid) == 0;
 }
 
-bool log_files_has_key(const struct log_files *f, size_t i)
+bool log_files_open(const struct log_files *f, enum log_file kind, size_t i)
 {
     char file[STORAGE_FILE_MAX];
 
-    return !storage_encrypts() || storage_check_key(f->repository, log_files_file(f, LOG_FILE_BASE, i, file)) ||
-           f->repository->failure != STORAGE_KEY;
+    return storage_check_key(f->repository, log_files_file(f, kind, i, file)) ||
+           (f->repository->failure == STORAGE_KEY && !storage_encrypts());
 }
 
 bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)
 {
     char file[STORAGE_FILE_MAX], error[FILE_ENV_ERROR_MAX];
-    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_BASE, i, file));
 
     *content = (struct content){0};
+    if (f->sample != 0) {
+        content->meta.index = f->bases.at[i].key;
+        return log_files_open(f, LOG_FILE_BASE, i);
+    }
+    const char *path = storage_get(f->repository, log_files_file(f, LOG_FILE_BASE, i, file));
     if (path == NULL) {
         return false;
     }
@@ -218,6 +222,17 @@ bool log_files_replay_file(const struct log_files *f, size_t i, struct content *
     return ok;
 }
 
+/* Stands in for the replay of file `i`. The sample has the first and the last file of the replay. */
+static bool sample_file(const struct log_files *f, size_t i, const struct progress *replay, struct content *content,
+                        uint64_t last)
+{
+    const uint64_t end = i + 1 < f->entries.n ? f->entries.at[i + 1].key - 1 : last;
+    const uint64_t step = replay->of / (f->sample + 1) + 1;
+
+    content->meta.index = end < last ? end : last;
+    return (replay->done % step != 0 && end < last) || log_files_open(f, LOG_FILE_ENTRIES, i);
+}
+
 bool log_files_replay(const struct log_files *f, struct content *content, uint64_t last)
 {
     const size_t runs = listing_up_to(&f->runs, content->meta.index + 1);
@@ -230,7 +245,7 @@ bool log_files_replay(const struct log_files *f, struct content *content, uint64
         .of = listing_up_to(&f->entries, last) - i, .begun_ms = now_ms(), .things = "log files"};
     for (; ok && i < f->entries.n && f->entries.at[i].key <= content->meta.index + 1 && content->meta.index < last;
          i++) {
-        ok = log_files_replay_file(f, i, content, last);
+        ok = f->sample != 0 ? sample_file(f, i, &progress, content, last) : log_files_replay_file(f, i, content, last);
         progress.n = ++progress.done;
         progress_bar(&progress);
     }

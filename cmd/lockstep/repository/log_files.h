@@ -16,6 +16,9 @@ struct log_files {
     struct listing entries;           /* first entry of each file */
     struct listing runs;              /* first entry of each run */
     bool is_named;
+    /* The caller may set this after log_files_init. Not 0: the functions below only open the files that they would
+     * read, and take their content from their names. Of a replay, they open about so many, evenly spread. */
+    size_t sample;
 };
 
 /* Gives an array with the folders of all logs (json_decref). */
@@ -37,8 +40,9 @@ bool log_files_begin_run(struct log_files *files, uint64_t first);
 /* Moves a base backup or a file of entries there from the scratch directory. */
 bool log_files_put(const struct log_files *files, const char *name);
 
-/* False only if this process has a key file, and that does not open base backup `i`. */
-bool log_files_has_key(const struct log_files *files, size_t i);
+/* Reads the header of a base backup or a file of entries. A process without a key file may find it encrypted:
+ * monitoring needs no key. */
+bool log_files_open(const struct log_files *files, enum log_file kind, size_t i);
 /* Reads base backup `i`. Call content_fini in any case. */
 bool log_files_read_base(const struct log_files *files, size_t i, enum content_depth depth, struct content *content);
 /* Applies entries up to index `last`, or to the next gap. If the content has no store, only checks them, and notes

@@ -89,49 +89,67 @@ static void taken_cb(void *ctx, const char *name, uint64_t stamp)
     }
 }
 
-/* A service goes on writing entries, points and its status for a moment after its repository has been emptied. */
-static bool find_any_base(struct storage *r, bool *is_found)
+/* Sets `*state` by the logs that have a base backup. A service goes on writing for a moment after its repository has
+ * been emptied, but it does not name its logs again. */
+static bool examine_logs(struct storage *r, enum repository_state *state)
 {
     json_t *folders = log_files_folders(r);
     bool ok = folders != NULL;
 
-    for (size_t i = 0; ok && !*is_found && i < json_array_size(folders); i++) {
+    for (size_t i = 0; ok && *state != REPOSITORY_UNMARKED && i < json_array_size(folders); i++) {
         struct log_files files;
         ok = log_files_init(&files, r, json_string_value(json_array_get(folders, i)));
-        *is_found = files.bases.n > 0 && (files.is_named || files.runs.n > 0);
+        if (files.bases.n > 0) {
+            *state = files.is_named || files.runs.n > 0 ? REPOSITORY_UNMARKED : REPOSITORY_REMAINS;
+        }
         log_files_fini(&files);
     }
     json_decref(folders);
     return ok;
 }
 
+/* Then the place has not been emptied since that point. */
+static bool has_oldest_point(struct storage *r, const json_t *status)
+{
+    const uint64_t good_ms = shard_number(json_array_get(json_object_get(status, "restorable"), 0), "from_ms");
+    const uint64_t lost_ms = shard_number(json_array_get(json_object_get(status, "lost"), 0), "from_ms");
+    const uint64_t first_ms = good_ms != 0 ? good_ms : shard_number(status, "oldest_point_ms"); /* of release 0.4.0 */
+    char file[STORAGE_FILE_MAX];
+
+    return storage_has(
+        r, listing_timed_file(file, REPOSITORY_POINTS, lost_ms != 0 && lost_ms < first_ms ? lost_ms : first_ms));
+}
+
 enum repository_state repository_examine(struct storage *r, struct repository_settings *settings)
 {
     const char *taken = NULL;
-    bool has_base = false;
+    enum repository_state state = REPOSITORY_OCCUPIED;
 
     if (read_marker(r, settings)) {
         return REPOSITORY_INTACT;
     }
     if (!log_files_is_loss(r) || !storage_list(r, "", taken_cb, (void *)&taken) ||
-        (taken != NULL && !find_any_base(r, &has_base))) {
+        (taken != NULL && !examine_logs(r, &state))) {
         return REPOSITORY_FAILED;
     }
     if (taken == NULL) {
         (void)storage_fail(r, "there is no repository in %s: check the name, and that its volume is mounted", r->name);
         return REPOSITORY_EMPTY;
     }
-    if (!has_base) {
+    if (state != REPOSITORY_OCCUPIED) {
+        json_t *status = storage_read_json(r, REPOSITORY_STATUS);
+        *settings = settings_of(repository_unseal(status) ? status : NULL);
+        state = state == REPOSITORY_REMAINS && has_oldest_point(r, status) ? REPOSITORY_UNMARKED : state;
+        json_decref(status);
+    }
+    if (state == REPOSITORY_UNMARKED) {
+        (void)storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is missing or damaged");
+    } else {
         (void)storage_fail_file(r, STORAGE_EXISTS, taken,
                                 "it is of no repository, or of one that has been emptied: bring its files back, give "
                                 "an empty directory, or run autobackup once with --new");
-        return REPOSITORY_OCCUPIED;
     }
-    json_t *status = storage_read_json(r, REPOSITORY_STATUS);
-    *settings = settings_of(repository_unseal(status) ? status : NULL);
-    json_decref(status);
-    (void)storage_fail_file(r, STORAGE_DAMAGED, REPOSITORY_MARKER, "it is missing or damaged");
-    return REPOSITORY_UNMARKED;
+    return state;
 }
 
 bool repository_is_named(const char *name)
@@ -140,7 +158,7 @@ bool repository_is_named(const char *name)
     struct storage r;
     const bool is = storage_init(&r, name) && (!storage_is_remote(&r) || name[strlen(name) - 1] == '/') &&
                     (storage_has(&r, REPOSITORY_MARKER) ||
-                     (r.failure == STORAGE_ABSENT && repository_examine(&r, &settings) >= REPOSITORY_UNMARKED));
+                     (r.failure == STORAGE_ABSENT && repository_examine(&r, &settings) >= REPOSITORY_REMAINS));
 
     storage_fini(&r);
     return is;
@@ -150,5 +168,5 @@ bool repository_open(struct storage *r, const char *name)
 {
     struct repository_settings settings;
 
-    return storage_init(r, name) && repository_examine(r, &settings) >= REPOSITORY_UNMARKED;
+    return storage_init(r, name) && repository_examine(r, &settings) >= REPOSITORY_REMAINS;
 }

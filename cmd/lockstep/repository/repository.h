@@ -23,7 +23,8 @@ struct repository_settings {
 enum repository_state {
     REPOSITORY_FAILED,
     REPOSITORY_EMPTY,
-    REPOSITORY_OCCUPIED, /* by other files with the names of ours, or by the remains of one that was emptied */
+    REPOSITORY_OCCUPIED, /* by files with the names of ours, but no base backup */
+    REPOSITORY_REMAINS,  /* it has base backups, which may be read, but it may have been emptied under its writer */
     REPOSITORY_UNMARKED, /* the file with the settings is missing or damaged; they are those of the last status */
     REPOSITORY_INTACT
 };

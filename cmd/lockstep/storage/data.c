@@ -192,6 +192,7 @@ static bool encrypt(struct storage *s, const char *file, const struct storage_fi
     assert(storage_encrypts());
     FILE *plain = has_keys ? cipher_open(&keys.at[0], out) : NULL;
 
+    memcpy(s->key_id, keys.at[0].id, sizeof s->key_id);
     keys_fini(&keys);
     if (plain == NULL) {
         return has_keys && storage_fail(s, "out of memory");
@@ -229,6 +230,7 @@ static bool copy_cb(struct storage *s, const char *file, void *in, FILE *out)
 bool storage_put_as(struct storage *s, const char *file, const char *path, enum storage_mode mode)
 {
     if (!storage_encrypts()) {
+        s->key_id[0] = '\0';
         return storage_may_change(s) && s->backend->put(s, file, path, mode);
     }
     FILE *in = fopen(path, "re");

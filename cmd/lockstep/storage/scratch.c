@@ -32,7 +32,7 @@ const char *scratch_place(const struct storage *s, char place[PATH_MAX])
 static int remove_cb(const char *path, const struct stat *st, int type, struct FTW *at)
 {
     (void)st, (void)type;
-    if (strcmp(path + at->base, LOCK) != 0) {
+    if (at->level != 1 || strcmp(path + at->base, LOCK) != 0) {
         (void)remove(path);
     }
     return 0;

@@ -36,7 +36,7 @@ struct storage {
     char error[STORAGE_ERROR_MAX];
     enum storage_failure failure;
     uint64_t stamp;                  /* of the file that was stored last */
-    char key_id[KEY_ID_DIGITS + 1];  /* of the data file that was read last; "": it is plain */
+    char key_id[KEY_ID_DIGITS + 1];  /* of the data file that was read or stored last; "": it is plain */
     char start[CIPHER_HEADER_BYTES]; /* its first bytes, after storage_check_key */
     /* public */
     bool is_for_group;   /* the owner's group may read new folders, and the files of storage_put_bytes */
