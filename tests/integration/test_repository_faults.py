@@ -1,7 +1,8 @@
-"""A backup service under faults that are drawn from a seed: kills, a second service, lost and damaged files, a full
-storage, restores meanwhile, a shard that goes and returns, and at last a cluster that begins anew. Two checks follow each:
+"""A backup service under faults that are drawn from a seed: kills, a second service, lost and damaged files, lost
+keys, objects that are cold or forbidden, a full storage, restores and rehearsals meanwhile, a shard that goes and returns, and
+at last a cluster that begins anew. Two checks follow each:
 
-- If the status is good, each point that it offers restores the dataset that the cluster had at that time.
+- If the status is good, a restore succeeds, and each point that it offers restores the dataset that the cluster had at that time.
 - A point within the retention stays on offer, unless the test has harmed a file since.
 
 --rounds N runs N seeds of each test, from LOCKSTEP_SEED (default 1) on."""
@@ -24,8 +25,10 @@ from test_continuity import set_up_anew, wait_histories
 from test_repository import bring_back
 
 KEEP, STEPS = 3, 10
-OPTIONS = ("--every", "2s", "--keep", KEEP, "--point-every", "150ms", "--upload-every", "300ms")
+OPTIONS = ("--every", "2s", "--keep", KEEP, "--point-every", "150ms", "--upload-every", "300ms",
+           "--rehearse-every", "3s")
 TARGETS = ["entries-"] * 3 + ["snapshot-"] * 2 + ["points/", "run-", "log.json", "status", "lockstep-r"]
+SMALL_FILES = ("lockstep-repository.json", "log.json", "run-")
 PRUNED = (KeyError, FileNotFoundError)
 
 
@@ -35,9 +38,10 @@ class Story:
         self.told, self.shard = ["seed %d" % seed], cluster.shards[1]
         self.datasets = [(0, 0, {})]  # after each write: when it was sent, when it was acknowledged, and all keys
         self.backups, self.offered, self.harmed = set(), set(), set()
-        if self.random.random() < 0.5:
-            place.env["LOCKSTEP_ENCRYPTION_KEY_FILE"] = keys = str(Path(cluster.dir, "keys"))
-            run("key", "new", keys)
+        self.keys = Path(cluster.dir, "keys") if seed % 2 == 1 else None
+        if self.keys:
+            place.env["LOCKSTEP_ENCRYPTION_KEY_FILE"] = str(self.keys)
+            run("key", "new", self.keys)
         self.service = place.service(*OPTIONS)
 
     def write(self):
@@ -88,10 +92,19 @@ class Story:
             else:
                 expect("oldest restore point" in found and not self.is_retained(time_ms), "%d: %s", time_ms, found)
 
+    def expect_restore(self, status):
+        """A good status does not vouch for a point that the service has stored since."""
+        time_ms, found = status["newest_point_ms"], self.place.restore()
+        if not isinstance(found, dict) and max(self.points()) > time_ms:
+            found = self.place.restore("--to-time", time_ms)
+        expect(isinstance(found, dict) or not self.is_retained(time_ms), "the status is good, and restore says: %s", found)
+
     def check_now(self):
         status = self.place.status(code=None)
         if status and status["ok"]:
+            self.expect_restore(status)
             self.check(status)
+        self.counts["good statuses under faults" if status and status["ok"] else "bad statuses"] += 1
 
     def recover(self):
         self.write()
@@ -136,6 +149,61 @@ class Story:
         if is_down:
             self.service.start()
 
+    @contextlib.contextmanager
+    def unreadable_files(self):
+        """The status is checked at once, when the service may not have noticed anything."""
+        is_down = self.random.random() < 0.4
+        if is_down:
+            self.service.process.kill()
+        self.offered = set()
+        yield
+        self.offered = set()
+        if is_down:
+            self.service.start()
+
+    def small_files_expire(self):
+        with self.unreadable_files():
+            for name in [name for part in SMALL_FILES for name in self.place.files(part)]:
+                self.place.remove(name)
+            self.check_now()
+            if not self.harmed:
+                expect(isinstance(found := self.place.restore(), dict), "without the small files: %s", found)
+        if self.harmed:  # without its oldest points, the place might have been emptied
+            self.service.process.kill()
+            self.place.once("--new", "--timeout-ms", 300, code=None)
+            self.service.start()
+
+    def set_keys(self, lines):
+        part = self.keys.with_suffix(".new")
+        part.write_text("".join(lines))
+        part.replace(self.keys)
+
+    def key_is_lost(self):
+        """After a rotation: the new key, as when the former key file comes back, or another one."""
+        run("key", "new", self.keys)
+        self.recover()
+        lines = self.keys.read_text().splitlines(keepends=True)
+        lost = self.random.choice((0, self.random.randrange(len(lines))))
+        with self.unreadable_files():
+            self.set_keys(lines[:lost] + lines[lost + 1:])
+            self.write()
+            self.check_now()
+            self.set_keys(lines)
+
+    def access_is_lost(self):
+        """To one object, or by age to the oldest of a kind."""
+        code, at = self.random.choice(("AccessDenied", "InvalidObjectState")), self.random.random()
+        part = self.random.choice(("snapshot-", "entries-"))
+        with self.unreadable_files():
+            names = self.place.files(part)
+            end = int(at * len(names)) + 1
+            self.place.denied = dict.fromkeys(names[0 if code == "InvalidObjectState" else end - 1:end], code)
+            self.told.append(str(self.place.denied))
+            status = self.place.status(code=None)
+            if status and status["ok"]:
+                self.expect_restore(status)
+            self.place.denied = {}
+
     def full_storage(self):
         def has_failed():
             self.place.fill()
@@ -169,8 +237,12 @@ class Story:
     def tell(self):
         steps = [self.kill, self.kill, self.harm, self.harm, self.harm, self.second_service, self.full_storage,
                  self.shard_goes_or_returns, self.shard_goes_or_returns]
+        withdrawals = [self.small_files_expire, *[self.key_is_lost] * bool(self.keys),
+                       *[self.access_is_lost] * 2 * isinstance(self.place, Bucket)]
+        steps = self.random.choices(steps + withdrawals, k=STEPS) + withdrawals
+        self.random.shuffle(steps)
         self.recover()
-        for step in self.random.choices(steps, k=STEPS):
+        for step in steps:
             self.told.append(step.__name__)
             self.counts[step.__name__] += 1
             step()

@@ -24,12 +24,14 @@ def continue_in(place: places.Place, old: str) -> int:
     released = os.path.join(old, "lockstep")
     for program in (released, released, places.LOCKSTEP, released, places.LOCKSTEP):  # with a way back
         record(program)
+    record(places.LOCKSTEP, "--rehearse-every", "1d")  # a release that gives no digests only postpones the rehearsal
     expect_equal(len(place.files("snapshot-")), 1, "base backups")
     node.stop()
     place.cluster.binary = lockstepd_path()
     raise_level(place.cluster.start())
     history = history_of(node)
-    record(places.LOCKSTEP, "--every", "10ms")
+    record(places.LOCKSTEP, "--every", "10ms", "--rehearse-every", "10ms")
+    expect_equal(place.status()["rehearsal_ms"], max(points), "the rehearsed point")
     expect_equal([row["history"] for row in place.status()["histories"]], [history], "the histories")
     expect_equal({time_ms: place.restore("--to-time", time_ms) for time_ms in points}, points, "the restored keys")
     pruned = json.loads(place.run("autobackup", "--prune", "--keep", 1, "--json").stdout)

@@ -9,6 +9,7 @@
 #include "cmd/lockstep/continuity/continuity.h"
 
 #define DAY_MS UINT64_C(86400000)
+#define REHEARSE_VARIABLE "LOCKSTEP_REHEARSE_EVERY"
 
 static const char usage_text[] =
     "Usage: lockstep autobackup REPOSITORY [OPTION]...\n"
@@ -29,6 +30,9 @@ static const char usage_text[] =
     "  --pause-percent N       take fewer points if writes would pause for more of the\n"
     "                          time (default 1)\n"
     "  --upload-every TIME     how often new entries and points are stored (default 10s)\n"
+    "  --rehearse-every TIME   run lockstep restore for the newest point so often, and compare\n"
+    "                          the result with the cluster. It needs the memory and disk space\n"
+    "                          of a restore (default: $" REHEARSE_VARIABLE ", or never)\n"
     "  --once                  do what is due, record one restore point, and exit\n"
     "  --new                   begin a new repository where the cluster has had one\n"
     "  --status                only show what the files can restore, and any problems\n"
@@ -74,10 +78,32 @@ static bool duration_take(void *ctx, char *text)
     return false;
 }
 
+static bool interval_take(void *ctx, char *text)
+{
+    const struct duration *d = ctx;
+
+    *d->ms = 0;
+    return strcmp(text, "never") == 0 || duration_take(ctx, text);
+}
+
+/* Unlike an option, the variable may also be given to an earlier release, which ignores it. */
+static bool read_rehearse_variable(struct service_options *o)
+{
+    char *text = getenv(REHEARSE_VARIABLE);
+
+    o->rehearse_ms = 0;
+    return text == NULL || text[0] == '\0' ||
+           interval_take(&(struct duration){REHEARSE_VARIABLE, &o->rehearse_ms, 10}, text);
+}
+
 int command_autobackup(int argc, char **argv)
 {
-    struct service_options o = {
-        .every_ms = DAY_MS, .point_ms = 1000, .upload_ms = 10000, .pause_percent = 1, .timeout_ms = 5000};
+    struct service_options o = {.every_ms = DAY_MS,
+                                .point_ms = 1000,
+                                .upload_ms = 10000,
+                                .rehearse_ms = UINT64_MAX,
+                                .pause_percent = 1,
+                                .timeout_ms = 5000};
     struct cleanup_options cleanup = {0};
     bool status = false, quick = false, prunes = false;
     const struct option_rule rules[] = {
@@ -88,6 +114,9 @@ int command_autobackup(int argc, char **argv)
         {.name = "point-every", .take = duration_take, .ctx = &(struct duration){"--point-every", &o.point_ms, 10}},
         {.name = "pause-percent", .u32 = &o.pause_percent, .min = 1, .max = 100},
         {.name = "upload-every", .take = duration_take, .ctx = &(struct duration){"--upload-every", &o.upload_ms, 10}},
+        {.name = "rehearse-every",
+         .take = interval_take,
+         .ctx = &(struct duration){"--rehearse-every", &o.rehearse_ms, 10}},
         {.name = "once", .flag = &o.once},
         {.name = "status", .flag = &status},
         {.name = "new", .flag = &o.begins_anew},
@@ -107,6 +136,9 @@ int command_autobackup(int argc, char **argv)
 
     if (code != OPTIONS_OK) {
         return code;
+    }
+    if (o.rehearse_ms == UINT64_MAX && !read_rehearse_variable(&o)) {
+        return EXIT_USAGE;
     }
     o.repository = argv[optind];
     const int cleanups = prunes + (cleanup.history != NULL);

@@ -56,7 +56,7 @@ static bool store(const struct log_files *f, const struct content *head, uint64_
 }
 
 /* Does what a restore of the points since the last base backup would do. An audit finds out which file is to blame. */
-static bool rehearse(struct storage *r, const struct stream_task *task, const struct content *head)
+static bool check_previous(struct storage *r, const struct stream_task *task, const struct content *head)
 {
     const uint64_t index = head->meta.index, until_ms = now_ms() + TAIL_WAIT_MS;
     struct content content = {0};
@@ -101,5 +101,5 @@ bool stream_back_up(struct storage *r, void *ctx)
     file.key = head.meta.index;
     worker_send(&task->stream->backup,
                 &(struct note){.kind = NOTE_BASE, .name = task->name, .span = span_of_file(&file, file.key)});
-    return task->base == 0 || task->base >= file.key || rehearse(r, task, &head);
+    return task->base == 0 || task->base >= file.key || check_previous(r, task, &head);
 }

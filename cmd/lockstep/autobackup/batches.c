@@ -27,13 +27,13 @@ static void add(struct service *s, const struct instant *instant)
 void batches_add_point(struct service *s)
 {
     char *problem = s->problems[PROBLEM_CLUSTER];
-    struct instant instant = {0};
 
     for (const struct stream *stream = s->streams; stream < s->streams + s->n_streams; stream++) {
         if (stream->state == STREAM_LED && !streams_can_restore(s, stream)) {
             return;
         }
     }
+    struct instant instant = {.has_digests = rehearsal_schedule_wants_point(s)};
     s->is_whole = instant_take(&instant, &s->survey);
     const uint64_t rest_ms = instant.paused_ms * 100 / s->options.pause_percent;
     s->point_at_ms = now_ms() + (rest_ms > s->options.point_ms ? rest_ms : s->options.point_ms);
@@ -49,6 +49,10 @@ void batches_add_point(struct service *s)
     } else {
         problem[0] = '\0';
         add(s, &instant);
+        if (instant.has_digests) {
+            rehearsal_plan(&s->rehearsals.current, &s->survey, &instant);
+            batches_close(s);
+        }
     }
 }
 
@@ -103,6 +107,9 @@ void batches_write(struct service *s)
             if (s->awaits_point && points_time_ms(batch, 0) > s->backup_ms) {
                 s->awaits_point = false;
                 s->keeper.due_ms = 0;
+            }
+            if (s->newest_point_ms == s->rehearsals.current.point_ms) {
+                s->rehearsals.stored_ms = s->newest_point_ms;
             }
             s->status_at_ms = 0;
         }

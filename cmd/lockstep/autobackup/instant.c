@@ -7,6 +7,7 @@
 
 #include "cmd/lockstep/clock.h"
 #include "cmd/lockstep/cluster/view/one_group.h"
+#include "store/store.h"
 
 /* If this process stalls or dies, a pause ends after this time plus that of two rounds. */
 #define PAUSE_SLACK_MS 50u
@@ -35,9 +36,9 @@ static bool send_to(struct survey *s, struct surveyed_log *log, const char **wor
            fail(s, log, connection_error(log->connection));
 }
 
-static bool read_mark(struct survey *s, const struct surveyed_log *log, uint64_t *index)
+static bool read_mark(struct survey *s, const struct surveyed_log *log, struct instant *instant)
 {
-    struct reply_item head = {0}, last, term, shards;
+    struct reply_item head = {0}, last, term, shards, digest, formula;
     struct reply_cursor cursor;
     char error[CONNECTION_ERROR_MAX];
     const char *data;
@@ -56,7 +57,11 @@ static bool read_mark(struct survey *s, const struct surveyed_log *log, uint64_t
         last.type != ':' || last.integer <= 0) {
         return fail(s, log, "the reply of its leader is malformed");
     }
-    *index = (uint64_t)last.integer;
+    instant->indexes[log - s->logs] = (uint64_t)last.integer;
+    if (reply_read(&cursor, &digest) && reply_read(&cursor, &formula)) {
+        instant->digests[log - s->logs] = (uint64_t)digest.integer;
+        instant->has_digests = instant->has_digests && formula.integer == STORE_DIGEST_FORMULA;
+    }
     return ((uint64_t)term.integer == log->term && (log != s->logs || (uint64_t)shards.integer == s->shards)) ||
            fail(s, log, "its leader or the list of shards has changed");
 }
@@ -68,25 +73,30 @@ static bool is_ordered(const struct survey *s, const struct surveyed_log *log)
     return s->shards != 0 || !group_merges(log->name.group);
 }
 
-/* `pause` is the argument of MARK, or NULL. */
+/* `pause` is the argument of MARK, or NULL. `is_still` NULL: this is the first round of two. */
 static bool run_round(struct instant *instant, struct survey *s, const char *pause, bool *is_still)
 {
+    const bool wants_digests = instant->has_digests && is_still != NULL;
     unsigned n_ordered = 0, n_grown = 0;
     bool ok = true;
 
     for (struct surveyed_log *log = s->logs; ok && log < s->logs + s->n; log++) {
-        const char *words[6] = {"LOCKSTEP", "SNAPSHOT", "MARK", pause};
-        ok = send_to(s, log, words, pause != NULL && is_ordered(s, log) ? 4 : 3);
+        const char *words[7] = {"LOCKSTEP", "SNAPSHOT", "MARK", pause};
+        const int n = pause != NULL && is_ordered(s, log) ? 4 : 3;
+        words[n] = "DIGEST";
+        ok = send_to(s, log, words, n + wants_digests);
     }
     for (unsigned i = 0; ok && i < s->n; i++) {
         const uint64_t before = instant->indexes[i];
-        ok = read_mark(s, &s->logs[i], &instant->indexes[i]);
+        ok = read_mark(s, &s->logs[i], instant);
         if (is_ordered(s, &s->logs[i])) {
             n_ordered++;
             n_grown += instant->indexes[i] != before;
         }
     }
-    *is_still = n_grown == 0 || n_ordered == 1;
+    if (is_still != NULL) {
+        *is_still = n_grown == 0 || n_ordered == 1;
+    }
     instant->time_ms = wall_ms() + 1; /* rounded up: no write in the point is later */
     return ok;
 }
@@ -96,7 +106,7 @@ static bool find_instant(struct instant *instant, struct survey *s)
     char pause[24];
     bool is_still;
 
-    if (!run_round(instant, s, NULL, &is_still)) {
+    if (!run_round(instant, s, NULL, NULL)) {
         return false;
     }
     const uint64_t begun_ms = now_ms();
@@ -108,7 +118,7 @@ static bool find_instant(struct instant *instant, struct survey *s)
     }
     const uint64_t paused_at_ms = now_ms(), pause_ms_max = PAUSE_SLACK_MS + 2 * (paused_at_ms - begun_ms);
     (void)snprintf(pause, sizeof pause, "%" PRIu64, pause_ms_max);
-    const bool is_paused = run_round(instant, s, pause, &is_still);
+    const bool is_paused = run_round(instant, s, pause, NULL);
     const uint64_t round_ms = now_ms() - paused_at_ms;
     instant->paused_ms = is_paused && round_ms < pause_ms_max ? round_ms : pause_ms_max;
     if (!is_paused || !run_round(instant, s, "0", &is_still)) {

@@ -5,8 +5,10 @@
 #include "cmd/lockstep/autobackup/survey.h"
 
 struct instant {
+    bool has_digests;                  /* asks for them; cleared if a leader has another formula */
     uint64_t time_ms;                  /* of this host, just after the instant */
     uint64_t indexes[SURVEY_LOGS_MAX]; /* of the survey's logs; they are committed */
+    uint64_t digests[SURVEY_LOGS_MAX]; /* of the datasets after these entries */
     uint64_t paused_ms;                /* how long writes have waited, also after a failure */
 };
 

@@ -19,6 +19,7 @@ struct question {
     int n_words;
     unsigned timeout_ms;
     const char *place;
+    bool has_met_older;           /* a node has not known these words */
     bool is_listed;               /* the reply names the place */
     char reply[LEADER_REPLY_MAX]; /* an error, as leader_ask gives it */
 };
@@ -73,6 +74,7 @@ static enum outcome ask_seeds(struct question *q, const struct seeds *seeds, cha
         if (outcome == REFUSED && leader_named(q->reply, &address)) {
             outcome = ask_node(q, &address);
         }
+        q->has_met_older = q->has_met_older || outcome == UNSUPPORTED;
         if (outcome >= best) {
             best = outcome;
             address_format(name, &address);
@@ -82,7 +84,7 @@ static enum outcome ask_seeds(struct question *q, const struct seeds *seeds, cha
     return best;
 }
 
-static bool ask(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
+static enum outcome ask(struct question *q, const struct seeds *seeds, char error[CONNECTION_ERROR_MAX])
 {
     const uint64_t until_ms = now_ms() + q->timeout_ms;
     enum outcome outcome;
@@ -90,22 +92,37 @@ static bool ask(struct question *q, const struct seeds *seeds, char error[CONNEC
     while ((outcome = ask_seeds(q, seeds, error)) == NOT_READY && now_ms() < until_ms) {
         pause_ms(RETRY_MS);
     }
+    return outcome;
+}
+
+static bool is_settled(enum outcome outcome)
+{
     return outcome == ANSWERED || outcome == UNSUPPORTED;
 }
 
 bool notice_send(const struct seeds *seeds, unsigned timeout_ms, const struct notice *notice,
                  char error[CONNECTION_ERROR_MAX])
 {
-    char history[HISTORY_TEXT_BYTES] = "0", point[24], age[24];
-    const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "NOTE", notice->place, history, point, age};
-    struct question q = {.words = words, .n_words = 7, .timeout_ms = timeout_ms, .place = notice->place};
+    char history[HISTORY_TEXT_BYTES] = "0", point[24], age[24], rehearsal[24], deadline[24];
+    const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "NOTE",    notice->place, history,
+                                 point,      age,        rehearsal, deadline};
+    const bool has_rehearsals = notice->rehearsal_ms != 0 || notice->rehearsal_deadline_ms != 0;
+    struct question q = {
+        .words = words, .n_words = has_rehearsals ? 9 : 7, .timeout_ms = timeout_ms, .place = notice->place};
 
     if (notice->history != 0) {
         history_id_format(notice->history, history);
     }
     (void)snprintf(point, sizeof point, "%" PRIu64, notice->point_ms);
     (void)snprintf(age, sizeof age, "%" PRIu64, notice->age_ms_max);
-    return ask(&q, seeds, error);
+    (void)snprintf(rehearsal, sizeof rehearsal, "%" PRIu64, notice->rehearsal_ms);
+    (void)snprintf(deadline, sizeof deadline, "%" PRIu64, notice->rehearsal_deadline_ms);
+    enum outcome outcome = ask(&q, seeds, error);
+    if (outcome != ANSWERED && has_rehearsals && q.has_met_older) { /* release 0.5.0 takes only the restore point */
+        q.n_words = 7;
+        outcome = ask(&q, seeds, error);
+    }
+    return is_settled(outcome);
 }
 
 enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms, const char *place,
@@ -114,5 +131,5 @@ enum notice_memory notice_recall(const struct seeds *seeds, unsigned timeout_ms,
     static const char *const words[] = {"LOCKSTEP", "SNAPSHOT", "REPOSITORIES"};
     struct question q = {.words = words, .n_words = 3, .timeout_ms = timeout_ms, .place = place};
 
-    return !ask(&q, seeds, error) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
+    return !is_settled(ask(&q, seeds, error)) ? NOTICE_UNANSWERED : q.is_listed ? NOTICE_KNOWN : NOTICE_NONE;
 }

@@ -6,10 +6,12 @@
 #include "cmd/lockstep/client/connection.h"
 
 struct notice {
-    const char *place;   /* of the repository: an absolute path, or s3://BUCKET/PREFIX */
-    uint64_t history;    /* of the first group of the first shard at that point; 0: it has no id */
-    uint64_t point_ms;   /* the newest point that can be restored, since 1970; 0: none is left */
-    uint64_t age_ms_max; /* when that point is older, the next one is overdue; 0: never */
+    const char *place;              /* of the repository: an absolute path, or s3://BUCKET/PREFIX */
+    uint64_t history;               /* of the first group of the first shard at that point; 0: it has no id */
+    uint64_t point_ms;              /* the newest point that can be restored, since 1970; 0: none is left */
+    uint64_t age_ms_max;            /* when that point is older, the next one is overdue; 0: never */
+    uint64_t rehearsal_ms;          /* the point of the last good rehearsal; 0: none */
+    uint64_t rehearsal_deadline_ms; /* of the next one, since 1970; 0: none is expected; 1: the last one has failed */
 };
 
 /* True: a node has taken it, or the nodes are of a release that takes none. */

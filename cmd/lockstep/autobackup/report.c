@@ -52,6 +52,7 @@ static json_t *problems_of(const struct service *s)
         status_add_problem(problems,
                            i == PROBLEM_CLUSTER      ? "no new restore points"
                            : i == PROBLEM_UNREADABLE ? "can't read"
+                           : i == PROBLEM_REHEARSAL  ? "the rehearsal of a restore has failed"
                                                      : "can't write",
                            "", s->problems[i]);
     }
@@ -95,6 +96,12 @@ static void write_status(struct service *s, bool runs_on)
         "{s:o, s:b, s:o, s:o, s:o, s:o, s:O}", "time_ms", time_of(wall_ms()), "stopped", !runs_on && !o->once,
         "point_deadline_ms", time_of(s->newest_point_ms + point_age_ms_max(o)), "backup_ms", time_of(s->backup_ms),
         "backup_deadline_ms", time_of(s->backup_ms + backup_age_ms_max(o)), "logs", logs, "problems", s->reported);
+    const char *error = s->problems[PROBLEM_REHEARSAL];
+    (void)json_object_update_new(status,
+                                 json_pack("{s:o, s:o, s:o, s:b}", "rehearsal_ms", time_of(s->rehearsals.good_ms),
+                                           "rehearsal_deadline_ms", time_of(s->rehearsals.deadline_ms),
+                                           "rehearsal_error", error[0] != '\0' ? string_of(error) : json_null(),
+                                           "rehearsing", s->rehearsals.current.worker.pid != 0));
     const bool ok = audit_write_status(&s->repository, status, &s->settings, &s->catalog);
     (void)snprintf(s->problems[PROBLEM_STATUS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
     s->status_at_ms = now_ms() + 2 * o->upload_ms; /* unless new points or problems come first */
@@ -163,12 +170,15 @@ void report_notify(struct service *s, bool is_last)
     }
     if (is_new && s->is_whole && s->is_confirmed &&
         (is_last || (now_ms() >= s->notice_at_ms && worker_may_start(&s->notifier)))) {
-        struct notification n = {s->survey.seen,
-                                 s->options.timeout_ms,
-                                 {.place = scratch_place(&s->repository, place),
-                                  .history = s->survey.logs[0].name.history,
-                                  .point_ms = point_ms,
-                                  .age_ms_max = point_age_ms_max(&s->options)}};
+        struct notification n = {
+            s->survey.seen,
+            s->options.timeout_ms,
+            {.place = scratch_place(&s->repository, place),
+             .history = s->survey.logs[0].name.history,
+             .point_ms = point_ms,
+             .age_ms_max = point_age_ms_max(&s->options),
+             .rehearsal_ms = s->rehearsals.good_ms,
+             .rehearsal_deadline_ms = s->problems[PROBLEM_REHEARSAL][0] != '\0' ? 1 : s->rehearsals.deadline_ms}};
         for (unsigned i = 0; i < s->options.seeds.n && n.seeds.n < SEEDS_MAX; i++) {
             n.seeds.at[n.seeds.n++] = s->options.seeds.at[i]; /* during an upgrade, the leaders may take no notices */
         }

@@ -84,6 +84,11 @@ static void record_if_complete(struct service *s)
     report_event(s, "backup", "backup of the whole cluster complete");
 }
 
+static bool is_urgent(const struct service *s, const struct stream *stream)
+{
+    return stream->has_loss || !streams_can_restore(s, stream);
+}
+
 /* Restore points wait for a stream without a base backup. Otherwise the one that has waited longest is next. */
 static struct stream *next_backup(struct service *s)
 {
@@ -93,7 +98,7 @@ static struct stream *next_backup(struct service *s)
         if (stream->state != STREAM_LED || !stream_is_current(stream) || !worker_may_start(&stream->backup)) {
             continue;
         }
-        if (stream->has_loss || !streams_can_restore(s, stream)) {
+        if (is_urgent(s, stream)) {
             return stream;
         }
         if (s->backs_up && is_of_another_period(s, stream->base_ms) &&
@@ -106,19 +111,20 @@ static struct stream *next_backup(struct service *s)
 
 bool schedule_tend(struct service *s)
 {
-    const bool backs_up = reap(s);
+    const bool backs_up = reap(s), rehearses = rehearsal_schedule_tend(s);
 
-    if (!backs_up) {
+    if (!backs_up && !rehearses) {
         record_if_complete(s);
     }
     if (keeper_tend(s, !backs_up) || backs_up) {
         return true;
     }
     struct stream *next = next_backup(s);
-    if (next != NULL) {
+    if (next != NULL && (!rehearses || is_urgent(s, next))) {
+        rehearsal_cancel(&s->rehearsals.current, &s->repository);
         struct stream_task task = streams_task(s, next);
         next->begun_ms = wall_ms();
         worker_start(&next->backup, &s->repository, stream_back_up, &task);
     }
-    return next != NULL;
+    return next != NULL || rehearses;
 }

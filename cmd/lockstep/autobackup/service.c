@@ -29,7 +29,7 @@ static bool goes_on(struct service *s)
     return !stopping && claim_holds(&s->lease, &s->repository);
 }
 
-/* True: a backup or an audit runs. */
+/* True: a backup, an audit or a rehearsal runs. */
 static bool tick(struct service *s, bool takes_points)
 {
     if (now_ms() >= s->survey_at_ms) {
@@ -48,7 +48,7 @@ static bool tick(struct service *s, bool takes_points)
     return schedule_tend(s);
 }
 
-/* An audit, the backup if one is due, one restore point, then the pruning. */
+/* An audit, the backup if one is due, one restore point, then the pruning and the rehearsal if one is due. */
 static bool run_once(struct service *s)
 {
     const uint64_t point_ms = s->newest_point_ms;
@@ -74,6 +74,7 @@ static void finish(struct service *s)
 {
     const uint64_t until_ms = now_ms() + STOP_MS;
 
+    rehearsal_cancel(&s->rehearsals.current, &s->repository);
     batches_close(s);
     while (streams_tend(s, false) > 0 && now_ms() < until_ms && claim_holds(&s->lease, &s->repository)) {
         pause_ms(TICK_MS);

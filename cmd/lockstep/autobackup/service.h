@@ -1,10 +1,10 @@
 /* The state of `lockstep autobackup` (docs/internals/BACKUPS.md). One loop surveys the cluster, keeps a tail running
- * for each log, takes restore points, and runs one backup or audit at a time. All that must survive is in the
- * repository. */
+ * for each log, takes restore points, and runs one backup or audit at a time, and rehearses restores. All that must
+ * survive is in the repository. */
 #ifndef LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 #define LOCKSTEP_LOCKSTEP_AUTOBACKUP_SERVICE_H
 
-#include "cmd/lockstep/autobackup/instant.h"
+#include "cmd/lockstep/autobackup/rehearsal.h"
 #include "cmd/lockstep/autobackup/stream.h"
 #include "cmd/lockstep/storage/claim.h"
 
@@ -17,7 +17,8 @@ struct service_options {
     const char *repository;
     struct seeds seeds;
     uint64_t every_ms, offset_ms, point_ms, upload_ms;
-    uint32_t keep; /* 0: as the repository says */
+    uint64_t rehearse_ms; /* 0: never */
+    uint32_t keep;        /* 0: as the repository says */
     uint32_t pause_percent, timeout_ms;
     bool once, json, adopts, verifies, begins_anew;
 };
@@ -25,6 +26,7 @@ struct service_options {
 enum service_problem {
     PROBLEM_CLUSTER,
     PROBLEM_UNREADABLE,
+    PROBLEM_REHEARSAL,
     PROBLEM_SETTINGS,
     PROBLEM_POINTS,
     PROBLEM_RECORD,
@@ -44,6 +46,15 @@ struct keeper {
     /* The worker sets it, and deletes nothing until the service has published the report and cleared it. */
     _Atomic size_t report_bytes;
     char report[KEEPER_REPORT_MAX];
+};
+
+struct rehearsals {
+    struct rehearsal current;
+    uint64_t stored_ms;               /* equals current.point_ms once that point is stored */
+    uint64_t good_ms;                 /* the point of the last good one, since 1970; 0: there is none */
+    uint64_t deadline_ms;             /* after this time, the next good one is overdue; 0: none is expected */
+    uint64_t not_before_ms, until_ms; /* of the next start, and of the running one (now_ms) */
+    bool has_warned;                  /* of a leader that gives no digests */
 };
 
 /* In memory that is shared with the workers. */
@@ -73,6 +84,7 @@ struct service {
     char problems[SERVICE_PROBLEMS][STORAGE_ERROR_MAX];
     json_t *reported; /* the problems in the last status */
     struct keeper keeper;
+    struct rehearsals rehearsals;
 };
 
 /* Until SIGINT or SIGTERM, or with `once` until the work is done. Returns the exit code. */
@@ -107,9 +119,18 @@ void keeper_stop(struct service *service);
 
 /* --- schedule.c --- */
 
-/* Advances backups and audits. True: one of them runs. */
+/* Advances backups, audits and rehearsals. True: one of them runs. */
 bool schedule_tend(struct service *service);
 bool schedule_is_due(const struct service *service);
+
+/* --- rehearsal_schedule.c --- */
+
+/* Continues from the last service's status, which may be NULL. */
+void rehearsal_schedule_resume(struct service *service, const json_t *status);
+/* Is the next restore point to be rehearsed? */
+bool rehearsal_schedule_wants_point(struct service *service);
+/* True: a rehearsal is planned or running. */
+bool rehearsal_schedule_tend(struct service *service);
 
 /* --- batches.c --- */
 

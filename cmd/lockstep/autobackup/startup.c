@@ -74,6 +74,7 @@ static bool read_catalog(struct service *s)
         const struct catalog_log *log = &audit.found.logs[i];
         keeper_note(s, &(struct note){.kind = NOTE_NAME, .name = log->name, .since_ms = log->since_ms});
     }
+    rehearsal_schedule_resume(s, status);
     json_decref(status);
     audit_fini(&audit);
     return ok;

@@ -7,6 +7,8 @@
 #include "cmd/lockstep/cluster/view/one_group.h"
 #include "cmd/lockstep/cluster/view/shard_list.h"
 
+#define DIGESTS_LEVEL 11u /* the highest that release 0.6.0 knows; the cluster need not use it */
+
 static void miss(struct survey *s, const char *what, const char *why)
 {
     const size_t len = strlen(s->error);
@@ -35,6 +37,7 @@ static void add_log(struct survey *s, const struct cluster_view *view, const str
             log.leader = node->member.address;
             log.term = status.term;
             log.n_groups = status.n_groups;
+            log.gives_digests = status.feature_level_max >= DIGESTS_LEVEL;
             log.history = status.history;
             log.name.history = status.history.id;
             memcpy(log.name.uuid, status.cluster, sizeof log.name.uuid);

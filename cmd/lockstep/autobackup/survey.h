@@ -14,6 +14,7 @@ struct surveyed_log {
     uint64_t term;
     struct group_history history;  /* as the leader names it */
     unsigned n_groups;             /* of that node */
+    bool gives_digests;            /* that node knows MARK DIGEST */
     struct connection *connection; /* to the leader, for instant.h; NULL: not open */
 };
 

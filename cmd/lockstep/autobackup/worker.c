@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 
 #define RETRY_MS_MIN 250u
 #define POLL_MS 5u
+#define OUTPUT_BYTES_MAX 16384u
 
 bool worker_may_start(const struct worker *w)
 {
@@ -52,15 +54,57 @@ static void note_failure(struct worker *w, unsigned retry_ms_max)
     w->retry_ms = now_ms() + (wait_ms < retry_ms_max ? wait_ms : retry_ms_max);
 }
 
+/* Unlike a file in the scratch directory, these take the message that the disk is full. False: errno says why. */
+static bool open_capture(struct worker *w)
+{
+    w->output = memfd_create("output", MFD_CLOEXEC);
+    w->messages = memfd_create("messages", MFD_CLOEXEC);
+    return w->output >= 0 && w->messages >= 0;
+}
+
+static void close_capture(const struct worker *w)
+{
+    if (w->captures) {
+        (void)close(w->output);
+        (void)close(w->messages);
+    }
+}
+
+/* Gives the end of the file in `text`, without its last line break. */
+static char *read_capture(int fd, char text[OUTPUT_BYTES_MAX])
+{
+    const off_t size = lseek(fd, 0, SEEK_END);
+    const ssize_t n = pread(fd, text, OUTPUT_BYTES_MAX - 1, size >= OUTPUT_BYTES_MAX ? size - OUTPUT_BYTES_MAX + 1 : 0);
+
+    text[n > 0 ? n - (text[n - 1] == '\n') : 0] = '\0';
+    return text;
+}
+
+static void take_last_message(struct worker *w)
+{
+    static const char prefix[] = "lockstep: ";
+    char text[OUTPUT_BYTES_MAX];
+    const char *end = strrchr(read_capture(w->messages, text), '\n'), *line = end != NULL ? end + 1 : text;
+
+    line += strncmp(line, prefix, strlen(prefix)) == 0 ? strlen(prefix) : 0;
+    if (line[0] != '\0') {
+        (void)snprintf(w->last_words, sizeof w->last_words, "%.990s", line);
+    }
+}
+
 void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct storage *, void *), void *ctx)
 {
     const pid_t service = getpid();
 
     (void)snprintf(w->last_words, sizeof w->last_words, "its process has ended: see the log");
     (void)fflush(stdout);
-    const pid_t pid = fork();
+    const pid_t pid = !w->captures || open_capture(w) ? fork() : -1;
     if (pid == 0) {
         struct storage own;
+        if (w->captures) {
+            (void)dup2(w->output, STDOUT_FILENO);
+            (void)dup2(w->messages, STDERR_FILENO);
+        }
         const bool ok = become_worker(&own, r, service) && work(&own, r, task, ctx);
         memcpy(w->last_words, own.error, sizeof w->last_words);
         _exit(ok ? 0 : 1);
@@ -68,12 +112,15 @@ void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct
     if (pid < 0) {
         (void)snprintf(w->last_words, sizeof w->last_words, "can't start a process: %s", strerror(errno));
         note_failure(w, RETRY_MS_MIN);
+        close_capture(w);
     }
     w->pid = pid > 0 ? pid : 0;
 }
 
-bool worker_reap(struct worker *w, const struct storage *r, unsigned retry_ms_max)
+bool worker_reap_checked(struct worker *w, const struct storage *r, unsigned retry_ms_max, worker_check *check,
+                         void *ctx)
 {
+    char output[OUTPUT_BYTES_MAX];
     int status = 0;
 
     if (w->pid == 0 || waitpid(w->pid, &status, WNOHANG) != w->pid) {
@@ -85,13 +132,21 @@ bool worker_reap(struct worker *w, const struct storage *r, unsigned retry_ms_ma
         (void)snprintf(w->last_words, sizeof w->last_words,
                        "its process was ended by signal %d. This command needs as much memory as a node",
                        WTERMSIG(status));
+    } else if (status != 0 && w->captures) {
+        take_last_message(w);
     }
-    if (status != 0) {
+    if (status != 0 || (check != NULL && !check(ctx, read_capture(w->output, output), w->last_words))) {
         note_failure(w, retry_ms_max);
     } else {
         w->failures = 0;
     }
+    close_capture(w);
     return true;
+}
+
+bool worker_reap(struct worker *w, const struct storage *r, unsigned retry_ms_max)
+{
+    return worker_reap_checked(w, r, retry_ms_max, NULL, NULL);
 }
 
 void worker_kill(struct worker *w, const struct storage *r)
@@ -100,6 +155,7 @@ void worker_kill(struct worker *w, const struct storage *r)
         (void)kill(w->pid, SIGKILL);
         (void)waitpid(w->pid, NULL, 0);
         scratch_remove(r, w->pid);
+        close_capture(w);
         w->pid = 0;
     }
 }

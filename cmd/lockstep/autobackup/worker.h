@@ -30,7 +30,9 @@ struct worker {
     pid_t pid;                     /* 0: it does not run */
     unsigned failures;             /* in a row */
     char error[STORAGE_ERROR_MAX]; /* of the last failure */
+    bool captures; /* set by the owner, for a task that executes a program: its output is kept, not logged */
     /* private */
+    int output, messages; /* files in memory, while such a one runs */
     uint64_t retry_ms;
     char last_words[STORAGE_ERROR_MAX];
     struct note notes[WORKER_NOTES_MAX];
@@ -44,6 +46,11 @@ void worker_start(struct worker *worker, const struct storage *repository,
                   bool (*task)(struct storage *repository, void *ctx), void *ctx);
 /* True: it has ended just now. The wait after a failure doubles up to `retry_ms_max`. */
 bool worker_reap(struct worker *worker, const struct storage *repository, unsigned retry_ms_max);
+/* The same for a worker that captures. `check` gets the standard output of a program that has succeeded, and may make
+ * that a failure. The error of one that has failed is its last message. */
+typedef bool worker_check(void *ctx, const char *output, char error[STORAGE_ERROR_MAX]);
+bool worker_reap_checked(struct worker *worker, const struct storage *repository, unsigned retry_ms_max,
+                         worker_check *check, void *ctx);
 void worker_kill(struct worker *worker, const struct storage *repository);
 
 /* In the worker. Waits while the service has not received the earlier notes. */

@@ -1,0 +1,141 @@
+"""The backup service rehearses restores."""
+
+import os
+import threading
+from pathlib import Path
+
+from cluster import PATIENCE, Cluster, wait_for
+from harness import expect, expect_equal, test
+from places import Bucket, Directory
+from shards import sharded_test
+from test_autobackup import Writer
+from test_continuity import set_up_anew, wait_histories
+from test_merge_life import Merged
+from test_repository import advance
+from test_shard_regions import REGIONS
+
+REHEARSES = ("--rehearse-every", "10ms")
+
+
+def wait_rehearsals(service, n):
+    time_ms = service.wait_point()
+    for _ in range(n):
+        time_ms = service.wait_status(lambda status, after=time_ms: (status["rehearsal_ms"] or 0) > after,
+                                      "a rehearsal")["rehearsal_ms"]
+    return time_ms
+
+
+def rehearse_under_load(cluster, node, prefixes):
+    with Directory(cluster) as place:
+        writer = Writer(node, prefixes)
+        service = place.service(*REHEARSES, "--every", "1s", "--keep", 1)
+        time_ms = wait_rehearsals(service, 4)
+        writer.stop()
+        service.stop()
+        expect("rehearsal of a restore has failed" not in service.process.log_text(), "%s", service.process.log_text())
+        expect_equal([name for name in place.names() if "scratch" in name], ["lockstep-scratch/lock"], "scratch files")
+        return time_ms
+
+
+@test
+def rehearsals_are_off_by_default_and_keep_their_schedule():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 1)
+        expect_equal(place.status()["rehearsal_ms"], None, "the rehearsal without the option")
+        place.env["LOCKSTEP_REHEARSE_EVERY"] = "1d"
+        advance(place, 1, "--rehearse-every", "never")
+        expect_equal(place.status()["rehearsal_ms"], None, "the rehearsal when the option overrides the variable")
+        first_ms, _ = advance(place, 2)
+        expect_equal(place.status()["rehearsal_ms"], first_ms, "the rehearsal of the day")
+        expect_equal(int(cluster.leader().info()["rehearsal_time"]), first_ms // 1000, "what the cluster knows")
+        expect("s ago)" in place.run("autobackup", "--status").stdout, "the status has no age")
+        expect("LOCKSTEP_REHEARSE_EVERY" in place.once(env=dict(place.env, LOCKSTEP_REHEARSE_EVERY="1"), code=2).stderr,
+               "the variable is not named")
+
+
+@test
+def a_rehearsal_has_the_digest_of_a_busy_log():
+    with Cluster(3) as cluster:
+        wait_histories(cluster)
+        rehearse_under_load(cluster, cluster.leader(), ["k"])
+
+
+@sharded_test((2, 2), regions=("eu", "us"))
+def a_rehearsal_covers_all_shards_and_regions(cluster):
+    wait_histories(cluster)
+    time_ms = rehearse_under_load(cluster.first, cluster.first.nodes[0], ["k"])
+    for node in cluster.nodes:
+        wait_for(lambda node=node: int(node.info()["rehearsal_time"]) // 60 >= time_ms // 60000, what=f"{node} to know it")
+
+
+@test
+def a_rehearsal_covers_merge_groups():
+    with Merged("m:", regions=REGIONS) as cluster:
+        rehearse_under_load(cluster, cluster.nodes[0], ["m:", "k"])
+
+
+@test
+def a_rehearsal_finds_intact_files_with_other_data():
+    """The base backup is of an earlier cluster with the same uuid, and ends with the same index."""
+    def back_up(place, value):
+        wait_histories(cluster)
+        while cluster.leader().status()["last"] < 100:
+            cluster.leader().call("SET", "k", value)
+        place.once("--new")
+        return place.files("snapshot-")[0]
+
+    with Cluster(2) as cluster, Directory(cluster) as other, Directory(cluster) as place:
+        wrong = other.read(back_up(other, "other"))
+        set_up_anew(cluster)
+        base = back_up(place, "own")
+        own = place.read(base)
+        place.write(base, wrong)
+        expect_equal(place.restore(), {"k": "other"}, "the keys")
+        place.once(*REHEARSES, code=1)
+        expect("and the cluster had" in str(place.status("--quick", code=3)["problems"]), "the cause is not named")
+        expect(b"rehearsal" in cluster.leader().call("LOCKSTEP", "WARNINGS"), "the cluster does not warn")
+        place.write(base, own)
+        place.once("--rehearse-every", "1d")
+        expect(place.status()["rehearsal_ms"] and b"rehearsal" not in cluster.leader().call("LOCKSTEP", "WARNINGS"),
+               "the failure stays")
+
+
+@test
+def a_rehearsal_that_finds_bit_rot_leads_to_a_new_base_backup():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 2)
+        base = place.files("snapshot-")[0]
+        before = os.stat(place.path / base)
+        place.flip(base, 4200)
+        os.utime(place.path / base, ns=(before.st_atime_ns, before.st_mtime_ns))
+        place.status()
+        service = place.service("--rehearse-every", "1d")
+        service.wait_status(lambda status: status["ok"] and status["rehearsal_ms"], "a good rehearsal")
+        expect(any("rehearsal of a restore has failed" in line and base in line
+                   for line in service.process.log_text().splitlines()), "%s", service.process.log_text())
+
+
+@test
+def a_slow_rehearsal_holds_up_no_upload_and_leaves_no_file():
+    """Only a restore asks for a file of points with HEAD."""
+    def hold(handler):
+        if handler.command == "HEAD" and "/points/" in handler.name and not is_held.is_set():
+            is_held.set()
+            may_go_on.wait(10 * PATIENCE)
+
+    is_held, may_go_on = threading.Event(), threading.Event()
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        wait_histories(cluster)
+        place.storage.faults.append(hold)
+        service = place.service(*REHEARSES)
+        try:
+            wait_for(is_held.is_set)
+            cluster.leader().call("SET", "k", "v")
+            service.wait_point()
+            status = place.status()
+            expect(status["rehearsing"] and not status["rehearsal_ms"], "the status: %r", status)
+            expect_equal(place.restore(), {"k": "v"}, "the keys")
+            service.stop()
+        finally:
+            may_go_on.set()
+        expect_equal([path.name for path in Path(cluster.dir).glob("lockstep-*/**/*")], ["lock"], "temporary files")
