@@ -116,6 +116,17 @@ groups:
           summary: "the backup service has stored no new restore point in time"
           description: "Start lockstep autobackup, or read its log. lockstep status shows the age of the newest point."
 
+      - alert: LockstepRehearsalFailing
+        expr: max by (job) (lockstep_warnings_by_code{code="rehearsal"}) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "the rehearsal of a restore has failed, or is overdue"
+          description: >-
+            lockstep autobackup --status names the cause.
+            {{ with printf "min(lockstep_rehearsal_age_seconds{job='%s'} >= 0)" $labels.job | query }}The last good one is
+            {{ . | first | value | humanizeDuration }} old.{{ else }}None has succeeded so far.{{ end }}
+
       - alert: LockstepNodeNotAdmitted
         expr: lockstep_warnings_by_code{code=~"waiting-for-init|refused|shard-unconfirmed"} > 0
         for: 1m

@@ -185,3 +185,19 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 15m
         exp_samples: []
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="lockstep", instance="node1"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node2"}', values: 1x70}
+      - {series: 'up{job="lockstep", instance="node3"}', values: 1x70}
+      - {series: 'lockstep_warnings_by_code{job="failing", instance="a", code="rehearsal"}', values: 1x30}
+      - {series: 'lockstep_rehearsal_age_seconds{job="failing", instance="a"}', values: 7200x30}
+      - {series: 'lockstep_warnings_by_code{job="retried", instance="b", code="rehearsal"}', values: 1x10 0x20}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: LockstepRehearsalFailing
+        exp_alerts:
+          - exp_labels: {job: failing, severity: warning}
+            exp_annotations:
+              summary: "the rehearsal of a restore has failed, or is overdue"
+              description: "lockstep autobackup --status names the cause. The last good one is 2h 0m 0s old."

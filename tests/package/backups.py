@@ -2,7 +2,10 @@
 
 import json
 import os
+import shutil
 import subprocess
+import tempfile
+from pathlib import Path
 
 from cluster import HOST, Cluster, Process, lockstep_path, wait_for
 from connectors import CHART, HELM, of_kind
@@ -32,6 +35,25 @@ def backup_pod_is_ready_while_it_backs_up():
         expect_equal(service.stop(), 0, "the exit code")
     run = subprocess.run([HELM, "template", CHART, "--set", "backup.repository=/mnt"], capture_output=True, text=True)
     expect(run.returncode != 0 and "claimName" in run.stderr, "a path without a volume: %s", run.stderr)
+
+
+@test
+def only_a_new_backup_pod_rehearses_by_default():
+    """A value stands in for what `lookup` finds."""
+    def rehearses(*deployments, is_connected=True):
+        found = {"items": list(deployments)} if is_connected else {}
+        template.write_text(text.replace(lookup, "fromJson " + json.dumps(json.dumps(found))))
+        (deployment,) = of_kind(render(HELM, str(chart), "backup.claimName=nfs")[1], "Deployment")
+        (container,) = deployment["spec"]["template"]["spec"]["containers"]
+        return {"name": "LOCKSTEP_REHEARSE_EVERY", "value": "1d"} in container["env"], deployment
+
+    with tempfile.TemporaryDirectory() as folder:
+        chart, lookup = Path(shutil.copytree(CHART, folder + "/chart")), 'lookup "apps/v1" "Deployment" $.Release.Namespace ""'
+        template = chart / "templates/backup.yaml"
+        text = template.read_text()
+        (when_unknown, old), (when_new, new) = rehearses(is_connected=False), rehearses()
+        expect_equal([when_unknown, when_new, rehearses(old)[0], rehearses(new)[0]], [False, True, False, True],
+                     "without a cluster, on installation, and on the upgrade of either")
 
 
 @test

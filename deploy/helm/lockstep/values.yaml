@@ -86,7 +86,9 @@ backup:
   claimName: "" # a PersistentVolumeClaim that you have made
   secretName: "" # its keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION, AWS_ENDPOINT_URL
   encryptionSecretName: "" # its key backup.keys is a file from lockstep key new: docs/guides/encrypt-backups.md
-  options: {} # for example {every: 6h, keep: 28}
+  # For example {every: 6h, keep: 28, rehearse-every: 1d}. A new Deployment rehearses a restore daily, unless you set
+  # rehearse-every: never. One from before 0.6.0, or from `helm template`, does so only if you set the option.
+  options: {}
   resources: {} # default: those of a node, since each backup is loaded to verify it
 
 # Fills the volumes of a new cluster from a backup. It needs replicas: 0. Afterwards, clear `from` and raise replicas.

@@ -13,6 +13,7 @@
   .Role       names the Deployment and its container; the volume is mounted at /ROLE
   .Settings   name, claimName, secretName, encryptionSecretName and resources, as in values.yaml; each is optional
   .Command    a list of words
+  .Variables  a map for its environment, optional
   .Readiness  a probe, optional */}}
 {{- define "lockstep.storageDeployment" -}}
 {{- with .Settings }}
@@ -43,6 +44,9 @@ spec:
         - name: {{ $.Role }}
           {{- include "lockstep.clientContainer" $ | nindent 10 }}
             - {name: TMPDIR, value: /scratch}
+            {{- range $name, $value := $.Variables }}
+            - {name: {{ $name }}, value: {{ toJson $value }}}
+            {{- end }}
             {{- if .encryptionSecretName }}
             - {name: LOCKSTEP_ENCRYPTION_KEY_FILE, value: /encryption/backup.keys}
             {{- end }}

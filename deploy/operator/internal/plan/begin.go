@@ -33,7 +33,7 @@ var ownOptions = strings.Fields(`id dir include bind port peer-port health-port 
 func Begin(w *state.World, release Release) error {
 	// No Helm release has an underscore in its name, so none shares the label by which Services select their pods.
 	w.Record = state.Record{Instance: "lockstep_" + w.Name, Serial: release.Serial,
-		ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom,
+		ClassName: w.Spec.Storage.ClassName, Restore: w.Spec.RestoreFrom, Rehearses: !w.Spec.Adopt,
 		BaseOptions: map[string]string{"standalone": "yes", "sentinel-port": "26379"},
 		Password:    w.Password, TLS: w.TLS, LoadedTLS: state.Hash(w.TLS), TrustedCA: w.TLS.CA}
 	w.Record.Options = w.WantedOptions()

@@ -46,6 +46,9 @@ func backup(c *state.Cluster) *appsv1.Deployment {
 	metav1.SetMetaDataAnnotation(&p.ObjectMeta, RevisionAnnotation, state.Hash(c.Record.UserPassword))
 	repository := p.useRepository(c.Spec.Backup.Location)
 	p.set("LOCKSTEP_ADDR", c.Address(0, 0)+","+c.Address(0, 1)+","+c.Address(0, 2))
+	if c.Record.Rehearses {
+		p.set("LOCKSTEP_REHEARSE_EVERY", "1d") // an option overrides it, and older images ignore it
+	}
 	p.run("lockstep", "autobackup", repository)
 	for _, name := range slices.Sorted(maps.Keys(c.Spec.Backup.Options)) {
 		p.run("--" + name)

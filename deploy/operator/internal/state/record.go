@@ -48,6 +48,8 @@ type Record struct {
 	Shards    []ShardRecord
 	Rebalance Rebalance
 
+	Rehearses bool // the backup service rehearses restores by default; older and adopted clusters keep their need of memory
+
 	Restore  *api.Restore
 	Restored RestoreResult // of the first pod; all others must have the same
 
