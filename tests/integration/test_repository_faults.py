@@ -1,8 +1,9 @@
-"""A backup service under faults that are drawn from a seed: kills, a second service, lost and damaged files, lost
-keys, objects that are cold or forbidden, a full storage, restores and rehearsals meanwhile, a shard that goes and returns, and
+"""A backup service under faults that are drawn from a seed: kills, a second service, lost and damaged files, lost keys,
+objects that are cold or forbidden, a full storage, restores and rehearsals meanwhile, a shard that goes and returns, and
 at last a cluster that begins anew. Two checks follow each:
 
-- If the status is good, a restore succeeds, and each point that it offers restores the dataset that the cluster had at that time.
+- If the status is good, a restore succeeds, and each point that it offers restores the dataset that the cluster had at
+  that time.
 - A point within the retention stays on offer, unless the test has harmed a file since.
 
 --rounds N runs N seeds of each test, from LOCKSTEP_SEED (default 1) on."""

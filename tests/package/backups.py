@@ -48,7 +48,8 @@ def only_a_new_backup_pod_rehearses_by_default():
         return {"name": "LOCKSTEP_REHEARSE_EVERY", "value": "1d"} in container["env"], deployment
 
     with tempfile.TemporaryDirectory() as folder:
-        chart, lookup = Path(shutil.copytree(CHART, folder + "/chart")), 'lookup "apps/v1" "Deployment" $.Release.Namespace ""'
+        chart = Path(shutil.copytree(CHART, folder + "/chart"))
+        lookup = 'lookup "apps/v1" "Deployment" $.Release.Namespace ""'
         template = chart / "templates/backup.yaml"
         text = template.read_text()
         (when_unknown, old), (when_new, new) = rehearses(is_connected=False), rehearses()

@@ -7,6 +7,7 @@
 
 #define RETRY_MS_MAX 900000u
 #define GRACE_MS UINT64_C(3600000)
+#define RUN_MS_MAX UINT64_C(86400000) /* scheduled backups wait for one that hangs */
 
 static uint64_t deadline_after(const struct service *s, uint64_t time_ms)
 {
@@ -109,10 +110,10 @@ static void note_result(struct service *s, uint64_t point_ms)
 static void start_if_stored(struct service *s)
 {
     struct rehearsals *r = &s->rehearsals;
-    const uint64_t point_ms = r->current.point_ms;
+    const uint64_t point_ms = r->current.point_ms, every_ms = s->options.rehearse_ms;
 
     if (r->stored_ms == point_ms) {
-        r->until_ms = now_ms() + (s->options.rehearse_ms > GRACE_MS ? s->options.rehearse_ms : GRACE_MS);
+        r->until_ms = now_ms() + (every_ms < GRACE_MS ? GRACE_MS : every_ms < RUN_MS_MAX ? every_ms : RUN_MS_MAX);
         rehearsal_start(&r->current, &s->repository);
         if (r->current.point_ms == 0) {
             note_result(s, point_ms);
@@ -134,7 +135,7 @@ bool rehearsal_schedule_tend(struct service *s)
     } else if (r->current.worker.pid != 0 && now_ms() > r->until_ms) {
         rehearsal_cancel(&r->current, &s->repository);
         (void)snprintf(s->problems[PROBLEM_REHEARSAL], STORAGE_ERROR_MAX,
-                       "it has not ended in time: check the storage, or raise --rehearse-every");
+                       "it has not ended in time: check the storage, or make the log to replay shorter with --every");
         r->not_before_ms = now_ms() + RETRY_MS_MAX;
         announce(s);
     } else if (r->current.worker.pid == 0 && point_ms != 0) {

@@ -168,7 +168,7 @@ static bool is_usable(const struct walk *w, const struct span *span)
         return catalog_can_restore(&w->audit->found, span->needs);
     }
     w->audit->cost += storage_is_remote(w->audit->repository);
-    return log_files_open(w->files, w->kind, w->next);
+    return w->next < w->listing->n && log_files_open(w->files, w->kind, w->next);
 }
 
 static bool check_span(struct walk *w, struct span span)
