@@ -152,7 +152,7 @@ class Storage(http.server.BaseHTTPRequestHandler):
             self.refuse(400, "BadDigest")
             return
         given, wanted = signature_of(self)
-        unsigned = [name for name in map(str.lower, self.headers) if re.match("x-amz-|content-type$", name) and
+        unsigned = [name for name in map(str.lower, self.headers) if re.match(server.must_be_signed, name) and
                     name not in re.split("[=;,]", self.headers["Authorization"])]
         if unsigned:
             server.unsigned += unsigned
@@ -254,6 +254,7 @@ class FakeStorage(socketserver.ThreadingMixIn, http.server.HTTPServer):
     daemon_threads = True
     request_queue_size = 128
     page = 2  # names in a page of a listing
+    must_be_signed = "x-amz-|content-type$"  # headers
     quota = None  # bytes of all objects and parts
 
     def __init__(self, *faults):

@@ -44,5 +44,7 @@ def upgrade(old: str) -> str:
     restored = 0
     for kind in (places.Directory, places.Bucket):
         with Cluster(1, binary=os.path.join(old, "lockstepd")) as cluster, kind(cluster) as place:
+            if kind is places.Bucket:
+                place.storage.must_be_signed = "x-amz-"  # releases before 0.6.0 don't sign the Content-Type
             restored += continue_in(place, old)
     return f"{restored} points restored"
