@@ -5,7 +5,7 @@ import threading
 from pathlib import Path
 
 from cluster import PATIENCE, Cluster, wait_for
-from harness import expect, expect_equal, test
+from harness import cluster_test, expect, expect_equal, expect_error, test
 from places import Bucket, Directory
 from shards import sharded_test
 from test_autobackup import Writer
@@ -139,3 +139,39 @@ def a_slow_rehearsal_holds_up_no_upload_and_leaves_no_file():
         finally:
             may_go_on.set()
         expect_equal([path.name for path in Path(cluster.dir).glob("lockstep-*/**/*")], ["lock"], "temporary files")
+
+
+@test
+def a_service_that_died_in_a_rehearsal_stores_points_before_the_next_one():
+    def hold(handler):
+        if handler.command == "GET" and "/snapshot-" in handler.name and is_pinned.is_set():
+            may_go_on.wait(10 * PATIENCE)
+        if handler.command == "PUT" and "/pin-" in handler.name:
+            is_pinned.set()
+
+    is_pinned, may_go_on = threading.Event(), threading.Event()
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        advance(place, 1)
+        place.storage.faults.append(hold)
+        service = place.service("--rehearse-every", "1d")
+        try:
+            wait_for(lambda: is_pinned.is_set() and place.status("--quick", code=None)["rehearsing"], what="the rehearsal")
+            service.process.kill()
+        finally:
+            may_go_on.set()
+        service.start()
+        service.wait_point()
+        expect_equal([place.status()[name] for name in ("rehearsing", "rehearsal_ms")], [False, None], "the rehearsal")
+
+
+@cluster_test(1)
+def a_mark_has_the_digest_after_its_entry(cluster):
+    node = cluster.leader()
+    wait_histories(cluster)
+    node.call("SET", "k", "v")
+    with node.client() as client:
+        for words in (("DIGEST",), (0, "DIGEST")):
+            index, _, _, digest, formula = client.call("LOCKSTEP", "SNAPSHOT", "MARK", *words)
+            expect_equal(client.call("LOCKSTEP", "DIGEST", index), [index, b"%016x" % (digest % 2**64), formula], "the digest")
+        for words in ((1, 2), ("DIGEST", 1), ("DIGEST", "DIGEST"), (-1, "DIGEST")):
+            expect_error(client, "ERR", "LOCKSTEP", "SNAPSHOT", "MARK", *words)

@@ -69,6 +69,23 @@ def status_opens_the_files_that_a_restore_reads():
 
 
 @test
+def status_opens_only_a_sample_of_a_long_log():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        wait_histories(cluster)
+        service = place.service("--point-every", "10ms", "--upload-every", "10ms")
+        wait_for(lambda: cluster.leader().call("INCR", "n") and len(place.files("entries-")) > 150, what="a long log",
+                 timeout=10 * PATIENCE)
+        service.stop()
+        advance(place, 1)
+        place.storage.requests.clear()
+        place.status()
+        opened = sum("/entries-" in request for request in place.storage.requests)
+        expect(64 <= opened <= 128, "%d files were opened", opened)
+        place.denied = {place.files("entries-")[-1]: "AccessDenied"}
+        place.status(code=3)
+
+
+@test
 def status_misses_a_key_that_only_older_points_need():
     """The former key file has come back, and the service has gone on with it. Monitoring has no key."""
     with Cluster(1) as cluster, Directory(cluster) as place:
