@@ -172,6 +172,6 @@ def a_mark_has_the_digest_after_its_entry(cluster):
     with node.client() as client:
         for words in (("DIGEST",), (0, "DIGEST")):
             index, _, _, digest, formula = client.call("LOCKSTEP", "SNAPSHOT", "MARK", *words)
-            expect_equal(client.call("LOCKSTEP", "DIGEST", index), [index, b"%016x" % (digest % 2**64), formula], "the digest")
+            expect_equal(client.call("LOCKSTEP", "DIGEST", index), [index, b"%016x" % (digest % 2**64), formula], "DIGEST")
         for words in ((1, 2), ("DIGEST", 1), ("DIGEST", "DIGEST"), (-1, "DIGEST")):
             expect_error(client, "ERR", "LOCKSTEP", "SNAPSHOT", "MARK", *words)
