@@ -112,7 +112,7 @@ def with_strict_lists(text: str) -> str:
             in_list, in_paragraph = True, False
         elif line and not lines[-1]:
             in_list, in_paragraph = in_list and line[0] == " ", True
-        lines.append(re.sub(r"^ +", "    " if in_list else "", line))
+        lines.append(re.sub(r"^ {1,3}(?! )", "    " if in_list else "", line))
     return "\n".join(lines[1:])
 
 
