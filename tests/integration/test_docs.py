@@ -33,6 +33,10 @@ PATH=$PWD/build:$PATH
 redis-server --port 6379 --dir $HOME --daemonize yes >/dev/null
 until redis-cli -p 6379 SET old value 2>/dev/null | grep -q OK; do sleep 0.05; done
 """
+START_KILLED_LEADER = """
+echo $((${leader#*:} - 7378)) >$HOME/keyboard
+until build/lockstep status >/dev/null 2>&1; do sleep 0.05; done
+"""
 # An object storage that takes the guide's credentials.
 STORAGE = """
 TMPDIR=$HOME PYTHONPATH=%(here)s %(python)s -u -c '
@@ -120,9 +124,26 @@ def readme():
         page = read("README.md")
         start_cluster(machines[0], blocks_of(page)[0].text.splitlines()[0])
         succeed(machines[0], OLD_SERVER)
-        run, left_out = run_page(page, machines)
+        counts = [run_page(page, machines, lambda block: block.section == "")]
+        expect_equal(machines[0].run("build/lockstep status\n")[1], 3, "the status without the killed leader")
+        succeed(machines[0], START_KILLED_LEADER)
+        counts.append(run_page(read("docs/reference/reads.md"), machines))
+        succeed(machines[0], "lockstep cli FLUSHALL")  # the import wants an empty cluster
+        counts.append(run_page(page, machines, lambda block: block.section != ""))
         expect_equal(succeed(machines[0], "lockstep cli GET old"), '"value"\n', "the imported key")
-        return "%d blocks run, %d left out" % (run + run_page(read("docs/reference/reads.md"), machines)[0], left_out)
+        return "%d blocks run, %d left out" % tuple(map(sum, zip(*counts)))
+
+
+@test
+def reference_of_own_commands():
+    """Each section of docs/reference/own-commands.md has an example, which prints what it shows."""
+    page = read("docs/reference/own-commands.md")
+    with Machines(1) as machines:
+        start_cluster(machines[0], "./dev demo")
+        counts = run_page(page, machines)
+    expect_equal({block.section for block in blocks_of(page) if block.is_output}, set(re.findall(r"(?m)^## (.*)", page)),
+                 "sections with an example")
+    return "%d blocks run, %d left out" % counts
 
 
 @test
@@ -426,7 +447,7 @@ def guide_secure():
 
 @test
 def guide_admission():
-    """Admit nodes: machine 4 is a spare with a join token."""
+    """Node admission: machine 4 is a spare with a join token."""
     return run_guide("admission", count=4)
 
 

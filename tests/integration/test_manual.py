@@ -71,7 +71,8 @@ def output(*words):
 def every_block_is_run_or_listed():
     """A block of a guide that no test runs needs a line in LEFT_OUT."""
     listed = {(page, left_out(page, begin)) for page, begin, _ in LEFT_OUT}
-    for page in pages("README.md", "docs/guides/*.md", "docs/reference/reads.md", "docs/reference/failures.md"):
+    for page in pages("README.md", "docs/guides/*.md", "docs/reference/reads.md", "docs/reference/own-commands.md",
+                      "docs/reference/failures.md"):
         for block in blocks_of(read(page)):
             where = "%s, line %d" % (page, block.line)
             expect(not block.is_left_out or (page, block.text) in listed, "%s: run it, or add it to LEFT_OUT", where)
