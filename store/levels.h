@@ -36,7 +36,7 @@
 #define STORE_LEVEL_DOCUMENTS 9u
 /* The level that brought compressed strings (store/value/compressed.h). */
 #define STORE_LEVEL_COMPRESSION 10u
-/* The level that brought the change TRY of LEDGER.REPLAY. */
-#define STORE_LEVEL_REPLAY_TRY 11u
+/* From this level on, LEDGER.REPLAY has the change TRY, and dates an appended transfer by its timed id. */
+#define STORE_LEVEL_REPLAY 11u
 
 #endif

@@ -13,7 +13,7 @@ from cluster import RespError, wait_for
 from harness import cluster_test, expect, expect_equal, test
 from shards import ShardedCluster, insist
 from test_autobackup import Service, points_of
-from test_ledger_tools import Books, as_map, uuid7
+from test_ledger_tools import Books, as_map, read_lines, uuid7, write_lines
 from test_shard_backup import restored
 
 PEOPLE = ("ann", "bob")
@@ -169,9 +169,9 @@ def a_replay_of_one_ledger_names_the_halves_that_it_leaves(cluster):
     """The two torn payments cancel in the sums."""
     ledgers = Ledgers(cluster, ["east", "west"]).open()
     east, west = ledgers.all
-    east.call("OPEN", "clearing:visa", "NOFLOOR")
     ledgers.save()
-    east.call("TRANSFER", "card", "clearing:visa", "bob", 3)
+    east.pipeline([("LEDGER.OPEN", "east", "clearing:visa", "NOFLOOR"),
+                   ("LEDGER.TRANSFER", "east", "card", "clearing:visa", "bob", 3)])
     sends = [ledgers.send(east, west, 700), ledgers.send(west, east, 700)]
     ledgers.archive()
     ledgers.restore()
@@ -179,6 +179,10 @@ def a_replay_of_one_ledger_names_the_halves_that_it_leaves(cluster):
     report = json.loads(ledgers.run("audit", "--json", code=3))["clearing"]
     expect_equal(sorted(message.split('"')[1] for message in report["messages"]), sorted(send[3] for send in sends),
                  "what the audit names")
+    saved = west.files()[1].read_bytes()
+    west.files()[1].unlink()
+    expect_equal(ledgers.replay(code=3, says=sends[1][3])["torn"], "2", "the halves of the earlier run")
+    west.files()[0].with_name("000000002.jsonl").write_bytes(saved)
     west.run("replay", west.place)
     ledgers.replay()
     ledgers.audit()
@@ -188,17 +192,52 @@ def a_replay_of_one_ledger_names_the_halves_that_it_leaves(cluster):
 def a_replay_names_a_payment_to_a_ledger_that_is_lost(cluster):
     ledgers = Ledgers(cluster, ["east", "west"]).open()
     east, west = ledgers.all
+    east.call("OPEN", "clearing:west", "FLOOR", -100)
     ledgers.save()
     send = ledgers.send(east, west, 700)
     ledgers.archive(east)
     ledgers.restore()
     west.call("DROP")
+    cluster.leader().call("ACL", "SETUSER", "tenant", "on", ">secret", "~east", "+@all")
+    tenant = Books(cluster, "east", env=dict(os.environ, LOCKSTEP_USER="tenant", LOCKSTEP_PASSWORD="secret"))
+    tenant.run("replay", east.place, code=4, says="NOPERM")
     east.run("replay", east.place, code=3, says=send[3])
     west.open("KEEP", 3600).call("OPEN", "clearing:east", "NOFLOOR")
     east.run("replay", east.place, code=3, says="add up to 700")
     west.pipeline([("LEDGER.REPLAY", 1, 0, 0, "TRANSFER", "west", send[3], "clearing:east", "ann", 700)])
     east.run("replay", east.place)
     ledgers.run("audit")
+
+
+@cluster_test(1)
+def ledgers_append_a_capture_and_take_no_other_transfer_for_a_half(cluster):
+    ledgers = Ledgers(cluster, ["east", "west"]).open()
+    east, west = ledgers.all
+    east.call("TRANSFER", "hold", "bank", "bob", 50, "PENDING", 3600)
+    ledgers.save()
+    send = ledgers.send(east, west, 700)
+    east.call("POST", "hold")
+    ledgers.archive(east)
+    ledgers.restore()
+    east.pipeline([("LEDGER.REPLAY", 1, 0, 0, "TIMEOUT", "east", "hold")])
+    west.call("TRANSFER", send[3], "bank", "ann", 700)
+    expect_equal(left_out(ledgers.replay("--append", code=3)), [("east", send[3])], "what is left out")
+    expect_equal(ledgers.balances("bob"), [50, 0], "the captured amount")
+
+
+@cluster_test(1)
+def an_audit_of_a_part_calls_no_half_torn_that_may_be_older(cluster):
+    ledgers = Ledgers(cluster, ["east", "west"]).open()
+    east, west = ledgers.all
+    east.call("OPEN", "clearing:west", "NOFLOOR")
+    west.call("OPEN", "clearing:east", "NOFLOOR")
+    ids, later_ms = ["plain", old_id(600)], time.time_ns() // 10 ** 6 + 600000
+    east.pipeline([("LEDGER.TRANSFER", "east", name, "bank", "clearing:west", 7) for name in ids])
+    west.pipeline([("LEDGER.REPLAY", later_ms, 0, 0, "TRANSFER", "west", name, "clearing:east", "ann", 7) for name in ids])
+    east.call("CONFIG", "KEEP", 0, "NOARCHIVE")
+    east.wait_trimmed()
+    report = json.loads(ledgers.run("audit", "--json", code=4))["clearing"]
+    expect_equal((report["faults"], [text.split('"')[1] for text in report["unmatched"]]), (0, ["plain"]), "the report")
 
 
 @cluster_test(1)
@@ -222,6 +261,11 @@ def refused_and_expired_ids_stay_so_after_a_replay(cluster):
         ledgers.replay(code=3, says="could pay again")
         files[-1].write_bytes(saved)
         ledgers.replay()
+        timed.pay()
+        timed.archive()
+        files[-1].unlink()
+        ledgers.replay(code=3, says="is missing")
+        files[-1].write_bytes(saved)
         for books in ledgers.all:
             books.pay(to="bob")
         expect_equal([str(reply) for reply in client.pipeline(refused)], errors, "the retries")
@@ -229,7 +273,7 @@ def refused_and_expired_ids_stay_so_after_a_replay(cluster):
     timed.call("TRANSFER", queued, "bank", "ann", 1)
     ledgers.replay("--expire-ids", says="nothing without TIMEDIDS")
     expect_equal(attempt(timed, "LEDGER.TRANSFER", "timed", unarchived, "bank", "ann", 1), "IDEXPIRED", "an unknown id")
-    expect_equal(ledgers.balances(), [11, 0], "the balances")
+    expect_equal(ledgers.balances(), [21, 0], "the balances")
 
 
 @cluster_test(1)
@@ -255,6 +299,25 @@ def ledger_find_sees_a_payment_that_was_replayed_below_the_watermark(cluster):
     books.run("find", late, "--archive", books.place, code=3)
     books.pipeline([("LEDGER.REPLAY", 1, 0, 0, "TRANSFER", books.key, late, "bank", "bob", 7)])
     books.run("find", late, "--archive", books.place)
+    books.archive()
+    cluster.leader().call("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@all", "-ledger.get")
+    reader = Books(cluster, env=dict(os.environ, LOCKSTEP_USER="reader", LOCKSTEP_PASSWORD="secret"))
+    reader.run("find", late, "--archive", books.place)
+
+
+@cluster_test(1)
+def ledger_find_sees_a_payment_that_was_made_after_the_watermark_fell(cluster):
+    """As after a replay of release 0.5.0."""
+    books, late = Books(cluster).open("KEEP", 0, "TIMEDIDS"), old_id(600)
+    books.call("REFUSE", time.time_ns() // 10 ** 6 - 60000)
+    books.archive()
+    books.run("export", books.dir / "old")
+    books.call("DROP", "FORCE")
+    write_lines(books.dir / "old", [{name: value for name, value in record.items() if name != "refusals-watermark"}
+                                    for record in read_lines(books.dir / "old")])
+    books.run("import", books.dir / "old")
+    books.pay()
+    books.call("TRANSFER", late, "bank", "bob", 7)
     books.archive()
     cluster.leader().call("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@all", "-ledger.get")
     reader = Books(cluster, env=dict(os.environ, LOCKSTEP_USER="reader", LOCKSTEP_PASSWORD="secret"))

@@ -189,6 +189,21 @@ START_TEST(a_tried_replay_moves_no_money)
 }
 END_TEST
 
+START_TEST(an_appended_id_is_not_forgotten_above_the_watermark)
+{
+    expect(&probe, "+OK", "LEDGER.CONFIG b DEDUP 600");
+    pass(2 * HOUR_MS);
+    const struct word id = timed_id(probe.time_ms, 0);
+    expect(&probe, "$...", "LEDGER.REPLAY 1 0 0 TRANSFER b %s bank ann 1", id.text);
+    for (unsigned minutes = 0; minutes < 30; minutes++) {
+        pass(MINUTE_MS);
+        (void)say(&probe, "LEDGER.TRANSFER b %s bank ann 1", id.text);
+        expect(&probe, "*1 *2 :1 :0", "LEDGER.BALANCE b ann");
+    }
+    expect(&probe, "-IDEXPIRED ...", "LEDGER.GET b %s", id.text);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("ledger_ids");
@@ -202,6 +217,7 @@ int main(void)
     tcase_add_loop_test(tcase, a_scan_misses_no_refusal_that_grows_old_meanwhile, 0, 2);
     tcase_add_test(tcase, a_restored_watermark_expires_only_unknown_ids);
     tcase_add_test(tcase, a_tried_replay_moves_no_money);
+    tcase_add_test(tcase, an_appended_id_is_not_forgotten_above_the_watermark);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

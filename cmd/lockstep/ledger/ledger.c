@@ -72,7 +72,7 @@ static const char usage_text[] =
     "Exit codes:\n"
     "  0  done; the audit agrees; the transfer was found\n" EXIT_TEXT
     "  3  the audit found faults; no transfer had the id; a replay was incomplete\n"
-    "  4  audit or find found nothing, but a part of the history was not available\n"
+    "  4  nothing was found, but a part of the history or a ledger was not available\n"
     "\n"
     "See also: lockstep backup, and the guide Archive and audit a ledger\n";
 

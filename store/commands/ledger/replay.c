@@ -28,7 +28,7 @@ static const struct change *change_of(const struct store_call *call)
 {
     for (const struct change *c = changes; c < changes + sizeof changes / sizeof changes[0]; c++) {
         if (arg_is(call->argv[0], c->name) && call->argc >= c->argc_min && call->argc <= c->argc_max) {
-            return c->run != run_trial || call->level >= STORE_LEVEL_REPLAY_TRY ? c : NULL;
+            return c->run != run_trial || call->level >= STORE_LEVEL_REPLAY ? c : NULL;
         }
     }
     return NULL;
@@ -79,6 +79,7 @@ void cmd_ledger_replay(struct store_call *call)
                ledger_open_change(call, inner.argv[1], &ledger) && ledger_exists(call, &ledger.value) &&
                (n == 0 || seek(call, &ledger, n, previous, replay.ms))) {
         replay.is_exact = n > 0;
+        replay.follows_id = n == 0 && call->level >= STORE_LEVEL_REPLAY;
         change->run(&inner, &replay);
         call->has_failed = inner.has_failed;
     }

@@ -317,6 +317,10 @@ static bool admit_again(struct value_change *ledger, unsigned flags, const struc
     *result = (struct ledger_result){.outcome = LEDGER_ID_REUSED};
     a->time_ms = transfer->replay->ms;
     a->is_known = ledger_id_find(&ledger->value, flags, transfer->id, &a->id, &record) == LEDGER_DONE;
+    if (transfer->replay->follows_id && a->id.is_timed && timed_id_ms(&a->id.timed) > a->time_ms + LEDGER_ID_AHEAD_MS &&
+        ledger_id_time(ledger->store, flags, &a->id, &(uint64_t){0})) {
+        a->time_ms = timed_id_ms(&a->id.timed) - LEDGER_ID_AHEAD_MS;
+    }
     if (a->is_known && record.state == STATE_REFUSED) {
         record_close(ledger, &record);
         (void)ledger_remove(ledger, ELEMENT_RECORD, record.id);

@@ -17,9 +17,10 @@ struct ledger_result {
 /* Of a change that a restore has lost, and that is made again from the archive. The age of its id and velocity limits
  * don't refuse it, and no refusal is remembered. */
 struct ledger_replay {
-    uint64_t ms;   /* of its entries, unless the journal has later ones */
-    bool is_exact; /* the journal ends where it did then, so the change is known to be missing */
-    bool is_trial; /* of a transfer: it gives its outcome, but makes no entries */
+    uint64_t ms;     /* of its entries, unless the journal has later ones */
+    bool is_exact;   /* the journal ends where it did then, so the change is known to be missing */
+    bool follows_id; /* a timed id raises `ms`, so that the watermark passes the id before it is forgotten */
+    bool is_trial;   /* of a transfer: it gives its outcome, but makes no entries */
 };
 
 struct ledger_transfer {

@@ -275,7 +275,7 @@ static enum step store(struct archiver *a)
     if (!refusals_store(&a->refusals, &a->segments, a->open.watermark_ms)) {
         return STEP_FAILED;
     }
-    a->open.has_refusals = a->refusals.are_stored;
+    snprintf(a->open.refusals, sizeof a->open.refusals, "%s", refusals_newest(&a->refusals));
     if (!segment_write(&a->segments, &a->open)) {
         return a->segments.storage.failure == STORAGE_EXISTS ? STEP_RESUME : STEP_FAILED;
     }

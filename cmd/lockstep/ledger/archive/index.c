@@ -65,6 +65,7 @@ bool index_node_read(struct segments *s, const char *link, struct index_node *no
                                     .first = record_number(&r, "first"),
                                     .checkpoint = record_number(&r, "checkpoint"),
                                     .due_bytes = record_number(&r, "due"),
+                                    .watermark_ms = record_number(&r, "watermark"),
                                     .late = record_number(&r, "late"),
                                     .content = node->content};
         snprintf(node->link, sizeof node->link, "%s", link);
@@ -103,7 +104,7 @@ static void add_link(struct lines *to, const char *link, uint64_t ms)
 bool index_node_write(struct segments *s, struct index_node *node, const struct index_node *previous,
                       const struct lines *parts)
 {
-    char digits[6][RECORD_DIGITS_MAX], link[INDEX_LINK_MAX];
+    char digits[7][RECORD_DIGITS_MAX], link[INDEX_LINK_MAX];
     struct chain_text text;
     struct record r = {0};
     uint64_t ms;
@@ -115,6 +116,9 @@ bool index_node_write(struct segments *s, struct index_node *node, const struct 
     record_append(&r, "first", record_digits(digits[2], node->first));
     record_append(&r, "checkpoint", record_digits(digits[3], node->checkpoint));
     record_append(&r, "due", record_digits(digits[4], node->due_bytes));
+    if (node->watermark_ms > 0) {
+        record_append(&r, "watermark", record_digits(digits[6], node->watermark_ms));
+    }
     if (node->late > 0) {
         record_append(&r, "late", record_digits(digits[5], node->late));
     }

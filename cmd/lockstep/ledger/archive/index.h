@@ -22,12 +22,13 @@ struct index_node {
     char link[INDEX_LINK_MAX];       /* to itself */
     char digest[TRAILER_DIGEST_MAX]; /* of the segment */
     uint64_t number;
-    uint64_t n, ms;      /* of the segment's last entry */
-    struct chain chain;  /* after it */
-    uint64_t first;      /* the segment with which the index begins */
-    uint64_t checkpoint; /* the newest one so far that has a checkpoint; 0: none */
-    uint64_t due_bytes;  /* of further segments until the next one */
-    /* The newest segment so far that has a transfer whose id is below its watermark; 0: none. A replay makes such
+    uint64_t n, ms;        /* of the segment's last entry */
+    struct chain chain;    /* after it */
+    uint64_t first;        /* the segment with which the index begins */
+    uint64_t checkpoint;   /* the newest one so far that has a checkpoint; 0: none */
+    uint64_t due_bytes;    /* of further segments until the next one */
+    uint64_t watermark_ms; /* the highest of all segments so far */
+    /* The newest segment so far that has a transfer whose id is below that watermark; 0: none. A replay makes such
      * transfers, and the watermarks of earlier segments don't hold for them. */
     uint64_t late;
     struct lines content;

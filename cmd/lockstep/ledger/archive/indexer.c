@@ -101,11 +101,10 @@ static bool fail_foreign(struct indexer *x, const struct segment *segment)
                       x->segments->storage.name, segment_name(segment->number, name));
 }
 
-static bool is_late(const struct segment *segment, const struct record *entry)
+static bool is_late(uint64_t watermark_ms, const struct record *entry)
 {
     struct timed_id id;
-    return segment->watermark_ms > 0 && timed_id_parse(record_get(entry, "id"), &id) &&
-           timed_id_ms(&id) <= segment->watermark_ms &&
+    return watermark_ms > 0 && timed_id_parse(record_get(entry, "id"), &id) && timed_id_ms(&id) <= watermark_ms &&
            (record_has(entry, "kind", "transfer") || record_has(entry, "kind", "pending"));
 }
 
@@ -120,7 +119,7 @@ static bool follow_entries(struct indexer *x, const struct segment *segment, str
         ok = record_from_lines(&entry, &segment->content, &at, &room) && record_number(&entry, "n") == ++node->n &&
              chain_add(&node->chain, &entry) &&
              (!x->has_balances || balances_follow(&x->balances, x->segments->books, &entry));
-        node->late = ok && is_late(segment, &entry) ? segment->number : node->late;
+        node->late = ok && is_late(node->watermark_ms, &entry) ? segment->number : node->late;
     }
     free(room.data);
     return ok || fail_foreign(x, segment);
@@ -134,6 +133,7 @@ static bool add_next(struct indexer *x, const struct segment *segment)
     bool ok = true;
     node.content = (struct lines){0};
     node.number = segment->number;
+    node.watermark_ms = segment->watermark_ms > node.watermark_ms ? segment->watermark_ms : node.watermark_ms;
     node.ms = journal_id_ms(request_word(segment->last.id));
     memcpy(node.digest, segment->digest, sizeof node.digest);
     if (x->has_balances && (node.due_bytes == 0 || node.ms > period_month_end_ms(x->node.ms))) {

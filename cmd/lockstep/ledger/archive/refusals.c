@@ -72,8 +72,7 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
              record_from_json(&line, last, &room, (char[RECORD_ERROR_MAX]){0});
         trailer_digest_of(&content, digest);
         ok = (ok && record_has(&line, "sha256", digest)) ||
-             books_fail(s->books, "%s/%s is damaged or was edited: restore it from a copy, or move it elsewhere",
-                        s->storage.name, name);
+             books_fail(s->books, "%s/%s is damaged or was edited: restore it from a copy", s->storage.name, name);
     }
     for (size_t at = 0; ok && record_from_lines(&line, &content, &at, &room);) {
         ok = each(ctx, &line);
@@ -83,19 +82,59 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
     return ok;
 }
 
-bool refusals_read(struct segments *s, uint64_t from_ms, bool (*each)(void *ctx, const struct record *line), void *ctx)
+struct walk {
+    const struct refusals_reader *reader;
+    void *named; /* files that others name, and that have not been read yet */
+    void *read;
+};
+
+static void expect_file(struct walk *w, struct iovec name)
 {
+    const char *slash = name.iov_len > 0 ? memrchr(name.iov_base, '/', name.iov_len) : NULL;
+    const size_t len = slash != NULL ? (size_t)((const char *)name.iov_base + name.iov_len - slash - 1) : 0;
+    if (len > 0 && journal_id_ms((struct iovec){(void *)(uintptr_t)(slash + 1), len}) >= w->reader->from_ms &&
+        named_find(&w->read, (struct named){name, 0}) == NULL) {
+        (void)named_add(&w->named, (struct named){name, 0}, sizeof(struct named));
+    }
+}
+
+static bool line_cb(void *ctx, const struct record *line)
+{
+    struct walk *w = ctx;
+    expect_file(w, record_get(line, "previous"));
+    return w->reader->each(w->reader->ctx, line);
+}
+
+static void missing_cb(void *segments, void *item)
+{
+    const struct segments *s = segments;
+    const struct named *file = item;
+    books_fail(s->books, "%s/%.*s is missing: restore it from a copy", s->storage.name, RECORD_SHOWN(file->name));
+}
+
+bool refusals_read(struct segments *s, const struct refusals_reader *reader)
+{
+    struct walk w = {.reader = reader};
     struct lines days = {0}, files = {0};
     struct iovec day, file;
-    bool ok = list(s, FOLDER, "", from_ms / MS_PER_FOLDER, &days);
+    bool ok = list(s, FOLDER, "", reader->from_ms / MS_PER_FOLDER, &days);
+    expect_file(&w, request_word(reader->newest));
     for (size_t day_at = 0; ok && lines_next(&days, &day_at, &day);) {
-        ok = list_files(s, day, from_ms, &files);
+        ok = list_files(s, day, reader->from_ms, &files);
         for (size_t at = 0; ok && lines_next(&files, &at, &file);) {
             char name[STORAGE_FILE_MAX];
             snprintf(name, sizeof name, FOLDER "/%.*s/%.*s", RECORD_SHOWN(day), RECORD_SHOWN(file));
-            ok = read_file(s, name, each, ctx);
+            named_remove(&w.named, (struct named){request_word(name), 0});
+            (void)named_add(&w.read, (struct named){request_word(name), 0}, sizeof(struct named));
+            ok = read_file(s, name, line_cb, &w);
         }
     }
+    if (ok && w.named != NULL) {
+        named_each(w.named, missing_cb, s);
+        ok = false;
+    }
+    tdestroy(w.named, free);
+    tdestroy(w.read, free);
     free(days.data);
     free(files.data);
     return ok;
@@ -170,7 +209,8 @@ static bool read_page(struct scan *scan, struct books *books, uint64_t since_ms)
     return ok || books_malformed(books);
 }
 
-/* The checksum is in the name, so archivers that run side by side can't take each other's names. */
+/* The name has the checksum of the refusals. So archivers that run side by side don't take each other's names, and a
+ * scan of an idle ledger, which gives the refusals of its last millisecond again, writes nothing. */
 static bool write_file(struct refusals *r, struct segments *s, struct scan *scan, uint64_t until_ms)
 {
     char digits[2][RECORD_DIGITS_MAX], digest[TRAILER_DIGEST_MAX], name[STORAGE_FILE_MAX];
@@ -182,11 +222,16 @@ static bool write_file(struct refusals *r, struct segments *s, struct scan *scan
     record_append(&header, "timedids", request_word(scan->has_timed_ids ? "1" : "0"));
     record_to_json(&file, &header);
     lines_add(&file, scan->lines.data, scan->lines.len);
+    trailer_digest_of(&file, digest);
+    snprintf(name, sizeof name, FOLDER "/%07" PRIu64 "/%015" PRIu64 "-%.16s" SUFFIX, scan->time_ms / MS_PER_FOLDER,
+             scan->time_ms, digest);
+    file.len = 0;
+    record_append(&header, "previous", request_word(r->newest));
+    record_to_json(&file, &header);
+    lines_add(&file, scan->lines.data, scan->lines.len);
     scan->lines.len = 0;
     trailer_digest_of(&file, digest);
     trailer_write(&file, digest);
-    snprintf(name, sizeof name, FOLDER "/%07" PRIu64 "/%015" PRIu64 "-%.16s" SUFFIX, scan->time_ms / MS_PER_FOLDER,
-             scan->time_ms, digest);
     const bool ok =
         strcmp(name, r->newest) == 0 || (owner_check(s, OWNER_NEVER, r->owner) && segments_add_file(s, name, &file));
     memcpy(r->newest, name, sizeof name);
@@ -214,6 +259,11 @@ static bool store(struct refusals *r, struct segments *s, struct scan *scan, uin
     r->until_ms = scan->time_ms;
     r->watermark_ms = has_news ? watermark_ms : r->watermark_ms;
     return !has_news || write_file(r, s, scan, r->until_ms);
+}
+
+const char *refusals_newest(const struct refusals *r)
+{
+    return !r->are_stored ? "" : r->newest[0] != '\0' ? r->newest : "none";
 }
 
 bool refusals_store(struct refusals *r, struct segments *s, uint64_t archived_watermark_ms)

@@ -13,9 +13,8 @@ extern const char *const refusal_fields[REFUSAL_FIELDS];
 struct refusals {
     /* public */
     struct owner *owner; /* checked before each file is written */
-    /* public, read only */
-    bool are_stored; /* the last refusals_store could read the ledger's */
     /* private */
+    bool are_stored; /* the last refusals_store could read the ledger's */
     bool has_resumed, has_warned;
     uint64_t until_ms;     /* the archive has all refusals before this time */
     uint64_t watermark_ms; /* the highest that it has */
@@ -26,8 +25,17 @@ struct refusals {
  * have or will have. Succeeds without doing so if the cluster is too old, or the user lacks the permission. */
 bool refusals_store(struct refusals *refusals, struct segments *segments, uint64_t archived_watermark_ms);
 
-/* Calls `each` for the header and for each refusal of the files from this time on, until it returns false. */
-bool refusals_read(struct segments *segments, uint64_t from_ms, bool (*each)(void *ctx, const struct record *line),
-                   void *ctx);
+/* For segment.refusals. */
+const char *refusals_newest(const struct refusals *refusals);
+
+struct refusals_reader {
+    uint64_t from_ms;
+    const char *newest;                                 /* segment.refusals of the last segment */
+    bool (*each)(void *ctx, const struct record *line); /* false: stop */
+    void *ctx;
+};
+/* Gives the header and the refusals of each file from that time on. Each file names the one before it, so this fails at
+ * the end if one is missing. */
+bool refusals_read(struct segments *segments, const struct refusals_reader *reader);
 
 #endif

@@ -239,7 +239,7 @@ static const char *parse(struct segment *segment, struct lines *room)
     segment->chain = chain_of(&record, "hash", 0);
     segment->watermark_ms = record_number(&record, "watermark");
     segment->added = record_number(&record, "added");
-    segment->has_refusals = record_has(&record, "refusals", "1");
+    snprintf(segment->refusals, sizeof segment->refusals, "%.*s", RECORD_SHOWN(record_get(&record, "refusals")));
     if (lines_next(content, &(size_t){segment->entries_at}, &line) && record_from_json(&record, line, room, error)) {
         journal_position_set(&segment->first, &record);
     }
@@ -289,8 +289,8 @@ static void write_header(const struct segment *segment, struct lines *to)
         record_append(&header, "watermark", record_digits(digits[1], segment->watermark_ms));
         record_append(&header, "added", record_digits(digits[2], segment->added));
     }
-    if (segment->has_refusals) {
-        record_append(&header, "refusals", request_word("1"));
+    if (segment->refusals[0] != '\0') {
+        record_append(&header, "refusals", request_word(segment->refusals));
     }
     record_to_json(to, &header);
 }

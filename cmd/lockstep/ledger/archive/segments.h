@@ -30,7 +30,9 @@ struct segment {
     struct chain chain;           /* before its entries */
     char index[JOURNAL_SEAL_MAX]; /* the seal of the file before */
     uint64_t watermark_ms, added; /* no transfer after this entry has a timed id up to this time */
-    bool has_refusals;            /* the archive has the refusals up to its entries (refusals.h) */
+    /* The newest file of refusals (refusals.h) when it was written, or "none". Empty: its archiver stored no refusals.
+     */
+    char refusals[STORAGE_FILE_MAX];
     struct journal_position first, last;
     char previous[TRAILER_DIGEST_MAX], digest[TRAILER_DIGEST_MAX];
 };

@@ -85,6 +85,30 @@ static bool was_partner_read(const struct matching *m, const struct pair *pair, 
            (known_ms == 0 || (half->ms >= known_ms && half->ms - known_ms >= CLEARING_SKEW_MS));
 }
 
+/* A replay can append one half long after the other. So if the start of a ledger's history was not read, only the time
+ * in the id shows that its half is not there. */
+static bool is_after_known(const struct matching *m, unsigned ledger, struct iovec id)
+{
+    const uint64_t known_ms = m->ledgers[ledger].known_ms;
+    struct timed_id timed;
+    return known_ms == 0 || (timed_id_parse(id, &timed) && timed_id_ms(&timed) > known_ms &&
+                             timed_id_ms(&timed) - known_ms >= CLEARING_SKEW_MS);
+}
+
+static void add_message(struct matching *m, bool is_fault)
+{
+    json_t *faults = json_object_get(m->report, "faults");
+    (void)json_array_append_new(json_object_get(m->report, is_fault ? "messages" : "unmatched"),
+                                json_bytes(m->books->error, strlen(m->books->error), &(bool){false}));
+    (void)json_object_set_new(m->report, "ok", json_false());
+    if (is_fault) {
+        (void)json_integer_set(faults, json_integer_value(faults) + 1);
+    } else {
+        (void)json_object_set_new(m->report, "incomplete",
+                                  json_string("the other halves may be among the entries that were not read"));
+    }
+}
+
 static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
 {
     struct matching *m = ctx;
@@ -103,20 +127,22 @@ static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
         return;
     }
     const struct iovec id = {(char *)items->key.iov_base + sizeof pair, items->key.iov_len - sizeof pair};
-    json_t *faults = json_object_get(m->report, "faults");
+    const bool is_certain = is_after_known(m, pair.ledgers[1 - half.side], id);
+    if (!is_certain && timed_id_parse(id, &(struct timed_id){0})) {
+        return; /* the payment is from before what was read */
+    }
     books_fail(m->books,
                "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64
                "), but that of %s by %s",
                RECORD_SHOWN(id), m->options->keys[pair.ledgers[half.side]], money_format(one, sums[half.side]),
                items[n - 1].n, m->options->keys[pair.ledgers[1 - half.side]], money_format(other, sums[1 - half.side]));
-    (void)json_array_append_new(json_object_get(m->report, "messages"),
-                                json_bytes(m->books->error, strlen(m->books->error), &(bool){false}));
-    (void)json_integer_set(faults, json_integer_value(faults) + 1);
-    (void)json_object_set_new(m->report, "ok", json_false());
+    add_message(m, is_certain);
 }
 
 bool matching_report(struct matching *m, json_t *report)
 {
     m->report = report;
+    (void)json_object_set_new(report, "unmatched", json_array());
+    (void)json_object_set_new(report, "incomplete", json_null());
     return sorter_drain(&m->halves, m->books, compare_cb, m);
 }

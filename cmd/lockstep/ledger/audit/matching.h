@@ -29,7 +29,8 @@ void matching_fini(struct matching *matching);
 bool matching_add(struct matching *matching, const struct history *history, const struct journal_leg *leg);
 void matching_end_ledger(struct matching *matching, uint64_t known_ms);
 
-/* Adds a fault for each id whose halves differ to the report of clearing_compare_sums. */
+/* Adds a fault for each id whose halves differ to the report of clearing_compare_sums. If the other half may not have
+ * been read, the id is `unmatched` instead, and the report `incomplete`. */
 bool matching_report(struct matching *matching, json_t *report);
 
 #endif

@@ -28,8 +28,15 @@ static int worse(int code, const json_t *report)
 static void print_faults(const json_t *report)
 {
     const json_t *messages = json_object_get(report, "messages");
+    const json_t *unmatched = json_object_get(report, "unmatched");
     for (size_t i = 0; i < json_array_size(messages); i++) {
         printf("FAULT: %s\n", json_string_value(json_array_get(messages, i)));
+    }
+    for (size_t i = 0; i < json_array_size(unmatched); i++) {
+        printf("UNMATCHED: %s\n", json_string_value(json_array_get(unmatched, i)));
+    }
+    if (text_of(report, "incomplete") != NULL) {
+        printf("INCOMPLETE: %s\n", text_of(report, "incomplete"));
     }
 }
 
@@ -37,9 +44,6 @@ static void print_ledger(const json_t *report)
 {
     const bool ok = worse(EXIT_OK, report) == EXIT_OK;
     print_faults(report);
-    if (text_of(report, "incomplete") != NULL) {
-        printf("INCOMPLETE: %s\n", text_of(report, "incomplete"));
-    }
     if (text_of(report, "file") != NULL) {
         printf("last file: %s, sha256 %s\n", text_of(report, "file"), text_of(report, "sha256"));
     }

@@ -67,7 +67,7 @@ static bool take_entry(struct comparison *c, struct fork *f)
     }
     if (c->has_parted) {
         f->lost_ms = h->ms < f->lost_ms ? h->ms : f->lost_ms;
-        f->lacks_refusals = f->lacks_refusals || !h->segment.has_refusals;
+        f->lacks_refusals = f->lacks_refusals || h->segment.refusals[0] == '\0';
     }
     f->watermark_ms = h->segment.watermark_ms > f->watermark_ms ? h->segment.watermark_ms : f->watermark_ms;
     return true;
@@ -79,6 +79,9 @@ static bool check_kinship(struct comparison *c, struct fork *f)
     struct chain live;
     f->is_same_chain = chain_is_same_ledger(&c->archive.chain, &c->info.start);
     f->has_other_chain = c->archive.chain.exists && !f->is_same_chain;
+    if (f->end.n == 0 && c->base.n == 0 && c->info.added > 0) {
+        return books_fail(c->books, "the archive has no entries: check its files, or replay without this ledger");
+    }
     if (f->end.n < c->base.n) {
         return fail_foreign(c);
     }
@@ -106,6 +109,20 @@ static bool check_used(struct comparison *c, struct fork *f)
         }
     }
     return true;
+}
+
+/* A replay acknowledges files, but leaves the seal as the backup had it, until an archiver runs. */
+static void find_restored_time(struct comparison *c, struct fork *f)
+{
+    struct segments *segments = &c->archive.segments;
+    const uint64_t unsealed = journal_id_ms(request_word(c->info.seal)) + 1;
+    struct segment first = {0};
+    f->restored_ms = f->lost_ms;
+    if (unsealed <= segments->last && segment_read(segments, unsealed, &first) && first.chain.exists &&
+        journal_id_ms(request_word(first.first.id)) < f->lost_ms) {
+        f->restored_ms = journal_id_ms(request_word(first.first.id));
+    }
+    free(first.content.data);
 }
 
 /* An interrupted replay may have passed the head. */
@@ -158,6 +175,10 @@ bool fork_find(struct books *books, const char *place, const struct chain *head,
 {
     struct comparison c = {.books = books, .offline = {.key = books->key, .database = books->database}};
     const bool ok = walk(&c, place, head, fork) && check_kinship(&c, fork) && check_used(&c, fork);
+    if (ok) {
+        find_restored_time(&c, fork);
+        memcpy(fork->refusals, c.archive.segment.refusals, sizeof fork->refusals);
+    }
     history_fini(&c.archive);
     free(c.page.data);
     free(c.room.data);

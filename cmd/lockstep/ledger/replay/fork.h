@@ -11,10 +11,12 @@ struct fork {
     bool is_same_chain;                  /* both have one, with the same id */
     bool has_other_chain;                /* the archive has one that the ledger lacks */
     bool has_consumer;
-    bool is_used;          /* the journal has more than timeouts after `common` */
-    bool lacks_refusals;   /* a file with lost entries is from an archiver that stored none */
-    uint64_t lost_ms;      /* of the archive's entry after `common`; UINT64_MAX: it has none */
-    uint64_t watermark_ms; /* the highest in the files from `common` on */
+    bool is_used;                    /* the journal has more than timeouts after `common` */
+    bool lacks_refusals;             /* a file with lost entries is from an archiver that stored none */
+    uint64_t lost_ms;                /* of the archive's entry after `common`; UINT64_MAX: it has none */
+    uint64_t restored_ms;            /* the same, as it was before any replay, or somewhat earlier */
+    char refusals[STORAGE_FILE_MAX]; /* the last segment's */
+    uint64_t watermark_ms;           /* the highest in the files from `common` on */
 };
 /* The archive must lead to `head`, if that exists. */
 bool fork_find(struct books *books, const char *place, const struct chain *head, struct fork *fork);

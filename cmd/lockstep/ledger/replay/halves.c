@@ -1,23 +1,13 @@
 #include "cmd/lockstep/ledger/replay/halves.h"
 
 #include <inttypes.h>
-#include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/lockstep/ledger/clearing.h"
+#include "cmd/lockstep/ledger/replay/partners.h"
 
-static struct half *begin_of(const struct replay_ledger *l)
-{
-    return (void *)l->halves.data;
-}
-
-static size_t count_of(const struct replay_ledger *l)
-{
-    return l->halves.len / sizeof(struct half);
-}
-
-static struct iovec id_of(const struct replay *r, const struct half *half)
+struct iovec half_id(const struct replay *r, const struct half *half)
 {
     return (struct iovec){r->texts.data + half->text_at, half->id_len};
 }
@@ -30,14 +20,14 @@ struct iovec half_partner_key(const struct replay *r, const struct half *half)
 size_t halves_of_change(const struct replay_ledger *l, uint64_t n, struct half **first)
 {
     size_t low = 0, count = 0;
-    for (size_t high = count_of(l); low < high;) {
+    for (size_t high = halves_count(l); low < high;) {
         const size_t middle = low + (high - low) / 2;
-        *(begin_of(l)[middle].n < n ? &low : &high) = middle + (begin_of(l)[middle].n < n);
+        *(halves_begin(l)[middle].n < n ? &low : &high) = middle + (halves_begin(l)[middle].n < n);
     }
-    while (low + count < count_of(l) && begin_of(l)[low + count].n == n) {
+    while (low + count < halves_count(l) && halves_begin(l)[low + count].n == n) {
         count++;
     }
-    *first = count > 0 ? begin_of(l) + low : NULL;
+    *first = count > 0 ? halves_begin(l) + low : NULL;
     return count;
 }
 
@@ -54,9 +44,7 @@ struct reader {
     struct replay_ledger *ledger;
     struct history history;
     struct clearing_units units;
-    uint64_t change_n;   /* the first entry of the current change */
-    struct lines opened; /* the account that the entry before that one has opened ... */
-    uint64_t opened_ms;  /* ... at this time */
+    uint64_t change_n; /* the first entry of the current change */
 };
 
 static bool repeats_partner(const struct reader *rd, struct iovec partner)
@@ -69,7 +57,7 @@ static bool repeats_partner(const struct reader *rd, struct iovec partner)
     return found;
 }
 
-static bool take_account(struct reader *rd, struct iovec account)
+static bool take_account(struct reader *rd, struct iovec account, money_t amount)
 {
     struct replay *r = rd->replay;
     struct replay_ledger *l = rd->ledger;
@@ -88,9 +76,7 @@ static bool take_account(struct reader *rd, struct iovec account)
                               .ledger = l,
                               .partner = index < r->n ? &r->ledgers[index] : NULL,
                               .state = rd->change_n <= l->fork.common.n ? HALF_MADE : HALF_LOST,
-                              .opens_account =
-                                  rd->opened_ms == rd->history.ms &&
-                                  record_compare(account, (struct iovec){rd->opened.data, rd->opened.len}) == 0,
+                              .amount = amount,
                               .id_len = (uint8_t)id.iov_len,
                               .partner_len = (uint8_t)partner.iov_len,
                               .text_at = r->texts.len};
@@ -108,13 +94,9 @@ static bool take_entry(struct reader *rd)
     clearing_units_follow(&rd->units, &h->entry);
     if (!journal_leg_of(&rd->ledger->books, &h->entry, &leg) ||
         (leg.moves && leg.amount != 0 &&
-         !(take_account(rd, leg.accounts[JOURNAL_FROM]) && take_account(rd, leg.accounts[JOURNAL_TO])))) {
+         !(take_account(rd, leg.accounts[JOURNAL_FROM], leg.amount) &&
+           take_account(rd, leg.accounts[JOURNAL_TO], leg.amount)))) {
         return false;
-    }
-    rd->opened.len = 0;
-    if (record_has(&h->entry, "kind", "open")) {
-        lines_add(&rd->opened, leg.accounts[JOURNAL_FROM].iov_base, leg.accounts[JOURNAL_FROM].iov_len);
-        rd->opened_ms = h->ms;
     }
     rd->change_n = record_has(&h->entry, "left", "0") ? 0 : rd->change_n;
     return true;
@@ -136,7 +118,6 @@ static bool read_archive(struct replay *r, struct replay_ledger *l, uint64_t fro
     }
     history_fini(h);
     clearing_units_fini(&rd.units);
-    free(rd.opened.data);
     return is_read ? ok : books_fail(&l->books, "%s", offline.error);
 }
 
@@ -156,7 +137,7 @@ static int compare_payments(const struct replay *r, const struct half *a, const 
     order = order != 0 ? order : compare_pointers(is_a_low ? a->partner : a->ledger, is_b_low ? b->partner : b->ledger);
     return order != 0
                ? order
-               : record_compare(journal_canonical_id(id_of(r, a), one), journal_canonical_id(id_of(r, b), other));
+               : record_compare(journal_canonical_id(half_id(r, a), one), journal_canonical_id(half_id(r, b), other));
 }
 
 static int compare_cb(const void *one, const void *other, void *replay)
@@ -171,8 +152,8 @@ static void pair(struct replay *r)
 {
     struct lines array = {0};
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        for (size_t i = 0; i < count_of(l); i++) {
-            struct half *half = begin_of(l) + i;
+        for (size_t i = 0; i < halves_count(l); i++) {
+            struct half *half = halves_begin(l) + i;
             lines_add(&array, (const void *)&half, half->partner != NULL ? sizeof(struct half *) : 0);
         }
     }
@@ -191,87 +172,14 @@ static void pair(struct replay *r)
     free((void *)all);
 }
 
-/* --- Asking the partners ------------------------------------------------------------------------------------------ */
-
-/* The partner may have a half that its archive lacks: a client has retried the payment since the restore, or the backup
- * is newer than the archive, or the partner is not replayed. */
-
-struct partner {
-    struct named key;
-    bool is_known, is_absent, was_paid;
-    uint64_t forgotten_ms; /* it remembers all later payments */
-};
-
-static bool read_partner(struct books *books, struct partner *p)
-{
-    const struct iovec argv[] = {request_word("LEDGER.INFO"), p->key.name};
-    struct record info = {0};
-    p->is_known = true;
-    if (!books_request(books, argv, 2)) {
-        p->is_absent = books_got(books, "NOLEDGER") || books_got(books, "WRONGTYPE");
-        return !books->is_transient;
-    }
-    (void)record_append_reply(&info, books_inside(books));
-    const uint64_t watermark_ms = record_number(&info, "watermark"),
-                   trimmed_ms = journal_id_ms(record_get(&info, "last-trimmed"));
-    p->forgotten_ms = trimmed_ms == 0                                ? 0
-                      : trimmed_ms + CLEARING_SKEW_MS < watermark_ms ? trimmed_ms + CLEARING_SKEW_MS
-                                                                     : watermark_ms;
-    return true;
-}
-
-static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
-{
-    const struct replay_ledger *l = ctx;
-    struct record transfer = {0};
-    if (reply_is_aggregate(reply) && !reply->is_null && record_append_reply(&transfer, books_inside(&l->books)) &&
-        (record_has(&transfer, "state", "done") || record_has(&transfer, "state", "posted"))) {
-        begin_of(l)[tag].answer = ANSWER_HAS;
-    }
-}
-
-static bool ask(struct replay *r, struct half *half, void **partners, uint64_t lost_ms)
-{
-    struct books *books = &half->ledger->books;
-    struct partner *p = named_add(partners, (struct named){half_partner_key(r, half), 0}, sizeof *p);
-    if (!p->is_known && !read_partner(books, p)) {
-        return false;
-    }
-    p->was_paid = p->was_paid || half->opens_account;
-    if (p->is_absent) {
-        half->answer = p->was_paid ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
-        return true;
-    }
-    /* Nothing is in doubt if the partner's archive was read from before the payment. */
-    const bool is_archive_read = half->partner != NULL && half->ms >= lost_ms;
-    half->answer = !is_archive_read && half->ms <= p->forgotten_ms ? ANSWER_MAY_HAVE_FORGOTTEN : ANSWER_LACKS;
-    const struct iovec argv[] = {request_word("LEDGER.GET"), p->key.name, id_of(r, half)};
-    const struct target_request request = {
-        .database = books->database, .argv = argv, .argc = 3, .tag = (uint64_t)(half - begin_of(half->ledger))};
-    books->target->answered = answered_cb;
-    books->target->ctx = half->ledger;
-    return target_add(books->target, &request) || books_unreachable(books);
-}
-
-static bool ask_partners(struct replay *r, struct replay_ledger *l, uint64_t lost_ms)
-{
-    void *partners = NULL;
-    bool ok = true;
-    for (size_t i = 0; ok && i < count_of(l); i++) {
-        ok = begin_of(l)[i].mate != NULL || ask(r, begin_of(l) + i, &partners, lost_ms);
-    }
-    tdestroy(partners, free);
-    return ok && (target_finish(l->books.target) || books_unreachable(&l->books));
-}
-
 /* A ledger that an earlier replay has reached may have trimmed and forgotten the halves that its partners still lack.
- * So all archives are read from the oldest entry that any ledger lacks. */
+ * So all archives are read from the oldest entry that the restore took from any ledger. */
 bool halves_collect(struct replay *r)
 {
     uint64_t lost_ms = UINT64_MAX;
     r->texts.len = 0;
     for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        lost_ms = l->fork.lost_ms < lost_ms ? l->fork.lost_ms : lost_ms;
+        lost_ms = l->fork.restored_ms < lost_ms ? l->fork.restored_ms : lost_ms;
         l->halves.len = 0;
     }
     const uint64_t skew_ms = r->n > 1 ? CLEARING_SKEW_MS : 0, from_ms = lost_ms > skew_ms ? lost_ms - skew_ms : 0;
@@ -282,7 +190,7 @@ bool halves_collect(struct replay *r)
     }
     pair(r);
     for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        if (!ask_partners(r, l, lost_ms)) {
+        if (!partners_ask(r, l, lost_ms)) {
             return replay_fail(r, l);
         }
     }
@@ -301,7 +209,7 @@ static void cut_at(const struct half *half, struct lines *alone)
     }
     l->cut_n = half->n;
     (void)halves_of_change(l, half->n, &later);
-    for (; later < begin_of(l) + count_of(l) && later->state == HALF_LOST; later++) {
+    for (; later < halves_begin(l) + halves_count(l) && later->state == HALF_LOST; later++) {
         later->state = HALF_LEFT_OUT;
         lines_add(alone, (const void *)&later->mate, later->mate != NULL ? sizeof(struct half *) : 0);
     }
@@ -311,9 +219,9 @@ void halves_cut(struct replay *r)
 {
     struct lines alone = {0};
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        for (size_t i = 0; i < count_of(l); i++) {
-            if (half_is_alone(begin_of(l) + i)) {
-                cut_at(begin_of(l) + i, &alone);
+        for (size_t i = 0; i < halves_count(l); i++) {
+            if (half_is_alone(halves_begin(l) + i)) {
+                cut_at(halves_begin(l) + i, &alone);
             }
         }
     }
@@ -331,7 +239,7 @@ void halves_cut(struct replay *r)
 static void check_half(struct replay *r, const struct half *half, bool sums_differ)
 {
     const bool is_doubtful = half->mate == NULL && half->answer == ANSWER_MAY_HAVE_FORGOTTEN;
-    const struct iovec id = id_of(r, half), partner = half_partner_key(r, half);
+    const struct iovec id = half_id(r, half), partner = half_partner_key(r, half);
     if (half->state == HALF_MADE && half_is_alone(half) && (sums_differ || !is_doubtful)) {
         replay_note(r, half->ledger, "TORN: the payment \"%.*s\" (entry %" PRIu64 ") is in this ledger, but %s in %.*s",
                     RECORD_SHOWN(id), half->n, is_doubtful ? "not remembered" : "not", RECORD_SHOWN(partner));
@@ -351,8 +259,8 @@ bool halves_check(struct replay *r)
         return false;
     }
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        for (size_t i = 0; i < count_of(l); i++) {
-            check_half(r, begin_of(l) + i, json_array_size(messages) > 0);
+        for (size_t i = 0; i < halves_count(l); i++) {
+            check_half(r, halves_begin(l) + i, json_array_size(messages) > 0);
         }
     }
     for (size_t i = 0; i < json_array_size(messages); i++) {

@@ -12,7 +12,8 @@ enum half_answer {
     ANSWER_LACKS,
     ANSWER_HAS,
     ANSWER_MAY_HAVE_FORGOTTEN,
-    ANSWER_NO_PAYMENT /* no ledger has the key: the account only looks like a clearing account */
+    ANSWER_DENIED,    /* this user may not ask */
+    ANSWER_NO_PAYMENT /* neither a ledger nor an archive has the key: the account only looks like a clearing account */
 };
 
 struct half {
@@ -22,7 +23,7 @@ struct half {
     struct half *mate;             /* the other half in the partner's archive; NULL: there is none */
     enum half_state state;
     enum half_answer answer; /* without a mate */
-    bool opens_account;      /* as the first LEDGER.SEND to a partner does */
+    money_t amount;
     /* private */
     uint8_t id_len, partner_len;
     size_t text_at;
@@ -33,10 +34,21 @@ bool halves_collect(struct replay *replay);
 /* Sets `cut_n` of all ledgers. */
 void halves_cut(struct replay *replay);
 
+static inline struct half *halves_begin(const struct replay_ledger *ledger)
+{
+    return (void *)ledger->halves.data;
+}
+
+static inline size_t halves_count(const struct replay_ledger *ledger)
+{
+    return ledger->halves.len / sizeof(struct half);
+}
+
 /* The halves of the change that begins with entry `n`. Gives their number. */
 size_t halves_of_change(const struct replay_ledger *ledger, uint64_t n, struct half **first);
 /* True if the partner neither has the other half, nor will get it. */
 bool half_is_alone(const struct half *half);
+struct iovec half_id(const struct replay *replay, const struct half *half);
 struct iovec half_partner_key(const struct replay *replay, const struct half *half);
 
 /* After the changes: names each payment that only one ledger has, and compares the sums of the clearing accounts. */

@@ -66,8 +66,11 @@ static bool line_cb(void *ctx, const struct record *line)
 static bool send_refusals(struct refuser *f, const struct replay_ledger *l, uint64_t forgotten_ms)
 {
     struct segments segments;
-    const bool ok = segments_init(&segments, f->books, l->place) &&
-                    refusals_read(&segments, forgotten_ms > AHEAD_MS ? forgotten_ms - AHEAD_MS : 0, line_cb, f);
+    const struct refusals_reader reader = {.from_ms = forgotten_ms > AHEAD_MS ? forgotten_ms - AHEAD_MS : 0,
+                                           .newest = l->fork.refusals,
+                                           .each = line_cb,
+                                           .ctx = f};
+    const bool ok = segments_init(&segments, f->books, l->place) && refusals_read(&segments, &reader);
     segments_fini(&segments);
     return ok;
 }
@@ -89,6 +92,7 @@ bool replay_refusals(struct replay *r, struct replay_ledger *l)
     bool ok = (f.watermark_ms == 0 || require_timed_ids(&f)) &&
               send_refusals(&f, l,
                             f.has_timed_ids ? max_of(max_of(f.watermark_ms, info.watermark_ms), expire_ms) : wall_ms());
+    ok = ok || (f.has_timed_ids && expire_ms > 0); /* the watermark stands for refusals that can't be read */
     char error[BOOKS_ERROR_MAX];
     snprintf(error, sizeof error, "%s", l->books.error);
     const uint64_t watermark_ms = f.has_timed_ids ? max_of(f.watermark_ms, expire_ms) : 0;
@@ -99,7 +103,7 @@ bool replay_refusals(struct replay *r, struct replay_ledger *l)
     if (!ok) {
         replay_note(r, l,
                     "ids that were refused or had expired could pay again: %s. When that is resolved, run the same "
-                    "command again",
+                    "command again. With TIMEDIDS, --expire-ids needs no refusals",
                     error);
     } else if (r->options->expire_ids && !f.has_timed_ids) {
         replay_note(r, l, "note: --expire-ids does nothing without TIMEDIDS");

@@ -30,6 +30,7 @@ struct replay {
     const struct replay_ledger *failed; /* whose error `books` has */
     struct lines texts;                 /* of the halves */
     uint64_t n_halves;                  /* payments that only one ledger has in the end */
+    bool is_unchecked;                  /* a partner could not be asked */
     bool is_incomplete;                 /* for a reason that has been printed */
 };
 

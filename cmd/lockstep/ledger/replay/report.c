@@ -121,5 +121,8 @@ int replay_report(const struct replay *r)
     for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
         print_notes(r, l);
     }
-    return code == EXIT_OK && (leaves_out || r->is_incomplete) ? EXIT_PARTLY : code;
+    return code != EXIT_OK                  ? code
+           : leaves_out || r->is_incomplete ? EXIT_PARTLY
+           : r->is_unchecked                ? EXIT_NOT_LOOKED
+                                            : EXIT_OK;
 }

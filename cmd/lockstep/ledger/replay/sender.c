@@ -179,6 +179,20 @@ static bool advance(struct sender *s)
     return true;
 }
 
+/* An exact change takes back the timeouts since the restore, so that lost captures find their holds. The first change
+ * may be left out, so a trial does that instead. Its outcome does not matter. */
+static bool reopen_holds(struct replay_ledger *l)
+{
+    char ms[RECORD_DIGITS_MAX], n[RECORD_DIGITS_MAX];
+    (void)record_digits(ms, l->fork.lost_ms);
+    (void)record_digits(n, l->fork.common.n + 1);
+    return books_call(&l->books,
+                      BOOKS_WORDS("LEDGER.REPLAY", ms, n, l->fork.common.n > 0 ? l->fork.common.id : "0", "TRY",
+                                  books_key, "lockstep-replay", "from", "to", "1"),
+                      NULL) ||
+           !l->books.is_transient;
+}
+
 static bool sender_init(struct sender *s, struct replay *r, struct replay_ledger *l)
 {
     const struct fork *fork = &l->fork;
@@ -194,8 +208,9 @@ static bool sender_init(struct sender *s, struct replay *r, struct replay_ledger
     if (!history_init(&s->history, &s->offline, l->place, false) || !history_seek(&s->history, fork->lost_ms)) {
         return fail_archive(s);
     }
-    return (l->is_exact ||
-            conflicts_init(&s->conflicts, &l->books, fork->common, journal_id_ms(request_word(fork->end.id)))) &&
+    return (l->is_exact
+                ? !r->is_side_by_side || reopen_holds(l)
+                : conflicts_init(&s->conflicts, &l->books, fork->common, journal_id_ms(request_word(fork->end.id)))) &&
            advance(s);
 }
 

@@ -1,0 +1,12 @@
+/* Asks the partner itself about a half that has no mate in the archives. The partner may have the other half all the
+ * same: a client has retried the payment since the restore, or the backup is newer than the partner's archive, or the
+ * partner is not part of this replay. */
+#ifndef LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_PARTNERS_H
+#define LOCKSTEP_LOCKSTEP_LEDGER_REPLAY_PARTNERS_H
+
+#include "cmd/lockstep/ledger/replay/halves.h"
+
+/* Sets the `answer` of the ledger's halves without a mate. The archives of the replay were read from `read_ms` on. */
+bool partners_ask(struct replay *replay, struct replay_ledger *ledger, uint64_t read_ms);
+
+#endif
