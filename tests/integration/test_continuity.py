@@ -114,8 +114,8 @@ def a_backup_replaces_no_file_that_it_cannot_compare(cluster):
 
 @test
 def a_repository_without_history_ids_is_adopted_once():
-    """It is begun at the feature level of a recorded release. The second one has missed entries that are dropped."""
-    for folder, _ in each_stored("ledger"):
+    """It is begun at the last feature level without history ids. The second one has missed entries that are dropped."""
+    for folder, _ in each_stored("ledger", "0.4.0"):
         cluster = Cluster(1, flags=[*stored.SMALL_FILES, "--log-keep", 0])
         with cleaned_up(cluster):
             shutil.move(folder / "data", cluster.nodes[0].dir)

@@ -144,10 +144,10 @@ def releases_stored_groups_open():
     expect(opened, "no release has stored groups")
 
 
-def each_stored(kind):
-    """The folder and the answers of each release that has this kind of data."""
+def each_stored(kind, version=None):
+    """The folder and the answers of each release that has this kind of data, or of that one."""
     found = False
-    for release in releases():
+    for release in (release for release in releases() if version in (None, release.name)):
         with (tempfile.TemporaryDirectory(prefix=release.name + "-") as scratch,
               tarfile.open(release / "stored.tar.xz") as tar):
             tar.extractall(scratch, [member for member in tar if member.name.startswith(f"./{kind}/")])
