@@ -22,7 +22,11 @@ size_t halves_of_change(const struct replay_ledger *l, uint64_t n, struct half *
     size_t low = 0, count = 0;
     for (size_t high = halves_count(l); low < high;) {
         const size_t middle = low + (high - low) / 2;
-        *(halves_begin(l)[middle].n < n ? &low : &high) = middle + (halves_begin(l)[middle].n < n);
+        if (halves_begin(l)[middle].n < n) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
     }
     while (low + count < halves_count(l) && halves_begin(l)[low + count].n == n) {
         count++;
@@ -204,11 +208,10 @@ static void cut_at(const struct half *half, struct lines *alone)
 {
     struct replay_ledger *l = half->ledger;
     struct half *later;
-    if (half->state != HALF_LOST) {
+    if (half->state != HALF_LOST || halves_of_change(l, half->n, &later) == 0) {
         return;
     }
     l->cut_n = half->n;
-    (void)halves_of_change(l, half->n, &later);
     for (; later < halves_begin(l) + halves_count(l) && later->state == HALF_LOST; later++) {
         later->state = HALF_LEFT_OUT;
         lines_add(alone, (const void *)&later->mate, later->mate != NULL ? sizeof(struct half *) : 0);
