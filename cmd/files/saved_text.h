@@ -85,7 +85,11 @@ static inline const char *saved_text_secret_flaw(const char *secret)
     if (len == 0) {
         return NULL;
     }
-    if (len >= 2 && saved_text_is_utf16(secret, len)) {
+    size_t ascii_end = 2; /* a shell drops the NULs of UTF-16; random bytes may begin with its mark, too */
+    while (ascii_end < len && (unsigned char)secret[ascii_end] < 0x80) {
+        ascii_end++;
+    }
+    if (ascii_end == len && saved_text_is_utf16(secret, len)) {
         return "the byte order mark of UTF-16: save it as UTF-8";
     }
     if (saved_text_mark_bytes(secret, len) > 0) {

@@ -33,6 +33,24 @@ def saved_password_files_of_the_container():
 
 
 @test
+def saved_password_files_that_the_container_accepts():
+    """A replacement for a node whose cluster has the mark in its password, and random bytes that begin like UTF-16."""
+    with scratch() as folder:
+        secret, (port, other) = folder / "secret", free_ports(2)
+        env = container(folder, port, LOCKSTEPD_REQUIREPASS_FILE=str(secret), LOCKSTEPD_ID="2")
+        secret.write_text("horse\n", encoding="utf-8-sig")
+        members = f"1 {HOST}:{other}:2\n2 {HOST}:{port}:1"
+        for flags, variables in ((["--join", f"{HOST}:{other}"], {}), ([], {"LOCKSTEPD_JOIN": f"{HOST}:{other}"}),
+                                 ([], {"LOCKSTEPD_MEMBER": members})):
+            code, _, text = run(START, "--check-config", "--dir", folder / "data", *flags, env=env | variables)
+            expect(code == 0, "%s %s: %d, %s", flags, variables, code, text)
+        secret.write_bytes(b"\xff\xfea\x93b")
+        with running(folder, START, env=env) as node, Client(port) as client:
+            client.call("AUTH", secret.read_bytes())
+            expect("UTF-16" not in node.log_text(), "%s", node.log_text())
+
+
+@test
 def saved_passwords_that_are_in_use_stay():
     """The node is started from a variable first, and then from a file with the same content."""
     for password, cause in (("\ufeffhorse", "a byte order mark"), ("horse ", "a blank"), ('"horse"', "quotes")):
