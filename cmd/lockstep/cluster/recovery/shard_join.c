@@ -23,6 +23,29 @@ struct joining {
     char error[ERROR_BYTES];
 };
 
+static bool knows_members(const struct node_status *status)
+{
+    bool knows = status->n_members > 0 && status->shard[0] != '\0';
+
+    for (unsigned g = 0; g < status->n_groups; g++) {
+        knows = knows && status->groups[g].n_members > 0;
+    }
+    return knows;
+}
+
+/* With regions, a node is a learner for good in the groups of other regions. */
+static bool votes_in_a_group(const struct node_status *status, uint64_t id)
+{
+    bool votes = false;
+
+    for (unsigned g = 0; g < status->n_groups; g++) {
+        for (unsigned i = 0; i < status->groups[g].n_members; i++) {
+            votes = votes || (status->groups[g].members[i].id == id && status->groups[g].members[i].voter);
+        }
+    }
+    return votes;
+}
+
 /* The node may still be starting, or loading its snapshot. */
 static bool await_members(struct joining *j)
 {
@@ -30,10 +53,11 @@ static bool await_members(struct joining *j)
 
     for (bool has_told = false;; has_told = true) {
         if (node_status_fetch(&j->node, TIMEOUT_MS, &j->status, j->error)) {
-            if (j->status.n_members > 0 && j->status.shard[0] != '\0') {
+            if (knows_members(&j->status)) {
                 return true;
             }
-            (void)snprintf(j->error, sizeof j->error, "%.200s does not know its shard yet", j->options->join);
+            (void)snprintf(j->error, sizeof j->error,
+                           "%.200s does not know its shard yet, or its cluster has no shards", j->options->join);
         }
         if (now_ms() >= until_ms) {
             return false;
@@ -65,7 +89,7 @@ static bool take_members(struct joining *j)
                        j->status.shard, o->name);
         return false;
     }
-    if (own == NULL || own->voter) {
+    if (own == NULL || own->voter || votes_in_a_group(&j->status, o->id)) {
         (void)snprintf(j->error, sizeof j->error, "node %" PRIu64 ".%s %s", o->id, o->name,
                        own == NULL ? "is not a member: `lockstep member list` shows them"
                                    : "is a voter, so no recovery waits for it. If it has lost its disk, replace it");
