@@ -11,7 +11,7 @@ import tempfile
 from pathlib import Path
 
 import privileges
-from cluster import CALM, HOST, Cluster, Node, Process, lockstepd_path, wait_for
+from cluster import CALM, HOST, Cluster, Node, Process, lockstep_path, lockstepd_path, wait_for
 from harness import cluster_test, expect, expect_equal, expect_refuses_start, register_as
 from shards import sharded_test
 from test_backup import run, run_json
@@ -94,6 +94,86 @@ def an_interrupted_recovery_in_place_is_refused_and_can_be_repeated(cluster):
     expect("First copy %s/old-1 to" % node.dir in text and "--to DATADIR --set-aside" in text, "the advice: %s", text)
     run(*words, listed(node), "--accept-data-loss")  # also after a run that has finished
     expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the recovered value")
+
+
+def run_under(prefix, *words):
+    done = subprocess.run([*prefix, lockstep_path(), *map(str, words)], capture_output=True, text=True, check=False)
+    return done.returncode, done.stderr
+
+
+KILLED = ["sh", "-c", 'ulimit -c 0; ulimit -f 200; exec "$@"', "-"]  # while it writes a large snapshot
+DISK_FULL = ["sh", "-c", 'trap "" XFSZ; ulimit -f 200; exec "$@"', "-"]
+
+
+@cluster_test(1)
+def undoing_deletes_only_what_the_interrupted_run_wrote(cluster):
+    node = cluster.nodes[0]
+    node.call("SET", "large", os.urandom(900000))
+    backup = back_up(cluster)
+    node.stop()
+    home, old = Path(node.dir), Path(node.dir, "old-1")
+    recover = ["recover", home, *in_place(node), "--set-aside", "--accept-data-loss"]
+    expect(run_under(KILLED, *recover)[0] < 0, "the command was not killed")
+
+    def expect_refused(cause):
+        before = contents(home)
+        expect(cause in run(*recover, code=1), "the refusal does not name %s", cause)
+        expect_equal(contents(home), before, "the files")
+
+    for name in ("password", "group-1/monday.snap", "group-1/wal-00000001"):
+        (home / name).write_text("text", encoding="ascii")
+        expect_refused("did not write")
+        (home / name).unlink()
+    (old / "group-1/state").rename(home / "group-1/state")  # a name that the run writes, too
+    expect_refused("did not write")
+    (home / "group-1/state").rename(old / "group-1/state")
+    shutil.copytree(old, home, dirs_exist_ok=True)
+    expect_refused("did not write")
+    shutil.rmtree(old)
+    expect_refused("old-1, which is gone")
+    (home / "group-1/unfinished").unlink()
+    run(*recover)
+    expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the recovered value")
+    node.stop()
+
+    expect(run_under(KILLED, *recover)[0] < 0, "the command was not killed")
+    source = shutil.copy(backup, home / "snapshot-monday.snap")
+    expect("old-2 are in" in run("restore", source, *in_place(node), "--set-aside"), "it does not tell of the undoing")
+    expect(os.path.exists(source), "the backup is gone")
+
+
+@cluster_test(1)
+def backups_with_names_like_those_of_a_node_stay(cluster):
+    node = cluster.nodes[0]
+    backup = back_up(cluster)
+    node.stop()
+    archive = Path(node.dir, "wal-archive")
+    archive.mkdir()
+    shutil.copy(backup, archive / ("snapshot-%016x-%016x" % (1, 1)))
+    names = {"snapshot-monday.snap", "group-eu.snap", "mirror-1.snap", "checkpoint-2027", "damaged-copy", "refused-x"}
+    for name in names:
+        shutil.copy(backup, Path(node.dir, name))
+    run("restore", backup, *in_place(node), "--set-aside")
+    expect_equal((names | {archive.name}) - set(os.listdir(node.dir)), set(), "what was moved")
+    expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the restored value")
+    node.stop()
+    text = run("restore", backup, "--to", archive, *in_place(node)[2:], "--set-aside", code=1)
+    expect("an archive" in text and len(os.listdir(archive)) == 1, text)
+    run("recover", node.dir, "--to", node.dir + "/.", *in_place(node)[2:], "--set-aside", "--accept-data-loss")
+
+
+@cluster_test(1)
+def no_empty_cluster_starts_after_a_failed_restore(cluster):
+    node = cluster.nodes[0]
+    node.call("SET", "large", os.urandom(900000))
+    backup = back_up(cluster)
+    node.stop()
+    shutil.rmtree(node.dir)
+    for source in (backup, backup + "-mistyped"):
+        expect_equal(run_under(DISK_FULL, "restore", source, *in_place(node))[0], 1, "the exit code")
+        expect_refuses_start(node.start(), "did not finish")
+    run("restore", backup, *in_place(node))
+    expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the restored value")
 
 
 def privileged_test(*needed):
@@ -201,6 +281,30 @@ def root_gives_away_only_what_it_has_made(cluster):
     (home / "lock").symlink_to(outside / "file")
     run(*words, home, code=1)
     expect_equal((owners(outside), contents(outside)), ({(0, 0)}, {"file": b"text"}), "what the links lead to")
+
+
+@privileged_test(privileges.OTHER_USER)
+def root_that_cannot_give_files_away_warns(cluster):
+    home = Path(cluster.dir, "home")
+    home.mkdir()
+    os.chown(home, USER, USER)
+    code, text = run_under(["setpriv", "--bounding-set=-chown", "--inh-caps=-chown"], "restore", back_up(cluster),
+                           "--to", home, *in_place(cluster.nodes[0])[2:])
+    expect(code == 0 and "chown -R" in text, "%d: %s", code, text)
+
+
+@privileged_test(privileges.OTHER_USER)
+def on_a_volume_of_root_the_old_node_shows_the_owner(cluster):
+    backup = back_up(cluster)
+    for mode, owner in ((0o2770, USER), (0o1777, 0)):
+        home = Path(cluster.dir, "%o" % mode)
+        (home / "group-1").mkdir(parents=True)
+        os.chown(home / "group-1", USER, USER)
+        os.chown(home, 0, USER)
+        home.chmod(mode)
+        text = run("restore", backup, "--to", home, *in_place(cluster.nodes[0])[2:], "--set-aside")
+        expect_equal({uid for uid, _ in owners(home / "group-1")}, {owner}, "the owners")
+        expect_equal("chown -R" in text, owner == 0, "the warning")
 
 
 @cluster_test(1)
@@ -312,6 +416,9 @@ def recover_in_place(cluster, shard, prefixes=("k",)):
     expect_whole(cluster, values)
     expect_equal({node.status()["cluster"] for node in lost}, {survivor.status()["cluster"]}, "the uuids")
     expect_equal([node.status()["id"] for node in lost], [node.id for node in lost], "the ids")
+    for node in lost:  # with regions, it votes only in the group of its own
+        said = run(*words, "--join", address(survivor), "--id", node.id, "--to", node.dir + "-again", code=1)
+        expect("is a voter" in said, said)
 
 
 @sharded_test((1, 3))

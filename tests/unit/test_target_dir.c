@@ -142,9 +142,12 @@ static bool has_only(unsigned n)
            has(".", other_files, "own");
 }
 
+/* Without old files the marker must stay. */
 static bool is_as_before(const char *const *old)
 {
-    return has(".", old, "old") && has_only(length(old));
+    const bool was_empty = old[0] == NULL;
+
+    return has(".", old, "old") && has_only(length(old) + was_empty) && restored_dir_is_unfinished(dir) == was_empty;
 }
 
 /* Beside the files of the lists there are the mark, the first group's folder, and the folder with the old files. */

@@ -258,7 +258,9 @@ static void unchecked_warn(const struct restore *r)
 static bool is_inside(const char *dir, const char *of)
 {
     char outer[PATH_MAX], parent[PATH_MAX], copy[PATH_MAX];
-    snprintf(copy, sizeof copy, "%s", dir);
+    if (realpath(dir, copy) == NULL) {
+        snprintf(copy, sizeof copy, "%s", dir);
+    }
     if (realpath(of, outer) == NULL || realpath(dirname(copy), parent) == NULL) {
         return false;
     }

@@ -5,7 +5,9 @@
  *   old files       old files, which        new files, which are         new files
  *                   move to DIR/old-N       being written
  *
- * A failed or interrupted run is undone by the same steps backwards. So only new files are ever deleted.
+ * A failed or interrupted run is undone by the same steps backwards. Somebody may have added or put back files since,
+ * so nothing is deleted unless all files of a node there are the run's own. Without old files the marker stays, or a
+ * node would start as an empty cluster.
  *
  * The caller may be root, while the directory belongs to the node's user. Therefore whatever moves, deletes or changes
  * owners works on descriptors, and follows no symbolic link inside the directory. */
@@ -21,8 +23,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/files/mirror_file.h"
+#include "cmd/files/artifact.h"
+#include "cmd/files/node_file.h"
 #include "cmd/files/restored_dir.h"
+#include "cmd/lockstep/files/backup_set.h"
+#include "cmd/lockstep/repository/repository.h"
 #include "consensus/env/data_dir.h"
 
 #define SERVICE_USER "lockstep" /* of the Debian package and the container image */
@@ -34,7 +39,8 @@ struct work {
     char aside[TARGET_DIR_ASIDE_BYTES]; /* "": nothing is set aside */
     unsigned last_aside;                /* the highest number of such a folder */
     int to_fd;                          /* the folder to which files are being moved */
-    struct stat owner;                  /* of the directory */
+    struct stat owner;                  /* of the new files */
+    struct timespec begun;              /* when the run that is undone wrote its marker */
     char name[NAME_MAX + 1];            /* the entry at which each_entry has stopped */
     char *error;
 };
@@ -119,33 +125,22 @@ static bool is_aside_name(const char *name)
     return begins(name, ASIDE_PREFIX) && name[len] != '\0' && name[len + strspn(name + len, "0123456789")] == '\0';
 }
 
-/* Has a node of any version written it (docs/internals/FORMATS.md, section Data directory)? Other files, such as the
- * configuration and certificates, stay where the node looks for them. */
+/* Other files, such as the configuration, certificates and backups, stay where they are. */
 static bool is_of_node(const char *name)
 {
-    static const char *const names[] = {"state", "state.mark", "damaged", RESTORED_MARKER_NAME};
-    static const char *const prefixes[] = {"group-",    MIRROR_PREFIX, "refused-", "wal-",
-                                           "snapshot-", "checkpoint-", "damaged-", "quarantined-snapshot"};
-    const char *dot = strrchr(name, '.');
-    char base[NAME_MAX + 1];
+    return node_file_kind(name) != NODE_FILE_NONE;
+}
 
-    (void)snprintf(base, sizeof base, "%.*s", dot != NULL && strcmp(dot, ".new") == 0 ? (int)(dot - name) : NAME_MAX,
-                   name);
-    bool is = mirror_find(base) != NULL;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        is = is || strcmp(base, names[i]) == 0;
-    }
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        is = is || begins(base, prefixes[i]);
-    }
-    return is;
+static bool is_mark(const struct work *w, const char *name)
+{
+    return strcmp(name, "state") == 0 && data_dir_is_marked(w->target->path);
 }
 
 /* A file system has `lost+found`. A node that has not got as far as writing data leaves its lock and the mark. */
 static bool is_harmless(const struct work *w, const char *name)
 {
     return strcmp(name, "lost+found") == 0 || is_aside_name(name) || strcmp(name, "lock") == 0 ||
-           (strcmp(name, "state") == 0 && data_dir_is_marked(w->target->path));
+           strcmp(name, RESTORED_MARKER_MOVING) == 0 || is_mark(w, name);
 }
 
 static int stop_at_any_file(struct work *w, int dir_fd, const char *name)
@@ -161,7 +156,42 @@ static int stop_at_node_file(struct work *w, int dir_fd, const char *name)
 
 /* --- The owner ---------------------------------------------------------------------------------------------------- */
 
-/* Only root can give files away. A second hard link may be a file elsewhere. */
+/* A volume of root may be open to the node through its group or mode. Then the old node's files show its user, except
+ * in a sticky directory such as /tmp, where they could be anybody's. */
+static bool find_owner(struct work *w)
+{
+    static const char *const names[] = {RESTORED_FIRST_GROUP, "lock"};
+    struct stat st;
+
+    if (fstat(w->dir_fd, &w->owner) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (w->owner.st_uid == 0 && (w->owner.st_mode & S_ISVTX) == 0 &&
+            fstatat(w->dir_fd, names[i], &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_uid != 0) {
+            w->owner.st_uid = st.st_uid;
+            w->owner.st_gid = st.st_gid;
+        }
+    }
+    return true;
+}
+
+static void warn_of_owner(const struct work *w)
+{
+    const bool is_of_group = w->owner.st_uid == 0 && w->owner.st_gid != 0 && (w->owner.st_mode & S_IWGRP) != 0;
+    struct stat st;
+
+    if (fstatat(w->dir_fd, RESTORED_FIRST_GROUP, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+        (w->owner.st_uid != 0 ? st.st_uid != w->owner.st_uid : is_of_group && st.st_uid == 0)) {
+        fprintf(stderr,
+                "lockstep: warning: only the user with the id %u can read the new files in %s. If the node runs as "
+                "another user, give them to it with chown -R\n",
+                (unsigned)st.st_uid, w->target->path);
+    }
+}
+
+/* Only root can give files away, and not even root without CAP_CHOWN, on NFS with root_squash, or to an id outside its
+ * user namespace: see warn_of_owner. A second hard link may be a file elsewhere. */
 static int give_fd(const struct stat *owner, int fd)
 {
     struct stat st;
@@ -175,8 +205,13 @@ static int give_fd(const struct stat *owner, int fd)
     if (!S_ISDIR(st.st_mode) && (!S_ISREG(st.st_mode) || st.st_nlink != 1)) {
         return EPERM;
     }
-    return errno_unless(st.st_uid == owner->st_uid ||
-                        (fchown(fd, owner->st_uid, owner->st_gid) == 0 && fsync(fd) == 0));
+    if (st.st_uid == owner->st_uid) {
+        return 0;
+    }
+    if (fchown(fd, owner->st_uid, owner->st_gid) != 0) {
+        return errno == EPERM || errno == EINVAL ? 0 : errno;
+    }
+    return errno_unless(fsync(fd) == 0);
 }
 
 static int give(struct work *w, int dir_fd, const char *name)
@@ -259,7 +294,7 @@ static int marker_create(struct work *w)
     const size_t len = strlen(w->aside);
 
     if (fd < 0) {
-        return errno;
+        return errno == EEXIST && len == 0 ? 0 : errno; /* undoing has kept it */
     }
     errno = ENOSPC; /* what a short write means */
     const int why = errno_unless(write(fd, w->aside, len) == (ssize_t)len && fsync(fd) == 0 && fsync(w->dir_fd) == 0);
@@ -268,12 +303,14 @@ static int marker_create(struct work *w)
 }
 
 /* If the marker was not written completely, nothing has been moved yet. */
-static int marker_read(struct work *w)
+static int marker_read(struct work *w, const char *marker)
 {
-    const int fd = openat(w->dir_fd, RESTORED_MARKER_MOVING, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    const ssize_t len = fd >= 0 ? read(fd, w->aside, sizeof w->aside - 1) : -1;
+    struct stat st = {0};
+    const int fd = openat(w->dir_fd, marker, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const ssize_t len = fd >= 0 && fstat(fd, &st) == 0 ? read(fd, w->aside, sizeof w->aside - 1) : -1;
     const int why = errno_unless(len >= 0);
 
+    w->begun = st.st_mtim;
     close_if_open(fd);
     w->aside[len > 0 ? len : 0] = '\0';
     if (!is_aside_name(w->aside)) {
@@ -314,6 +351,69 @@ static bool has_marker(const struct work *w)
 
 /* --- Undoing ------------------------------------------------------------------------------------------------------ */
 
+/* A run writes only a few names, and all after its marker. A file that was moved or put back is older than that, and a
+ * node that has ever started has a log. */
+static int stop_unless_written(struct work *w, int dir_fd, const char *name, bool has_our_name)
+{
+    struct stat st;
+
+    if (fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+        return errno;
+    }
+    const bool is_older = st.st_mtim.tv_sec != w->begun.tv_sec ? st.st_mtim.tv_sec < w->begun.tv_sec
+                                                               : st.st_mtim.tv_nsec < w->begun.tv_nsec;
+    return has_our_name && S_ISREG(st.st_mode) && !is_older ? 0 : ENOTEMPTY;
+}
+
+static int stop_at_foreign_group_file(struct work *w, int dir_fd, const char *name)
+{
+    const enum node_file kind = node_file_kind(name);
+
+    return stop_unless_written(w, dir_fd, name,
+                               kind == NODE_FILE_STATE || kind == NODE_FILE_SNAPSHOT || strcmp(name, "joined") == 0 ||
+                                   strcmp(name, RESTORED_MARKER_NAME) == 0);
+}
+
+static int stop_at_foreign_file(struct work *w, int dir_fd, const char *name)
+{
+    if (data_dir_group_number(name) != 0) {
+        return each_entry(w, dir_fd, name, stop_at_foreign_group_file);
+    }
+    if (!is_of_node(name) || is_mark(w, name)) {
+        return 0;
+    }
+    return stop_unless_written(w, dir_fd, name,
+                               strcmp(name, "state.mark") == 0 || strcmp(name, "groups") == 0 ||
+                                   strcmp(name, RESTORED_FILE) == 0);
+}
+
+static bool check_all_is_new(struct work *w)
+{
+    if (!explain(w, marker_read(w, RESTORED_MARKER_WRITING), "read")) {
+        return false;
+    }
+    if (w->aside[0] != '\0' && !exists(w->dir_fd, w->aside)) {
+        (void)snprintf(
+            w->error, TARGET_DIR_ERROR_MAX,
+            "an interrupted run has moved the old files of %.400s to %s, which is gone. Nothing was deleted. "
+            "If you have put them back or don't need them, remove " RESTORED_MARKER_WRITING
+            ", and run the command with --set-aside",
+            w->target->path, w->aside);
+        return false;
+    }
+    const int why = each_entry(w, w->dir_fd, ".", stop_at_foreign_file);
+    if (why == ENOTEMPTY) {
+        (void)snprintf(
+            w->error, TARGET_DIR_ERROR_MAX,
+            "%.400s has files that the interrupted run did not write (see %.100s). Nothing was deleted. Move "
+            "them elsewhere. If they are the node's data, remove " RESTORED_MARKER_WRITING
+            " instead, and run the command with --set-aside",
+            w->target->path, w->name);
+        return false;
+    }
+    return explain(w, why, "read");
+}
+
 static int delete_unless_marker(struct work *w, int dir_fd, const char *name)
 {
     (void)w;
@@ -342,9 +442,12 @@ static int undo_writing(struct work *w)
 
 static int undo_moving(struct work *w)
 {
-    int why = marker_read(w);
+    int why = marker_read(w, RESTORED_MARKER_MOVING);
 
     (void)unlinkat(w->dir_fd, RESTORED_FIRST_GROUP, AT_REMOVEDIR); /* the new one is empty, the old one is not */
+    if (why == 0 && w->aside[0] == '\0' && each_entry(w, w->dir_fd, ".", stop_at_node_file) == 0) {
+        return 0;
+    }
     if (why == 0 && w->aside[0] != '\0' && exists(w->dir_fd, w->aside) &&
         (why = move_node_files(w, w->aside, ".")) == 0) {
         (void)unlinkat(w->dir_fd, w->aside, AT_REMOVEDIR);
@@ -352,11 +455,16 @@ static int undo_moving(struct work *w)
     return why != 0 ? why : errno_unless(unlinkat(w->dir_fd, RESTORED_MARKER_MOVING, 0) == 0 && fsync(w->dir_fd) == 0);
 }
 
-static int undo(struct work *w)
+static bool undo(struct work *w)
 {
-    const int why = has_marker(w) && !exists(w->dir_fd, RESTORED_MARKER_MOVING) ? undo_writing(w) : 0;
+    static const char action[] = "undo the interrupted run in";
 
-    return why == 0 && has_marker(w) ? undo_moving(w) : why;
+    w->name[0] = '\0';
+    if (has_marker(w) && !exists(w->dir_fd, RESTORED_MARKER_MOVING) &&
+        !(check_all_is_new(w) && explain(w, undo_writing(w), action))) {
+        return false;
+    }
+    return !has_marker(w) || explain(w, undo_moving(w), action);
 }
 
 /* --- Checking ----------------------------------------------------------------------------------------------------- */
@@ -384,7 +492,7 @@ static bool work_open(struct work *w, const struct target_dir *target, enum data
 {
     *w = (struct work){.target = target, .lock_fd = -1, .error = error};
     w->dir_fd = open(target->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return explain(w, errno_unless(w->dir_fd >= 0 && fstat(w->dir_fd, &w->owner) == 0), "open") && lock(w, use);
+    return explain(w, errno_unless(w->dir_fd >= 0 && find_owner(w)), "open") && lock(w, use);
 }
 
 static void work_close(struct work *w)
@@ -395,6 +503,13 @@ static void work_close(struct work *w)
 
 static bool check_files(struct work *w)
 {
+    const char *path = w->target->path;
+
+    if (artifact_of(path) == ARTIFACT_ARCHIVE || backup_set_is_local(path) || repository_is_named(path)) {
+        (void)snprintf(w->error, TARGET_DIR_ERROR_MAX,
+                       "%.400s is not empty: it is a backup, an archive or a repository. Give another directory", path);
+        return false;
+    }
     const int why = w->target->set_aside ? 0 : each_entry(w, w->dir_fd, ".", stop_at_any_file);
 
     if (why == ENOTEMPTY) {
@@ -419,14 +534,6 @@ bool target_dir_check(const struct target_dir *target, char error[TARGET_DIR_ERR
     return ok;
 }
 
-static bool undo_interrupted(struct work *w)
-{
-    if (has_marker(w)) {
-        fprintf(stderr, "lockstep: undoing an interrupted run in %s\n", w->target->path);
-    }
-    return explain(w, undo(w), "undo the interrupted run in");
-}
-
 bool target_dir_prepare(const struct target_dir *target, char error[TARGET_DIR_ERROR_MAX])
 {
     struct work w;
@@ -434,9 +541,14 @@ bool target_dir_prepare(const struct target_dir *target, char error[TARGET_DIR_E
     if (!restored_dir_is_unfinished(target->path)) {
         return target_dir_check(target, error);
     }
-    const bool ok = work_open(&w, target, DATA_DIR_WRITE, error) && undo_interrupted(&w) && check_files(&w);
+    const bool ok = work_open(&w, target, DATA_DIR_WRITE, error) && undo(&w);
+    if (ok && w.aside[0] != '\0') {
+        fprintf(stderr, "lockstep: an interrupted run was undone: the files of %s/%s are in %s again\n", target->path,
+                w.aside, target->path);
+    }
+    const bool is_usable = ok && check_files(&w);
     work_close(&w);
-    return ok;
+    return is_usable;
 }
 
 /* --- Writing ------------------------------------------------------------------------------------------------------ */
@@ -487,7 +599,10 @@ static bool write_locked(struct work *w, target_dir_fill *fill, void *ctx)
                     explain(w, marker_step(w, MARKER_REMOVE), "write to");
 
     if (!ok) {
-        (void)undo(w); /* if this fails too, the marker stays, and the next run tries again */
+        char ignored[TARGET_DIR_ERROR_MAX];
+        struct work undoing = *w;
+        undoing.error = ignored;
+        (void)undo(&undoing); /* if this fails too, the marker stays, and the next run tries again */
     }
     return ok;
 }
@@ -499,19 +614,16 @@ bool target_dir_write(struct target_dir *target, target_dir_fill *fill, void *ct
     if (!target_dir_make(target, error)) {
         return false;
     }
-    const bool ok = work_open(&w, target, DATA_DIR_WRITE, error) && undo_interrupted(&w) && check_files(&w) &&
-                    write_locked(&w, fill, ctx);
-    work_close(&w);
+    const bool ok =
+        work_open(&w, target, DATA_DIR_WRITE, error) && undo(&w) && check_files(&w) && write_locked(&w, fill, ctx);
     if (ok && w.aside[0] != '\0') {
         memcpy(target->aside, w.aside, sizeof target->aside);
         fprintf(stderr, "The files of the old node are now in %s/%s\n", target->path, w.aside);
     }
-    if (ok && geteuid() != 0 && w.owner.st_uid != 0 && w.owner.st_uid != geteuid()) {
-        fprintf(stderr,
-                "lockstep: warning: %s belongs to the user with the id %u, who can't read the new files. If the node "
-                "runs as that user, give them to it with chown -R\n",
-                target->path, (unsigned)w.owner.st_uid);
+    if (ok) {
+        warn_of_owner(&w);
     }
+    work_close(&w);
     return ok;
 }
 

@@ -32,7 +32,8 @@ bool target_dir_make(const struct target_dir *target, char error[TARGET_DIR_ERRO
  * writes, but not `dir` itself. */
 typedef bool target_dir_fill(void *ctx, const char *dir, char error[TARGET_DIR_ERROR_MAX]);
 /* Sets the old files aside, calls `fill`, and gives the new files to the owner of the directory. No node starts there
- * meanwhile, or after a crash. After a failure the directory has its old files again. */
+ * meanwhile, or after a crash. After a failure the directory has its old files again; if it had none, no node starts
+ * there. */
 bool target_dir_write(struct target_dir *target, target_dir_fill *fill, void *ctx, char error[TARGET_DIR_ERROR_MAX]);
 /* After target_dir_write: where the files of the data directory `dir` are now. */
 void target_dir_locate(const struct target_dir *target, const char *dir, char path[PATH_MAX]);

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "cmd/files/node_file.h"
 #include "cmd/files/restored_dir.h"
 #include "cmd/lockstepd/node/small_files/check.h"
 #include "cmd/lockstepd/node/small_files/lock_tag.h"
@@ -37,21 +38,17 @@ static enum start_error fail(const struct claim *d, int error)
 /* All but `state`, which may be the mark. */
 static bool is_group_file(const char *name)
 {
-    static const char *const names[] = {"state.new", "nodes", "nodes.new", "joined", "joined.new"};
-    static const char *const prefixes[] = {"wal-",     "snapshot-",    "quarantined-snapshot", "checkpoint-",
-                                           "damaged-", "mirror-nodes", "mirror-joined"};
+    static const char *const names[] = {"state.new",        "nodes",         "nodes.new",
+                                        "joined",           "joined.new",    "mirror-nodes",
+                                        "mirror-nodes.new", "mirror-joined", "mirror-joined.new"};
+    const enum node_file kind = node_file_kind(name);
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(name, names[i]) == 0) {
             return true;
         }
     }
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return kind == NODE_FILE_SNAPSHOT || kind == NODE_FILE_LOG;
 }
 
 /* The name of a group's file that lies in the directory itself, `state` excepted; "" if there is none. Returns 0 or an
