@@ -1,14 +1,18 @@
 """The backup service rehearses restores."""
 
+import contextlib
 import os
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
-from cluster import PATIENCE, Cluster, wait_for
+from cluster import PATIENCE, Cluster, RespError, wait_for
 from harness import cluster_test, expect, expect_equal, expect_error, test
 from places import Bucket, Directory
 from shards import sharded_test
 from test_autobackup import Writer
+from test_backup import LOCKSTEP, addr
 from test_continuity import set_up_anew, wait_histories
 from test_merge_life import Merged
 from test_repository import advance
@@ -116,6 +120,55 @@ def a_rehearsal_that_finds_bit_rot_leads_to_a_new_base_backup():
 
 
 @test
+def a_rehearsal_that_needs_an_older_base_backup_fails():
+    with Cluster(1) as cluster, Directory(cluster) as place:
+        advance(place, 2, "--every", "10ms")
+        advance(place, 1)
+        base = place.files("snapshot-")[-1]
+        before = os.stat(place.path / base)
+        place.flip(base, 4200)
+        os.utime(place.path / base, ns=(before.st_atime_ns, before.st_mtime_ns))
+        expect_equal(place.restore(), {"n": "3"}, "the keys from the older base backup")
+        service = place.service("--rehearse-every", "1d")
+        service.wait_status(lambda status: status["ok"] and status["rehearsal_ms"], "a good rehearsal")
+        expect(base in service.process.log_text() and place.files("snapshot-")[-1] != base, "%s", service.process.log_text())
+
+
+@test
+def a_rehearsal_leaves_room_for_uploads():
+    with Cluster(1) as cluster, Directory(cluster, is_small=True) as place:
+        wait_histories(cluster)
+        with cluster.leader().client() as client:
+            client.write_all([("SET", f"k{i}", os.urandom(10000)) for i in range(1500)])
+        place.once()
+        # Of 32 MiB, the restored node would leave less than 3.
+        problems = place.once(*REHEARSES, code=1).stderr
+        expect(f"MiB that it may use in {place.path}" in problems and "No space" not in problems, "%s", problems)
+        subprocess.run(["mount", "-o", "remount,size=64m", place.volume], check=True)
+        place.once(*REHEARSES)
+
+
+@sharded_test((1, 1))
+def a_rehearsal_of_shards_needs_the_memory_of_one(cluster):
+    def peak_kib(*options):
+        """A small parent keeps the memory of this process out of the result."""
+        measure = "import resource as r, subprocess as s, sys; s.run(sys.argv[1:], check=True, stdout=s.DEVNULL); " \
+                  "print(r.getrusage(r.RUSAGE_CHILDREN).ru_maxrss)"
+        return int(subprocess.check_output([sys.executable, "-c", measure, LOCKSTEP, "autobackup", place.name, "--once",
+                                            "--every", "365d", "--addr", addr(cluster.first), *options], env=place.env))
+
+    wait_histories(cluster)
+    for shard in cluster.shards:
+        with shard.leader().client() as client:
+            for i in range(2000):
+                with contextlib.suppress(RespError):  # the key is of the other shard
+                    client.once("SETRANGE", f"k{i}", 50000, "x")
+    with Directory(cluster.first) as place:
+        backup, rehearsal = peak_kib(), peak_kib(*REHEARSES)
+        expect(50000 < backup and rehearsal < 1.25 * backup, "a backup takes %d KiB, a rehearsal %d", backup, rehearsal)
+
+
+@test
 def a_slow_rehearsal_holds_up_no_upload_and_leaves_no_file():
     """Only a restore asks for a file of points with HEAD."""
     def hold(handler):
@@ -162,6 +215,35 @@ def a_service_that_died_in_a_rehearsal_stores_points_before_the_next_one():
         service.start()
         service.wait_point()
         expect_equal([place.status()[name] for name in ("rehearsing", "rehearsal_ms")], [False, None], "the rehearsal")
+        expect("died during a rehearsal" in service.process.log_text(), "%s", service.process.log_text())
+
+
+@test
+def a_service_that_dies_in_two_rehearsals_in_a_row_has_a_problem():
+    def hold(handler):
+        if handler.command == "PUT" and "/pin-" in handler.name:
+            may_go_on.wait(10 * PATIENCE)
+
+    def rehearses_after(deaths):
+        status = place.status("--quick", code=None)
+        return status["rehearsing"] and status["rehearsals_interrupted"] == deaths
+
+    may_go_on = threading.Event()
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        advance(place, 1)
+        place.storage.faults.append(hold)
+        service = place.service(*REHEARSES)
+        try:
+            for deaths in range(3):
+                wait_for(lambda deaths=deaths: rehearses_after(deaths), what="a rehearsal")
+                problems = str(place.status("--quick", code=None)["problems"])
+                expect_equal("died during" in problems, deaths == 2, f"a problem after {deaths} deaths")
+                if deaths < 2:
+                    service.process.kill()
+                    service.start()
+        finally:
+            may_go_on.set()
+        service.wait_status(lambda status: status["ok"] and status["rehearsals_interrupted"] == 0, "a good rehearsal")
 
 
 @cluster_test(1)

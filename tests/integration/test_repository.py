@@ -81,8 +81,59 @@ def status_opens_only_a_sample_of_a_long_log():
         place.status()
         opened = sum("/entries-" in request for request in place.storage.requests)
         expect(64 <= opened <= 128, "%d files were opened", opened)
-        place.denied = {place.files("entries-")[-1]: "AccessDenied"}
+        place.denied = {place.files("entries-")[-1]: "InvalidObjectState"}
         place.status(code=3)
+
+
+@test
+def status_rests_on_the_service_for_files_that_its_user_may_not_open():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        advance(place, 3)
+        whole, data = place.status(), place.files("snapshot-") + place.files("entries-")
+        expect_equal(whole["unchecked"], None, "what is unchecked with all permissions")
+        for names in (data, data[:1], data[-1:]):
+            place.denied = dict.fromkeys(names, "AccessDenied")
+            status = place.status()
+            expect("AccessDenied" in status["unchecked"], "the status: %r", status)
+            expect_equal(dict(status, unchecked=None), whole, "the rest of the status")
+        expect("NOT CHECKED" in place.run("autobackup", "--status").stdout, "the text does not say it")
+        place.denied = {**dict.fromkeys(data, "AccessDenied"), data[-1]: "InvalidObjectState"}
+        expect(data[-1] in str(place.status(code=3)["problems"]), "a denial hides cold storage")
+        place.denied = {data[0]: "AccessDenied"}
+        place.once("--timeout-ms", 200, code=1)
+        expect(data[0] in str(place.status(code=3)["problems"]), "the service's own denial is not named")
+
+
+@test
+def a_refused_writer_leaves_no_settings():
+    """The small files are lost, and the service of another cluster follows the advice to give --new."""
+    with Cluster(1) as cluster, Cluster(1) as other, Directory(cluster) as place:
+        advance(place, 3, *BACKS_UP, "--keep", 30)
+        wait_histories(other)
+        bases = place.files("snapshot-")
+        for name in ["lockstep-repository.json", "status.json", *place.files("log.json"), *place.files("run-")]:
+            place.remove(name)
+        place.run("autobackup", "--once", "--new", "--keep", 1, "--timeout-ms", 200, "--addr", addr(other), code=1)
+        expect_equal(place.files("lockstep-repository.json"), [], "the settings")
+        advance(place, 1, "--new")
+        expect_equal(place.files("snapshot-"), bases, "the base backups")
+
+
+@test
+def a_writer_without_a_key_needs_proof_that_the_repository_is_plain():
+    with Cluster(1) as cluster, Bucket(cluster) as place:
+        keys, keyless = Path(cluster.dir, "keys"), dict(place.env)
+        place.env["LOCKSTEP_ENCRYPTION_KEY_FILE"] = str(keys)
+        run("key", "new", keys)
+        advance(place, 1)
+        for name in ["lockstep-repository.json", "status.json", *place.files("entries-")]:
+            place.remove(name)
+        place.denied = dict.fromkeys(place.files("snapshot-"), "InvalidObjectState")
+        cluster.leader().call("INCR", "n")
+        before = contents(place)
+        done = place.once("--timeout-ms", 200, env=keyless, code=1)
+        expect_equal(contents(place).keys(), before.keys(), "the files")
+        expect("--encryption-key-file" in done.stderr, "the advice: %s", done.stderr)
 
 
 @test
@@ -142,6 +193,7 @@ def the_small_files_that_are_written_once_may_expire():
             expect_equal(place.restore(), {"n": "2"}, "the keys without a status")
             expect("--new" in place.once(code=1).stderr, "the place may have been emptied")
             expect("key" in place.once("--new", env=keyless, code=1).stderr, "it goes on in plain")
+            expect_equal(place.files("lockstep-repository.json"), [], "the settings of a refused writer")
             advance(place, 1, "--new")
             expect_equal(place.restore(), {"n": "3"}, "the keys after --new")
 

@@ -183,7 +183,9 @@ static void save_settings(struct service *s)
     const enum repository_state state = repository_examine(&s->repository, &stored);
     const bool is_saved = state == REPOSITORY_INTACT && stored.keep == own->keep &&
                           stored.is_encrypted == own->is_encrypted && stored.has_histories == own->has_histories;
-    const bool ok = is_saved || (state >= REPOSITORY_UNMARKED && repository_save(&s->repository, own));
+    const bool may_save = state >= (s->takes_remains ? REPOSITORY_REMAINS : REPOSITORY_UNMARKED);
+    const bool ok = is_saved || (may_save && repository_save(&s->repository, own));
+    s->takes_remains = s->takes_remains && !ok;
     (void)snprintf(s->problems[PROBLEM_SETTINGS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
 }
 

@@ -2,6 +2,9 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "cmd/lockstep/cluster/shard_ask.h"
@@ -9,11 +12,13 @@
 #include "cmd/lockstep/files/restore_point.h"
 
 #define NODES_TEXT_MAX (STORE_SHARDS_MAX * 64u)
+#define MIB (UINT64_C(1) << 20)
+#define RESERVE_BYTES_MAX (1024 * MIB)
 
 void rehearsal_plan(struct rehearsal *r, const struct survey *s, const struct instant *instant)
 {
     r->point_ms = instant->time_ms;
-    r->n_shards = s->shards != 0 ? (unsigned)__builtin_popcountll(s->shards) : 1;
+    r->n_shards = s->shards != 0 ? STORE_SHARDS_MAX : 1;
     for (r->n_groups = 0; r->n_groups < NODE_GROUPS_MAX && r->n_groups < s->n && s->logs[r->n_groups].name.number == 0;
          r->n_groups++) {
         const unsigned g = r->n_groups;
@@ -26,8 +31,7 @@ void rehearsal_plan(struct rehearsal *r, const struct survey *s, const struct in
     }
 }
 
-/* The new cluster has as many shards as the old one, each with one node. No node is started, so the addresses are
- * never used. */
+/* Each new shard has one node. No node is started, so the addresses are never used. */
 static void format_nodes(const struct rehearsal *r, char text[NODES_TEXT_MAX])
 {
     const char *region = r->groups[0];
@@ -43,7 +47,18 @@ static void format_nodes(const struct rehearsal *r, char text[NODES_TEXT_MAX])
     }
 }
 
-/* The restore of any one node loads all logs, but keeps only the keys of its shard. Rehearsals vary that shard. */
+/* A write beyond the limit fails with EFBIG. The output, which is in memory, is subject to it too. */
+static bool limit_file_size(uint64_t bytes)
+{
+    struct rlimit limit = {0};
+    const bool ok = signal(SIGXFSZ, SIG_IGN) != SIG_ERR && getrlimit(RLIMIT_FSIZE, &limit) == 0;
+
+    limit.rlim_cur = bytes < limit.rlim_cur ? bytes : limit.rlim_cur;
+    return ok && setrlimit(RLIMIT_FSIZE, &limit) == 0;
+}
+
+/* The restore of any one node loads each old shard in turn, and keeps a copy of the keys of its new shard. With as many
+ * new shards as possible, that copy adds little to the memory of one old node. Rehearsals vary the new shard. */
 static bool restore_task(struct storage *own, void *ctx)
 {
     const struct rehearsal *r = ctx;
@@ -55,24 +70,54 @@ static bool restore_task(struct storage *own, void *ctx)
     (void)snprintf(time, sizeof time, "%" PRIu64, r->point_ms);
     (void)snprintf(id, sizeof id, shard > 0 ? "%u.s%u" : "%u", shard + 1, shard);
     format_nodes(r, nodes);
-    if (setenv("TMPDIR", own->scratch, 1) == 0) {
+    if (limit_file_size(r->room_bytes) && setenv("TMPDIR", own->scratch, 1) == 0) {
         (void)execl("/proc/self/exe", "lockstep", "restore", "--json", "--to-time", time, "--to", to, "--id", id,
                     "--nodes", nodes, "--", name, (char *)NULL);
     }
     return storage_fail(own, "can't run lockstep restore: %s", strerror(errno));
 }
 
-void rehearsal_start(struct rehearsal *r, const struct storage *repository)
+/* UINT64_MAX: the file system does not tell. */
+static uint64_t free_bytes(const struct storage *repository)
 {
+    struct statvfs fs;
+
+    return statvfs(repository->scratch, &fs) == 0 && fs.f_blocks != 0 ? (uint64_t)fs.f_bavail * fs.f_frsize
+                                                                      : UINT64_MAX;
+}
+
+static const char *describe_room(const struct rehearsal *r, const struct storage *repository,
+                                 char why[STORAGE_ERROR_MAX])
+{
+    (void)snprintf(why, STORAGE_ERROR_MAX,
+                   "it needs more than the %" PRIu64 " MiB that it may use in %.800s: make room there%s",
+                   r->room_bytes / MIB, repository->scratch,
+                   strcmp(repository->scratch, repository->staging) != 0 ? ", or set TMPDIR" : "");
+    return why;
+}
+
+/* The uploads need the same volume, and only the restore finds out how large the dataset is. So no file may grow into
+ * the reserve, and rehearsal_reap ends a restore whose files do so together. */
+void rehearsal_start(struct rehearsal *r, const struct storage *repository, unsigned retry_ms_max)
+{
+    const uint64_t bytes = free_bytes(repository);
+    char why[STORAGE_ERROR_MAX];
+
+    r->reserve_bytes = bytes / 4 < RESERVE_BYTES_MAX ? bytes / 4 : RESERVE_BYTES_MAX;
+    r->room_bytes = bytes != UINT64_MAX ? bytes - r->reserve_bytes : UINT64_MAX;
+    r->lacks_room = r->room_bytes < MIB;
     r->worker.captures = true;
-    worker_start(&r->worker, repository, restore_task, r);
+    if (r->lacks_room) {
+        worker_fail(&r->worker, describe_room(r, repository, why), retry_ms_max);
+    } else {
+        worker_start(&r->worker, repository, restore_task, r);
+    }
     r->point_ms = r->worker.pid != 0 ? r->point_ms : 0;
 }
 
 /* The restore may add groups that were being made at the point. */
-static bool compare_cb(void *ctx, const char *output, char error[STORAGE_ERROR_MAX])
+static bool compare(const struct rehearsal *r, const char *output, char error[STORAGE_ERROR_MAX])
 {
-    const struct rehearsal *r = ctx;
     json_t *result = json_loads(output, 0, NULL);
     char text[DATA_ENDS_TEXT_MAX];
     struct data_ends ends = {0};
@@ -95,10 +140,32 @@ static bool compare_cb(void *ctx, const char *output, char error[STORAGE_ERROR_M
     return true;
 }
 
+/* A restore that does without the newest base backup succeeds only until the older one is pruned. */
+static bool check_cb(void *ctx, const char *output, const char *messages, char error[STORAGE_ERROR_MAX])
+{
+    const char *fallback = strstr(messages, LOG_FILES_FALLBACK);
+
+    if (fallback != NULL) {
+        (void)snprintf(error, STORAGE_ERROR_MAX, "it worked only by %.*s", (int)strcspn(fallback, "\n"), fallback);
+    }
+    return fallback == NULL && compare(ctx, output, error);
+}
+
 bool rehearsal_reap(struct rehearsal *r, const struct storage *repository, unsigned retry_ms_max)
 {
-    const bool has_ended = worker_reap_checked(&r->worker, repository, retry_ms_max, compare_cb, r);
+    struct worker *w = &r->worker;
+    char why[STORAGE_ERROR_MAX];
+    bool has_ended = worker_reap_checked(w, repository, retry_ms_max, check_cb, r);
 
+    if (has_ended && w->failures > 0 &&
+        (strstr(w->error, strerror(EFBIG)) != NULL || strcasestr(w->error, "no space left") != NULL)) {
+        r->lacks_room = true;
+        (void)describe_room(r, repository, w->error);
+    } else if (w->pid != 0 && free_bytes(repository) < r->reserve_bytes) {
+        r->lacks_room = has_ended = true;
+        worker_kill(w, repository);
+        worker_fail(w, describe_room(r, repository, why), retry_ms_max);
+    }
     r->point_ms = has_ended ? 0 : r->point_ms;
     return has_ended;
 }

@@ -14,7 +14,24 @@ static uint64_t deadline_after(const struct service *s, uint64_t time_ms)
     return time_ms + 2 * s->options.rehearse_ms + GRACE_MS;
 }
 
-/* A rehearsal that takes the service with it, as for lack of memory in a container, must leave time for uploads. */
+/* A rehearsal that takes the service with it, as for lack of memory in a container, must leave time for uploads. One
+ * death may have any cause, such as a power cut. */
+static void note_interruption(struct service *s)
+{
+    static const char why[] = "the service has died during a rehearsal: see whether it had enough memory";
+    struct rehearsals *r = &s->rehearsals;
+    const uint64_t every_ms = s->options.rehearse_ms;
+
+    if (++r->interrupted == 1) {
+        report_event(s, "warning", "%s", why);
+    } else {
+        memcpy(s->problems[PROBLEM_REHEARSAL], why, sizeof why);
+    }
+    if (!s->options.once) {
+        r->not_before_ms = now_ms() + (every_ms < GRACE_MS ? every_ms : GRACE_MS);
+    }
+}
+
 void rehearsal_schedule_resume(struct service *s, const json_t *status)
 {
     struct rehearsals *r = &s->rehearsals;
@@ -28,8 +45,9 @@ void rehearsal_schedule_resume(struct service *s, const json_t *status)
                      : deadline_ms != 0 ? deadline_ms
                                         : deadline_after(s, wall_ms());
     (void)snprintf(s->problems[PROBLEM_REHEARSAL], STORAGE_ERROR_MAX, "%s", shard_text(status, "rehearsal_error"));
-    if (json_is_true(json_object_get(status, "rehearsing")) && !s->options.once) {
-        r->not_before_ms = now_ms() + (every_ms < GRACE_MS ? every_ms : GRACE_MS);
+    r->interrupted = shard_number(status, "rehearsals_interrupted");
+    if (json_is_true(json_object_get(status, "rehearsing"))) {
+        note_interruption(s);
     }
 }
 
@@ -95,12 +113,15 @@ static void note_result(struct service *s, uint64_t point_ms)
     char when[40];
 
     (void)snprintf(s->problems[PROBLEM_REHEARSAL], STORAGE_ERROR_MAX, "%s", worker->failures > 0 ? worker->error : "");
+    r->interrupted = 0;
     if (worker->failures == 0) {
+        r->has_doubted = false;
         r->good_ms = point_ms;
         r->deadline_ms = deadline_after(s, point_ms);
         point_format_time(when, point_ms);
         report_event(s, "rehearsal", "restore point %s restored, with the cluster's digests", when);
-    } else if (worker->failures == 1) {
+    } else if (!r->has_doubted && !r->current.lacks_room) {
+        r->has_doubted = true;
         doubt_files(s);
     }
     announce(s);
@@ -114,7 +135,7 @@ static void start_if_stored(struct service *s)
 
     if (r->stored_ms == point_ms) {
         r->until_ms = now_ms() + (every_ms < GRACE_MS ? GRACE_MS : every_ms < RUN_MS_MAX ? every_ms : RUN_MS_MAX);
-        rehearsal_start(&r->current, &s->repository);
+        rehearsal_start(&r->current, &s->repository, RETRY_MS_MAX);
         if (r->current.point_ms == 0) {
             note_result(s, point_ms);
         }

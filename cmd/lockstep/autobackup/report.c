@@ -98,10 +98,11 @@ static void write_status(struct service *s, bool runs_on)
         "backup_deadline_ms", time_of(s->backup_ms + backup_age_ms_max(o)), "logs", logs, "problems", s->reported);
     const char *error = s->problems[PROBLEM_REHEARSAL];
     (void)json_object_update_new(status,
-                                 json_pack("{s:o, s:o, s:o, s:b}", "rehearsal_ms", time_of(s->rehearsals.good_ms),
+                                 json_pack("{s:o, s:o, s:o, s:b, s:I}", "rehearsal_ms", time_of(s->rehearsals.good_ms),
                                            "rehearsal_deadline_ms", time_of(s->rehearsals.deadline_ms),
                                            "rehearsal_error", error[0] != '\0' ? string_of(error) : json_null(),
-                                           "rehearsing", s->rehearsals.current.worker.pid != 0));
+                                           "rehearsing", s->rehearsals.current.worker.pid != 0,
+                                           "rehearsals_interrupted", (json_int_t)s->rehearsals.interrupted));
     const bool ok = audit_write_status(&s->repository, status, &s->settings, &s->catalog);
     (void)snprintf(s->problems[PROBLEM_STATUS], STORAGE_ERROR_MAX, "%s", ok ? "" : s->repository.error);
     s->status_at_ms = now_ms() + 2 * o->upload_ms; /* unless new points or problems come first */

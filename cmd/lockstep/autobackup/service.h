@@ -54,6 +54,8 @@ struct rehearsals {
     uint64_t good_ms;                 /* the point of the last good one, since 1970; 0: there is none */
     uint64_t deadline_ms;             /* after this time, the next good one is overdue; 0: none is expected */
     uint64_t not_before_ms, until_ms; /* of the next start, and of the running one (now_ms) */
+    uint64_t interrupted;             /* in a row, by the death of the service */
+    bool has_doubted;                 /* the files, since the last good one */
     bool has_warned;                  /* of a leader that gives no digests */
 };
 
@@ -62,6 +64,8 @@ struct service {
     struct service_options options;
     struct storage repository;
     struct repository_settings settings;
+    bool has_settings;  /* at the start, the marker or the status had them */
+    bool takes_remains; /* --new has found REPOSITORY_REMAINS, and the marker is not written yet */
     struct claim lease;
     struct catalog catalog;
     struct survey survey;

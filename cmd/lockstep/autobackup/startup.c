@@ -40,7 +40,8 @@ static bool may_create(struct service *s)
     return true;
 }
 
-/* Nothing is written before the place has been examined, and only what is read under the lease counts. */
+/* Nothing is written before the place has been examined, and only what is read under the lease counts. The settings of
+ * a place with base backups stay as they are until the cluster has been found to be theirs (keeper.c). */
 static bool occupy(struct service *s)
 {
     struct storage *r = &s->repository;
@@ -54,7 +55,9 @@ static bool occupy(struct service *s)
         return false;
     }
     state = repository_examine(r, &s->settings);
-    if (state >= REPOSITORY_UNMARKED) {
+    s->has_settings = state != REPOSITORY_UNMARKED && state != REPOSITORY_REMAINS;
+    s->takes_remains = creates && state == REPOSITORY_REMAINS;
+    if (state >= REPOSITORY_UNMARKED || s->takes_remains) {
         return !s->settings.is_encrypted || storage_encrypts() ||
                storage_fail(r, "%s is encrypted: give --encryption-key-file", r->name);
     }
@@ -74,10 +77,28 @@ static bool read_catalog(struct service *s)
         const struct catalog_log *log = &audit.found.logs[i];
         keeper_note(s, &(struct note){.kind = NOTE_NAME, .name = log->name, .since_ms = log->since_ms});
     }
+    s->has_settings = s->has_settings || status != NULL;
     rehearsal_schedule_resume(s, status);
     json_decref(status);
     audit_fini(&audit);
     return ok;
+}
+
+/* A file that can't be opened may be encrypted. */
+static bool fits_key(struct service *s, const char *file)
+{
+    struct storage *r = &s->repository;
+
+    if (storage_check_key(r, file)) {
+        s->settings.is_encrypted = s->settings.is_encrypted || r->key_id[0] != '\0';
+        return true;
+    }
+    return r->failure != STORAGE_KEY &&
+           (s->has_settings || storage_encrypts() ||
+            storage_fail(r,
+                         "the settings are lost, and only a base backup can show whether the repository is encrypted. "
+                         "Make it readable, give --encryption-key-file, or use an empty place: %s",
+                         r->error));
 }
 
 /* Plain files, or files under another key, would have to be restored together with the old ones. The settings may be
@@ -93,9 +114,7 @@ static bool has_keys(struct service *s)
         struct log_files files;
         if (newest == NULL || json_object_get(newest->needs, folder) != NULL) {
             ok = log_files_init(&files, &s->repository, folder) &&
-                 (files.bases.n == 0 ||
-                  storage_check_key(&s->repository, log_files_file(&files, LOG_FILE_BASE, files.bases.n - 1, file)) ||
-                  s->repository.failure != STORAGE_KEY);
+                 (files.bases.n == 0 || fits_key(s, log_files_file(&files, LOG_FILE_BASE, files.bases.n - 1, file)));
             log_files_fini(&files);
         }
     }

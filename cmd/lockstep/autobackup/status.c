@@ -48,9 +48,9 @@ static json_t *read_report(struct storage *r, struct catalog *catalog)
                wall_ms() > shard_number(status, "rehearsal_deadline_ms")) {
         add_problem(status, "no recent rehearsal of a restore", "read the service's log");
     }
-    (void)json_object_update_missing_new(status,
-                                         json_pack("{s:n, s:n, s:n, s:b}", "rehearsal_ms", "rehearsal_deadline_ms",
-                                                   "rehearsal_error", "rehearsing", false));
+    (void)json_object_update_missing_new(status, json_pack("{s:n, s:n, s:n, s:b, s:i, s:n}", "rehearsal_ms",
+                                                           "rehearsal_deadline_ms", "rehearsal_error", "rehearsing",
+                                                           false, "rehearsals_interrupted", 0, "unchecked"));
     return status;
 }
 
@@ -81,13 +81,14 @@ static bool was_pruned_since(struct storage *r, const struct catalog *known)
  * begun meanwhile. */
 static bool compare_files(struct storage *r, json_t *status, const struct catalog *known, bool reads_all)
 {
+    char refusal[STORAGE_ERROR_MAX], denied[STORAGE_ERROR_MAX] = "";
     struct audit audit = {.repository = r,
+                          .denied = denied,
                           .known = known,
                           .is_bounded = known->points.n > 0,
                           .reads_all = reads_all,
                           .until_ms = reads_all ? 0 : now_ms() + READING_MS_MAX};
-    char refusal[STORAGE_ERROR_MAX];
-    const bool ok = audit_run(&audit), restores = restore_point_probe(r->name, refusal);
+    const bool ok = audit_run(&audit), restores = restore_point_probe(r->name, denied, refusal);
     const bool is_clean = ok && restores && audit.loss[0] == '\0';
 
     if (ok) {
@@ -98,6 +99,9 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
         add_problem(status, "can't check the files", r->error);
     }
     add_problem(status, "a restore would fail", restores ? "" : refusal);
+    if (denied[0] != '\0') {
+        (void)json_object_set_new(status, "unchecked", json_bytes(denied, strlen(denied), &(bool){false}));
+    }
     audit_fini(&audit);
     return is_clean || !was_pruned_since(r, known);
 }
@@ -185,6 +189,10 @@ static void print_text(const json_t *status)
     print_periods("older restore points", json_object_get(status, "restorable"), 1);
     for (size_t i = 0; i < json_array_size(logs); i++) {
         print_log(json_array_get(logs, i));
+    }
+    if (shard_text(status, "unchecked")[0] != '\0') {
+        printf("NOT CHECKED: for files that this user may not open, the service's last check counts. One is %s\n",
+               shard_text(status, "unchecked"));
     }
     for (size_t i = 0; json_is_string(json_array_get(problems, i)); i++) {
         printf("PROBLEM: %s\n", json_string_value(json_array_get(problems, i)));

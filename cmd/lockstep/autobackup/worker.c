@@ -45,11 +45,11 @@ static bool work(struct storage *own, const struct storage *of_service, bool (*t
     return task(own, ctx) || (!has_scratch && storage_fail(own, "%s", error));
 }
 
-static void note_failure(struct worker *w, unsigned retry_ms_max)
+void worker_fail(struct worker *w, const char *why, unsigned retry_ms_max)
 {
     const unsigned wait_ms = RETRY_MS_MIN << (w->failures < 16 ? w->failures : 16);
 
-    memcpy(w->error, w->last_words, sizeof w->error);
+    (void)snprintf(w->error, sizeof w->error, "%s", why);
     w->failures++;
     w->retry_ms = now_ms() + (wait_ms < retry_ms_max ? wait_ms : retry_ms_max);
 }
@@ -111,7 +111,7 @@ void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct
     }
     if (pid < 0) {
         (void)snprintf(w->last_words, sizeof w->last_words, "can't start a process: %s", strerror(errno));
-        note_failure(w, RETRY_MS_MIN);
+        worker_fail(w, w->last_words, RETRY_MS_MIN);
         close_capture(w);
     }
     w->pid = pid > 0 ? pid : 0;
@@ -120,7 +120,7 @@ void worker_start(struct worker *w, const struct storage *r, bool (*task)(struct
 bool worker_reap_checked(struct worker *w, const struct storage *r, unsigned retry_ms_max, worker_check *check,
                          void *ctx)
 {
-    char output[OUTPUT_BYTES_MAX];
+    char output[OUTPUT_BYTES_MAX], messages[OUTPUT_BYTES_MAX];
     int status = 0;
 
     if (w->pid == 0 || waitpid(w->pid, &status, WNOHANG) != w->pid) {
@@ -135,8 +135,9 @@ bool worker_reap_checked(struct worker *w, const struct storage *r, unsigned ret
     } else if (status != 0 && w->captures) {
         take_last_message(w);
     }
-    if (status != 0 || (check != NULL && !check(ctx, read_capture(w->output, output), w->last_words))) {
-        note_failure(w, retry_ms_max);
+    if (status != 0 || (check != NULL && !check(ctx, read_capture(w->output, output),
+                                                read_capture(w->messages, messages), w->last_words))) {
+        worker_fail(w, w->last_words, retry_ms_max);
     } else {
         w->failures = 0;
     }

@@ -46,12 +46,14 @@ void worker_start(struct worker *worker, const struct storage *repository,
                   bool (*task)(struct storage *repository, void *ctx), void *ctx);
 /* True: it has ended just now. The wait after a failure doubles up to `retry_ms_max`. */
 bool worker_reap(struct worker *worker, const struct storage *repository, unsigned retry_ms_max);
-/* The same for a worker that captures. `check` gets the standard output of a program that has succeeded, and may make
- * that a failure. The error of one that has failed is its last message. */
-typedef bool worker_check(void *ctx, const char *output, char error[STORAGE_ERROR_MAX]);
+/* The same for a worker that captures. `check` gets the standard output and error of a program that has succeeded, and
+ * may make that a failure. The error of one that has failed is its last message. */
+typedef bool worker_check(void *ctx, const char *output, const char *messages, char error[STORAGE_ERROR_MAX]);
 bool worker_reap_checked(struct worker *worker, const struct storage *repository, unsigned retry_ms_max,
                          worker_check *check, void *ctx);
 void worker_kill(struct worker *worker, const struct storage *repository);
+/* Counts a failure of a worker that does not run. */
+void worker_fail(struct worker *worker, const char *why, unsigned retry_ms_max);
 
 /* In the worker. Waits while the service has not received the earlier notes. */
 void worker_send(struct worker *worker, const struct note *note);

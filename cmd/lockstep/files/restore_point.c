@@ -95,6 +95,7 @@ static bool load_log(struct restore_point *p, size_t log, struct content *conten
     (void)points_log(p->batch, log, &name);
     bool ok = log_files_init(&files, &p->repository, name.folder);
     files.sample = p->sample;
+    files.denied = p->denied;
     ok = ok && log_files_load(&files, points_index(p->batch, p->at, log), content);
     log_files_fini(&files);
     if (!ok) {
@@ -103,9 +104,9 @@ static bool load_log(struct restore_point *p, size_t log, struct content *conten
     return ok;
 }
 
-bool restore_point_probe(const char *repository, char error[STORAGE_ERROR_MAX])
+bool restore_point_probe(const char *repository, char *denied, char error[STORAGE_ERROR_MAX])
 {
-    struct restore_point p = {.sample = PROBE_FILES};
+    struct restore_point p = {.sample = PROBE_FILES, .denied = denied};
     bool ok = repository_open(&p.repository, repository) && choose(&p, UINT64_MAX);
     const size_t n_logs = json_array_size(json_object_get(p.batch, "logs"));
 
@@ -114,6 +115,7 @@ bool restore_point_probe(const char *repository, char error[STORAGE_ERROR_MAX])
         p.sample = PROBE_FILES / n_logs + 1;
         ok = load_log(&p, log, &content);
     }
+    ok = ok || log_files_excuse(&p.repository, denied);
     memcpy(error, p.repository.error, STORAGE_ERROR_MAX);
     restore_point_fini(&p);
     return ok;

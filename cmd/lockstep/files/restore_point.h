@@ -17,6 +17,7 @@ struct restore_point {
     size_t at;
     struct claim pin;
     size_t sample; /* as in log_files.h; not 0: nothing is pinned */
+    char *denied;  /* as in log_files.h */
 };
 
 /* Chooses the point as points_find does, and pins it. Call restore_point_fini in any case. */
@@ -30,7 +31,7 @@ bool restore_point_load(struct restore_point *point, const char *group, struct n
 uint64_t restore_point_digest(uint64_t so_far, unsigned position, uint64_t digest);
 
 /* Takes the steps of a restore of the newest point, but only opens the files, and of many only a sample. Writes
- * nothing. False: `error` is what the restore would say. */
-bool restore_point_probe(const char *repository, char error[STORAGE_ERROR_MAX]);
+ * nothing. False: `error` is what the restore would say. `denied` is as in log_files.h. */
+bool restore_point_probe(const char *repository, char *denied, char error[STORAGE_ERROR_MAX]);
 
 #endif

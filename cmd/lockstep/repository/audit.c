@@ -221,6 +221,7 @@ static bool check_log(struct audit *a, size_t i)
     const struct catalog_log *known = catalog_find(a->known, w.log->name.folder);
 
     known = known != NULL ? known : &unknown;
+    w.files->denied = a->denied;
     w.known = &known->bases;
     w.listing = &w.files->bases;
     const bool ok = walk_series(w);

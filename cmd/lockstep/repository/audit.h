@@ -14,6 +14,7 @@ struct audit {
     bool reads_damaged;          /* a failing disk may have made a good file look so */
     bool repairs;                /* writes lost names and runs of logs again, and deletes duplicates of entries */
     uint64_t until_ms;           /* fails if there are files left to read at this time (now_ms); 0: never */
+    char *denied;                /* as in log_files.h */
     /* Results */
     struct catalog found;
     struct listing points;

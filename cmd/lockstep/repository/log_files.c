@@ -142,12 +142,22 @@ bool log_files_is_ours(const struct log_files *f, const uint8_t cluster[16])
     return f->uuid[0] == '\0' || strcmp(uuid, f->uuid) == 0;
 }
 
+bool log_files_excuse(const struct storage *r, char *denied)
+{
+    const bool is_excused = denied != NULL && r->failure == STORAGE_DENIED;
+
+    if (is_excused) {
+        memcpy(denied, r->error, STORAGE_ERROR_MAX);
+    }
+    return is_excused;
+}
+
 bool log_files_open(const struct log_files *f, enum log_file kind, size_t i)
 {
     char file[STORAGE_FILE_MAX];
 
     return storage_check_key(f->repository, log_files_file(f, kind, i, file)) ||
-           (f->repository->failure == STORAGE_KEY && !storage_encrypts());
+           (f->repository->failure == STORAGE_KEY && !storage_encrypts()) || log_files_excuse(f->repository, f->denied);
 }
 
 bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)
@@ -260,7 +270,7 @@ static bool load_from(const struct log_files *f, size_t *n, uint64_t last, struc
         if (*n == 0) {
             return false;
         }
-        fprintf(stderr, "lockstep: using an older base backup (%s)\n", f->repository->error);
+        fprintf(stderr, "lockstep: " LOG_FILES_FALLBACK " (%s)\n", f->repository->error);
         content_fini(content);
     }
     return log_files_replay(f, content, last);

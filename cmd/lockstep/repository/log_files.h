@@ -6,6 +6,9 @@
 #include "cmd/files/content.h"
 #include "cmd/lockstep/repository/log_name.h"
 
+/* Begins the warning of log_files_load about a base backup that it can't use. */
+#define LOG_FILES_FALLBACK "using an older base backup"
+
 enum log_file { LOG_FILE_BASE, LOG_FILE_ENTRIES, LOG_FILE_RUN, LOG_FILE_NAME };
 
 struct log_files {
@@ -19,6 +22,8 @@ struct log_files {
     /* The caller may set this after log_files_init. Not 0: the functions below only open the files that they would
      * read, and take their content from their names. Of a replay, they open about so many, evenly spread. */
     size_t sample;
+    /* Not NULL: a file that this user may not open counts as good, and its error goes here (STORAGE_ERROR_MAX). */
+    char *denied;
 };
 
 /* Gives an array with the folders of all logs (json_decref). */
@@ -43,6 +48,8 @@ bool log_files_put(const struct log_files *files, const char *name);
 /* Reads the header of a base backup or a file of entries. A process without a key file may find it encrypted:
  * monitoring needs no key. */
 bool log_files_open(const struct log_files *files, enum log_file kind, size_t i);
+/* True: the last failure is one for `denied`, which has got it. */
+bool log_files_excuse(const struct storage *repository, char *denied);
 /* Reads base backup `i`. Call content_fini in any case. */
 bool log_files_read_base(const struct log_files *files, size_t i, enum content_depth depth, struct content *content);
 /* Applies entries up to index `last`, or to the next gap. If the content has no store, only checks them, and notes

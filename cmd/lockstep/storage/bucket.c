@@ -6,6 +6,7 @@
 
 #include "cmd/files/private_file.h"
 #include "cmd/lockstep/s3/read.h"
+#include "cmd/lockstep/s3/refusal.h"
 #include "cmd/lockstep/s3/transfer.h"
 #include "cmd/lockstep/storage/backend.h"
 
@@ -121,7 +122,9 @@ static bool bucket_peek(struct storage *s, const char *file, void *data, size_t 
             return true;
         }
     } while (s3_waits(&get, ++attempts));
-    return fail(s, file, s3_error(s->s3));
+    return s3_last(s->s3)->refusal == S3_OTHER && s3_refusal_verdict(&get) == AWS_DENIED
+               ? storage_fail_file(s, STORAGE_DENIED, file, s3_error(s->s3))
+               : fail(s, file, s3_error(s->s3));
 }
 
 static bool bucket_can_put(struct storage *s, const char *file)

@@ -18,6 +18,7 @@ bool storage_fail_errno(struct storage *s, const char *file)
 {
     const enum storage_failure failure = errno == ENOENT                      ? STORAGE_ABSENT
                                          : errno == ENOSPC || errno == EDQUOT ? STORAGE_FULL
+                                         : errno == EACCES                    ? STORAGE_DENIED
                                                                               : STORAGE_FAILED;
 
     return storage_fail_file(s, failure, file, strerror(errno));

@@ -26,6 +26,7 @@ enum storage_failure {
     STORAGE_DAMAGED,
     STORAGE_NEWER, /* a newer version wrote the file, which may be intact */
     STORAGE_FULL,
+    STORAGE_DENIED, /* to this user; others may be allowed. Object storage tells it only for storage_check_key */
     STORAGE_KEY,    /* the key file is missing or unreadable, lacks the file's key, or does not allow a plain file */
     STORAGE_EXPIRED /* the credentials have, and only a new process can get others: a service should end */
 };
