@@ -13,6 +13,7 @@ from cluster import RespError, wait_for
 from harness import cluster_test, expect, expect_equal, test
 from shards import ShardedCluster, insist
 from test_autobackup import Service, points_of
+from test_ledger_audit import backdate
 from test_ledger_tools import Books, as_map, read_lines, uuid7, write_lines
 from test_shard_backup import restored
 
@@ -202,6 +203,8 @@ def a_replay_names_a_payment_to_a_ledger_that_is_lost(cluster):
     tenant = Books(cluster, "east", env=dict(os.environ, LOCKSTEP_USER="tenant", LOCKSTEP_PASSWORD="secret"))
     tenant.run("replay", east.place, code=4, says="NOPERM")
     east.run("replay", east.place, code=3, says=send[3])
+    (west.place / "archive.json").write_text("{")
+    east.run("replay", east.place, code=4, says="is damaged")
     west.open("KEEP", 3600).call("OPEN", "clearing:east", "NOFLOOR")
     east.run("replay", east.place, code=3, says="add up to 700")
     west.pipeline([("LEDGER.REPLAY", 1, 0, 0, "TRANSFER", "west", send[3], "clearing:east", "ann", 700)])
@@ -220,9 +223,38 @@ def ledgers_append_a_capture_and_take_no_other_transfer_for_a_half(cluster):
     ledgers.archive(east)
     ledgers.restore()
     east.pipeline([("LEDGER.REPLAY", 1, 0, 0, "TIMEOUT", "east", "hold")])
-    west.call("TRANSFER", send[3], "bank", "ann", 700)
+    west.call("OPEN", "clearing:east2", "NOFLOOR")
+    west.call("TRANSFER", send[3], "clearing:east2", "ann", 700)
     expect_equal(left_out(ledgers.replay("--append", code=3)), [("east", send[3])], "what is left out")
     expect_equal(ledgers.balances("bob"), [50, 0], "the captured amount")
+
+
+@cluster_test(1)
+def a_half_finds_its_mate_with_other_legs_and_from_long_before(cluster):
+    """East has forgotten its half by the time that west's is made by hand."""
+    ledgers, payment, then_ms = Ledgers(cluster, ["east", "west"]), old_id(7200), time.time_ns() // 10 ** 6 - 7200000
+    east, west = ledgers.all
+    for books, other in ((east, west), (west, east)):
+        books.call("CONFIG", "KEEP", 0, "TIMEDIDS")
+        backdate(books, then_ms, *(("OPEN", name, "NOFLOOR") for name in ("bank", "ann", "bob", "clearing:" + other.key)))
+    backdate(east, then_ms, ("TRANSFER", payment, "bank", "clearing:west", 700))
+    for _ in range(2):
+        ledgers.archive()
+        east.wait_trimmed()
+        east.pay()
+    east.call("CONFIG", "DEDUP", 600)
+    expect_equal(attempt(east, "LEDGER.GET", "east", payment), "IDEXPIRED", "what east remembers")
+    ledgers.save()
+    backdate(west, time.time_ns() // 10 ** 6, ("TRANSFER", payment, "clearing:east", "ann", 700))
+    with_fee = uuid7()
+    east.call("TRANSFER", with_fee, "bank", "clearing:west", 100)
+    west.call("TRANSFER", with_fee, "clearing:east", "ann", 90, "AND", "clearing:east", "bob", 10)
+    ledgers.archive(west)
+    west.call("DROP", "FORCE")
+    west.run("import", ledgers.archives / "west.old")
+    ledgers.replay()
+    expect_equal(ledgers.balances(), [20, 790], "the balances")
+    west.run("replay", west.place)
 
 
 @cluster_test(1)
@@ -237,7 +269,7 @@ def an_audit_of_a_part_calls_no_half_torn_that_may_be_older(cluster):
     east.call("CONFIG", "KEEP", 0, "NOARCHIVE")
     east.wait_trimmed()
     report = json.loads(ledgers.run("audit", "--json", code=4))["clearing"]
-    expect_equal((report["faults"], [text.split('"')[1] for text in report["unmatched"]]), (0, ["plain"]), "the report")
+    expect_equal((report["faults"], {text.split('"')[1] for text in report["unmatched"]}), (0, set(ids)), "the report")
 
 
 @cluster_test(1)

@@ -84,8 +84,9 @@ static bool read_file(struct segments *s, const char *name, bool (*each)(void *c
 
 struct walk {
     const struct refusals_reader *reader;
-    void *named; /* files that others name, and that have not been read yet */
+    void *named; /* files that others name, and that have not been read */
     void *read;
+    bool has_stopped;
 };
 
 static void expect_file(struct walk *w, struct iovec name)
@@ -102,14 +103,16 @@ static bool line_cb(void *ctx, const struct record *line)
 {
     struct walk *w = ctx;
     expect_file(w, record_get(line, "previous"));
-    return w->reader->each(w->reader->ctx, line);
+    w->has_stopped = !w->reader->each(w->reader->ctx, line);
+    return !w->has_stopped;
 }
 
 static void missing_cb(void *segments, void *item)
 {
     const struct segments *s = segments;
     const struct named *file = item;
-    books_fail(s->books, "%s/%.*s is missing: restore it from a copy", s->storage.name, RECORD_SHOWN(file->name));
+    books_fail(s->books, "%s/%.*s is missing, damaged or unreadable: restore it from a copy", s->storage.name,
+               RECORD_SHOWN(file->name));
 }
 
 bool refusals_read(struct segments *s, const struct refusals_reader *reader)
@@ -126,7 +129,10 @@ bool refusals_read(struct segments *s, const struct refusals_reader *reader)
             snprintf(name, sizeof name, FOLDER "/%.*s/%.*s", RECORD_SHOWN(day), RECORD_SHOWN(file));
             named_remove(&w.named, (struct named){request_word(name), 0});
             (void)named_add(&w.read, (struct named){request_word(name), 0}, sizeof(struct named));
-            ok = read_file(s, name, line_cb, &w);
+            if (!read_file(s, name, line_cb, &w)) {
+                (void)named_add(&w.named, (struct named){request_word(name), 0}, sizeof(struct named));
+                ok = !w.has_stopped;
+            }
         }
     }
     if (ok && w.named != NULL) {

@@ -35,7 +35,7 @@ struct refusals_reader {
     void *ctx;
 };
 /* Gives the header and the refusals of each file from that time on. Each file names the one before it, so this fails at
- * the end if one is missing. */
+ * the end if one is missing or damaged. */
 bool refusals_read(struct segments *segments, const struct refusals_reader *reader);
 
 #endif

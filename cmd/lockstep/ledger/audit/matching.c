@@ -127,10 +127,7 @@ static void compare_cb(void *ctx, const struct sorter_item *items, size_t n)
         return;
     }
     const struct iovec id = {(char *)items->key.iov_base + sizeof pair, items->key.iov_len - sizeof pair};
-    const bool is_certain = is_after_known(m, pair.ledgers[1 - half.side], id);
-    if (!is_certain && timed_id_parse(id, &(struct timed_id){0})) {
-        return; /* the payment is from before what was read */
-    }
+    const bool is_certain = (sums[0] != 0 && sums[1] != 0) || is_after_known(m, pair.ledgers[1 - half.side], id);
     books_fail(m->books,
                "the payment \"%.*s\" has changed the clearing account of %s by %s (entry %" PRIu64
                "), but that of %s by %s",

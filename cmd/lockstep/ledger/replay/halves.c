@@ -17,6 +17,17 @@ struct iovec half_partner_key(const struct replay *r, const struct half *half)
     return (struct iovec){r->texts.data + half->text_at + half->id_len, half->partner_len};
 }
 
+struct iovec half_suffix(const struct replay *r, const struct half *half)
+{
+    return (struct iovec){r->texts.data + half->text_at + half->id_len + half->partner_len, half->suffix_len};
+}
+
+uint64_t half_earliest_ms(const struct replay *r, const struct half *half)
+{
+    struct timed_id id;
+    return timed_id_parse(half_id(r, half), &id) && timed_id_ms(&id) < half->ms ? timed_id_ms(&id) : half->ms;
+}
+
 size_t halves_of_change(const struct replay_ledger *l, uint64_t n, struct half **first)
 {
     size_t low = 0, count = 0;
@@ -51,14 +62,16 @@ struct reader {
     uint64_t change_n; /* the first entry of the current change */
 };
 
-static bool repeats_partner(const struct reader *rd, struct iovec partner)
+/* A change has one half for each partner. */
+static struct half *half_of_earlier_leg(const struct reader *rd, struct iovec partner)
 {
     struct half *first;
-    bool found = false;
     for (size_t i = halves_of_change(rd->ledger, rd->change_n, &first); i-- > 0;) {
-        found = found || record_compare(half_partner_key(rd->replay, first + i), partner) == 0;
+        if (record_compare(half_partner_key(rd->replay, first + i), partner) == 0) {
+            return first + i;
+        }
     }
-    return found;
+    return NULL;
 }
 
 static bool take_account(struct reader *rd, struct iovec account, money_t amount)
@@ -70,8 +83,15 @@ static bool take_account(struct reader *rd, struct iovec account, money_t amount
     if (!clearing_partner(&rd->units, &l->books, account, &partner)) {
         return false;
     }
-    if (partner.iov_base == NULL || id.iov_len > UINT8_MAX || partner.iov_len > UINT8_MAX ||
-        record_compare(partner, l->books.key) == 0 || repeats_partner(rd, partner)) {
+    if (partner.iov_base == NULL || id.iov_len > UINT8_MAX || account.iov_len > UINT8_MAX ||
+        record_compare(partner, l->books.key) == 0) {
+        return true;
+    }
+    char *end = (char *)partner.iov_base + partner.iov_len;
+    const struct iovec suffix = {end, (size_t)((char *)account.iov_base + account.iov_len - end)};
+    struct half *same = half_of_earlier_leg(rd, partner);
+    if (same != NULL) {
+        same->amount += record_compare(half_suffix(r, same), suffix) == 0 ? amount : 0;
         return true;
     }
     const unsigned index = clearing_key_index(r->options, partner);
@@ -83,9 +103,10 @@ static bool take_account(struct reader *rd, struct iovec account, money_t amount
                               .amount = amount,
                               .id_len = (uint8_t)id.iov_len,
                               .partner_len = (uint8_t)partner.iov_len,
+                              .suffix_len = (uint8_t)suffix.iov_len,
                               .text_at = r->texts.len};
     lines_add(&r->texts, id.iov_base, id.iov_len);
-    lines_add(&r->texts, partner.iov_base, partner.iov_len);
+    lines_add(&r->texts, partner.iov_base, partner.iov_len + suffix.iov_len);
     lines_add(&l->halves, &half, sizeof half);
     return true;
 }
@@ -98,7 +119,7 @@ static bool take_entry(struct reader *rd)
     clearing_units_follow(&rd->units, &h->entry);
     if (!journal_leg_of(&rd->ledger->books, &h->entry, &leg) ||
         (leg.moves && leg.amount != 0 &&
-         !(take_account(rd, leg.accounts[JOURNAL_FROM], leg.amount) &&
+         !(take_account(rd, leg.accounts[JOURNAL_FROM], -leg.amount) &&
            take_account(rd, leg.accounts[JOURNAL_TO], leg.amount)))) {
         return false;
     }
@@ -176,29 +197,48 @@ static void pair(struct replay *r)
     free((void *)all);
 }
 
-/* A ledger that an earlier replay has reached may have trimmed and forgotten the halves that its partners still lack.
- * So all archives are read from the oldest entry that the restore took from any ledger. */
-bool halves_collect(struct replay *r)
+static bool collect_from(struct replay *r, uint64_t restored_ms, uint64_t read_ms)
 {
-    uint64_t lost_ms = UINT64_MAX;
+    const uint64_t skew_ms = r->n > 1 ? CLEARING_SKEW_MS : 0;
     r->texts.len = 0;
     for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        lost_ms = l->fork.restored_ms < lost_ms ? l->fork.restored_ms : lost_ms;
         l->halves.len = 0;
-    }
-    const uint64_t skew_ms = r->n > 1 ? CLEARING_SKEW_MS : 0, from_ms = lost_ms > skew_ms ? lost_ms - skew_ms : 0;
-    for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        if (!read_archive(r, l, from_ms)) {
+        if (!read_archive(r, l, read_ms > skew_ms ? read_ms - skew_ms : 0)) {
             return replay_fail(r, l);
         }
     }
     pair(r);
     for (struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
-        if (!partners_ask(r, l, lost_ms)) {
+        if (!partners_ask(r, l, restored_ms, read_ms)) {
             return replay_fail(r, l);
         }
     }
     return true;
+}
+
+/* A ledger that an earlier replay has reached may have trimmed and forgotten the halves that its partners still lack.
+ * So all archives are read from the oldest entry that the restore took from any ledger. If a half may have an even
+ * older mate, they are read once more. */
+bool halves_collect(struct replay *r)
+{
+    uint64_t restored_ms = UINT64_MAX;
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        restored_ms = l->fork.restored_ms < restored_ms ? l->fork.restored_ms : restored_ms;
+    }
+    if (!collect_from(r, restored_ms, restored_ms)) {
+        return false;
+    }
+    uint64_t read_ms = restored_ms;
+    for (const struct replay_ledger *l = r->ledgers; l < r->ledgers + r->n; l++) {
+        for (size_t i = 0; i < halves_count(l); i++) {
+            const struct half *half = halves_begin(l) + i;
+            if (half->partner != NULL && half->answer == ANSWER_MAY_HAVE_FORGOTTEN &&
+                half_earliest_ms(r, half) < read_ms) {
+                read_ms = half_earliest_ms(r, half);
+            }
+        }
+    }
+    return read_ms == restored_ms || collect_from(r, restored_ms, read_ms);
 }
 
 /* --- The cut ------------------------------------------------------------------------------------------------------ */
@@ -273,8 +313,8 @@ bool halves_check(struct replay *r)
         r->is_incomplete = true;
         replay_note(r, NULL,
                     "money has appeared or vanished. Keep the clients stopped, and replay all ledgers that pay each "
-                    "other in one command. If halves remain, restore the cluster again before that command, or make "
-                    "them as the guide says");
+                    "other in one command. If lockstep ledger audit with all of them and their archives then names "
+                    "halves, restore the cluster again before that command, or make them as the guide says");
     }
     json_decref(sums);
     return true;

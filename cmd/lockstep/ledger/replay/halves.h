@@ -12,7 +12,7 @@ enum half_answer {
     ANSWER_LACKS,
     ANSWER_HAS,
     ANSWER_MAY_HAVE_FORGOTTEN,
-    ANSWER_DENIED,    /* this user may not ask */
+    ANSWER_DENIED,    /* the partner, or its archive, could not be read */
     ANSWER_NO_PAYMENT /* neither a ledger nor an archive has the key: the account only looks like a clearing account */
 };
 
@@ -23,9 +23,9 @@ struct half {
     struct half *mate;             /* the other half in the partner's archive; NULL: there is none */
     enum half_state state;
     enum half_answer answer; /* without a mate */
-    money_t amount;
+    money_t amount;          /* by which the clearing account grows */
     /* private */
-    uint8_t id_len, partner_len;
+    uint8_t id_len, partner_len, suffix_len;
     size_t text_at;
 };
 
@@ -50,6 +50,10 @@ size_t halves_of_change(const struct replay_ledger *ledger, uint64_t n, struct h
 bool half_is_alone(const struct half *half);
 struct iovec half_id(const struct replay *replay, const struct half *half);
 struct iovec half_partner_key(const struct replay *replay, const struct half *half);
+/* What follows the partner's key in the name of the clearing account: ":UNIT", or nothing. */
+struct iovec half_suffix(const struct replay *replay, const struct half *half);
+/* The other half is not older. A replay can append a half long after its payment, which only a timed id shows. */
+uint64_t half_earliest_ms(const struct replay *replay, const struct half *half);
 
 /* After the changes: names each payment that only one ledger has, and compares the sums of the clearing accounts. */
 bool halves_check(struct replay *replay);

@@ -22,7 +22,7 @@ struct asker {
 };
 
 /* A ledger that is newer than the backup has an archive. That of a single ledger's partner is sought beside its own. */
-static bool has_archive(const struct asker *a, struct iovec partner)
+static enum half_answer seek_archive(const struct asker *a, struct iovec partner)
 {
     const char *own = a->replay->options->keys[a->ledger - a->replay->ledgers], *pattern = a->replay->options->operand;
     char key[PATH_MAX], guess[PATH_MAX], place[PATH_MAX];
@@ -34,16 +34,20 @@ static bool has_archive(const struct asker *a, struct iovec partner)
             last = at;
         }
         if (last == NULL) {
-            return false;
+            return ANSWER_NO_PAYMENT;
         }
         snprintf(guess, sizeof guess, "%.*s" LEDGER_KEY_MARK "%s", (int)(last - pattern), pattern, last + strlen(own));
         pattern = guess;
     }
     snprintf(key, sizeof key, "%.*s", RECORD_SHOWN(partner));
-    const bool found = segments_init(&segments, &books, ledger_place(place, pattern, key)) &&
-                       segments_read_label(&segments) && segments.consumer[0] != '\0';
+    const bool is_read =
+        segments_init(&segments, &books, ledger_place(place, pattern, key)) && segments_read_label(&segments);
+    const bool exists = segments.consumer[0] != '\0';
     segments_fini(&segments);
-    return found;
+    if (!is_read) {
+        books_fail(&a->ledger->books, "%s", books.error);
+    }
+    return !is_read ? ANSWER_DENIED : exists ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
 }
 
 static void note_denial(struct asker *a)
@@ -53,7 +57,7 @@ static void note_denial(struct asker *a)
     }
 }
 
-static bool read_partner(struct asker *a, struct partner *p)
+static bool read_partner(struct asker *a, struct partner *p, struct iovec id)
 {
     const struct iovec argv[] = {request_word("LEDGER.INFO"), p->key.name};
     struct books *books = &a->ledger->books;
@@ -66,42 +70,46 @@ static bool read_partner(struct asker *a, struct partner *p)
                        trimmed_ms = journal_id_ms(record_get(&info, "last-trimmed")) + CLEARING_SKEW_MS;
         p->forgotten_ms = trimmed_ms < watermark_ms ? trimmed_ms : watermark_ms;
     } else if (books_got(books, "NOLEDGER") || books_got(books, "WRONGTYPE")) {
-        p->answer = has_archive(a, p->key.name) ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
+        p->answer = seek_archive(a, p->key.name);
     } else {
         p->answer = ANSWER_DENIED;
+    }
+    if (!p->can_answer && p->answer == ANSWER_DENIED) {
         note_denial(a);
     }
     if (!p->can_answer && p->answer == ANSWER_NO_PAYMENT) {
         replay_note(a->replay, a->ledger,
-                    "note: no ledger has the key \"%.*s\", so its clearing account counts as an ordinary one. If that "
-                    "ledger is newer than the backup, create it with LEDGER.CONFIG, and replay it too",
-                    RECORD_SHOWN(p->key.name));
+                    "note: no ledger or archive has the key \"%.*s\", so transfers with its clearing account, such as "
+                    "\"%.*s\", count as ordinary ones. If that was a ledger, they lack their other halves",
+                    RECORD_SHOWN(p->key.name), RECORD_SHOWN(id));
     }
     return p->can_answer || !books->is_transient;
 }
 
-static bool is_clearing_for(struct iovec account, struct iovec key)
+/* The partner may have used the id for something else since the restore. Trimmed legs can't be compared, and those of a
+ * hold have the reserved amounts. */
+static bool is_other_half(const struct asker *a, const struct half *half, const struct record *transfer)
 {
-    const size_t prefix = strlen(STORE_LEDGER_CLEARING);
-    return account.iov_len >= prefix + key.iov_len && memcmp(account.iov_base, STORE_LEDGER_CLEARING, prefix) == 0 &&
-           memcmp((const char *)account.iov_base + prefix, key.iov_base, key.iov_len) == 0;
-}
-
-/* The partner may have used the id for something else since the restore. Trimmed legs can't be compared. */
-static bool is_other_half(const struct half *half, const struct record *transfer)
-{
+    const struct iovec key = a->ledger->books.key, suffix = half_suffix(a->replay, half);
     struct reply_cursor legs = record_inside(record_get(transfer, "legs"));
-    const bool is_posted = record_has(transfer, "state", "posted");
-    bool found = record_get(transfer, "legs").iov_base == NULL;
-    for (struct iovec leg, from, to, text; !found && record_take_value(&legs, &leg);) {
-        struct reply_cursor words = record_inside(leg);
-        money_t amount;
-        found = record_take_value(&words, &from) && record_take_value(&words, &to) &&
-                record_take_value(&words, &text) && money_parse(text, &amount) &&
-                (is_posted || amount == half->amount) &&
-                (is_clearing_for(from, half->ledger->books.key) || is_clearing_for(to, half->ledger->books.key));
+    struct lines name = {0};
+    money_t sum = 0, amount;
+    lines_add(&name, STORE_LEDGER_CLEARING, strlen(STORE_LEDGER_CLEARING));
+    lines_add(&name, key.iov_base, key.iov_len);
+    lines_add(&name, suffix.iov_base, suffix.iov_len);
+    for (struct iovec leg, from, to, text; record_take_value(&legs, &leg);) {
+        struct reply_cursor fields = record_inside(leg);
+        if (record_take_value(&fields, &from) && record_take_value(&fields, &to) && record_take_value(&fields, &text) &&
+            money_parse(text, &amount)) {
+            sum -= record_compare(from, (struct iovec){name.data, name.len}) == 0 ? amount : 0;
+            sum += record_compare(to, (struct iovec){name.data, name.len}) == 0 ? amount : 0;
+        }
     }
-    return found && (is_posted || record_has(transfer, "state", "done"));
+    free(name.data);
+    const bool is_trimmed = record_get(transfer, "legs").iov_base == NULL;
+    return record_has(transfer, "state", "posted")
+               ? is_trimmed || sum != 0
+               : record_has(transfer, "state", "done") && (is_trimmed || sum + half->amount == 0);
 }
 
 static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
@@ -114,7 +122,7 @@ static void answered_cb(void *ctx, uint64_t tag, const struct reply_item *reply)
         (void)books_refused(&a->ledger->books, reply);
         note_denial(a);
     } else if (reply_is_aggregate(reply) && !reply->is_null &&
-               record_append_reply(&transfer, books_inside(&a->ledger->books)) && is_other_half(half, &transfer)) {
+               record_append_reply(&transfer, books_inside(&a->ledger->books)) && is_other_half(a, half, &transfer)) {
         half->answer = ANSWER_HAS;
     }
 }
@@ -123,7 +131,7 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
 {
     struct books *books = &a->ledger->books;
     struct partner *p = named_add(&a->partners, (struct named){half_partner_key(a->replay, half), 0}, sizeof *p);
-    if (!p->is_known && !read_partner(a, p)) {
+    if (!p->is_known && !read_partner(a, p, half_id(a->replay, half))) {
         return false;
     }
     if (!p->can_answer) {
@@ -131,8 +139,9 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
         return true;
     }
     /* Nothing is in doubt if the partner's archive was read from before the payment. */
-    const bool is_archive_read = half->partner != NULL && half->ms >= read_ms;
-    half->answer = !is_archive_read && half->ms <= p->forgotten_ms ? ANSWER_MAY_HAVE_FORGOTTEN : ANSWER_LACKS;
+    const uint64_t ms = half_earliest_ms(a->replay, half);
+    const bool is_archive_read = half->partner != NULL && ms >= read_ms;
+    half->answer = !is_archive_read && ms <= p->forgotten_ms ? ANSWER_MAY_HAVE_FORGOTTEN : ANSWER_LACKS;
     const struct iovec argv[] = {request_word("LEDGER.GET"), p->key.name, half_id(a->replay, half)};
     const struct target_request request = {
         .database = books->database, .argv = argv, .argc = 3, .tag = (uint64_t)(half - halves_begin(a->ledger))};
@@ -142,12 +151,14 @@ static bool ask(struct asker *a, struct half *half, uint64_t read_ms)
 }
 
 /* Several ledgers are cut by the answers, so they need all. A single one is replayed in any case. */
-bool partners_ask(struct replay *r, struct replay_ledger *l, uint64_t read_ms)
+bool partners_ask(struct replay *r, struct replay_ledger *l, uint64_t restored_ms, uint64_t read_ms)
 {
     struct asker a = {.replay = r, .ledger = l};
     bool ok = true;
     for (size_t i = 0; ok && i < halves_count(l); i++) {
-        ok = halves_begin(l)[i].mate != NULL || ask(&a, halves_begin(l) + i, read_ms);
+        struct half *half = halves_begin(l) + i;
+        half->answer = ANSWER_HAS;
+        ok = half->mate != NULL || half->ms < restored_ms || ask(&a, half, read_ms);
     }
     tdestroy(a.partners, free);
     ok = (target_finish(l->books.target) || books_unreachable(&l->books)) && ok;

@@ -6,7 +6,8 @@
 
 #include "cmd/lockstep/ledger/replay/halves.h"
 
-/* Sets the `answer` of the ledger's halves without a mate. The archives of the replay were read from `read_ms` on. */
-bool partners_ask(struct replay *replay, struct replay_ledger *ledger, uint64_t read_ms);
+/* Sets the `answer` of the ledger's halves without a mate. Those from before `restored_ms` are not the replay's
+ * concern, and count as whole. The archives were read from `read_ms` on. */
+bool partners_ask(struct replay *replay, struct replay_ledger *ledger, uint64_t restored_ms, uint64_t read_ms);
 
 #endif

@@ -54,7 +54,7 @@ static void advise_on_archive(const struct replay *r, const struct replay_ledger
                     "move %s and the later numbers out of the archive, keep them as evidence, and run lockstep ledger "
                     "archive with --once --adopt",
                     l->cut_n, segment_name(l->cut_segment, name));
-    } else if (l->n_replayed > 0) {
+    } else if (l->n_replayed > 0 && !r->is_incomplete) {
         replay_note(r, l,
                     "note: if this ledger replaces the original, run lockstep ledger archive with --once --adopt");
     }
