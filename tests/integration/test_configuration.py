@@ -176,6 +176,8 @@ def config_of_the_container_takes_secrets_from_files():
             code, _, text = run(start, "--check-config", env=env)
             expect(code == 78 and error in text, "%s: %d, %s", error, code, text)
             secret.touch()
+        secret.write_text("\r\n", encoding="utf-8-sig")
+        expect("is empty" in run(start, "--check-config", env=env)[2], "a byte order mark alone is a password")
         secret.write_text('a "b" \\ #c\r\n')
         expect("give either" in run(start, "--check-config", env=env | {"LOCKSTEPD_REQUIREPASS": "x"})[2], "both are taken")
         text = run(start, "--check-config", env=env | {"LOCKSTEPD_TLS_CRL_FILE": str(folder / "absent")})[2]

@@ -96,6 +96,22 @@ def an_interrupted_recovery_in_place_is_refused_and_can_be_repeated(cluster):
     expect_equal(node.start().wait_up().call("GET", "k"), b"v", "the recovered value")
 
 
+@cluster_test(1)
+def no_empty_cluster_starts_where_the_files_that_were_set_aside_are_gone(cluster):
+    node = cluster.nodes[0]
+    backup = back_up(cluster)
+    node.stop()
+    home, old = Path(node.dir), Path(node.dir, "old-1")
+    (home / "setting-aside").write_text("old-1", encoding="ascii")
+    shutil.copytree(node.files, old / "group-1")
+    expect("move old-1 elsewhere" in run("restore", backup, *in_place(node), code=1), "no advice for files in both places")
+    shutil.rmtree(home)
+    home.mkdir()
+    (home / "setting-aside").write_text("old-1", encoding="ascii")
+    expect("again" not in run("restore", home / "no-such-backup", *in_place(node), code=1), "it says they are back")
+    expect_refuses_start(node.start(), "did not finish")
+
+
 def run_under(prefix, *words):
     done = subprocess.run([*prefix, lockstep_path(), *map(str, words)], capture_output=True, text=True, check=False)
     return done.returncode, done.stderr
