@@ -81,7 +81,7 @@ def status_opens_only_a_sample_of_a_long_log():
         place.status()
         opened = sum("/entries-" in request for request in place.storage.requests)
         expect(64 <= opened <= 128, "%d files were opened", opened)
-        place.denied = {place.files("entries-")[-1]: "InvalidObjectState"}
+        place.denied = {place.files("entries-")[-1]: "AccessDenied"}
         place.status(code=3)
 
 
@@ -91,11 +91,13 @@ def status_rests_on_the_service_for_files_that_its_user_may_not_open():
         advance(place, 3)
         whole, data = place.status(), place.files("snapshot-") + place.files("entries-")
         expect_equal(whole["unchecked"], None, "what is unchecked with all permissions")
-        for names in (data, data[:1], data[-1:]):
-            place.denied = dict.fromkeys(names, "AccessDenied")
-            status = place.status()
-            expect("AccessDenied" in status["unchecked"], "the status: %r", status)
-            expect_equal(dict(status, unchecked=None), whole, "the rest of the status")
+        for name in (data[0], data[-1]):
+            place.denied = {name: "AccessDenied"}
+            expect(name in str(place.status(code=3)["problems"]), "a user who can read the other files excuses %s", name)
+        place.denied = dict.fromkeys(data, "AccessDenied")
+        status = place.status()
+        expect("AccessDenied" in status["unchecked"], "the status: %r", status)
+        expect_equal(dict(status, unchecked=None), whole, "the rest of the status")
         expect("NOT CHECKED" in place.run("autobackup", "--status").stdout, "the text does not say it")
         place.denied = {**dict.fromkeys(data, "AccessDenied"), data[-1]: "InvalidObjectState"}
         expect(data[-1] in str(place.status(code=3)["problems"]), "a denial hides cold storage")

@@ -201,9 +201,7 @@ class Story:
             self.place.denied = dict.fromkeys(names[0 if code == "InvalidObjectState" else end - 1:end], code)
             self.told.append(str(self.place.denied))
             status = self.place.status(code=None)
-            if status and status["unchecked"]:
-                expect(code == "AccessDenied" and names[end - 1] in status["unchecked"], "the status: %r", status)
-            elif status and status["ok"]:
+            if status and status["ok"]:
                 self.expect_restore(status)
             self.place.denied = {}
 

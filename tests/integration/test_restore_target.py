@@ -108,7 +108,7 @@ def no_empty_cluster_starts_where_the_files_that_were_set_aside_are_gone(cluster
     shutil.rmtree(home)
     home.mkdir()
     (home / "setting-aside").write_text("old-1", encoding="ascii")
-    expect("again" not in run("restore", home / "no-such-backup", *in_place(node), code=1), "it says they are back")
+    expect("Put them back" in run("restore", backup, *in_place(node), code=1), "no advice for files that are gone")
     expect_refuses_start(node.start(), "did not finish")
 
 

@@ -88,8 +88,10 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
                           .is_bounded = known->points.n > 0,
                           .reads_all = reads_all,
                           .until_ms = reads_all ? 0 : now_ms() + READING_MS_MAX};
-    const bool ok = audit_run(&audit), restores = restore_point_probe(r->name, denied, refusal);
-    const bool is_clean = ok && restores && audit.loss[0] == '\0';
+    const bool ok = audit_run(&audit);
+    /* A user who can open no data file is a monitor. For any other, a denied file is one that a restore would meet. */
+    const bool restores = restore_point_probe(r->name, r->has_opened_data ? NULL : denied, refusal);
+    const bool is_clean = ok && restores && audit.loss[0] == '\0' && (denied[0] == '\0' || !r->has_opened_data);
 
     if (ok) {
         catalog_describe(&audit.found, status);
@@ -99,7 +101,9 @@ static bool compare_files(struct storage *r, json_t *status, const struct catalo
         add_problem(status, "can't check the files", r->error);
     }
     add_problem(status, "a restore would fail", restores ? "" : refusal);
-    if (denied[0] != '\0') {
+    if (r->has_opened_data) {
+        add_problem(status, "a file can't be read", restores ? denied : "");
+    } else if (denied[0] != '\0') {
         (void)json_object_set_new(status, "unchecked", json_bytes(denied, strlen(denied), &(bool){false}));
     }
     audit_fini(&audit);

@@ -397,8 +397,8 @@ static bool check_all_is_new(struct work *w)
             w->error, TARGET_DIR_ERROR_MAX,
             "an interrupted run has moved the old files of %.400s to %s, which is gone. Nothing was deleted. "
             "If you have put them back or don't need them, remove " RESTORED_MARKER_WRITING
-            " and the snapshots that the run wrote just after it, which may be of another cluster. Then run the "
-            "command with --set-aside",
+            ", and move the snapshots elsewhere that the run wrote just after that file: they may be of another "
+            "cluster. Then run the command with --set-aside",
             w->target->path, w->aside);
         return false;
     }
@@ -448,29 +448,21 @@ static int undo_writing(struct work *w)
     return why != 0 ? why : marker_step(w, MARKER_TO_MOVING);
 }
 
-static int marker_empty(const struct work *w)
-{
-    const int fd = openat(w->dir_fd, RESTORED_MARKER_MOVING, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    const int why = errno_unless(fd >= 0 && fsync(fd) == 0);
-
-    close_if_open(fd);
-    return why;
-}
-
-/* The marker stays if no node's files are left, so that no empty cluster starts. */
+/* The marker stays if no node's files are left, so that no empty cluster starts. ENODATA: it had set some aside. */
 static int undo_moving(struct work *w)
 {
     int why = marker_read(w, RESTORED_MARKER_MOVING);
-    const bool names_aside = w->aside[0] != '\0';
+    const bool has_aside = w->aside[0] != '\0' && exists(w->dir_fd, w->aside);
 
     (void)unlinkat(w->dir_fd, RESTORED_FIRST_GROUP, AT_REMOVEDIR); /* the new one is empty, the old one is not */
-    if (names_aside && !exists(w->dir_fd, w->aside)) {
-        w->aside[0] = '\0';
-    } else if (why == 0 && names_aside && (why = move_node_files(w, w->aside, ".")) == 0) {
+    if (why == 0 && has_aside && (why = move_node_files(w, w->aside, ".")) == 0) {
         (void)unlinkat(w->dir_fd, w->aside, AT_REMOVEDIR);
     }
     if (why == 0 && each_entry(w, w->dir_fd, ".", stop_at_node_file) == 0) {
-        return names_aside ? marker_empty(w) : 0;
+        return w->aside[0] != '\0' ? ENODATA : 0;
+    }
+    if (!has_aside) {
+        w->aside[0] = '\0';
     }
     return why != 0 ? why : errno_unless(unlinkat(w->dir_fd, RESTORED_MARKER_MOVING, 0) == 0 && fsync(w->dir_fd) == 0);
 }
@@ -485,6 +477,13 @@ static bool undo(struct work *w)
         return false;
     }
     const int why = has_marker(w) ? undo_moving(w) : 0;
+    if (why == ENODATA) {
+        (void)snprintf(w->error, TARGET_DIR_ERROR_MAX,
+                       "an interrupted run has moved the old files of %.400s to %s, where they no longer are. Put them "
+                       "back there. If you don't need them, remove " RESTORED_MARKER_MOVING,
+                       w->target->path, w->aside);
+        return false;
+    }
     if (why == EEXIST) {
         (void)snprintf(w->error, TARGET_DIR_ERROR_MAX,
                        "%.400s and its folder %s both have %.100s. Nothing was deleted. If you have copied the old "

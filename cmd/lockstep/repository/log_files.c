@@ -156,8 +156,10 @@ bool log_files_open(const struct log_files *f, enum log_file kind, size_t i)
 {
     char file[STORAGE_FILE_MAX];
 
-    return storage_check_key(f->repository, log_files_file(f, kind, i, file)) ||
-           (f->repository->failure == STORAGE_KEY && !storage_encrypts()) || log_files_excuse(f->repository, f->denied);
+    const bool is_open = storage_check_key(f->repository, log_files_file(f, kind, i, file)) ||
+                         (f->repository->failure == STORAGE_KEY && !storage_encrypts());
+    f->repository->has_opened_data = f->repository->has_opened_data || is_open;
+    return is_open || log_files_excuse(f->repository, f->denied);
 }
 
 bool log_files_read_base(const struct log_files *f, size_t i, enum content_depth depth, struct content *content)

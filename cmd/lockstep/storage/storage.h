@@ -40,8 +40,9 @@ struct storage {
     char key_id[KEY_ID_DIGITS + 1];  /* of the data file that was read or stored last; "": it is plain */
     char start[CIPHER_HEADER_BYTES]; /* its first bytes, after storage_check_key */
     /* public */
-    bool is_for_group;   /* the owner's group may read new folders, and the files of storage_put_bytes */
-    bool shows_progress; /* of uploads */
+    bool is_for_group;    /* the owner's group may read new folders, and the files of storage_put_bytes */
+    bool has_opened_data; /* the user may read data files; set by those who open them */
+    bool shows_progress;  /* of uploads */
     /* public; a service sets these (scratch.h, claim.h) */
     char scratch[STORAGE_SCRATCH_MAX];      /* a local directory of this process alone; "": a spool is used */
     char staging[STORAGE_SCRATCH_MAX];      /* for a directory's unfinished files; "": they are beside their targets */

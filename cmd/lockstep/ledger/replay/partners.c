@@ -45,7 +45,9 @@ static enum half_answer seek_archive(const struct asker *a, struct iovec partner
     const bool exists = segments.consumer[0] != '\0';
     segments_fini(&segments);
     if (!is_read) {
-        books_fail(&a->ledger->books, "%s", books.error);
+        books_fail(&a->ledger->books,
+                   "%s. If %s is no ledger, let this user read that place, or replay the ledgers one by one",
+                   books.error, key);
     }
     return !is_read ? ANSWER_DENIED : exists ? ANSWER_LACKS : ANSWER_NO_PAYMENT;
 }
