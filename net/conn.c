@@ -25,8 +25,9 @@ static void conn_refuse(struct server *server, const struct server_port *port, i
 {
     static const char text[] = "-ERR max number of clients reached\r\n";
     server->stats.rejected++;
-    if (port->takes_plain) /* if the socket does not take the text at once, the client is not told */
+    if (port->takes_plain) { /* if the socket does not take the text at once, the client is not told */
         (void)send(fd, text, sizeof(text) - 1, MSG_NOSIGNAL);
+    }
     (void)close(fd);
 }
 
@@ -39,8 +40,9 @@ static void conn_closed_cb(uv_handle_t *handle)
         server->config.closed(conn->session, conn, conn->why);
         conn->session = NULL; /* the connection outlives it until the transport has left */
     }
-    if (++conn->closed_handles < 2)
+    if (++conn->closed_handles < 2) {
         return;
+    }
     list_remove(&conn->all);
     transport_fini(&conn->transport);
     conn_output_fini(conn);
@@ -52,24 +54,29 @@ static void conn_closed_cb(uv_handle_t *handle)
 void conn_begin(struct conn *conn)
 {
     conn->session = conn->server->config.accepted(conn->server->config.ctx, conn);
-    if (conn->session == NULL)
+    if (conn->session == NULL) {
         conn_close(conn, "refused");
+    }
 }
 
 /* NULL: out of memory. */
 static struct conn *conn_new(struct server *server, struct server_port *port)
 {
     struct conn *conn = aligned_alloc(_Alignof(struct conn), sizeof(*conn));
-    if (conn == NULL)
+    if (conn == NULL) {
         return NULL;
+    }
     memset(conn, 0, sizeof(*conn));
     conn->reader = resp_reader_new(&server->config.limits);
-    if (conn->reader == NULL)
+    if (conn->reader == NULL) {
         goto err_after_alloc;
-    if (!transport_init(&conn->transport, server->transports, port->keys, port->takes_plain))
+    }
+    if (!transport_init(&conn->transport, server->transports, port->keys, port->takes_plain)) {
         goto err_after_reader;
-    if (handle_init(server->config.loop, port, &conn->tcp) != 0)
+    }
+    if (handle_init(server->config.loop, port, &conn->tcp) != 0) {
         goto err_after_transport;
+    }
     conn->tcp.data = conn;
     conn->server = server;
     list_init(&conn->ready);
@@ -110,13 +117,15 @@ void conn_accept(struct server *server, struct server_port *port, int fd)
         socket_peer_name(&conn->tcp, conn->peer_name);
         socket_local_name(&conn->tcp, conn->local_name);
     }
-    if (server->config.threads > 0)
+    if (server->config.threads > 0) {
         conn_sweep_start(server);
+    }
     transport_open(&conn->transport, conn_fd(conn));
-    if (conn->state == CONN_OPEN && port->takes_plain)
+    if (conn->state == CONN_OPEN && port->takes_plain) {
         conn_begin(conn);
-    else if (conn->state == CONN_OPEN)
+    } else if (conn->state == CONN_OPEN) {
         conn_greeting_begin(conn);
+    }
 }
 
 /* --- Close ------------------------------------------------------------------------------------------------------ */
@@ -133,8 +142,9 @@ void conn_close(struct conn *conn, const char *why)
         close_carried(conn);
         return;
     }
-    if (conn->state == CONN_CLOSING)
+    if (conn->state == CONN_CLOSING) {
         return;
+    }
     conn->state = CONN_CLOSING;
     conn->why = why;
     conn->server->stats.current--;
@@ -162,8 +172,9 @@ void conn_close_after_write(struct conn *conn)
         close_carried(conn);
         return;
     }
-    if (conn->state != CONN_OPEN)
+    if (conn->state != CONN_OPEN) {
         return;
+    }
     conn->state = CONN_DRAINING;
     conn->why = "closed after the last reply";
     list_remove(&conn->ready);
@@ -191,16 +202,18 @@ const char *conn_local_name(const struct conn *conn)
 int conn_fd(const struct conn *conn)
 {
     uv_os_fd_t fd = -1;
-    if (conn->carrier != NULL || uv_fileno((const uv_handle_t *)&conn->tcp, &fd) != 0)
+    if (conn->carrier != NULL || uv_fileno((const uv_handle_t *)&conn->tcp, &fd) != 0) {
         return -1;
+    }
     return fd;
 }
 
 bool conn_has_hung_up(const struct conn *conn)
 {
     struct pollfd socket = {.fd = conn_fd(conn), .events = POLLRDHUP};
-    if (conn->carrier != NULL)
+    if (conn->carrier != NULL) {
         return conn->carrier->is_closed;
+    }
     return conn->state == CONN_CLOSING || poll(&socket, 1, 0) > 0;
 }
 

@@ -8,8 +8,9 @@
 struct conn *conn_new_carried(struct server *server, struct conn_carrier *carrier, const char *peer_name)
 {
     struct conn *conn = aligned_alloc(_Alignof(struct conn), sizeof(*conn));
-    if (conn == NULL)
+    if (conn == NULL) {
         return NULL;
+    }
     memset(conn, 0, sizeof(*conn));
     conn->reader = resp_reader_new(&server->config.limits); /* stays empty */
     if (conn->reader == NULL) {

@@ -13,8 +13,9 @@ static struct conn *oldest(const struct server *server)
 void conn_greeting_begin(struct conn *conn)
 {
     struct server *server = conn->server;
-    if (server->n_greeting == GREETING_MAX)
+    if (server->n_greeting == GREETING_MAX) {
         conn_close(oldest(server), "too many TLS handshakes");
+    }
     list_push(&server->greeting, &conn->greeting);
     server->n_greeting++;
     conn_sweep_start(server);
@@ -23,8 +24,9 @@ void conn_greeting_begin(struct conn *conn)
 
 void conn_greeting_end(struct conn *conn)
 {
-    if (list_empty(&conn->greeting))
+    if (list_empty(&conn->greeting)) {
         return;
+    }
     list_remove(&conn->greeting);
     conn->server->n_greeting--;
 }
@@ -32,16 +34,18 @@ void conn_greeting_end(struct conn *conn)
 static void tell_owner(const struct conn *conn, const char *why)
 {
     const struct server_config *config = &conn->server->config;
-    if (config->tls_failed != NULL)
+    if (config->tls_failed != NULL) {
         config->tls_failed(config->ctx, conn->peer_name, why);
+    }
 }
 
 /* Such a client can read an error in plain text. */
 void conn_refuse_plain(struct conn *conn)
 {
     static const char text[] = "ERR this port speaks TLS, and you don't: connect with TLS, or to a port without it";
-    if (conn->state != CONN_OPEN)
+    if (conn->state != CONN_OPEN) {
         return;
+    }
     tell_owner(conn, "the client does not speak TLS");
     conn_greeting_end(conn);
     conn->refused_request = true;
@@ -51,8 +55,9 @@ void conn_refuse_plain(struct conn *conn)
 
 void conn_tls_failed(struct conn *conn, const char *why)
 {
-    if (conn->state == CONN_LINGERING)
+    if (conn->state == CONN_LINGERING) {
         return; /* the transport has been ended, and `why` is gone */
+    }
     tell_owner(conn, why);
     if (list_empty(&conn->greeting)) {
         conn_close(conn, "TLS failed");
@@ -68,6 +73,7 @@ void conn_tls_failed(struct conn *conn, const char *why)
 void conn_greeting_sweep(struct server *server)
 {
     const uint64_t now = uv_now(server->config.loop);
-    while (!list_empty(&server->greeting) && now - oldest(server)->created_ms >= GREETING_MS)
+    while (!list_empty(&server->greeting) && now - oldest(server)->created_ms >= GREETING_MS) {
         conn_tls_failed(oldest(server), "the handshake was not complete in time");
+    }
 }

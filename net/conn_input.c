@@ -18,8 +18,9 @@
 
 static void turn_begin(struct conn *conn)
 {
-    if (conn->turn == conn->server->turn.number)
+    if (conn->turn == conn->server->turn.number) {
         return;
+    }
     conn->turn = conn->server->turn.number;
     conn->turn_requests = conn->server->config.requests_per_turn;
 }
@@ -44,20 +45,25 @@ static bool read_ahead_full(const struct conn *conn)
 
 void conn_read_on(struct conn *conn)
 {
-    if (conn->credit_owed < TRANSPORT_CREDIT_BYTES / 4 || conn->state == CONN_CLOSING)
+    if (conn->credit_owed < TRANSPORT_CREDIT_BYTES / 4 || conn->state == CONN_CLOSING) {
         return;
-    if (conn->state == CONN_OPEN && (read_ahead_full(conn) || !list_empty(&conn->ready)))
+    }
+    if (conn->state == CONN_OPEN && (read_ahead_full(conn) || !list_empty(&conn->ready))) {
         return;
-    if (conn->state == CONN_OPEN && resp_reader_buffered(conn->reader) >= CONN_LARGE_BYTES && !conn_intake_allows(conn))
+    }
+    if (conn->state == CONN_OPEN && resp_reader_buffered(conn->reader) >= CONN_LARGE_BYTES &&
+        !conn_intake_allows(conn)) {
         return;
+    }
     transport_give_credit(&conn->transport, conn->credit_owed);
     conn->credit_owed = 0;
 }
 
 void conn_make_ready(struct conn *conn)
 {
-    if (conn->state != CONN_OPEN || !list_empty(&conn->ready))
+    if (conn->state != CONN_OPEN || !list_empty(&conn->ready)) {
         return;
+    }
     list_push(&conn->server->ready, &conn->ready);
     turn_wake(&conn->server->turn);
 }
@@ -81,16 +87,18 @@ static void previews_add(struct previews *previews, const struct conn *conn, con
 /* Cache misses overlap only if there are several requests. */
 static void previews_show(const struct server *server, const struct previews *previews)
 {
-    if (previews->n > 1 && server->config.preview != NULL)
+    if (previews->n > 1 && server->config.preview != NULL) {
         server->config.preview(server->config.ctx, previews->all, previews->n);
+    }
 }
 
 /* For requests that the transport has not parsed: those of a long pipeline. */
 __attribute__((noinline)) static void parse_ahead(struct conn *conn)
 {
     struct previews previews;
-    if (!resp_reader_parse_ahead(conn->reader, &conn->server->batch))
+    if (!resp_reader_parse_ahead(conn->reader, &conn->server->batch)) {
         return;
+    }
     previews.n = 0;
     previews_add(&previews, conn, &conn->server->batch);
     previews_show(conn->server, &previews);
@@ -102,8 +110,9 @@ static void conn_protocol_error(struct conn *conn)
     const struct server_config *config = &conn->server->config;
     conn->server->stats.protocol_errors++;
     conn->refused_request = true;
-    if (resp_reader_met_tls(conn->reader) && config->tls_failed != NULL)
+    if (resp_reader_met_tls(conn->reader) && config->tls_failed != NULL) {
         config->tls_failed(config->ctx, conn->peer_name, "it connected to a port without TLS: use tls-port");
+    }
     if (config->malformed != NULL) {
         conn->waits_session = true; /* read no further */
         config->malformed(conn->session, conn, error);
@@ -111,24 +120,28 @@ static void conn_protocol_error(struct conn *conn)
     }
     resp_write_error(conn_output(conn), error, strlen(error));
     conn_close_after_write(conn);
-    if (conn->state == CONN_DRAINING)
+    if (conn->state == CONN_DRAINING) {
         conn->why = "protocol error";
+    }
 }
 
 static void conn_ended(struct conn *conn)
 {
     const struct server_config *config = &conn->server->config;
-    if (config->eof != NULL && config->eof(conn->session, conn))
+    if (config->eof != NULL && config->eof(conn->session, conn)) {
         return;
-    if (conn->state != CONN_OPEN)
+    }
+    if (conn->state != CONN_OPEN) {
         return;
+    }
     if (conn->waits_session) {
         conn_close(conn, "client closed connection");
         return;
     }
     conn_close_after_write(conn);
-    if (conn->state == CONN_DRAINING)
+    if (conn->state == CONN_DRAINING) {
         conn->why = "client closed connection";
+    }
 }
 
 static void conn_request(struct conn *conn, const struct iovec *argv, unsigned argc)
@@ -136,8 +149,9 @@ static void conn_request(struct conn *conn, const struct iovec *argv, unsigned a
     struct server *server = conn->server;
     server->stats.requests++;
     conn->resumed = false;
-    if (!server->config.request(conn->session, conn, argv, argc) && !conn->resumed)
+    if (!server->config.request(conn->session, conn, argv, argc) && !conn->resumed) {
         conn->waits_session = true;
+    }
 }
 
 /* Give requests to the owner. True: all that were read have been given. False: the rest must wait. */
@@ -151,13 +165,15 @@ static bool requests_hand_out(struct conn *conn)
             conn->waits_output = true;
             return false;
         }
-        if (n == 1) /* not earlier: if each request waits, the others would be parsed again and again */
+        if (n == 1) { /* not earlier: if each request waits, the others would be parsed again and again */
             parse_ahead(conn);
+        }
         switch (resp_reader_next(conn->reader, &argv, &argc)) {
         case RESP_OK:
             conn->turn_requests--;
-            if (argc > 0)
+            if (argc > 0) {
                 conn_request(conn, argv, argc);
+            }
             break;
         case RESP_AGAIN:
             return true;
@@ -177,24 +193,28 @@ void conn_process(struct conn *conn)
     turn_begin(conn);
     conn->waits_output = false;
     const bool drained = requests_hand_out(conn);
-    if (resp_reader_settle(conn->reader) != RESP_OK)
+    if (resp_reader_settle(conn->reader) != RESP_OK) {
         conn_close(conn, "out of memory");
-    if (conn->state != CONN_OPEN)
+    }
+    if (conn->state != CONN_OPEN) {
         return;
+    }
     if (conn->eof && !conn->waits_output && (drained || conn->waits_session)) {
         conn_ended(conn);
         return;
     }
     if (!drained && !conn->waits_output && !conn->waits_session &&
-        (resp_reader_buffered(conn->reader) > 0 || conn->eof))
+        (resp_reader_buffered(conn->reader) > 0 || conn->eof)) {
         conn_make_ready(conn);
+    }
     conn_read_on(conn);
 }
 
 void conn_unblock(struct conn *conn)
 {
-    if (conn->state == CONN_OPEN && conn->waits_output)
+    if (conn->state == CONN_OPEN && conn->waits_output) {
         conn_make_ready(conn);
+    }
 }
 
 void conn_set_strict(struct conn *conn, bool strict)
@@ -204,11 +224,13 @@ void conn_set_strict(struct conn *conn, bool strict)
 
 void conn_resume(struct conn *conn)
 {
-    if (conn->carrier != NULL)
+    if (conn->carrier != NULL) {
         conn->carrier->wake(conn->carrier);
+    }
     conn->resumed = true;
-    if (!conn->waits_session)
+    if (!conn->waits_session) {
         return;
+    }
     conn->waits_session = false;
     conn_make_ready(conn);
 }
@@ -235,18 +257,20 @@ static void input_arrived(struct conn *conn, struct transport_report *report)
 static void input_ended(struct conn *conn)
 {
     conn->eof = true;
-    if (conn->state == CONN_LINGERING)
+    if (conn->state == CONN_LINGERING) {
         conn_close(conn, conn->why);
-    else if (conn->state == CONN_OPEN && conn->session == NULL)
+    } else if (conn->state == CONN_OPEN && conn->session == NULL) {
         conn_close(conn, "client closed connection");
-    else if (conn->state == CONN_OPEN)
+    } else if (conn->state == CONN_OPEN) {
         conn_process(conn);
+    }
 }
 
 static void report_handle(struct conn *conn, struct transport_report *report)
 {
-    if (conn->state == CONN_CLOSING && report->event != TRANSPORT_LEFT)
+    if (conn->state == CONN_CLOSING && report->event != TRANSPORT_LEFT) {
         return;
+    }
     switch (report->event) {
     case TRANSPORT_INPUT:
         input_arrived(conn, report);
@@ -259,8 +283,9 @@ static void report_handle(struct conn *conn, struct transport_report *report)
         break;
     case TRANSPORT_GREETED:
         conn_greeting_end(conn);
-        if (conn->state == CONN_OPEN && conn->session == NULL) /* in time, at a port that requires TLS */
+        if (conn->state == CONN_OPEN && conn->session == NULL) { /* in time, at a port that requires TLS */
             conn_begin(conn);
+        }
         break;
     case TRANSPORT_NOT_TLS:
         conn_refuse_plain(conn);
@@ -289,10 +314,12 @@ void conn_receive(void *ctx, struct transport_report *const *reports, unsigned n
     previews.n = 0;
     for (unsigned i = 0; i < n; i++) {
         const struct conn *conn = conn_of(reports[i]);
-        if (reports[i]->event == TRANSPORT_INPUT && conn->state == CONN_OPEN && conn->session != NULL)
+        if (reports[i]->event == TRANSPORT_INPUT && conn->state == CONN_OPEN && conn->session != NULL) {
             previews_add(&previews, conn, transport_report_batch(reports[i]));
+        }
     }
     previews_show(server, &previews);
-    for (unsigned i = 0; i < n; i++)
+    for (unsigned i = 0; i < n; i++) {
         report_handle(conn_of(reports[i]), reports[i]);
+    }
 }

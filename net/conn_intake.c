@@ -33,8 +33,9 @@ static bool grant(struct conn *conn)
     const size_t buffered = resp_reader_buffered(conn->reader), missing = resp_reader_missing(conn->reader);
     const size_t wanted = missing > 0 ? missing + CONN_LARGE_BYTES : buffered;
     const size_t bytes = wanted < GRANT_BYTES_MAX ? wanted : GRANT_BYTES_MAX;
-    if (server->intake.next != &conn->intake && !has_room(server, bytes))
+    if (server->intake.next != &conn->intake && !has_room(server, bytes)) {
         return false;
+    }
     conn->granted = buffered + bytes;
     server->promised += bytes;
     return true;
@@ -65,8 +66,9 @@ bool conn_intake_allows(struct conn *conn)
 
 void conn_intake_leave(struct conn *conn)
 {
-    if (list_empty(&conn->intake))
+    if (list_empty(&conn->intake)) {
         return;
+    }
     list_remove(&conn->intake);
     set_waiting(conn, false);
     conn->granted = 0;
@@ -81,8 +83,9 @@ static void drop_finished(struct server *server)
         struct conn *conn = LIST_OWNER(l, struct conn, intake);
         next = l->next;
         if (conn->state != CONN_OPEN || resp_reader_buffered(conn->reader) < CONN_LARGE_BYTES ||
-            (!conn->waits_memory && now - conn->stride_ms >= STRIDE_MS))
+            (!conn->waits_memory && now - conn->stride_ms >= STRIDE_MS)) {
             conn_intake_leave(conn);
+        }
         server->promised += unused_grant(conn);
     }
 }
@@ -92,10 +95,12 @@ void conn_intake_advance(struct server *server)
     drop_finished(server);
     for (struct list *l = server->intake.next; l != &server->intake; l = l->next) {
         struct conn *conn = LIST_OWNER(l, struct conn, intake);
-        if (!conn->waits_memory)
+        if (!conn->waits_memory) {
             continue;
-        if (!conn_intake_allows(conn))
+        }
+        if (!conn_intake_allows(conn)) {
             return;
+        }
         conn_make_ready(conn); /* reads on in the next turn */
     }
 }

@@ -25,28 +25,32 @@ static void sweep_cb(uv_timer_t *timer)
     for (struct list *l = server->lingering.next, *next; l != &server->lingering; l = next) {
         struct conn *conn = LIST_OWNER(l, struct conn, ready);
         next = l->next;
-        if (now - conn->heard_ms >= IDLE_MS || now - conn->linger_ms >= LINGER_MS_MAX)
+        if (now - conn->heard_ms >= IDLE_MS || now - conn->linger_ms >= LINGER_MS_MAX) {
             conn_close(conn, conn->why);
+        }
     }
     conn_greeting_sweep(server);
     conn_intake_advance(server);
     transports_receive(server->transports);
     if (list_empty(&server->lingering) && list_empty(&server->greeting) && list_empty(&server->intake) &&
-        (server->config.threads == 0 || list_empty(&server->conns)))
+        (server->config.threads == 0 || list_empty(&server->conns))) {
         uv_timer_stop(timer);
+    }
 }
 
 void conn_sweep_start(struct server *server)
 {
-    if (!uv_is_active((uv_handle_t *)&server->sweep))
+    if (!uv_is_active((uv_handle_t *)&server->sweep)) {
         uv_timer_start(&server->sweep, sweep_cb, SWEEP_MS, SWEEP_MS);
+    }
 }
 
 void conn_linger(struct conn *conn)
 {
     struct server *server = conn->server;
-    if (conn->state == CONN_LINGERING)
+    if (conn->state == CONN_LINGERING) {
         return;
+    }
     transport_end(&conn->transport);
     if (conn->eof || (!conn->refused_request && !has_unread(conn))) {
         conn_close(conn, conn->why);

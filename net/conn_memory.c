@@ -33,19 +33,22 @@ void conn_count(struct conn *conn)
 {
     struct server *server = conn->server;
     const size_t before = conn->counted;
-    if (conn->carrier != NULL)
+    if (conn->carrier != NULL) {
         conn->counted = conn->carrier->memory;
-    else
+    } else {
         conn->counted = conn->state != CONN_CLOSING ? own_memory(conn) : 0;
+    }
     server->stats.memory = server->stats.memory - before + conn->counted;
-    if (conn->counted > before && server->stats.memory > server->config.memory_bytes_max)
+    if (conn->counted > before && server->stats.memory > server->config.memory_bytes_max) {
         server->config.crowded(server->config.ctx);
+    }
 }
 
 void conn_count_early(struct conn *conn)
 {
-    if (list_empty(&conn->dirty) || conn->output.bytes.capacity > MUCH_BYTES)
+    if (list_empty(&conn->dirty) || conn->output.bytes.capacity > MUCH_BYTES) {
         conn_count(conn);
+    }
 }
 
 void server_set_memory_max(struct server *server, uint64_t bytes)

@@ -25,8 +25,9 @@ static bool is_mute(const struct conn *conn)
 static void output_take_spare(struct conn *conn)
 {
     struct server *server = conn->server;
-    if (conn->output.bytes.data != NULL || server->n_spare == 0)
+    if (conn->output.bytes.data != NULL || server->n_spare == 0) {
         return;
+    }
     conn->output.bytes = server->spare[--server->n_spare];
 }
 
@@ -35,8 +36,9 @@ static void shared_uncount(struct server *server, const struct outgoing *outgoin
 {
     for (size_t i = 0; i < outgoing_splices(outgoing); i++) {
         struct shared *shared = outgoing_shared(outgoing, i);
-        if (--shared->queued == 0)
+        if (--shared->queued == 0) {
             server->stats.memory -= shared->bytes.capacity;
+        }
     }
 }
 
@@ -67,8 +69,9 @@ void conn_output_fini(struct conn *conn)
 
 size_t conn_output_bytes(const struct conn *conn)
 {
-    if (conn->carrier != NULL)
+    if (conn->carrier != NULL) {
         return conn->carrier->output.len + conn->carrier->unsent_bytes;
+    }
     return outgoing_len(&conn->output) + (conn->write_busy ? transport_unsent(&conn->transport) : 0);
 }
 
@@ -81,8 +84,9 @@ static bool output_limit_check(struct conn *conn)
         conn_close(conn, "out of memory");
         return true;
     }
-    if (!bytes->full && conn_output_bytes(conn) <= server->config.output_bytes_max)
+    if (!bytes->full && conn_output_bytes(conn) <= server->config.output_bytes_max) {
         return false;
+    }
     server->stats.output_limit_closed++;
     conn_close(conn, "output buffer limit reached");
     return true;
@@ -112,8 +116,9 @@ static void lend(struct conn *conn)
 /* Have the output looked at when the turn ends. False: it will be, anyway. */
 static bool mark_dirty(struct conn *conn)
 {
-    if (!list_empty(&conn->dirty))
+    if (!list_empty(&conn->dirty)) {
         return false;
+    }
     list_push(&conn->server->dirty, &conn->dirty);
     turn_wake(&conn->server->turn);
     return true;
@@ -128,32 +133,38 @@ static bool awaits_write(const struct conn *conn)
 
 void conn_flush(struct conn *conn)
 {
-    if (is_mute(conn) || output_limit_check(conn) || conn->held)
+    if (is_mute(conn) || output_limit_check(conn) || conn->held) {
         return;
-    if (outgoing_len(&conn->output) == 0)
+    }
+    if (outgoing_len(&conn->output) == 0) {
         outgoing_give_back(conn->server, &conn->output);
-    else if (reclaim(conn))
+    } else if (reclaim(conn)) {
         lend(conn);
-    if (conn->state == CONN_CLOSING)
+    }
+    if (conn->state == CONN_CLOSING) {
         return;
-    if (conn->write_busy && awaits_write(conn))
+    }
+    if (conn->write_busy && awaits_write(conn)) {
         transport_await_sent(&conn->transport);
-    if (!reclaim(conn))
+    }
+    if (!reclaim(conn)) {
         conn_read_on(conn); /* the session may wait for the client now */
-    else if (outgoing_len(&conn->output) > 0)
+    } else if (outgoing_len(&conn->output) > 0) {
         (void)mark_dirty(conn);
-    else if (conn->state == CONN_DRAINING)
+    } else if (conn->state == CONN_DRAINING) {
         conn_linger(conn);
-    else
+    } else {
         conn_unblock(conn);
+    }
 }
 
 void conn_sent(struct conn *conn)
 {
-    if (awaits_write(conn))
+    if (awaits_write(conn)) {
         (void)mark_dirty(conn);
-    else if (conn->write_busy && reclaim(conn))
+    } else if (conn->write_busy && reclaim(conn)) {
         conn_count_early(conn);
+    }
 }
 
 static void hold_carried(struct conn *conn, bool held)
@@ -171,8 +182,9 @@ void conn_hold(struct conn *conn)
     }
     conn->held = true;
     conn->output.bytes.max = conn->server->config.output_bytes_max;
-    if (conn->state != CONN_CLOSING)
+    if (conn->state != CONN_CLOSING) {
         (void)mark_dirty(conn);
+    }
 }
 
 void conn_let_go(struct conn *conn)
@@ -183,18 +195,21 @@ void conn_let_go(struct conn *conn)
     }
     conn->held = false;
     conn->output.bytes.max = 0;
-    if (conn->state != CONN_CLOSING)
+    if (conn->state != CONN_CLOSING) {
         (void)mark_dirty(conn);
+    }
 }
 
 static void flush_early(struct conn *conn)
 {
-    if (conn->held || output_limit_check(conn) || !reclaim(conn))
+    if (conn->held || output_limit_check(conn) || !reclaim(conn)) {
         return;
+    }
     lend(conn);
     transports_pass_orders(conn->server->transports);
-    if (conn->state != CONN_CLOSING)
+    if (conn->state != CONN_CLOSING) {
         (void)reclaim(conn);
+    }
     output_take_spare(conn);
 }
 
@@ -204,12 +219,13 @@ struct resp_buffer *conn_output(struct conn *conn)
         conn->carrier->wake(conn->carrier);
         return &conn->carrier->output;
     }
-    if (is_mute(conn))
+    if (is_mute(conn)) {
         resp_buffer_clear(&conn->output.bytes); /* nobody will read it */
-    else if (mark_dirty(conn))
+    } else if (mark_dirty(conn)) {
         output_take_spare(conn);
-    else if (conn->output.bytes.len >= FLUSH_EARLY_BYTES)
+    } else if (conn->output.bytes.len >= FLUSH_EARLY_BYTES) {
         flush_early(conn);
+    }
     return &conn->output.bytes;
 }
 
@@ -243,8 +259,9 @@ void conn_write_shared(struct conn *conn, struct shared *shared)
     struct server *server = conn->server;
     struct resp_buffer *output = conn_output(conn);
     assert(!shared->bytes.failed);
-    if (is_mute(conn))
+    if (is_mute(conn)) {
         return;
+    }
     if (shared->bytes.len < SHARED_BYTES_MIN || conn->carrier != NULL) {
         resp_buffer_append(output, shared->bytes.data, shared->bytes.len);
         return;
@@ -253,9 +270,11 @@ void conn_write_shared(struct conn *conn, struct shared *shared)
         conn_close(conn, "out of memory");
         return;
     }
-    if (shared->queued++ > 0)
+    if (shared->queued++ > 0) {
         return;
+    }
     server->stats.memory += shared->bytes.capacity;
-    if (server->stats.memory > server->config.memory_bytes_max)
+    if (server->stats.memory > server->config.memory_bytes_max) {
         server->config.crowded(server->config.ctx);
+    }
 }

@@ -27,15 +27,17 @@ const char *frame_strerror(enum frame_status status)
 
 static void le_put(unsigned char *to, uint64_t value, unsigned bytes)
 {
-    for (unsigned i = 0; i < bytes; i++)
+    for (unsigned i = 0; i < bytes; i++) {
         to[i] = (unsigned char)(value >> (8 * i));
+    }
 }
 
 static uint64_t le_get(const unsigned char *from, unsigned bytes)
 {
     uint64_t value = 0;
-    for (unsigned i = 0; i < bytes; i++)
+    for (unsigned i = 0; i < bytes; i++) {
         value |= (uint64_t)from[i] << (8 * i);
+    }
     return value;
 }
 
@@ -59,14 +61,16 @@ bool frame_wrap(unsigned char header[FRAME_HEADER_BYTES], struct iovec *wire, un
 {
     static const char zeros[FRAME_ALIGN];
     XXH3_state_t *state = XXH3_createState();
-    if (state == NULL)
+    if (state == NULL) {
         return false;
+    }
     header_begin(header, FRAME_DATA, len);
     wire[0] = (struct iovec){header, FRAME_HEADER_BYTES};
     wire[n + 1] = (struct iovec){(void *)(uintptr_t)zeros, frame_wire_bytes(len) - FRAME_HEADER_BYTES - len};
     XXH3_64bits_reset_withSeed(state, le_get(header, 8));
-    for (unsigned i = 1; i <= n + 1; i++)
+    for (unsigned i = 1; i <= n + 1; i++) {
         XXH3_64bits_update(state, wire[i].iov_base, wire[i].iov_len);
+    }
     le_put(header + 8, XXH3_64bits_digest(state), 8);
     XXH3_freeState(state);
     return true;
@@ -79,8 +83,9 @@ void frame_write(void *to, enum frame_kind kind, const struct iovec *pieces, uns
     const size_t wire_bytes = frame_wire_bytes(len);
     header_begin(frame, kind, len);
     for (unsigned i = 0; i < n; i++) {
-        if (pieces[i].iov_len > 0)
+        if (pieces[i].iov_len > 0) {
             memcpy(p, pieces[i].iov_base, pieces[i].iov_len);
+        }
         p += pieces[i].iov_len;
     }
     assert(p == frame + FRAME_HEADER_BYTES + len);
@@ -119,8 +124,9 @@ static void reader_compact(struct frame_reader *r)
 /* How many bytes of the frame at the front have not arrived; 0: not known yet. */
 static size_t frame_missing(const struct frame_reader *r)
 {
-    if (r->end < FRAME_HEADER_BYTES)
+    if (r->end < FRAME_HEADER_BYTES) {
         return 0;
+    }
     const size_t whole = frame_wire_bytes((size_t)le_get((const unsigned char *)r->data, 4));
     return whole > r->end ? whole - r->end : 0;
 }
@@ -129,15 +135,17 @@ enum frame_status frame_reader_space(struct frame_reader *r, size_t want, char *
 {
     reader_compact(r);
     const size_t missing = frame_missing(r);
-    if (want == 0)
+    if (want == 0) {
         want = 1;
+    }
     const size_t need = missing > 0 && missing < want ? missing : want;
     if (r->capacity - r->end < need) {
         const size_t more = r->end > want ? r->end : want;
         const size_t goal = r->end + (missing > 0 && missing < more ? missing : more);
         char *data = realloc(r->data, goal);
-        if (data == NULL)
+        if (data == NULL) {
             return FRAME_NO_MEMORY;
+        }
         assert((uintptr_t)data % FRAME_ALIGN == 0);
         r->data = data;
         r->capacity = goal;
@@ -156,23 +164,30 @@ void frame_reader_fed(struct frame_reader *r, size_t len)
 enum frame_status frame_reader_next(struct frame_reader *r, enum frame_kind *kind, const void **payload, size_t *len)
 {
     const size_t held = r->end - r->start;
-    if (held < FRAME_HEADER_BYTES)
+    if (held < FRAME_HEADER_BYTES) {
         return FRAME_AGAIN;
+    }
     const unsigned char *frame = (const unsigned char *)r->data + r->start;
-    if (frame[4] != MAGIC_0 || frame[5] != MAGIC_1)
+    if (frame[4] != MAGIC_0 || frame[5] != MAGIC_1) {
         return FRAME_FOREIGN;
-    if (frame[6] != FRAME_VERSION)
+    }
+    if (frame[6] != FRAME_VERSION) {
         return FRAME_BAD_VERSION;
-    if (frame[7] < FRAME_HELLO || frame[7] > FRAME_REFUSAL)
+    }
+    if (frame[7] < FRAME_HELLO || frame[7] > FRAME_REFUSAL) {
         return FRAME_BAD_KIND;
+    }
     const size_t bytes = (size_t)le_get(frame, 4);
-    if (bytes > r->bytes_max)
+    if (bytes > r->bytes_max) {
         return FRAME_TOO_BIG;
+    }
     const size_t wire_bytes = frame_wire_bytes(bytes);
-    if (held < wire_bytes)
+    if (held < wire_bytes) {
         return FRAME_AGAIN;
-    if (le_get(frame + 8, 8) != frame_checksum(frame, wire_bytes))
+    }
+    if (le_get(frame + 8, 8) != frame_checksum(frame, wire_bytes)) {
         return FRAME_CORRUPT;
+    }
     *kind = (enum frame_kind)frame[7];
     *payload = frame + FRAME_HEADER_BYTES;
     *len = bytes;

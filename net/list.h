@@ -51,8 +51,9 @@ static inline void list_move(struct list *at, struct list *link)
 static inline void list_take(struct list *to, struct list *from)
 {
     list_init(to);
-    if (list_empty(from))
+    if (list_empty(from)) {
         return;
+    }
     *to = *from;
     to->next->prev = to;
     to->prev->next = to;

@@ -16,8 +16,9 @@ static void readable_cb(uv_poll_t *poll, int status, int events);
 
 static void release(const struct listener *l, const struct listener_socket *s)
 {
-    if (l->is_unix)
+    if (l->is_unix) {
         (void)unlink(s->address); /* first: after the close, the path may be another process's */
+    }
     (void)close(s->fd);
 }
 
@@ -26,8 +27,9 @@ static int open_next(struct listener *l, const char **error)
     struct listener_socket *s = &l->sockets[l->n_open];
     s->fd = l->is_unix ? socket_listen_unix(s->address, l->mode, l->backlog, error)
                        : socket_listen(s->address, l->port, l->backlog, error);
-    if (s->fd < 0)
+    if (s->fd < 0) {
         return s->fd;
+    }
     const int status = uv_poll_init(l->loop, &s->poll, s->fd);
     if (status != 0) {
         release(l, s);
@@ -36,8 +38,9 @@ static int open_next(struct listener *l, const char **error)
     }
     s->poll.data = l;
     l->n_open++;
-    if (!l->is_unix)
-        l->port = socket_port(s->fd);                        /* the same at the next address, and after a pause */
+    if (!l->is_unix) {
+        l->port = socket_port(s->fd); /* the same at the next address, and after a pause */
+    }
     (void)uv_poll_start(&s->poll, UV_READABLE, readable_cb); /* fails only if another handle watches the socket */
     return 0;
 }
@@ -48,8 +51,9 @@ static int open_all(struct listener *l, const char **error)
     int status = 0;
     assert(l->n_open == 0);
     assert(l->n_closing == 0);
-    while (status == 0 && l->n_open < l->n_addresses)
+    while (status == 0 && l->n_open < l->n_addresses) {
         status = open_next(l, error);
+    }
     return status;
 }
 
@@ -58,12 +62,14 @@ static void timer_cb(uv_timer_t *timer);
 /* When no socket is left, the listener pauses or ends. */
 static void go_on(struct listener *l)
 {
-    if (l->n_closing > 0)
+    if (l->n_closing > 0) {
         return;
-    if (!l->closing)
+    }
+    if (!l->closing) {
         uv_timer_start(&l->timer, timer_cb, PAUSE_MS, 0);
-    else if (!l->timer_open)
+    } else if (!l->timer_open) {
         l->closed(l);
+    }
 }
 
 static void socket_closed_cb(uv_handle_t *handle)
@@ -94,8 +100,9 @@ static void timer_cb(uv_timer_t *timer)
 
 void listener_pause(struct listener *l, const char *why)
 {
-    if (l->n_open == 0)
+    if (l->n_open == 0) {
         return;
+    }
     close_all(l);
     l->paused(l, why);
 }
@@ -105,14 +112,16 @@ static void readable_cb(uv_poll_t *poll, int status, int events)
     struct listener *l = poll->data;
     const struct listener_socket *s = (const struct listener_socket *)poll;
     (void)events;
-    if (status != 0)
+    if (status != 0) {
         listener_pause(l, uv_strerror(status));
+    }
     for (unsigned i = 0; i < ACCEPTS_MAX && l->n_open > 0; i++) {
         const int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd < 0) {
             /* Without descriptors, accept fails even if nobody waits. Only the first call knows that somebody does. */
-            if (i == 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+            if (i == 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
                 listener_pause(l, uv_strerror(uv_translate_sys_error(errno)));
+            }
             return;
         }
         l->connection(l, fd);

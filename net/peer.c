@@ -11,32 +11,42 @@
 
 static void config_default(struct peers_config *config)
 {
-    if (config->frame_bytes_max == 0)
+    if (config->frame_bytes_max == 0) {
         config->frame_bytes_max = 80u * 1024 * 1024;
-    if (config->frame_bytes_max > FRAME_BYTES_LIMIT)
+    }
+    if (config->frame_bytes_max > FRAME_BYTES_LIMIT) {
         config->frame_bytes_max = FRAME_BYTES_LIMIT;
-    if (config->queue_bytes_max == 0)
+    }
+    if (config->queue_bytes_max == 0) {
         config->queue_bytes_max = 64u * 1024 * 1024;
-    if (config->backoff_min_ms == 0)
+    }
+    if (config->backoff_min_ms == 0) {
         config->backoff_min_ms = 20;
-    if (config->backoff_max_ms == 0)
+    }
+    if (config->backoff_max_ms == 0) {
         config->backoff_max_ms = 1000;
-    if (config->backoff_max_ms < config->backoff_min_ms)
+    }
+    if (config->backoff_max_ms < config->backoff_min_ms) {
         config->backoff_max_ms = config->backoff_min_ms;
-    if (config->idle_ms == 0)
+    }
+    if (config->idle_ms == 0) {
         config->idle_ms = 10000;
-    if (config->unacked_ms == 0)
+    }
+    if (config->unacked_ms == 0) {
         config->unacked_ms = 2000;
-    if (config->links_max == 0)
+    }
+    if (config->links_max == 0) {
         config->links_max = PEER_LINKS_MAX;
+    }
 }
 
 void peers_log(struct peers *peers, int level, const char *format, ...)
 {
     char text[512];
     va_list args;
-    if (peers->config.log == NULL)
+    if (peers->config.log == NULL) {
         return;
+    }
     va_start(args, format);
     vsnprintf(text, sizeof(text), format, args); /* NOLINT(clang-analyzer-valist.Uninitialized) */
     va_end(args);
@@ -47,8 +57,9 @@ void peers_text_clean(char *to, size_t capacity, const void *text, size_t len)
 {
     const unsigned char *from = text;
     size_t n = len < capacity - 1 ? len : capacity - 1;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         to[i] = from[i] >= ' ' && from[i] < 127 ? (char)from[i] : '?';
+    }
     to[n] = '\0';
 }
 
@@ -68,8 +79,9 @@ struct peers *peers_new(const struct peers_config *config)
         assert(config->keys == NULL || config->certified != NULL);
     }
     struct peers *peers = calloc(1, sizeof(*peers));
-    if (peers == NULL)
+    if (peers == NULL) {
         return NULL;
+    }
     if (config->keys != NULL && (peers->sealed = malloc(PEER_SEALED_BYTES)) == NULL) {
         free(peers);
         return NULL;
@@ -133,24 +145,28 @@ void peers_add(struct peers *peers, uint64_t id, const char *host, unsigned port
     assert(id != 0);
     assert(peers->config.judge != NULL);
     struct link *link = link_find(peers, id);
-    if (peers->closing)
+    if (peers->closing) {
         return;
+    }
     if (link != NULL) {
         link_readdress(link, host, port);
         return;
     }
-    if (peers->n_links == peers->config.links_max || link_new(peers, id, host, port) == NULL)
+    if (peers->n_links == peers->config.links_max || link_new(peers, id, host, port) == NULL) {
         peers_log(peers, PEER_LOG_ERROR, "peer %llu not added: %s", (unsigned long long)id,
                   peers->n_links == peers->config.links_max ? "too many peers" : "out of memory");
+    }
 }
 
 void peers_remove(struct peers *peers, uint64_t id)
 {
     struct link *link = link_find(peers, id);
-    if (link != NULL)
+    if (link != NULL) {
         link_remove(link);
-    if (id != 0)
+    }
+    if (id != 0) {
         accepted_close(peers, id);
+    }
 }
 
 bool peers_send(struct peers *peers, uint64_t id, const struct iovec *pieces, unsigned n)
@@ -173,20 +189,23 @@ bool peers_connected(const struct peers *peers, uint64_t id)
 
 void peers_flush(struct peers *peers)
 {
-    for (struct list *l = peers->links.next; l != &peers->links; l = l->next)
+    for (struct list *l = peers->links.next; l != &peers->links; l = l->next) {
         link_flush(link_of(l));
+    }
 }
 
 void peers_handle_closed(struct peers *peers)
 {
     assert(peers->handles > 0);
-    if (--peers->handles > 0)
+    if (--peers->handles > 0) {
         return;
+    }
     assert(peers->closing);
     assert(list_empty(&peers->links));
     assert(list_empty(&peers->accepted));
-    if (peers->closed != NULL)
+    if (peers->closed != NULL) {
         peers->closed(peers->closed_ctx);
+    }
     free(peers->sealed);
     free(peers);
 }
@@ -202,11 +221,13 @@ void peers_close(struct peers *peers, void (*closed)(void *ctx), void *ctx)
     peers->closing = true;
     peers->closed = closed;
     peers->closed_ctx = ctx;
-    while (!list_empty(&peers->links))
+    while (!list_empty(&peers->links)) {
         link_remove(link_of(peers->links.next));
+    }
     accepted_close(peers, 0);
-    if (peers->listening)
+    if (peers->listening) {
         listener_close(&peers->listener);
+    }
     peers->listening = false;
     uv_close((uv_handle_t *)&peers->sweep, peers_closed_cb);
     turn_close(&peers->turn, peers_turn_closed);

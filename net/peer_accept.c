@@ -61,11 +61,13 @@ static void accepted_closed_cb(uv_handle_t *handle)
 
 static void accepted_end(struct accepted *in, const char *why)
 {
-    if (in->state == ACCEPTED_CLOSING)
+    if (in->state == ACCEPTED_CLOSING) {
         return;
-    if (in->state == ACCEPTED_UP)
+    }
+    if (in->state == ACCEPTED_UP) {
         peers_log(in->peers, PEER_LOG_INFO, "connection %llu from peer %llu (%s) ended: %s",
                   (unsigned long long)in->connection, (unsigned long long)in->id, in->name, why);
+    }
     in->state = ACCEPTED_CLOSING;
     uv_close((uv_handle_t *)&in->tcp, accepted_closed_cb);
 }
@@ -74,8 +76,9 @@ void accepted_close(struct peers *peers, uint64_t id)
 {
     for (struct list *l = peers->accepted.next; l != &peers->accepted; l = l->next) {
         struct accepted *in = LIST_OWNER(l, struct accepted, all);
-        if (id == 0 || in->id == id)
+        if (id == 0 || in->id == id) {
             accepted_end(in, peers->closing ? "closing" : "peer removed");
+        }
     }
 }
 
@@ -86,8 +89,9 @@ static void accepted_reply(struct accepted *in, enum frame_kind kind, const void
     const struct iovec piece = {(void *)(uintptr_t)payload, len};
     assert(len <= PEER_HELLO_BYTES_MAX);
     frame_write(frame, kind, &piece, 1, len);
-    if (peer_tls_put(&in->tls, &in->tcp, frame, frame_wire_bytes(len)) != 0)
+    if (peer_tls_put(&in->tls, &in->tcp, frame, frame_wire_bytes(len)) != 0) {
         accepted_end(in, "does not read our answers");
+    }
 }
 
 /* Has this host not been refused for this reason lately? A peer that tries again and again must not fill the log. */
@@ -97,8 +101,9 @@ static bool refusal_is_new(struct peers *peers, const char *name, const char *wh
     const size_t host_len = port != NULL ? (size_t)(port - name) : strlen(name);
     const uint64_t hash = XXH3_64bits_withSeed(why, strlen(why), XXH3_64bits(name, host_len));
     for (unsigned i = 0; i < PEER_REFUSALS_KEPT; i++) {
-        if (peers->refusals[i] == hash)
+        if (peers->refusals[i] == hash) {
             return false;
+        }
     }
     peers->refusals[peers->next_refusal] = hash;
     peers->next_refusal = (peers->next_refusal + 1) % PEER_REFUSALS_KEPT;
@@ -107,8 +112,9 @@ static bool refusal_is_new(struct peers *peers, const char *name, const char *wh
 
 static void accepted_refuse(struct accepted *in, const char *why)
 {
-    if (refusal_is_new(in->peers, in->name, why))
+    if (refusal_is_new(in->peers, in->name, why)) {
         peers_log(in->peers, PEER_LOG_WARNING, "connection from %s refused: %s", in->name, why);
+    }
 }
 
 /* The peer has connected again: close its older connection, whose frames must not arrive after those of the new one. */
@@ -117,8 +123,9 @@ static void accepted_supersede(struct accepted *in)
     struct list *accepted = &in->peers->accepted;
     for (struct list *l = accepted->next; l != accepted; l = l->next) {
         struct accepted *other = LIST_OWNER(l, struct accepted, all);
-        if (other != in && other->state == ACCEPTED_UP && other->id == in->id)
+        if (other != in && other->state == ACCEPTED_UP && other->id == in->id) {
             accepted_end(other, "the peer connected again");
+        }
     }
 }
 
@@ -126,12 +133,14 @@ static void accepted_supersede(struct accepted *in)
 static bool accepted_room(struct peers *peers)
 {
     const unsigned further = peers->n_links > PEER_LINKS_MAX ? peers->n_links - PEER_LINKS_MAX : 0;
-    if (peers->n_accepted < PEER_ACCEPTED_MAX + further)
+    if (peers->n_accepted < PEER_ACCEPTED_MAX + further) {
         return true;
+    }
     for (struct list *l = peers->accepted.next; l != &peers->accepted; l = l->next) {
         struct accepted *in = LIST_OWNER(l, struct accepted, all);
-        if (in->state == ACCEPTED_CLOSING)
+        if (in->state == ACCEPTED_CLOSING) {
             return false;
+        }
         if (in->state == ACCEPTED_GREETING) {
             accepted_refuse(in, "too many connections, and no hello on this one");
             accepted_end(in, "too many connections");
@@ -146,8 +155,9 @@ static void accepted_hand_over(struct accepted *in, const void *hello, size_t le
 {
     struct peers *from = in->peers;
     struct peers *to = from->config.owner != NULL ? from->config.owner(from->config.ctx, hello, len) : NULL;
-    if (to == NULL || to == from || to->closing || !accepted_room(to))
+    if (to == NULL || to == from || to->closing || !accepted_room(to)) {
         return;
+    }
     list_remove(&in->all);
     from->n_accepted--;
     in->peers = to;
@@ -172,8 +182,9 @@ static bool accepted_answer(struct accepted *in, const void *frame, size_t len)
     const struct peers_config *config = &in->peers->config;
     char answer[PEER_HELLO_BYTES_MAX];
     const size_t answer_len = config->query != NULL ? config->query(config->ctx, frame, len, in->tls.tls, answer) : 0;
-    if (answer_len == 0)
+    if (answer_len == 0) {
         return false;
+    }
     accepted_reply(in, FRAME_HELLO, answer, answer_len);
     accepted_end(in, "answered");
     return true;
@@ -191,8 +202,9 @@ static void accepted_greet(struct accepted *in, const void *hello, size_t len)
     }
     why = "hello not accepted";
     const uint64_t id = peers->config.judge(peers->config.ctx, 0, hello, len, &why);
-    if (in->state != ACCEPTED_GREETING)
+    if (in->state != ACCEPTED_GREETING) {
         return;
+    }
     if (id == 0) {
         accepted_turn_down(in, why);
         return;
@@ -208,23 +220,27 @@ static void accepted_greet(struct accepted *in, const void *hello, size_t len)
               (unsigned long long)id, in->name);
     accepted_reply(in, FRAME_HELLO, answer, answer_len);
     struct link *link = link_find(peers, id);
-    if (link != NULL)
+    if (link != NULL) {
         link_poke(link);
+    }
 }
 
 static void accepted_frame(struct accepted *in, enum frame_kind kind, const void *payload, size_t len)
 {
     struct peers *peers = in->peers;
     if (in->state == ACCEPTED_GREETING && kind == FRAME_HELLO) {
-        if (accepted_answer(in, payload, len))
+        if (accepted_answer(in, payload, len)) {
             return;
-        if (peers->config.judge != NULL)
+        }
+        if (peers->config.judge != NULL) {
             accepted_greet(in, payload, len);
-        else
+        } else {
             accepted_end(in, "no query");
+        }
     } else if (in->state == ACCEPTED_UP && kind == FRAME_DATA) {
-        if (!peers->config.frame(peers->config.ctx, in->id, in->connection, payload, len))
+        if (!peers->config.frame(peers->config.ctx, in->id, in->connection, payload, len)) {
             accepted_end(in, "malformed frame");
+        }
     } else if (in->state == ACCEPTED_UP && kind == FRAME_PING && len == 0) {
         accepted_reply(in, FRAME_PONG, NULL, 0);
     } else {
@@ -240,17 +256,20 @@ static void accepted_frames(struct accepted *in)
         const void *payload;
         size_t len;
         status = frame_reader_next(&in->reader, &kind, &payload, &len);
-        if (status != FRAME_OK)
+        if (status != FRAME_OK) {
             break;
+        }
         accepted_frame(in, kind, payload, len);
     }
-    if (in->state == ACCEPTED_CLOSING || status == FRAME_AGAIN)
+    if (in->state == ACCEPTED_CLOSING || status == FRAME_AGAIN) {
         return;
-    if (in->state == ACCEPTED_GREETING)
+    }
+    if (in->state == ACCEPTED_GREETING) {
         accepted_refuse(in, frame_strerror(status));
-    else
+    } else {
         peers_log(in->peers, PEER_LOG_WARNING, "bad frame from peer %llu (%s): %s", (unsigned long long)in->id,
                   in->name, frame_strerror(status));
+    }
     accepted_end(in, frame_strerror(status));
 }
 
@@ -291,11 +310,13 @@ static void accepted_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *b
         in->turn_bytes = TURN_BYTES_MAX;
     }
     const bool had_waited = in->has_waited;
-    if (in->turn_bytes == 0 || accepted_waits(in))
+    if (in->turn_bytes == 0 || accepted_waits(in)) {
         return; /* libuv skips this read; the next turn goes on */
+    }
     if (accepted_is_sealed(in)) {
-        if (in->tls.ready || accepted_may_greet(in->peers))
+        if (in->tls.ready || accepted_may_greet(in->peers)) {
             *buf = uv_buf_init(in->peers->sealed, PEER_SEALED_BYTES);
+        }
         return;
     }
     const size_t want = in->state == ACCEPTED_UP ? READ_BYTES_WANT : frame_wire_bytes(PEER_HELLO_BYTES_MAX);
@@ -349,19 +370,23 @@ static bool accepted_begin(struct accepted *in, char first)
 /* Bring what has arrived to the reader. False: the connection was closed. */
 static bool accepted_receive(struct accepted *in, const char *bytes, size_t len)
 {
-    if (!in->has_begun && !accepted_begin(in, bytes[0]))
+    if (!in->has_begun && !accepted_begin(in, bytes[0])) {
         return false;
-    if (in->tls.tls == NULL && bytes == in->peers->sealed)
+    }
+    if (in->tls.tls == NULL && bytes == in->peers->sealed) {
         return accepted_move(in, bytes, len);
+    }
     if (in->tls.tls == NULL) {
         frame_reader_fed(&in->reader, len);
         return true;
     }
     const char *why = peer_tls_receive(&in->tls, &in->tcp, &in->reader, bytes, len);
-    if (why == NULL)
+    if (why == NULL) {
         return true;
-    if (in->state == ACCEPTED_GREETING)
+    }
+    if (in->state == ACCEPTED_GREETING) {
         accepted_refuse(in, why);
+    }
     accepted_end(in, why);
     return false;
 }
@@ -370,8 +395,9 @@ static void accepted_tell_arriving(struct accepted *in)
 {
     const struct peers_config *config = &in->peers->config;
     if (in->state != ACCEPTED_UP || frame_reader_held(&in->reader) < LARGE_BYTES || config->arriving == NULL ||
-        in->heard_ms < in->told_ms + ARRIVING_MS)
+        in->heard_ms < in->told_ms + ARRIVING_MS) {
         return;
+    }
     in->told_ms = in->heard_ms;
     config->arriving(config->ctx, in->id);
 }
@@ -379,16 +405,18 @@ static void accepted_tell_arriving(struct accepted *in)
 static void accepted_read_cb(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 {
     struct accepted *in = stream->data;
-    if (in->state == ACCEPTED_CLOSING || (nread == UV_ENOBUFS && !in->no_memory) || nread == 0)
+    if (in->state == ACCEPTED_CLOSING || (nread == UV_ENOBUFS && !in->no_memory) || nread == 0) {
         return;
+    }
     if (nread < 0) {
         accepted_end(in, in->no_memory ? "out of memory" : uv_strerror((int)nread));
         return;
     }
     in->heard_ms = uv_now(in->peers->config.loop);
     in->turn_bytes -= (uint32_t)nread < in->turn_bytes ? (uint32_t)nread : in->turn_bytes;
-    if (!accepted_receive(in, buf->base, (size_t)nread))
+    if (!accepted_receive(in, buf->base, (size_t)nread)) {
         return;
+    }
     accepted_frames(in);
     accepted_tell_arriving(in);
 }
@@ -410,8 +438,9 @@ void accepted_connection_cb(struct listener *listener, int fd)
     peers->n_accepted++;
     peers->handles++;
     const bool is_open = uv_tcp_open(&in->tcp, fd) == 0;
-    if (!is_open)
+    if (!is_open) {
         (void)close(fd);
+    }
     if (!is_open || uv_read_start((uv_stream_t *)&in->tcp, accepted_alloc_cb, accepted_read_cb) != 0) {
         accepted_end(in, "accept failed");
         return;
@@ -426,14 +455,17 @@ void accepted_sweep_cb(uv_timer_t *timer)
     const uint64_t now = uv_now(peers->config.loop);
     const bool stalled = now - peers->swept_ms > peers->config.idle_ms / 2;
     peers->swept_ms = now;
-    if (stalled)
+    if (stalled) {
         return; /* this process was stopped for a while: first read what the peers have sent meanwhile */
+    }
     for (struct list *l = peers->accepted.next; l != &peers->accepted; l = l->next) {
         struct accepted *in = LIST_OWNER(l, struct accepted, all);
-        if (in->state == ACCEPTED_CLOSING || now - in->heard_ms < peers->config.idle_ms)
+        if (in->state == ACCEPTED_CLOSING || now - in->heard_ms < peers->config.idle_ms) {
             continue;
-        if (in->state == ACCEPTED_GREETING)
+        }
+        if (in->state == ACCEPTED_GREETING) {
             accepted_refuse(in, "no hello in time");
+        }
         accepted_end(in, "silent for too long");
     }
 }

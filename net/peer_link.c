@@ -91,8 +91,9 @@ struct link *link_of(struct list *element)
 struct link *link_find(const struct peers *peers, uint64_t id)
 {
     for (struct list *l = peers->links.next; l != &peers->links; l = l->next) {
-        if (link_of(l)->id == id)
+        if (link_of(l)->id == id) {
             return link_of(l);
+        }
     }
     return NULL;
 }
@@ -105,8 +106,9 @@ static uint64_t link_now(const struct link *link)
 static void link_timer_set(struct link *link, uint64_t at_ms)
 {
     const uint64_t now = link_now(link);
-    if (link->removed)
+    if (link->removed) {
         return;
+    }
     link->timer_due_ms = at_ms > now ? at_ms : now;
     uv_timer_start(&link->timer, link_timer_cb, link->timer_due_ms - now, 0);
 }
@@ -117,16 +119,18 @@ static void chunk_free(struct link *link, struct chunk *chunk)
 {
     list_remove(&chunk->queued);
     link->queue_bytes -= chunk->len - chunk->sent;
-    if (link->spare == NULL && chunk->capacity == CHUNK_BYTES - CHUNK_HEADER_BYTES)
+    if (link->spare == NULL && chunk->capacity == CHUNK_BYTES - CHUNK_HEADER_BYTES) {
         link->spare = chunk;
-    else
+    } else {
         free(chunk);
+    }
 }
 
 static void chunks_free(struct link *link, struct list *chunks)
 {
-    while (!list_empty(chunks)) /* the analyzer can't see that chunk_free takes the chunk off the list */
+    while (!list_empty(chunks)) { /* the analyzer can't see that chunk_free takes the chunk off the list */
         chunk_free(link, LIST_OWNER(chunks->next, struct chunk, queued)); /* NOLINT(clang-analyzer-unix.Malloc) */
+    }
 }
 
 /* A chunk with room for a whole frame of `bytes`: the last one, or a new one. */
@@ -135,8 +139,9 @@ static struct chunk *chunk_room(struct link *link, size_t bytes)
     struct chunk *chunk = NULL;
     if (!list_empty(&link->chunks)) {
         chunk = LIST_OWNER(link->chunks.prev, struct chunk, queued);
-        if (chunk->capacity - chunk->len >= bytes)
+        if (chunk->capacity - chunk->len >= bytes) {
             return chunk;
+        }
     }
     size_t capacity = CHUNK_BYTES - CHUNK_HEADER_BYTES;
     if (bytes <= capacity && link->spare != NULL) {
@@ -145,8 +150,9 @@ static struct chunk *chunk_room(struct link *link, size_t bytes)
     } else {
         capacity = bytes > capacity ? bytes : capacity;
         chunk = malloc(sizeof(*chunk) + capacity);
-        if (chunk == NULL)
+        if (chunk == NULL) {
             return NULL;
+        }
         chunk->capacity = (uint32_t)capacity;
     }
     chunk->len = 0;
@@ -159,8 +165,9 @@ static bool frame_queue(struct link *link, enum frame_kind kind, const struct io
 {
     const size_t bytes = frame_wire_bytes(len);
     struct chunk *chunk = chunk_room(link, bytes);
-    if (chunk == NULL)
+    if (chunk == NULL) {
         return false;
+    }
     frame_write(chunk->data + chunk->len, kind, pieces, n, len);
     chunk->len += (uint32_t)bytes;
     link->queue_bytes += bytes;
@@ -176,8 +183,9 @@ static bool frame_send_now(struct link *link, const struct iovec *pieces, unsign
     struct iovec wire[WRITE_CHUNKS_MAX];
     memcpy(wire + 1, pieces, n * sizeof *pieces);
     struct chunk *chunk = frame_wrap(header, wire, n, len) ? chunk_room(link, frame_wire_bytes(len)) : NULL;
-    if (chunk == NULL)
+    if (chunk == NULL) {
         return false;
+    }
     const int written = uv_try_write((uv_stream_t *)&link->tcp, (const uv_buf_t *)wire, n + 2);
     size_t skip = written > 0 ? (size_t)written : 0;
     for (unsigned i = 0; i < n + 2; i++) {
@@ -188,10 +196,11 @@ static bool frame_send_now(struct link *link, const struct iovec *pieces, unsign
         skip -= skip < wire[i].iov_len ? skip : wire[i].iov_len;
     }
     link->queue_bytes += chunk->len;
-    if (chunk->len == 0)
+    if (chunk->len == 0) {
         chunk_free(link, chunk);
-    else
+    } else {
         turn_wake(&link->peers->turn);
+    }
     return true;
 }
 
@@ -200,17 +209,21 @@ bool link_send(struct link *link, const struct iovec *pieces, unsigned n)
     const struct peers_config *config = &link->peers->config;
     size_t len = 0;
     for (unsigned i = 0; i < n; i++) {
-        if (pieces[i].iov_len > config->frame_bytes_max - len)
+        if (pieces[i].iov_len > config->frame_bytes_max - len) {
             return false;
+        }
         len += pieces[i].iov_len;
     }
-    if (link->state != LINK_UP)
+    if (link->state != LINK_UP) {
         return false;
+    }
     /* A single frame may exceed the bound, or it could never be sent. */
-    if (link->queue_bytes > 0 && link->queue_bytes + frame_wire_bytes(len) > config->queue_bytes_max)
+    if (link->queue_bytes > 0 && link->queue_bytes + frame_wire_bytes(len) > config->queue_bytes_max) {
         return false;
-    if (len >= CHUNK_BYTES && link->queue_bytes == 0 && link->tls.tls == NULL && n + 2 <= WRITE_CHUNKS_MAX)
+    }
+    if (len >= CHUNK_BYTES && link->queue_bytes == 0 && link->tls.tls == NULL && n + 2 <= WRITE_CHUNKS_MAX) {
         return frame_send_now(link, pieces, n, len);
+    }
     return frame_queue(link, FRAME_DATA, pieces, n, len);
 }
 
@@ -231,8 +244,9 @@ static void link_part_closed(struct link *link)
 {
     struct peers *peers = link->peers;
     assert(link->pending > 0);
-    if (--link->pending > 0)
+    if (--link->pending > 0) {
         return;
+    }
     assert(link->removed);
     assert(!link->write_busy);
     chunks_free(link, &link->chunks);
@@ -248,12 +262,15 @@ static void link_schedule(struct link *link)
 {
     const struct peers_config *config = &link->peers->config;
     uint64_t delay = config->backoff_min_ms;
-    for (unsigned i = 1; i < link->failures && delay < config->backoff_max_ms; i++)
+    for (unsigned i = 1; i < link->failures && delay < config->backoff_max_ms; i++) {
         delay *= 2;
-    if (delay > config->backoff_max_ms || link->refused)
+    }
+    if (delay > config->backoff_max_ms || link->refused) {
         delay = config->backoff_max_ms;
-    if (delay > 1)
+    }
+    if (delay > 1) {
         delay -= config->random(config->ctx) % (delay / 2 + 1);
+    }
     link->state = LINK_WAITING;
     link_timer_set(link, link->dialled_ms + delay);
 }
@@ -271,8 +288,9 @@ static void link_closed_cb(uv_handle_t *handle)
         const bool was_up = link->was_up;
         link->was_up = false;
         link_schedule(link);
-        if (was_up && config->state != NULL)
+        if (was_up && config->state != NULL) {
             config->state(config->ctx, link->id, false);
+        }
     }
     link_part_closed(link);
 }
@@ -281,11 +299,13 @@ static void link_closed_cb(uv_handle_t *handle)
 static void link_complain(struct link *link, const char *why)
 {
     const struct peers_config *config = &link->peers->config;
-    if (!link->removed && config->failed != NULL)
+    if (!link->removed && config->failed != NULL) {
         config->failed(config->ctx, link->id, why,
                        link->refused || (link->tls.tls != NULL && tls_error(link->tls.tls)[0] != '\0'));
-    if (link->removed || strncmp(link->reason, why, sizeof(link->reason) - 1) == 0)
+    }
+    if (link->removed || strncmp(link->reason, why, sizeof(link->reason) - 1) == 0) {
         return;
+    }
     snprintf(link->reason, sizeof(link->reason), "%s", why);
     peers_log(link->peers, link->refused ? PEER_LOG_WARNING : PEER_LOG_INFO, "link to peer %llu (%s:%u) %s: %s",
               (unsigned long long)link->id, link->host, link->port, link->was_up ? "lost" : "not up", why);
@@ -296,17 +316,20 @@ static void link_drop(struct link *link, const char *why)
 {
     assert(link->state == LINK_CONNECTING || link->state == LINK_GREETING || link->state == LINK_UP ||
            link->state == LINK_CLOSING);
-    if (link->state == LINK_CLOSING)
+    if (link->state == LINK_CLOSING) {
         return;
+    }
     /* A link that was up only shortly counts as a failure. Otherwise a peer that is in trouble would get one connection
      * after the other. */
-    if (link->state == LINK_UP && link_now(link) - link->up_ms >= link->peers->config.backoff_max_ms)
+    if (link->state == LINK_UP && link_now(link) - link->up_ms >= link->peers->config.backoff_max_ms) {
         link->failures = 0;
+    }
     link->failures++;
     link->tried_in_vain = link->state != LINK_UP;
     link_complain(link, why);
-    if (link->state == LINK_GREETING && link->peers->config.plain_too)
+    if (link->state == LINK_GREETING && link->peers->config.plain_too) {
         link->plain = !link->plain;
+    }
     link->state = LINK_CLOSING;
     uv_timer_stop(&link->timer);
     uv_close((uv_handle_t *)&link->tcp, link_closed_cb);
@@ -324,8 +347,9 @@ static unsigned buffers_gather(struct list *chunks, uv_buf_t *bufs, size_t bytes
     for (struct list *l = chunks->next; l != chunks && n < WRITE_CHUNKS_MAX; l = l->next) {
         struct chunk *chunk = LIST_OWNER(l, struct chunk, queued);
         const uint32_t left = chunk->len - chunk->sent;
-        if (n > 0 && bytes + left > bytes_max)
+        if (n > 0 && bytes + left > bytes_max) {
             break;
+        }
         bufs[n++] = uv_buf_init(chunk->data + chunk->sent, left);
         bytes += left;
     }
@@ -386,8 +410,9 @@ static bool link_seal(struct link *link)
 static void link_flush_sealed(struct link *link)
 {
     while (link->state == LINK_UP && !link->write_busy && !list_empty(&link->chunks)) {
-        if (!link_seal(link))
+        if (!link_seal(link)) {
             return;
+        }
         const int status =
             tls_stream_send(link->tls.tls, (uv_stream_t *)&link->tcp, &link->write, &link->rest, link_write_cb);
         if (status < 0) {
@@ -409,17 +434,20 @@ void link_flush(struct link *link)
     while (link->state == LINK_UP && !link->write_busy && !list_empty(&link->chunks)) {
         size_t bytes = 0;
         unsigned n = buffers_gather(&link->chunks, bufs, SIZE_MAX / 2);
-        for (unsigned i = 0; i < n; i++)
+        for (unsigned i = 0; i < n; i++) {
             bytes += bufs[i].len;
+        }
         int written = uv_try_write((uv_stream_t *)&link->tcp, bufs, n);
         if (written < 0 && written != UV_EAGAIN) {
             link_drop(link, uv_strerror(written));
             return;
         }
-        if (written > 0)
+        if (written > 0) {
             chunks_sent(link, (size_t)written);
-        if (written < 0 || (size_t)written < bytes)
+        }
+        if (written < 0 || (size_t)written < bytes) {
             link_write_rest(link);
+        }
     }
 }
 
@@ -430,8 +458,9 @@ static void link_write_cb(uv_write_t *req, int status)
     free(link->rest);
     link->rest = NULL;
     chunks_free(link, &link->writing);
-    if (link->state != LINK_UP)
+    if (link->state != LINK_UP) {
         return;
+    }
     if (status != 0) {
         link_drop(link, uv_strerror(status));
         return;
@@ -460,8 +489,9 @@ static void link_greeted(struct link *link, const void *hello, size_t len)
     }
     why = "hello not accepted";
     const uint64_t id = config->judge(config->ctx, link->id, hello, len, &why);
-    if (link->state != LINK_GREETING)
+    if (link->state != LINK_GREETING) {
         return;
+    }
     if (id != link->id) {
         link->refused = true;
         link_drop(link, id == 0 ? why : "another node answers at this address");
@@ -476,8 +506,9 @@ static void link_greeted(struct link *link, const void *hello, size_t len)
     link_ping_schedule(link);
     peers_log(link->peers, PEER_LOG_INFO, "link to peer %llu (%s:%u) up", (unsigned long long)link->id, link->host,
               link->port);
-    if (config->state != NULL)
+    if (config->state != NULL) {
         config->state(config->ctx, link->id, true);
+    }
 }
 
 static void link_refused(struct link *link, const void *text, size_t len)
@@ -488,8 +519,9 @@ static void link_refused(struct link *link, const void *text, size_t len)
     snprintf(why, sizeof(why), "the peer refuses us: %s", clean);
     link->refused = true;
     link_drop(link, why);
-    if (link->peers->config.refused != NULL)
+    if (link->peers->config.refused != NULL) {
         link->peers->config.refused(link->peers->config.ctx, link->id, clean);
+    }
 }
 
 static void link_frames(struct link *link)
@@ -499,16 +531,18 @@ static void link_frames(struct link *link)
         const void *payload;
         size_t len;
         const enum frame_status status = frame_reader_next(&link->reader, &kind, &payload, &len);
-        if (status == FRAME_AGAIN)
+        if (status == FRAME_AGAIN) {
             return;
-        if (status != FRAME_OK)
+        }
+        if (status != FRAME_OK) {
             link_drop(link, frame_strerror(status));
-        else if (link->state == LINK_GREETING && kind == FRAME_HELLO)
+        } else if (link->state == LINK_GREETING && kind == FRAME_HELLO) {
             link_greeted(link, payload, len);
-        else if (link->state == LINK_GREETING && kind == FRAME_REFUSAL)
+        } else if (link->state == LINK_GREETING && kind == FRAME_REFUSAL) {
             link_refused(link, payload, len);
-        else if (link->state != LINK_UP || kind != FRAME_PONG)
+        } else if (link->state != LINK_UP || kind != FRAME_PONG) {
             link_drop(link, "frame out of place");
+        }
     }
 }
 
@@ -519,12 +553,13 @@ static void link_alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     size_t len;
     (void)suggested;
     *buf = uv_buf_init(NULL, 0);
-    if (link->tls.tls != NULL)
+    if (link->tls.tls != NULL) {
         *buf = uv_buf_init(link->peers->sealed, PEER_SEALED_BYTES);
-    else if (frame_reader_space(&link->reader, frame_wire_bytes(PEER_HELLO_BYTES_MAX), &space, &len) == FRAME_OK)
+    } else if (frame_reader_space(&link->reader, frame_wire_bytes(PEER_HELLO_BYTES_MAX), &space, &len) == FRAME_OK) {
         *buf = uv_buf_init(space, (unsigned)len);
-    else
+    } else {
         link->no_memory = true;
+    }
 }
 
 static int link_hello(struct link *link);
@@ -535,8 +570,9 @@ static bool link_decrypt(struct link *link, const char *bytes, size_t len)
     const bool was_ready = link->tls.ready;
     const char *why = peer_tls_receive(&link->tls, &link->tcp, &link->reader, bytes, len);
     const int status = why == NULL && link->tls.ready && !was_ready ? link_hello(link) : 0;
-    if (why == NULL && status == 0)
+    if (why == NULL && status == 0) {
         return true;
+    }
     link_drop(link, why != NULL ? why : uv_strerror(status));
     return false;
 }
@@ -544,18 +580,20 @@ static bool link_decrypt(struct link *link, const char *bytes, size_t len)
 static void link_read_cb(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 {
     struct link *link = stream->data;
-    if (link->state == LINK_CLOSING || nread == 0)
+    if (link->state == LINK_CLOSING || nread == 0) {
         return;
+    }
     if (nread < 0) {
         const char *why = nread == UV_EOF ? "closed by the peer" : uv_strerror((int)nread);
         link_drop(link, link->no_memory ? "out of memory" : why);
         return;
     }
     link->heard_ms = link_now(link);
-    if (link->tls.tls == NULL)
+    if (link->tls.tls == NULL) {
         frame_reader_fed(&link->reader, (size_t)nread);
-    else if (!link_decrypt(link, buf->base, (size_t)nread))
+    } else if (!link_decrypt(link, buf->base, (size_t)nread)) {
         return;
+    }
     link_frames(link);
 }
 
@@ -578,13 +616,16 @@ static int link_hello(struct link *link)
 static int link_begin(struct link *link)
 {
     const struct peers_config *config = &link->peers->config;
-    if (config->keys == NULL || (link->plain && config->plain_too))
+    if (config->keys == NULL || (link->plain && config->plain_too)) {
         return link_hello(link);
+    }
     link->tls.tls = tls_new(config->keys, TLS_CLIENT);
-    if (link->tls.tls == NULL)
+    if (link->tls.tls == NULL) {
         return UV_ENOMEM;
-    if (tls_handshake(link->tls.tls) != TLS_AGAIN)
+    }
+    if (tls_handshake(link->tls.tls) != TLS_AGAIN) {
         return UV_EPROTO;
+    }
     tls_stream_try(link->tls.tls, (uv_stream_t *)&link->tcp);
     return 0;
 }
@@ -606,8 +647,9 @@ static void link_socket_options(struct link *link)
 static void link_connect_cb(uv_connect_t *req, int status)
 {
     struct link *link = LIST_OWNER(req, struct link, connect);
-    if (link->state != LINK_CONNECTING)
+    if (link->state != LINK_CONNECTING) {
         return;
+    }
     if (status == 0) {
         link->state = LINK_GREETING;
         link->heard_ms = link_now(link);
@@ -615,10 +657,12 @@ static void link_connect_cb(uv_connect_t *req, int status)
         link_socket_options(link);
         status = link_begin(link);
     }
-    if (status == 0)
+    if (status == 0) {
         status = uv_read_start((uv_stream_t *)&link->tcp, link_alloc_cb, link_read_cb);
-    if (status != 0)
+    }
+    if (status != 0) {
         link_drop(link, uv_strerror(status));
+    }
 }
 
 static void link_connect(struct link *link, const struct sockaddr *address)
@@ -633,8 +677,9 @@ static void link_connect(struct link *link, const struct sockaddr *address)
     link->pending++;
     link_timer_set(link, link->dialled_ms + config->backoff_max_ms);
     status = uv_tcp_connect(&link->connect, &link->tcp, address, link_connect_cb);
-    if (status != 0)
+    if (status != 0) {
         link_drop(link, uv_strerror(status));
+    }
 }
 
 static void link_resolve_failed(struct link *link, int status)
@@ -659,16 +704,20 @@ static const struct sockaddr *link_choose(struct link *link, const struct addrin
     for (const struct addrinfo *a = found; a != NULL; a = a->ai_next) {
         assert(a->ai_addrlen <= sizeof(link->tried));
         const int order = address_compare(a, &link->tried);
-        if (order == 0)
+        if (order == 0) {
             same = a;
-        if (order > 0 && (next == NULL || address_compare(a, next->ai_addr) < 0))
+        }
+        if (order > 0 && (next == NULL || address_compare(a, next->ai_addr) < 0)) {
             next = a;
-        if (address_compare(a, lowest->ai_addr) < 0)
+        }
+        if (address_compare(a, lowest->ai_addr) < 0) {
             lowest = a;
+        }
     }
     const struct addrinfo *chosen = same != NULL ? same : found;
-    if (link->tried_in_vain)
+    if (link->tried_in_vain) {
         chosen = next != NULL ? next : lowest;
+    }
     memcpy(&link->tried, chosen->ai_addr, chosen->ai_addrlen);
     return chosen->ai_addr;
 }
@@ -678,10 +727,11 @@ static void link_resolved_cb(uv_getaddrinfo_t *req, int status, struct addrinfo 
     struct link *link = LIST_OWNER(req, struct link, resolve);
     if (!link->removed) {
         assert(link->state == LINK_RESOLVING);
-        if (status == 0)
+        if (status == 0) {
             link_connect(link, link_choose(link, found));
-        else
+        } else {
             link_resolve_failed(link, status);
+        }
     }
     uv_freeaddrinfo(found);
     link_part_closed(link);
@@ -707,10 +757,11 @@ static void link_dial(struct link *link)
     assert(link->state == LINK_WAITING);
     link->dialled_ms = link_now(link);
     if (uv_ip4_addr(link->host, (int)link->port, (struct sockaddr_in *)&address) == 0 ||
-        uv_ip6_addr(link->host, (int)link->port, (struct sockaddr_in6 *)&address) == 0)
+        uv_ip6_addr(link->host, (int)link->port, (struct sockaddr_in6 *)&address) == 0) {
         link_connect(link, (const struct sockaddr *)&address);
-    else
+    } else {
         link_resolve(link);
+    }
 }
 
 /* --- The timer -------------------------------------------------------------------------------------------------- */
@@ -720,8 +771,9 @@ static void link_up_tick(struct link *link)
 {
     const struct peers_config *config = &link->peers->config;
     const uint64_t now = link_now(link);
-    if (link->write_busy && link->tcp.write_queue_size != link->unwritten_bytes)
+    if (link->write_busy && link->tcp.write_queue_size != link->unwritten_bytes) {
         link->heard_ms = now;
+    }
     link->unwritten_bytes = link->tcp.write_queue_size;
     if (now - link->heard_ms >= config->idle_ms) {
         link_drop(link, "no sign of life");
@@ -753,8 +805,9 @@ static void link_timer_cb(uv_timer_t *timer)
         break;
     case LINK_UP:
         /* This process was stopped for a while, so answers may wait in the socket. */
-        if (late_ms > link->peers->config.idle_ms / 3)
+        if (late_ms > link->peers->config.idle_ms / 3) {
             link->heard_ms += late_ms;
+        }
         link_up_tick(link);
         break;
     case LINK_RESOLVING: /* libuv can't give up a name look-up */
@@ -768,8 +821,9 @@ static void link_timer_cb(uv_timer_t *timer)
 struct link *link_new(struct peers *peers, uint64_t id, const char *host, unsigned port)
 {
     struct link *link = calloc(1, sizeof(*link));
-    if (link == NULL)
+    if (link == NULL) {
         return NULL;
+    }
     link->peers = peers;
     link->id = id;
     link->port = port;
@@ -795,18 +849,21 @@ static bool link_has_socket(const struct link *link)
 
 void link_readdress(struct link *link, const char *host, unsigned port)
 {
-    if (strcmp(link->host, host) == 0 && link->port == port)
+    if (strcmp(link->host, host) == 0 && link->port == port) {
         return;
+    }
     snprintf(link->host, sizeof(link->host), "%s", host);
     link->port = port;
     link->refused = false;
     link->reason[0] = '\0';
-    if (link_has_socket(link))
+    if (link_has_socket(link)) {
         link_drop(link, "the peer has a new address");
+    }
     link->failures = 0;
     link->dialled_ms = 0;
-    if (link->state == LINK_WAITING)
+    if (link->state == LINK_WAITING) {
         link_timer_set(link, link_now(link));
+    }
 }
 
 void link_poke(struct link *link)
@@ -816,8 +873,9 @@ void link_poke(struct link *link)
         link_drop(link, "no hello, and the peer has connected to this node again");
         return;
     }
-    if (link->state != LINK_WAITING || link->refused)
+    if (link->state != LINK_WAITING || link->refused) {
         return;
+    }
     link->failures = 0;
     link_timer_set(link, now);
 }
@@ -833,9 +891,11 @@ void link_remove(struct link *link)
     link->removed = true;
     list_remove(&link->all);
     link->peers->n_links--;
-    if (link_has_socket(link))
+    if (link_has_socket(link)) {
         link_drop(link, "removed");
-    if (link->state == LINK_RESOLVING)
+    }
+    if (link->state == LINK_RESOLVING) {
         (void)uv_cancel((uv_req_t *)&link->resolve); /* if it has begun, the link is freed after its end */
+    }
     uv_close((uv_handle_t *)&link->timer, link_timer_closed_cb);
 }

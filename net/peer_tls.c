@@ -9,8 +9,9 @@ static const char *decrypt(struct tls *tls, struct frame_reader *reader)
     for (;;) {
         char *space;
         size_t room, len = 0;
-        if (frame_reader_space(reader, RECORD_BYTES, &space, &room) != FRAME_OK)
+        if (frame_reader_space(reader, RECORD_BYTES, &space, &room) != FRAME_OK) {
             return "out of memory";
+        }
         switch (tls_read(tls, space, room, &len)) {
         case TLS_OK:
             frame_reader_fed(reader, len);
@@ -34,8 +35,9 @@ const char *peer_tls_receive(struct peer_tls *t, uv_tcp_t *tcp, struct frame_rea
         t->ready = status == TLS_OK;
         why = status == TLS_FAILED ? tls_error(t->tls) : status == TLS_END ? "closed by the peer" : NULL;
     }
-    if (t->ready)
+    if (t->ready) {
         why = decrypt(t->tls, reader);
+    }
     tls_stream_try(t->tls, (uv_stream_t *)tcp);
     return why;
 }
@@ -48,8 +50,9 @@ int peer_tls_put(struct peer_tls *t, uv_tcp_t *tcp, char *frame, size_t len)
         const int written = uv_try_write((uv_stream_t *)tcp, &buf, 1);
         return written < 0 ? written : (size_t)written == len ? 0 : UV_EAGAIN;
     }
-    if (tls_write(t->tls, frame, len) != TLS_OK)
+    if (tls_write(t->tls, frame, len) != TLS_OK) {
         return UV_EPROTO;
+    }
     tls_stream_try(t->tls, (uv_stream_t *)tcp);
     return tls_output(t->tls, &rest) == 0 ? 0 : UV_EAGAIN;
 }

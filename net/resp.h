@@ -33,8 +33,9 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len);
  */
 static inline char *resp_buffer_reserve(struct resp_buffer *b, size_t len)
 {
-    if (b->capacity - b->len >= len && b->data != NULL && !b->failed)
+    if (b->capacity - b->len >= len && b->data != NULL && !b->failed) {
         return b->data + b->len;
+    }
     return resp_buffer_grow(b, len);
 }
 

@@ -28,16 +28,18 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
         b->failed = true;
         return NULL;
     }
-    if (b->capacity - b->len >= len)
+    if (b->capacity - b->len >= len) {
         return b->data + b->len;
+    }
     if (b->max != 0 && b->len + len > b->max) {
         b->failed = true;
         b->full = true;
         return NULL;
     }
     size_t capacity = b->capacity < FIRST_BYTES ? FIRST_BYTES : b->capacity;
-    while (capacity < b->len + len)
+    while (capacity < b->len + len) {
         capacity += capacity < DOUBLED_BYTES_MAX ? capacity : capacity / 8;
+    }
     char *data = realloc(b->data, capacity);
     if (data == NULL) {
         b->failed = true;
@@ -50,11 +52,13 @@ char *resp_buffer_grow(struct resp_buffer *b, size_t len)
 
 void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len)
 {
-    if (len == 0)
+    if (len == 0) {
         return;
+    }
     char *to = resp_buffer_reserve(b, len);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     memcpy(to, data, len);
     b->len += len;
 }
@@ -62,14 +66,16 @@ void resp_buffer_append(struct resp_buffer *b, const void *data, size_t len)
 void resp_buffer_move_back(struct resp_buffer *b, size_t from, size_t to)
 {
     char head[RESP_HEAD_MAX];
-    if (b->failed)
+    if (b->failed) {
         return;
+    }
     assert(to <= from);
     assert(from <= b->len);
     const size_t len = b->len - from;
     assert(len <= sizeof head);
-    if (len == 0)
+    if (len == 0) {
         return;
+    }
     memcpy(head, b->data + from, len);
     memmove(b->data + to + len, b->data + to, from - to);
     memcpy(b->data + to, head, len);

@@ -56,25 +56,32 @@ struct resp_reader {
 
 static void limits_default(struct resp_limits *limits)
 {
-    if (limits->args_max == 0)
+    if (limits->args_max == 0) {
         limits->args_max = 1024 * 1024;
-    if (limits->bulk_bytes_max == 0)
+    }
+    if (limits->bulk_bytes_max == 0) {
         limits->bulk_bytes_max = 512u * 1024 * 1024;
-    if (limits->inline_bytes_max == 0)
+    }
+    if (limits->inline_bytes_max == 0) {
         limits->inline_bytes_max = 64 * 1024;
-    if (limits->query_bytes_max == 0)
+    }
+    if (limits->query_bytes_max == 0) {
         limits->query_bytes_max = 1024u * 1024 * 1024;
-    if (limits->args_max > ARGS_LIMIT)
+    }
+    if (limits->args_max > ARGS_LIMIT) {
         limits->args_max = ARGS_LIMIT;
-    if (limits->bulk_bytes_max > INT64_MAX / 4)
+    }
+    if (limits->bulk_bytes_max > INT64_MAX / 4) {
         limits->bulk_bytes_max = INT64_MAX / 4;
+    }
 }
 
 struct resp_reader *resp_reader_new(const struct resp_limits *limits)
 {
     struct resp_reader *reader = calloc(1, sizeof(*reader));
-    if (reader == NULL)
+    if (reader == NULL) {
         return NULL;
+    }
     reader->limits = *limits;
     limits_default(&reader->limits);
     reader->bulk = NO_BULK;
@@ -90,12 +97,15 @@ void resp_reader_set_strict(struct resp_reader *reader, bool strict)
 
 void resp_reader_free(struct resp_reader *reader)
 {
-    if (reader == NULL)
+    if (reader == NULL) {
         return;
-    if (!reader->lent)
+    }
+    if (!reader->lent) {
         free(reader->data);
-    if (reader->argv != reader->argv_few)
+    }
+    if (reader->argv != reader->argv_few) {
         free(reader->argv);
+    }
     free(reader);
 }
 
@@ -103,8 +113,9 @@ void resp_reader_free(struct resp_reader *reader)
 
 static void request_release(struct resp_reader *r)
 {
-    if (!r->complete)
+    if (!r->complete) {
         return;
+    }
     r->complete = false;
     r->argc = 0;
 }
@@ -113,8 +124,9 @@ static void request_release(struct resp_reader *r)
  * offsets; it is never read. */
 static void slices_move(struct resp_reader *r, uintptr_t from, char *to)
 {
-    for (unsigned i = 0; i < r->argc; i++)
+    for (unsigned i = 0; i < r->argc; i++) {
         r->argv[i].iov_base = to + ((uintptr_t)r->argv[i].iov_base - from);
+    }
 }
 
 static void offsets_rebase(struct resp_reader *r)
@@ -126,8 +138,9 @@ static void offsets_rebase(struct resp_reader *r)
 
 static void buffer_compact(struct resp_reader *r)
 {
-    if (r->start == 0)
+    if (r->start == 0) {
         return;
+    }
     slices_move(r, (uintptr_t)(r->data + r->start), r->data);
     memmove(r->data, r->data + r->start, r->end - r->start);
     offsets_rebase(r);
@@ -153,23 +166,28 @@ enum resp_status resp_reader_space(struct resp_reader *r, size_t want, char **sp
 {
     request_release(r);
     r->n_ahead = 0;
-    if (r->lent && resp_reader_settle(r) != RESP_OK)
+    if (r->lent && resp_reader_settle(r) != RESP_OK) {
         return RESP_NO_MEMORY;
+    }
     const size_t held = r->end - r->start;
     const size_t missing = bulk_missing(r);
-    if (want == 0)
+    if (want == 0) {
         want = 1;
+    }
     const size_t need = missing > 0 && missing < want ? missing : want;
-    if (r->capacity - r->end < need && r->start >= held)
+    if (r->capacity - r->end < need && r->start >= held) {
         buffer_compact(r); /* otherwise many bytes would be moved again and again, each time for little room */
+    }
     if (r->capacity - r->end < need) {
         const size_t goal = r->start + buffer_goal(r, held, want);
         const uintptr_t from = (uintptr_t)r->data;
         char *data = realloc(r->data, goal);
-        if (data == NULL)
+        if (data == NULL) {
             return RESP_NO_MEMORY;
-        if ((uintptr_t)data != from)
+        }
+        if ((uintptr_t)data != from) {
             slices_move(r, from, data);
+        }
         r->data = data;
         r->capacity = goal;
     }
@@ -190,8 +208,9 @@ static enum resp_status buffer_append(struct resp_reader *r, const char *bytes, 
     while (len > 0) {
         char *space;
         size_t room;
-        if (resp_reader_space(r, len, &space, &room) != RESP_OK)
+        if (resp_reader_space(r, len, &space, &room) != RESP_OK) {
             return RESP_NO_MEMORY;
+        }
         room = room < len ? room : len;
         memcpy(space, bytes, room);
         r->end += room;
@@ -206,10 +225,12 @@ enum resp_status resp_reader_lend(struct resp_reader *r, char *bytes, size_t len
     assert(!r->lent);
     assert(r->n_ahead == 0);
     request_release(r);
-    if (r->end > r->start)
+    if (r->end > r->start) {
         return buffer_append(r, bytes, len);
-    if (r->data != NULL)
+    }
+    if (r->data != NULL) {
         free(r->data);
+    }
     r->data = bytes;
     r->start = r->cursor = 0;
     r->end = r->capacity = len;
@@ -224,8 +245,9 @@ enum resp_status resp_reader_lend(struct resp_reader *r, char *bytes, size_t len
 /* The buffer is empty: free it, so that an idle connection needs no memory. */
 static void buffer_drop(struct resp_reader *r)
 {
-    if (!r->lent)
+    if (!r->lent) {
         free(r->data);
+    }
     r->data = NULL;
     r->lent = false;
     r->start = r->cursor = r->end = r->capacity = 0;
@@ -245,12 +267,14 @@ enum resp_status resp_reader_settle(struct resp_reader *r)
         buffer_drop(r);
         return RESP_OK;
     }
-    if (!r->lent)
+    if (!r->lent) {
         return RESP_OK;
+    }
     const size_t goal = bulk_missing(r) > 0 ? buffer_goal(r, held, 1) : held;
     char *data = malloc(goal);
-    if (data == NULL)
+    if (data == NULL) {
         return RESP_NO_MEMORY;
+    }
     memcpy(data, r->data + r->start, held);
     slices_move(r, (uintptr_t)(r->data + r->start), data);
     offsets_rebase(r);
@@ -282,20 +306,23 @@ static bool number_parse(const char *p, size_t len, int64_t *value)
         p++;
         len--;
     }
-    if (len == 0 || len > 19 || !is_digit(*p))
+    if (len == 0 || len > 19 || !is_digit(*p)) {
         return false;
+    }
     if (*p == '0') {
         *value = 0;
         return len == 1 && !negative;
     }
     uint64_t sum = 0;
     for (size_t i = 0; i < len; i++) {
-        if (!is_digit(p[i]))
+        if (!is_digit(p[i])) {
             return false;
+        }
         sum = sum * 10 + (uint64_t)(p[i] - '0');
     }
-    if (sum > INT64_MAX)
+    if (sum > INT64_MAX) {
         return false;
+    }
     *value = negative ? -(int64_t)sum : (int64_t)sum;
     return true;
 }
@@ -304,13 +331,15 @@ static bool number_parse(const char *p, size_t len, int64_t *value)
  * time here, so it is read without a search for its end. Returns that end. NULL: it is another line, or incomplete. */
 static inline const char *plain_line(const char *line, const char *end, char mark, size_t *value)
 {
-    if (end - line < 4 || line[0] != mark || !is_digit(line[1]))
+    if (end - line < 4 || line[0] != mark || !is_digit(line[1])) {
         return NULL;
+    }
     const char *p = line + 2;
     size_t n = (size_t)(line[1] - '0');
     for (; *p != '\r'; p++) {
-        if (!is_digit(*p) || n == 0 || p - line > PLAIN_DIGITS_MAX || end - p < 3)
+        if (!is_digit(*p) || n == 0 || p - line > PLAIN_DIGITS_MAX || end - p < 3) {
             return NULL;
+        }
         n = n * 10 + (size_t)(*p - '0');
     }
     *value = n;
@@ -333,10 +362,12 @@ static inline enum resp_status number_line(struct resp_reader *r, const char **p
         return RESP_OK;
     }
     const char *const cr = memchr(line, '\r', (size_t)(end - line));
-    if ((size_t)((cr != NULL ? cr : end) - line) > r->limits.inline_bytes_max)
+    if ((size_t)((cr != NULL ? cr : end) - line) > r->limits.inline_bytes_max) {
         return reader_fail(r, too_big);
-    if (cr == NULL || end - cr < 2)
+    }
+    if (cr == NULL || end - cr < 2) {
         return RESP_AGAIN;
+    }
     *valid = number_parse(line + 1, (size_t)(cr - line - 1), value);
     *p = cr + 2;
     return RESP_OK;
@@ -348,23 +379,28 @@ static enum resp_status bulk_header(struct resp_reader *r, const char **p, int64
     const char *const line = *p;
     bool valid = false;
     int64_t value = 0;
-    if (line == r->data + r->end)
+    if (line == r->data + r->end) {
         return RESP_AGAIN;
+    }
     const enum resp_status status = number_line(r, p, &valid, &value, "too big bulk count string");
-    if (status != RESP_OK)
+    if (status != RESP_OK) {
         return status;
+    }
     if (*line != '$') {
         char what[] = "expected '$', got '?'";
         what[sizeof(what) - 3] = *line;
         return reader_fail(r, what);
     }
-    if (!valid || value < 0 || (uint64_t)value > r->limits.bulk_bytes_max)
+    if (!valid || value < 0 || (uint64_t)value > r->limits.bulk_bytes_max) {
         return reader_fail(r, "invalid bulk length");
-    if (r->strict && value > STRANGER_BULK_BYTES_MAX)
+    }
+    if (r->strict && value > STRANGER_BULK_BYTES_MAX) {
         return reader_fail(r, "unauthenticated bulk length");
+    }
     const size_t taken = (size_t)(*p - r->data) - r->start;
-    if (taken + (uint64_t)value + 2 > r->limits.query_bytes_max)
+    if (taken + (uint64_t)value + 2 > r->limits.query_bytes_max) {
         return reader_fail(r, "request exceeds the query buffer limit");
+    }
     *bulk = value;
     return RESP_OK;
 }
@@ -375,10 +411,12 @@ static bool argv_grow(struct resp_reader *r)
     const bool few = r->argv == r->argv_few;
     assert(capacity > r->argv_capacity);
     struct iovec *argv = realloc(few ? NULL : r->argv, capacity * sizeof(*argv));
-    if (argv == NULL)
+    if (argv == NULL) {
         return false;
-    if (few)
+    }
+    if (few) {
         memcpy(argv, r->argv_few, sizeof(r->argv_few));
+    }
     r->argv = argv;
     r->argv_capacity = capacity;
     return true;
@@ -394,8 +432,9 @@ static enum resp_status reader_args(struct resp_reader *r)
     while (r->args_left > 0) {
         if (bulk == NO_BULK) {
             status = bulk_header(r, &p, &bulk);
-            if (status != RESP_OK)
+            if (status != RESP_OK) {
                 break;
+            }
         }
         if (end - p < bulk + 2) {
             status = RESP_AGAIN;
@@ -424,12 +463,15 @@ static enum resp_status reader_count(struct resp_reader *r)
     bool valid = false;
     int64_t value = 0;
     const enum resp_status status = number_line(r, &p, &valid, &value, "too big mbulk count string");
-    if (status != RESP_OK)
+    if (status != RESP_OK) {
         return status;
-    if (!valid || value > (int64_t)r->limits.args_max)
+    }
+    if (!valid || value > (int64_t)r->limits.args_max) {
         return reader_fail(r, "invalid multibulk length");
-    if (r->strict && value > STRANGER_ARGS_MAX)
+    }
+    if (r->strict && value > STRANGER_ARGS_MAX) {
         return reader_fail(r, "unauthenticated multibulk length");
+    }
     r->cursor = (size_t)(p - r->data);
     r->args_left = value > 0 ? (uint32_t)value : 0;
     return RESP_OK;
@@ -439,12 +481,15 @@ static enum resp_status reader_count(struct resp_reader *r)
 
 static int hex_value(char c)
 {
-    if (c >= '0' && c <= '9')
+    if (c >= '0' && c <= '9') {
         return c - '0';
-    if (c >= 'a' && c <= 'f')
+    }
+    if (c >= 'a' && c <= 'f') {
         return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
+    }
+    if (c >= 'A' && c <= 'F') {
         return c - 'A' + 10;
+    }
     return -1;
 }
 
@@ -491,10 +536,12 @@ static bool quoted_take(const char **p, const char *end, char **to)
     const char *s = *p + 1;
     char *out = *to;
     for (;;) {
-        if (s == end)
+        if (s == end) {
             return false;
-        if (*s == quote)
+        }
+        if (*s == quote) {
             break;
+        }
         if (quote == '"' && *s == '\\' && end - s >= 2) {
             *out++ = escape_take(&s, end);
         } else if (quote == '\'' && *s == '\\' && end - s >= 2 && s[1] == '\'') {
@@ -505,8 +552,9 @@ static bool quoted_take(const char **p, const char *end, char **to)
         }
     }
     s++;
-    if (s != end && !is_space(*s))
+    if (s != end && !is_space(*s)) {
         return false;
+    }
     *p = s;
     *to = out;
     return true;
@@ -519,14 +567,18 @@ static enum resp_status line_split(struct resp_reader *r, char *line, size_t len
     const char *const end = line + len;
     char *to = line;
     for (;;) {
-        while (p != end && is_space(*p))
+        while (p != end && is_space(*p)) {
             p++;
-        if (p == end)
+        }
+        if (p == end) {
             return RESP_OK;
-        if (r->argc == r->limits.args_max)
+        }
+        if (r->argc == r->limits.args_max) {
             return reader_fail(r, "invalid multibulk length");
-        if (r->argc == r->argv_capacity && !argv_grow(r))
+        }
+        if (r->argc == r->argv_capacity && !argv_grow(r)) {
             return RESP_NO_MEMORY;
+        }
         char *const word = to;
         while (p != end && !ends_word(*p)) {
             if (*p != '"' && *p != '\'') {
@@ -553,15 +605,18 @@ static enum resp_status reader_inline(struct resp_reader *r)
     }
     const char *const lf = memchr(line, '\n', left);
     const size_t len = lf != NULL ? (size_t)(lf - line) : left;
-    if (len > r->limits.inline_bytes_max)
+    if (len > r->limits.inline_bytes_max) {
         return reader_fail(r, "too big inline request");
-    if (lf == NULL)
+    }
+    if (lf == NULL) {
         return RESP_AGAIN;
+    }
     const enum resp_status status = line_split(r, line, len > 0 && lf[-1] == '\r' ? len - 1 : len);
-    if (status == RESP_OK)
+    if (status == RESP_OK) {
         r->cursor += len + 1;
-    else
+    } else {
         r->argc = 0;
+    }
     return status;
 }
 
@@ -574,8 +629,9 @@ static inline const char *batch_args(const char *p, const char *end, size_t bulk
     for (const struct iovec *const last = cell + n; cell != last; cell++) {
         size_t len;
         p = plain_line(p, end, '$', &len);
-        if (p == NULL || len > bulk_bytes_max || (size_t)(end - p) < len + 2)
+        if (p == NULL || len > bulk_bytes_max || (size_t)(end - p) < len + 2) {
             return NULL;
+        }
         *cell = (struct iovec){(void *)(uintptr_t)p, len};
         p += len + 2;
     }
@@ -591,11 +647,13 @@ void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits
     for (const char *start = bytes; len > 0 && n_requests < RESP_BATCH_REQUESTS; n_requests++) {
         size_t argc;
         const char *p = plain_line(start, bytes + len, '*', &argc);
-        if (p == NULL || argc == 0 || argc > max.args_max || argc >= RESP_BATCH_CELLS - n_cells)
+        if (p == NULL || argc == 0 || argc > max.args_max || argc >= RESP_BATCH_CELLS - n_cells) {
             break;
+        }
         p = batch_args(p, bytes + len, max.bulk_bytes_max, &batch->cells[n_cells + 1], argc);
-        if (p == NULL || (size_t)(p - start) > max.query_bytes_max)
+        if (p == NULL || (size_t)(p - start) > max.query_bytes_max) {
             break;
+        }
         batch->cells[n_cells] = (struct iovec){(void *)(uintptr_t)p, argc};
         n_cells += 1 + (uint32_t)argc;
         start = p;
@@ -606,8 +664,9 @@ void resp_batch_parse(struct resp_batch *batch, const struct resp_limits *limits
 
 bool resp_reader_parse_ahead(struct resp_reader *r, struct resp_batch *batch)
 {
-    if (r->n_ahead > 0 || r->args_left > 0 || r->start == r->end || r->strict || r->broken)
+    if (r->n_ahead > 0 || r->args_left > 0 || r->start == r->end || r->strict || r->broken) {
         return false;
+    }
     request_release(r);
     resp_batch_parse(batch, &r->limits, r->data + r->start, r->end - r->start);
     r->ahead = batch->cells;
@@ -623,8 +682,9 @@ __attribute__((noinline)) static enum resp_status reader_next(struct resp_reader
     enum resp_status status = RESP_OK;
     request_release(r);
     r->n_ahead = 0;
-    if (r->broken)
+    if (r->broken) {
         return RESP_ERROR;
+    }
     if (r->args_left == 0) {
         if (r->start == r->end) {
             r->start = r->cursor = r->end = 0;
@@ -633,10 +693,12 @@ __attribute__((noinline)) static enum resp_status reader_next(struct resp_reader
         assert(r->cursor == r->start);
         status = r->data[r->cursor] == '*' ? reader_count(r) : reader_inline(r);
     }
-    if (status == RESP_OK && r->args_left > 0)
+    if (status == RESP_OK && r->args_left > 0) {
         status = reader_args(r);
-    if (status != RESP_OK)
+    }
+    if (status != RESP_OK) {
         return status;
+    }
     r->start = r->cursor;
     r->complete = true;
     *argv = r->argv;
@@ -646,8 +708,9 @@ __attribute__((noinline)) static enum resp_status reader_next(struct resp_reader
 
 enum resp_status resp_reader_next(struct resp_reader *r, const struct iovec **argv, unsigned *argc)
 {
-    if (r->n_ahead == 0 || r->strict) /* a batch is parsed without the limits for strangers */
+    if (r->n_ahead == 0 || r->strict) { /* a batch is parsed without the limits for strangers */
         return reader_next(r, argv, argc);
+    }
     const struct iovec head = *r->ahead;
     *argv = r->ahead + 1;
     *argc = (unsigned)head.iov_len;
@@ -675,10 +738,12 @@ size_t resp_reader_buffered(const struct resp_reader *r)
 size_t resp_reader_memory(const struct resp_reader *r)
 {
     size_t bytes = sizeof(*r);
-    if (!r->lent)
+    if (!r->lent) {
         bytes += r->capacity;
-    if (r->argv != r->argv_few)
+    }
+    if (r->argv != r->argv_few) {
         bytes += r->argv_capacity * sizeof(*r->argv);
+    }
     return bytes;
 }
 

@@ -47,8 +47,9 @@ static char *crlf_put(char *to)
 static void header_write(struct resp_buffer *b, char type, uint64_t value)
 {
     char *to = resp_buffer_reserve(b, NUMBER_LINE_MAX);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     char *p = to;
     *p++ = type;
     p = crlf_put(unsigned_put(p, value));
@@ -60,8 +61,9 @@ void resp_write_status(struct resp_buffer *b, const char *text)
 {
     size_t len = strlen(text);
     char *to = resp_buffer_reserve(b, len + 3);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     to[0] = '+';
     memcpy(to + 1, text, len); /* NOLINT(bugprone-not-null-terminated-result) */
     crlf_put(to + 1 + len);
@@ -71,11 +73,13 @@ void resp_write_status(struct resp_buffer *b, const char *text)
 void resp_write_error(struct resp_buffer *b, const char *text, size_t len)
 {
     char *to = resp_buffer_reserve(b, len + 3);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     to[0] = '-';
-    for (size_t i = 0; i < len; i++)
+    for (size_t i = 0; i < len; i++) {
         to[1 + i] = text[i] == '\r' || text[i] == '\n' ? ' ' : text[i];
+    }
     crlf_put(to + 1 + len);
     b->len += len + 3;
 }
@@ -87,8 +91,9 @@ void resp_write_integer(struct resp_buffer *b, int64_t value)
         return;
     }
     char *to = resp_buffer_reserve(b, NUMBER_LINE_MAX);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     to[0] = ':';
     to[1] = '-';
     char *p = crlf_put(unsigned_put(to + 2, ~(uint64_t)value + 1));
@@ -98,13 +103,15 @@ void resp_write_integer(struct resp_buffer *b, int64_t value)
 void resp_write_bulk(struct resp_buffer *b, const void *data, size_t len)
 {
     char *to = resp_buffer_reserve(b, len + NUMBER_LINE_MAX + 2);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     char *p = to;
     *p++ = '$';
     p = crlf_put(unsigned_put(p, len));
-    if (len > 0)
+    if (len > 0) {
         memcpy(p, data, len);
+    }
     p = crlf_put(p + len);
     b->len += (size_t)(p - to);
 }
@@ -126,18 +133,20 @@ void resp_write_bulk_end(struct resp_buffer *b)
 
 void resp_write_null(struct resp_buffer *b, int proto)
 {
-    if (proto >= 3)
+    if (proto >= 3) {
         resp_buffer_append(b, "_\r\n", 3);
-    else
+    } else {
         resp_buffer_append(b, "$-1\r\n", 5);
+    }
 }
 
 void resp_write_null_array(struct resp_buffer *b, int proto)
 {
-    if (proto >= 3)
+    if (proto >= 3) {
         resp_buffer_append(b, "_\r\n", 3);
-    else
+    } else {
         resp_buffer_append(b, "*-1\r\n", 5);
+    }
 }
 
 void resp_write_array(struct resp_buffer *b, size_t n)
@@ -147,10 +156,11 @@ void resp_write_array(struct resp_buffer *b, size_t n)
 
 void resp_write_map(struct resp_buffer *b, int proto, size_t n)
 {
-    if (proto >= 3)
+    if (proto >= 3) {
         header_write(b, '%', n);
-    else
+    } else {
         header_write(b, '*', 2 * n);
+    }
 }
 
 void resp_write_set(struct resp_buffer *b, int proto, size_t n)
@@ -168,8 +178,9 @@ void resp_write_push(struct resp_buffer *b, int proto, size_t n)
 static int whole_real_put(char *text, double value)
 {
     char *digits = text;
-    if (signbit(value))
+    if (signbit(value)) {
         *digits++ = '-';
+    }
     return (int)(unsigned_put(digits, (uint64_t)fabs(value)) - text);
 }
 
@@ -177,14 +188,15 @@ void resp_write_real(struct resp_buffer *b, int proto, double value)
 {
     char text[64];
     int len;
-    if (isnan(value))
+    if (isnan(value)) {
         len = snprintf(text, sizeof(text), "nan");
-    else if (isinf(value))
+    } else if (isinf(value)) {
         len = snprintf(text, sizeof(text), "%s", value > 0 ? "inf" : "-inf");
-    else if (fabs(value) < 1e17 && value == (double)(int64_t)value) /* as printf, in a tenth of its time */
+    } else if (fabs(value) < 1e17 && value == (double)(int64_t)value) { /* as printf, in a tenth of its time */
         len = whole_real_put(text, value);
-    else
+    } else {
         len = snprintf(text, sizeof(text), "%.17g", value);
+    }
     assert(len > 0);
     assert((size_t)len < sizeof(text));
     if (proto < 3) {
@@ -192,8 +204,9 @@ void resp_write_real(struct resp_buffer *b, int proto, double value)
         return;
     }
     char *to = resp_buffer_reserve(b, (size_t)len + 3);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     to[0] = ',';
     memcpy(to + 1, text, (size_t)len);
     crlf_put(to + 1 + len);
@@ -202,10 +215,11 @@ void resp_write_real(struct resp_buffer *b, int proto, double value)
 
 void resp_write_bool(struct resp_buffer *b, int proto, bool value)
 {
-    if (proto >= 3)
+    if (proto >= 3) {
         resp_buffer_append(b, value ? "#t\r\n" : "#f\r\n", 4);
-    else
+    } else {
         resp_write_integer(b, value ? 1 : 0);
+    }
 }
 
 void resp_write_verbatim(struct resp_buffer *b, int proto, const char *format3, const void *data, size_t len)
@@ -216,16 +230,18 @@ void resp_write_verbatim(struct resp_buffer *b, int proto, const char *format3, 
     }
     assert(strlen(format3) == 3);
     char *to = resp_buffer_reserve(b, len + NUMBER_LINE_MAX + 6);
-    if (to == NULL)
+    if (to == NULL) {
         return;
+    }
     char *p = to;
     *p++ = '=';
     p = crlf_put(unsigned_put(p, (uint64_t)len + 4));
     memcpy(p, format3, 3);
     p[3] = ':';
     p += 4;
-    if (len > 0)
+    if (len > 0) {
         memcpy(p, data, len);
+    }
     p = crlf_put(p + len);
     b->len += (size_t)(p - to);
 }

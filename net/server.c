@@ -7,20 +7,27 @@
 
 static void config_default(struct server_config *config)
 {
-    if (config->clients_max == 0)
+    if (config->clients_max == 0) {
         config->clients_max = 10000;
-    if (config->requests_per_turn == 0)
+    }
+    if (config->requests_per_turn == 0) {
         config->requests_per_turn = 64;
-    if (config->output_bytes_max == 0)
+    }
+    if (config->output_bytes_max == 0) {
         config->output_bytes_max = 256u * 1024 * 1024;
-    if (config->output_bytes_max > CONN_WRITE_BYTES_MAX)
+    }
+    if (config->output_bytes_max > CONN_WRITE_BYTES_MAX) {
         config->output_bytes_max = CONN_WRITE_BYTES_MAX;
-    if (config->output_bytes_pause == 0)
+    }
+    if (config->output_bytes_pause == 0) {
         config->output_bytes_pause = 1024 * 1024;
-    if (config->memory_bytes_max == 0 || config->crowded == NULL)
+    }
+    if (config->memory_bytes_max == 0 || config->crowded == NULL) {
         config->memory_bytes_max = UINT64_MAX;
-    if (config->backlog == 0)
+    }
+    if (config->backlog == 0) {
         config->backlog = 511;
+    }
 }
 
 /* Go on with connections that have requests left from the last turn. A connection that still has some after that waits
@@ -49,10 +56,12 @@ static bool server_flush(struct turn *turn)
         conn_flush(conn);
         conn_count(conn);
     }
-    if (!list_empty(&server->intake))
+    if (!list_empty(&server->intake)) {
         conn_intake_advance(server);
-    if (server->config.flushed != NULL)
+    }
+    if (server->config.flushed != NULL) {
         server->config.flushed(server->config.flushed_ctx);
+    }
     return !list_empty(&server->ready) || !list_empty(&server->dirty);
 }
 
@@ -63,8 +72,9 @@ struct server *server_new(const struct server_config *config)
     assert(config->request != NULL);
     assert(config->closed != NULL);
     struct server *server = calloc(1, sizeof(*server));
-    if (server == NULL)
+    if (server == NULL) {
         return NULL;
+    }
     server->config = *config;
     config_default(&server->config);
     /* Before the server's turn: libuv calls the newest prepare handle first, and the transports pass on what it
@@ -109,8 +119,9 @@ static void paused_cb(struct listener *listener, const char *why)
 {
     struct server *server = listener->data;
     server->stats.rejected++;
-    if (server->config.paused != NULL)
+    if (server->config.paused != NULL) {
         server->config.paused(server->config.ctx, why);
+    }
 }
 
 static void port_closed_cb(struct listener *listener)
@@ -129,11 +140,13 @@ int server_listen(struct server *server, const char *host, unsigned port, const 
 static struct server_port *port_new(struct server *server, struct tls_keys *keys, const char **error)
 {
     *error = server->n_ports == SERVER_PORTS_MAX ? "too many ports to listen on" : "out of memory";
-    if (server->n_ports == SERVER_PORTS_MAX)
+    if (server->n_ports == SERVER_PORTS_MAX) {
         return NULL;
+    }
     struct server_port *new = calloc(1, sizeof(*new));
-    if (new == NULL)
+    if (new == NULL) {
         return NULL;
+    }
     new->listener =
         (struct listener){.data = server, .connection = connection_cb, .paused = paused_cb, .closed = port_closed_cb};
     new->keys = keys;
@@ -151,16 +164,18 @@ static int port_add(struct server *server, struct server_port *new, int status)
     }
     new->next = server->ports;
     server->ports = new;
-    if (server->n_ports++ == 0)
+    if (server->n_ports++ == 0) {
         server->port = listener_port(&new->listener);
+    }
     return 0;
 }
 
 int server_listen_tls(struct server *server, const char *host, unsigned port, struct tls_keys *keys, const char **error)
 {
     struct server_port *new = port_new(server, keys, error);
-    if (new == NULL)
+    if (new == NULL) {
         return UV_ENOMEM;
+    }
     return port_add(server, new,
                     listener_open(&new->listener, server->config.loop, host, port, (int)server->config.backlog, error));
 }
@@ -169,8 +184,9 @@ int server_listen_mixed(struct server *server, const char *host, unsigned port, 
                         const char **error)
 {
     const int status = server_listen_tls(server, host, port, keys, error);
-    if (status == 0)
+    if (status == 0) {
         server->ports->takes_plain = true;
+    }
     return status;
 }
 
@@ -178,8 +194,9 @@ int server_listen_unix(struct server *server, const char *path, unsigned mode, c
 {
     assert(server->unix_name[0] == '\0');
     struct server_port *new = port_new(server, NULL, error);
-    if (new == NULL)
+    if (new == NULL) {
         return UV_ENOMEM;
+    }
     (void)snprintf(server->unix_name, sizeof(server->unix_name), "%s:0", path);
     return port_add(
         server, new,
@@ -211,18 +228,21 @@ void server_stop_listening(struct server *server)
 static void transports_closed_cb(void *ctx)
 {
     struct server *server = ctx;
-    for (unsigned i = 0; i < server->n_spare; i++)
+    for (unsigned i = 0; i < server->n_spare; i++) {
         resp_buffer_fini(&server->spare[i]);
-    if (server->closed != NULL)
+    }
+    if (server->closed != NULL) {
         server->closed(server->closed_ctx);
+    }
     free(server);
 }
 
 void server_handle_closed(struct server *server)
 {
     assert(server->handles > 0);
-    if (--server->handles > 0)
+    if (--server->handles > 0) {
         return;
+    }
     assert(server->closing);
     assert(list_empty(&server->conns));
     transports_close(server->transports, transports_closed_cb);
@@ -245,8 +265,9 @@ void server_close(struct server *server, void (*closed)(void *ctx), void *ctx)
     server->closed = closed;
     server->closed_ctx = ctx;
     server_stop_listening(server);
-    for (struct list *l = server->conns.next; l != &server->conns; l = l->next)
+    for (struct list *l = server->conns.next; l != &server->conns; l = l->next) {
         conn_close(LIST_OWNER(l, struct conn, all), "server is shutting down");
+    }
     uv_close((uv_handle_t *)&server->sweep, sweep_closed_cb);
     turn_close(&server->turn, server_turn_closed);
 }

@@ -6,18 +6,21 @@
 struct shared *shared_new(void)
 {
     struct shared *shared = calloc(1, sizeof(*shared));
-    if (shared != NULL)
+    if (shared != NULL) {
         shared->references = 1;
+    }
     return shared;
 }
 
 void shared_release(struct shared *shared)
 {
-    if (shared == NULL)
+    if (shared == NULL) {
         return;
+    }
     assert(shared->references > shared->queued);
-    if (--shared->references > 0)
+    if (--shared->references > 0) {
         return;
+    }
     resp_buffer_fini(&shared->bytes);
     free(shared);
 }

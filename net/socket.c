@@ -47,13 +47,15 @@ bool socket_is_numeric(const char *host)
 const char *socket_probe(const char *host)
 {
     struct sockaddr_storage address;
-    if (!parse(host, 0, &address))
+    if (!parse(host, 0, &address)) {
         return NOT_NUMERIC;
+    }
     const int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const socklen_t len = address.ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
     const int error = fd >= 0 && bind(fd, (const struct sockaddr *)&address, len) == 0 ? 0 : errno;
-    if (fd >= 0)
+    if (fd >= 0) {
         (void)close(fd);
+    }
     return error == 0 ? NULL : listen_advice(uv_translate_sys_error(error));
 }
 
@@ -61,8 +63,9 @@ const char *socket_probe(const char *host)
 static int close_failed(int fd)
 {
     const int status = uv_translate_sys_error(errno);
-    if (fd >= 0)
+    if (fd >= 0) {
         (void)close(fd);
+    }
     return status;
 }
 
@@ -82,8 +85,9 @@ int socket_listen(const char *host, unsigned port, int backlog, const char **err
     /* IPV6_V6ONLY: so that "0.0.0.0" and "::" can be bound side by side. */
     if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
         (address.ss_family != AF_INET6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0) &&
-        bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, backlog) == 0)
+        bind(fd, (const struct sockaddr *)&address, sizeof(address)) == 0 && listen(fd, backlog) == 0) {
         return fd;
+    }
     const int status = close_failed(fd);
     *error = listen_advice(status);
     return status;
@@ -93,28 +97,34 @@ int socket_listen(const char *host, unsigned port, int backlog, const char **err
 static void remove_if_abandoned(const struct sockaddr_un *address)
 {
     struct stat st;
-    if (lstat(address->sun_path, &st) != 0 || !S_ISSOCK(st.st_mode))
+    if (lstat(address->sun_path, &st) != 0 || !S_ISSOCK(st.st_mode)) {
         return;
+    }
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0)
+    if (fd < 0) {
         return;
-    if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0 && errno == ECONNREFUSED)
+    }
+    if (connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0 && errno == ECONNREFUSED) {
         (void)unlink(address->sun_path);
+    }
     (void)close(fd);
 }
 
 static int listen_unix(const char *path, unsigned mode, int backlog)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    if (strlen(path) >= sizeof(address.sun_path))
+    if (strlen(path) >= sizeof(address.sun_path)) {
         return UV_ENAMETOOLONG;
+    }
     memcpy(address.sun_path, path, strlen(path));
     remove_if_abandoned(&address);
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0)
+    if (fd < 0 || bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0) {
         return close_failed(fd);
-    if ((mode == 0 || chmod(path, mode) == 0) && listen(fd, backlog) == 0) /* chmod before anybody can connect */
+    }
+    if ((mode == 0 || chmod(path, mode) == 0) && listen(fd, backlog) == 0) { /* chmod before anybody can connect */
         return fd;
+    }
     const int status = close_failed(fd);
     (void)unlink(path);
     return status;
@@ -138,8 +148,9 @@ unsigned socket_port(int fd)
     } address;
     socklen_t len = sizeof(address);
     memset(&address, 0, sizeof(address));
-    if (getsockname(fd, (struct sockaddr *)&address, &len) != 0)
+    if (getsockname(fd, (struct sockaddr *)&address, &len) != 0) {
         return 0;
+    }
     return ntohs(address.in6.sin6_family == AF_INET6 ? address.in6.sin6_port : address.in4.sin_port);
 }
 
@@ -147,8 +158,9 @@ void socket_options(uv_tcp_t *tcp, unsigned keepalive_s)
 {
     uv_os_fd_t fd;
     uv_tcp_nodelay(tcp, 1);
-    if (keepalive_s == 0 || uv_tcp_keepalive(tcp, 1, keepalive_s) != 0 || uv_fileno((uv_handle_t *)tcp, &fd) != 0)
+    if (keepalive_s == 0 || uv_tcp_keepalive(tcp, 1, keepalive_s) != 0 || uv_fileno((uv_handle_t *)tcp, &fd) != 0) {
         return;
+    }
     int interval = (int)(keepalive_s / 3 > 0 ? keepalive_s / 3 : 1);
     int probes = 3;
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof(interval));

@@ -9,8 +9,9 @@ static int try_write(struct tls *tls, uv_stream_t *stream, size_t *left)
     const char *data;
     const size_t len = tls_output(tls, &data);
     *left = len;
-    if (len == 0)
+    if (len == 0) {
         return 0;
+    }
     uv_buf_t buf = uv_buf_init((char *)(uintptr_t)data, len < INT_MAX ? (unsigned)len : INT_MAX);
     const int written = uv_try_write(stream, &buf, 1);
     if (written > 0) {
@@ -24,8 +25,9 @@ int tls_stream_send(struct tls *tls, uv_stream_t *stream, uv_write_t *req, char 
 {
     size_t left;
     const int written = try_write(tls, stream, &left);
-    if (written < 0 || left == 0)
+    if (written < 0 || left == 0) {
         return written < 0 ? written : 0;
+    }
     char *data = tls_take_output(tls, &left);
     uv_buf_t buf = uv_buf_init(data, (unsigned)left);
     const int status = uv_write(req, stream, &buf, 1, cb);

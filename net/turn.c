@@ -5,21 +5,25 @@
 static void turn_idle_cb(uv_idle_t *handle)
 {
     struct turn *turn = handle->data;
-    if (turn->work != NULL)
+    if (turn->work != NULL) {
         turn->work(turn);
+    }
 }
 
 static void turn_prepare_cb(uv_prepare_t *handle)
 {
     struct turn *turn = handle->data;
-    if (!turn->awake)
+    if (!turn->awake) {
         return;
+    }
     /* Reset before the call: `flush` itself may lead to new work, which calls turn_wake. */
     turn->awake = false;
-    if (turn->flush(turn))
+    if (turn->flush(turn)) {
         turn->awake = true;
-    if (!turn->awake && !uv_is_closing((uv_handle_t *)&turn->idle))
+    }
+    if (!turn->awake && !uv_is_closing((uv_handle_t *)&turn->idle)) {
         uv_idle_stop(&turn->idle);
+    }
 }
 
 static void turn_check_cb(uv_check_t *handle)
@@ -52,8 +56,9 @@ int turn_init(struct turn *turn, uv_loop_t *loop)
 
 void turn_wake(struct turn *turn)
 {
-    if (turn->awake || turn->closed != NULL)
+    if (turn->awake || turn->closed != NULL) {
         return;
+    }
     turn->awake = true;
     uv_idle_start(&turn->idle, turn_idle_cb);
 }
@@ -62,8 +67,9 @@ static void turn_closed_cb(uv_handle_t *handle)
 {
     struct turn *turn = handle->data;
     assert(turn->open > 0);
-    if (--turn->open == 0)
+    if (--turn->open == 0) {
         turn->closed(turn);
+    }
 }
 
 void turn_close(struct turn *turn, void (*closed)(struct turn *turn))

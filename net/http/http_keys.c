@@ -17,10 +17,12 @@ static int read_key(const char *file, gnutls_privkey_t key)
 {
     gnutls_datum_t text = {0};
     int status = gnutls_load_file(file, &text);
-    if (status == GNUTLS_E_SUCCESS)
+    if (status == GNUTLS_E_SUCCESS) {
         status = gnutls_privkey_import_x509_raw(key, &text, GNUTLS_X509_FMT_PEM, NULL, 0);
-    if (text.data != NULL)
+    }
+    if (text.data != NULL) {
         gnutls_memset(text.data, 0, text.size);
+    }
     gnutls_free(text.data);
     return status;
 }
@@ -29,15 +31,18 @@ bool http_keys_load(const char *cert_file, const char *key_file, const char **er
 {
     struct keys *keys = calloc(1, sizeof(*keys));
     int status = GNUTLS_E_MEMORY_ERROR;
-    if (keys == NULL || gnutls_privkey_init(&keys->key) != GNUTLS_E_SUCCESS)
+    if (keys == NULL || gnutls_privkey_init(&keys->key) != GNUTLS_E_SUCCESS) {
         goto err;
+    }
     status = read_key(key_file, keys->key);
-    if (status != GNUTLS_E_SUCCESS)
+    if (status != GNUTLS_E_SUCCESS) {
         goto err_after_key;
+    }
     keys->n = CHAIN_MAX;
     status = gnutls_pcert_list_import_x509_file(keys->chain, &keys->n, cert_file, GNUTLS_X509_FMT_PEM, NULL, NULL, 0);
-    if (status != GNUTLS_E_SUCCESS)
+    if (status != GNUTLS_E_SUCCESS) {
         goto err_after_key;
+    }
     keys->older = current;
     current = keys;
     return true;
@@ -55,8 +60,9 @@ void http_keys_free(void)
     while (current != NULL) {
         struct keys *keys = current;
         current = keys->older;
-        for (unsigned i = 0; i < keys->n; i++)
+        for (unsigned i = 0; i < keys->n; i++) {
             gnutls_pcert_deinit(&keys->chain[i]);
+        }
         gnutls_privkey_deinit(keys->key);
         free(keys);
     }

@@ -24,10 +24,12 @@ static bool flush(struct tls_client *c)
     size_t len;
     while ((len = tls_output(c->tls, &data)) > 0) {
         const ssize_t n = send(c->fd, data, len, MSG_NOSIGNAL);
-        if (n < 0 && errno != EINTR)
+        if (n < 0 && errno != EINTR) {
             return false;
-        if (n > 0)
+        }
+        if (n > 0) {
             tls_sent(c->tls, (size_t)n);
+        }
     }
     return true;
 }
@@ -46,17 +48,20 @@ static const char *receive_until(struct tls_client *c, uint64_t until_ms)
         struct pollfd readable = {.fd = c->fd, .events = POLLIN};
         const uint64_t now = now_ms();
         const int ready = now < until_ms ? poll(&readable, 1, (int)(until_ms - now)) : 0;
-        if (ready == 0)
+        if (ready == 0) {
             return "no answer in time";
+        }
         const ssize_t n = ready > 0 ? recv(c->fd, c->sealed, sizeof(c->sealed), 0) : -1;
         if (n > 0) {
             tls_feed(c->tls, c->sealed, (size_t)n);
             return NULL;
         }
-        if (n == 0)
+        if (n == 0) {
             return "the server has closed the connection";
-        if (errno != EINTR)
+        }
+        if (errno != EINTR) {
             return strerror(errno);
+        }
     }
 }
 
@@ -66,15 +71,19 @@ static const char *greet(struct tls_client *c, unsigned timeout_ms)
     const uint64_t until_ms = now_ms() + timeout_ms;
     for (;;) {
         const enum tls_status status = tls_handshake(c->tls);
-        if (!flush(c))
+        if (!flush(c)) {
             return strerror(errno);
-        if (status == TLS_OK)
+        }
+        if (status == TLS_OK) {
             return NULL;
-        if (status != TLS_AGAIN)
+        }
+        if (status != TLS_AGAIN) {
             return tls_error(c->tls);
+        }
         const char *why = receive_until(c, until_ms);
-        if (why != NULL)
+        if (why != NULL) {
             return why;
+        }
     }
 }
 
@@ -106,8 +115,9 @@ struct tls_client *tls_client_open(int fd, struct tls_keys *keys, const char *ho
 
 void tls_client_free(struct tls_client *c)
 {
-    if (c == NULL)
+    if (c == NULL) {
         return;
+    }
     tls_end(c->tls);
     (void)flush(c);
     tls_free(c->tls);
@@ -131,13 +141,15 @@ static ssize_t take(struct tls_client *c, char *to, size_t capacity)
     while (taken < capacity) {
         size_t len = 0;
         status = tls_read(c->tls, to + taken, capacity - taken, &len);
-        if (status != TLS_OK)
+        if (status != TLS_OK) {
             break;
+        }
         taken += len;
     }
     c->has_more = status != TLS_AGAIN;
-    if (taken > 0 || status == TLS_END)
+    if (taken > 0 || status == TLS_END) {
         return (ssize_t)taken;
+    }
     errno = status == TLS_AGAIN ? EAGAIN : EPROTO;
     return -1;
 }
@@ -146,12 +158,14 @@ ssize_t tls_client_recv(struct tls_client *c, void *to, size_t capacity)
 {
     if (c->has_more) {
         const ssize_t taken = take(c, to, capacity);
-        if (taken >= 0 || errno != EAGAIN)
+        if (taken >= 0 || errno != EAGAIN) {
             return taken;
+        }
     }
     const ssize_t n = recv(c->fd, c->sealed, sizeof(c->sealed), MSG_DONTWAIT);
-    if (n <= 0)
+    if (n <= 0) {
         return n;
+    }
     tls_feed(c->tls, c->sealed, (size_t)n);
     const ssize_t taken = take(c, to, capacity);
     const int error = errno;

@@ -17,8 +17,9 @@ static bool is_utf16(const char *file)
 {
     char start[2];
     const int fd = file != NULL ? open(file, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
-    if (fd < 0)
+    if (fd < 0) {
         return false;
+    }
     const bool is_read = pread(fd, start, sizeof start, 0) == sizeof start;
     (void)close(fd);
     return is_read && (memcmp(start, "\xff\xfe", 2) == 0 || memcmp(start, "\xfe\xff", 2) == 0 ||
@@ -40,12 +41,13 @@ static unsigned protocols_parse(const char *text)
     unsigned found = 0;
     for (text += strspn(text, " "); *text != '\0'; text += strspn(text, " ")) {
         const size_t len = strcspn(text, " ");
-        if (len == 7 && strncasecmp(text, "TLSv1.2", len) == 0)
+        if (len == 7 && strncasecmp(text, "TLSv1.2", len) == 0) {
             found |= 1;
-        else if (len == 7 && strncasecmp(text, "TLSv1.3", len) == 0)
+        } else if (len == 7 && strncasecmp(text, "TLSv1.3", len) == 0) {
             found |= 2;
-        else
+        } else {
             return 0;
+        }
         text += len;
     }
     return found;
@@ -74,8 +76,9 @@ static const char *file_of(const struct tls_settings *settings, unsigned i)
 
 static void stamp(const char *file, struct stat *now)
 {
-    if (file == NULL || stat(file, now) != 0)
+    if (file == NULL || stat(file, now) != 0) {
         *now = (struct stat){0};
+    }
 }
 
 static bool is_readable(const char *what, const char *file, char error[TLS_ERROR_MAX])
@@ -93,12 +96,15 @@ static int no_password_cb(char *to, int capacity, int writing, void *ctx)
 static bool load_own(SSL_CTX *ctx, const struct tls_settings *s, char error[TLS_ERROR_MAX])
 {
     SSL_CTX_set_default_passwd_cb(ctx, no_password_cb);
-    if (!is_readable("certificate", s->cert_file, error) || !is_readable("private key", s->key_file, error))
+    if (!is_readable("certificate", s->cert_file, error) || !is_readable("private key", s->key_file, error)) {
         return false;
-    if (SSL_CTX_use_certificate_chain_file(ctx, s->cert_file) != 1)
+    }
+    if (SSL_CTX_use_certificate_chain_file(ctx, s->cert_file) != 1) {
         return fail(error, "certificate", s->cert_file, tls_reason());
-    if (SSL_CTX_use_PrivateKey_file(ctx, s->key_file, SSL_FILETYPE_PEM) != 1)
+    }
+    if (SSL_CTX_use_PrivateKey_file(ctx, s->key_file, SSL_FILETYPE_PEM) != 1) {
         return fail(error, "private key", s->key_file, tls_reason());
+    }
     return true;
 }
 
@@ -108,10 +114,12 @@ static bool load_authorities(SSL_CTX *ctx, const struct tls_settings *s, char er
         (void)SSL_CTX_set_default_verify_paths(ctx);
         return true;
     }
-    if (!is_readable("authorities", s->ca_file, error))
+    if (!is_readable("authorities", s->ca_file, error)) {
         return false;
-    if (SSL_CTX_load_verify_file(ctx, s->ca_file) != 1)
+    }
+    if (SSL_CTX_load_verify_file(ctx, s->ca_file) != 1) {
         return fail(error, "authorities", s->ca_file, tls_reason());
+    }
     SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(s->ca_file)); /* clients choose their certificate by it */
     return true;
 }
@@ -123,14 +131,16 @@ static void configure(SSL_CTX *ctx, const struct tls_settings *s)
     (void)SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     /* An idle connection keeps no buffers. */
     (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
-    if (s->auth != TLS_AUTH_NO)
+    if (s->auth != TLS_AUTH_NO) {
         SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | (s->auth == TLS_AUTH_YES ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
                            tls_verify_cb);
+    }
     /* Clients keep what resumes a session, encrypted with a key of this context. The server keeps nothing. */
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_session_id_context(ctx, name, sizeof(name) - 1);
-    if (!s->resumes)
+    if (!s->resumes) {
         (void)SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
+    }
     (void)SSL_CTX_set_num_tickets(ctx, s->resumes ? 1 : 0);
 }
 
@@ -143,16 +153,19 @@ static bool has_expired(SSL_CTX *ctx)
 bool tls_keys_load(struct tls_keys *keys, char error[TLS_ERROR_MAX])
 {
     const struct tls_settings *s = &keys->settings;
-    for (unsigned i = 0; i < TLS_FILES; i++)
+    for (unsigned i = 0; i < TLS_FILES; i++) {
         stamp(file_of(s, i), &keys->stamps[i]);
+    }
     ERR_clear_error();
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
-    if (ctx == NULL)
+    if (ctx == NULL) {
         return fail(error, "TLS", "", tls_reason());
+    }
     configure(ctx, s);
     if ((s->cert_file != NULL && !load_own(ctx, s, error)) ||
-        (s->auth != TLS_AUTH_NO && !load_authorities(ctx, s, error)))
+        (s->auth != TLS_AUTH_NO && !load_authorities(ctx, s, error))) {
         goto err;
+    }
     if (keys->ctx != NULL && has_expired(ctx)) {
         (void)fail(error, "certificate", s->cert_file, "has expired");
         goto err;
@@ -183,8 +196,9 @@ bool tls_keys_are_old(const struct tls_keys *keys)
         struct stat now;
         stamp(file_of(&keys->settings, i), &now);
         if (now.st_ino != then->st_ino || now.st_size != then->st_size || now.st_dev != then->st_dev ||
-            now.st_mtim.tv_sec != then->st_mtim.tv_sec || now.st_mtim.tv_nsec != then->st_mtim.tv_nsec)
+            now.st_mtim.tv_sec != then->st_mtim.tv_sec || now.st_mtim.tv_nsec != then->st_mtim.tv_nsec) {
             return true;
+        }
     }
     return false;
 }
@@ -200,10 +214,12 @@ void tls_key_id_of(const X509 *cert, char id[TLS_KEY_ID_BYTES])
 {
     unsigned char digest[EVP_MAX_MD_SIZE];
     id[0] = '\0';
-    if (cert == NULL || X509_pubkey_digest(cert, EVP_sha256(), digest, NULL) != 1)
+    if (cert == NULL || X509_pubkey_digest(cert, EVP_sha256(), digest, NULL) != 1) {
         return;
-    for (size_t i = 0; i < TLS_KEY_ID_BYTES / 2; i++)
+    }
+    for (size_t i = 0; i < TLS_KEY_ID_BYTES / 2; i++) {
         (void)snprintf(id + 2 * i, 3, "%02x", digest[i]);
+    }
 }
 
 void tls_keys_id(const struct tls_keys *keys, char id[TLS_KEY_ID_BYTES])
@@ -229,8 +245,9 @@ struct tls_keys *tls_keys_new(const struct tls_settings *settings, char error[TL
 
 void tls_keys_free(struct tls_keys *keys)
 {
-    if (keys == NULL)
+    if (keys == NULL) {
         return;
+    }
     SSL_CTX_free(keys->ctx);
     revocations_release(keys->revocations);
     free(keys);

@@ -14,8 +14,9 @@ bool proof_random(uint8_t bytes[PROOF_BYTES])
 
 void proof_format(const uint8_t bytes[PROOF_BYTES], char text[PROOF_TEXT_BYTES])
 {
-    for (size_t i = 0; i < PROOF_BYTES; i++)
+    for (size_t i = 0; i < PROOF_BYTES; i++) {
         (void)snprintf(text + 2 * i, 3, "%02x", bytes[i]);
+    }
 }
 
 bool proof_hash(const char *secret, char hash[PROOF_TEXT_BYTES])

@@ -32,8 +32,9 @@ struct revocations *revocations_hold(struct revocations *r)
 
 void revocations_release(struct revocations *r)
 {
-    if (r == NULL || atomic_fetch_sub(&r->references, 1) > 1)
+    if (r == NULL || atomic_fetch_sub(&r->references, 1) > 1) {
         return;
+    }
     sk_X509_CRL_pop_free(r->lists, X509_CRL_free);
     (void)pthread_mutex_destroy(&r->mutex);
     free(r);
@@ -43,8 +44,9 @@ static bool is_signed(X509_CRL *list, SSL_CTX *ctx)
 {
     STACK_OF(X509) *authorities = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(ctx));
     bool is = false;
-    for (int i = 0; i < sk_X509_num(authorities) && !is; i++)
+    for (int i = 0; i < sk_X509_num(authorities) && !is; i++) {
         is = X509_CRL_verify(list, X509_get0_pubkey(sk_X509_value(authorities, i))) == 1;
+    }
     sk_X509_pop_free(authorities, X509_free);
     return is;
 }
@@ -57,19 +59,22 @@ static const char *read_lists(FILE *file, SSL_CTX *ctx, STACK_OF(X509_CRL) * lis
             X509_CRL_free(list);
             return "out of memory";
         }
-        if (!is_signed(list, ctx))
+        if (!is_signed(list, ctx)) {
             return "no trusted CA has signed it: add the CA that has issued the list to the trusted ones";
+        }
     }
-    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
+    if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
         return "a list in it is damaged";
+    }
     return sk_X509_CRL_num(lists) > 0 ? NULL : "it has no revocation list in PEM format";
 }
 
 const char *revocations_load(struct revocations *r, const char *path, SSL_CTX *ctx)
 {
     FILE *file = path != NULL ? fopen(path, "re") : NULL;
-    if (path != NULL && file == NULL)
+    if (path != NULL && file == NULL) {
         return strerror(errno);
+    }
     STACK_OF(X509_CRL) *lists = NULL;
     const char *why = NULL;
     if (file != NULL) {
@@ -100,8 +105,9 @@ bool revocations_have(struct revocations *r, X509 *cert)
     X509_REVOKED *entry;
     bool has = false;
     (void)pthread_mutex_lock(&r->mutex);
-    for (int i = 0; i < sk_X509_CRL_num(r->lists) && !has; i++)
+    for (int i = 0; i < sk_X509_CRL_num(r->lists) && !has; i++) {
         has = X509_CRL_get0_by_cert(sk_X509_CRL_value(r->lists, i), &entry, cert) == 1;
+    }
     (void)pthread_mutex_unlock(&r->mutex);
     return has;
 }

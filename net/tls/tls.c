@@ -59,8 +59,9 @@ static bool buffer_grow(struct tls_buffer *buffer, size_t need)
     size_t capacity = buffer->capacity * 2 > OUTPUT_BYTES_MIN ? buffer->capacity * 2 : OUTPUT_BYTES_MIN;
     capacity = capacity > need ? capacity : need;
     char *data = realloc(buffer->data, capacity);
-    if (data == NULL)
+    if (data == NULL) {
         return false;
+    }
     buffer->data = data;
     buffer->capacity = capacity;
     return true;
@@ -105,23 +106,27 @@ struct tls *tls_new(struct tls_keys *keys, enum tls_role role)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, bio_method_make);
     struct tls *tls = calloc(1, sizeof(*tls));
-    if (tls == NULL || bio_method == NULL)
+    if (tls == NULL || bio_method == NULL) {
         goto err;
+    }
     tls->ssl = SSL_new(keys->ctx);
-    if (tls->ssl == NULL)
+    if (tls->ssl == NULL) {
         goto err;
+    }
     BIO *bio = BIO_new(bio_method);
-    if (bio == NULL)
+    if (bio == NULL) {
         goto err_after_ssl;
+    }
     BIO_set_data(bio, tls);
     BIO_set_init(bio, 1);
     SSL_set_bio(tls->ssl, bio, bio); /* owns the BIO now */
     (void)SSL_set_app_data(tls->ssl, tls);
     tls->revocations = revocations_hold(keys->revocations);
-    if (role == TLS_SERVER)
+    if (role == TLS_SERVER) {
         SSL_set_accept_state(tls->ssl);
-    else
+    } else {
         SSL_set_connect_state(tls->ssl);
+    }
     return tls;
 
 err_after_ssl:
@@ -139,8 +144,9 @@ bool tls_ask_for(struct tls *tls, const char *host)
 
 void tls_free(struct tls *tls)
 {
-    if (tls == NULL)
+    if (tls == NULL) {
         return;
+    }
     SSL_free(tls->ssl);
     revocations_release(tls->revocations);
     free(tls->out.data);
@@ -193,15 +199,17 @@ static enum tls_status tls_fail(struct tls *tls)
     const unsigned long code = ERR_peek_last_error();
     const int reason = ERR_GET_LIB(code) == ERR_LIB_SSL ? ERR_GET_REASON(code) : 0;
     const char *words = reason_in_words(reason);
-    if (tls->error[0] != '\0')
+    if (tls->error[0] != '\0') {
         return TLS_FAILED; /* what followed says less */
-    if (tls->no_memory)
+    }
+    if (tls->no_memory) {
         (void)snprintf(tls->error, sizeof(tls->error), "out of memory");
-    else if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
+    } else if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
         (void)snprintf(tls->error, sizeof(tls->error), "the other side's certificate is refused: %s",
                        X509_verify_cert_error_string(SSL_get_verify_result(tls->ssl)));
-    else
+    } else {
         (void)snprintf(tls->error, sizeof(tls->error), "%s", words != NULL ? words : tls_reason());
+    }
     ERR_clear_error();
     return TLS_FAILED;
 }
@@ -229,8 +237,9 @@ const char *tls_error(const struct tls *tls)
 int tls_verify_cb(int is_good, X509_STORE_CTX *store)
 {
     const struct tls *tls = SSL_get_app_data(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
-    if (is_good != 1 || !revocations_have(tls->revocations, X509_STORE_CTX_get_current_cert(store)))
+    if (is_good != 1 || !revocations_have(tls->revocations, X509_STORE_CTX_get_current_cert(store))) {
         return is_good;
+    }
     X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
     return 0;
 }
@@ -239,17 +248,20 @@ int tls_verify_cb(int is_good, X509_STORE_CTX *store)
 static bool is_revoked(struct tls *tls)
 {
     const unsigned version = revocations_version(tls->revocations);
-    if (version == tls->cleared || !SSL_is_init_finished(tls->ssl))
+    if (version == tls->cleared || !SSL_is_init_finished(tls->ssl)) {
         return false;
+    }
     STACK_OF(X509) *chain = SSL_get0_verified_chain(tls->ssl);
     X509 *cert = SSL_get0_peer_certificate(tls->ssl);
     bool is = cert != NULL && revocations_have(tls->revocations, cert);
-    for (int i = 1; i < sk_X509_num(chain) && !is; i++)
+    for (int i = 1; i < sk_X509_num(chain) && !is; i++) {
         is = revocations_have(tls->revocations, sk_X509_value(chain, i));
-    if (is)
+    }
+    if (is) {
         (void)snprintf(tls->error, sizeof(tls->error), "the other side's certificate is refused: certificate revoked");
-    else
+    } else {
         tls->cleared = version;
+    }
     return is;
 }
 
@@ -276,10 +288,12 @@ enum tls_status tls_handshake(struct tls *tls)
 enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len)
 {
     assert(capacity > 0);
-    if (tls->in_len == 0 && SSL_has_pending(tls->ssl) == 0 && SSL_is_init_finished(tls->ssl))
+    if (tls->in_len == 0 && SSL_has_pending(tls->ssl) == 0 && SSL_is_init_finished(tls->ssl)) {
         return TLS_AGAIN; /* OpenSSL would take and release a buffer to find that out */
-    if (is_revoked(tls))
+    }
+    if (is_revoked(tls)) {
         return TLS_FAILED;
+    }
     ERR_clear_error();
     const int result = SSL_read_ex(tls->ssl, to, capacity, len);
     return result == 1 ? TLS_OK : status_of(tls, result);
@@ -288,13 +302,16 @@ enum tls_status tls_read(struct tls *tls, void *to, size_t capacity, size_t *len
 enum tls_status tls_write(struct tls *tls, const void *data, size_t len)
 {
     size_t written = 0;
-    if (len == 0)
+    if (len == 0) {
         return TLS_OK;
-    if (is_revoked(tls))
+    }
+    if (is_revoked(tls)) {
         return TLS_FAILED;
+    }
     ERR_clear_error();
-    if (SSL_write_ex(tls->ssl, data, len, &written) != 1)
+    if (SSL_write_ex(tls->ssl, data, len, &written) != 1) {
         return tls_fail(tls);
+    }
     assert(written == len); /* the BIO takes everything */
     return TLS_OK;
 }
@@ -302,8 +319,9 @@ enum tls_status tls_write(struct tls *tls, const void *data, size_t len)
 void tls_end(struct tls *tls)
 {
     ERR_clear_error();
-    if (SSL_is_init_finished(tls->ssl))
+    if (SSL_is_init_finished(tls->ssl)) {
         (void)SSL_shutdown(tls->ssl);
+    }
     ERR_clear_error();
 }
 
@@ -320,8 +338,9 @@ void tls_sent(struct tls *tls, size_t len)
     struct tls_buffer *out = &tls->out;
     assert(len <= out->len - tls->sent);
     tls->sent += len;
-    if (tls->sent < out->len)
+    if (tls->sent < out->len) {
         return;
+    }
     tls->sent = 0;
     free(out->data);
     *out = (struct tls_buffer){0};
@@ -331,8 +350,9 @@ char *tls_take_output(struct tls *tls, size_t *len)
 {
     char *data = tls->out.data;
     *len = tls->out.len - tls->sent;
-    if (*len == 0)
+    if (*len == 0) {
         return NULL;
+    }
     memmove(data, data + tls->sent, *len);
     tls->out = (struct tls_buffer){0};
     tls->sent = 0;
@@ -363,15 +383,18 @@ void tls_peer_key_id(const struct tls *tls, char id[TLS_KEY_ID_BYTES])
 static int name_format(const GENERAL_NAME *name, char *text, size_t capacity)
 {
     char address[INET6_ADDRSTRLEN];
-    if (name->type == GEN_DNS)
+    if (name->type == GEN_DNS) {
         return snprintf(text, capacity, "%.*s", ASN1_STRING_length(name->d.dNSName),
                         (const char *)ASN1_STRING_get0_data(name->d.dNSName));
-    if (name->type != GEN_IPADD)
+    }
+    if (name->type != GEN_IPADD) {
         return 0;
+    }
     const int len = ASN1_STRING_length(name->d.iPAddress), family = len == 4 ? AF_INET : AF_INET6;
     if ((len != 4 && len != 16) ||
-        inet_ntop(family, ASN1_STRING_get0_data(name->d.iPAddress), address, sizeof(address)) == NULL)
+        inet_ntop(family, ASN1_STRING_get0_data(name->d.iPAddress), address, sizeof(address)) == NULL) {
         return 0;
+    }
     return snprintf(text, capacity, "%s", address);
 }
 
@@ -383,16 +406,20 @@ void tls_peer_names(const struct tls *tls, char *text, size_t capacity)
     text[0] = '\0';
     for (int i = 0; names != NULL && i < sk_GENERAL_NAME_num(names); i++) {
         const size_t start = len > 0 ? len + 2 : 0;
-        if (start + 1 >= capacity)
+        if (start + 1 >= capacity) {
             break;
+        }
         const int n = name_format(sk_GENERAL_NAME_value(names, i), text + start, capacity - start);
-        if (n <= 0)
+        if (n <= 0) {
             continue;
-        if (start > 0)
+        }
+        if (start > 0) {
             memcpy(text + len, ", ", 2);
+        }
         len = start + (size_t)n < capacity ? start + (size_t)n : capacity - 1;
     }
-    for (char *c = text; *c != '\0'; c++)
+    for (char *c = text; *c != '\0'; c++) {
         *c = *c >= ' ' && *c < 127 ? *c : '?';
+    }
     GENERAL_NAMES_free(names);
 }

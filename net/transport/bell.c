@@ -19,8 +19,9 @@ bool bell_open(struct bell *bell, uv_loop_t *loop)
 {
     atomic_init(&bell->is_ringing, false);
     bell->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (bell->fd < 0)
+    if (bell->fd < 0) {
         return false;
+    }
     if (uv_poll_init(loop, &bell->poll, bell->fd) != 0) {
         (void)close(bell->fd);
         return false;
@@ -33,16 +34,18 @@ bool bell_open(struct bell *bell, uv_loop_t *loop)
 
 void bell_ring(struct bell *bell)
 {
-    if (!atomic_exchange(&bell->is_ringing, true))
+    if (!atomic_exchange(&bell->is_ringing, true)) {
         (void)eventfd_write(bell->fd, 1);
+    }
 }
 
 static void closed_cb(uv_handle_t *handle)
 {
     struct bell *bell = handle->data;
     (void)close(bell->fd);
-    if (bell->closed != NULL)
+    if (bell->closed != NULL) {
         bell->closed(bell);
+    }
 }
 
 void bell_close(struct bell *bell, void (*closed)(struct bell *bell))

@@ -27,8 +27,9 @@ void transport_loop_init(struct transport_loop *loop, uv_loop_t *uv)
 
 void transport_loop_count(struct transport_loop *loop)
 {
-    if (loop->counted_turn == loop->turn.number)
+    if (loop->counted_turn == loop->turn.number) {
         return;
+    }
     loop->counted_turn = loop->turn.number;
     loop->turn_bytes = 0;
     loop->turn_greetings = 0;
@@ -65,8 +66,9 @@ void transport_fail_tls(struct transport *transport)
 void transport_count_tls(struct transport *transport)
 {
     const uint32_t bytes = transport->tls != NULL ? (uint32_t)tls_memory(transport->tls) : 0;
-    if (atomic_load_explicit(&transport->tls_bytes, memory_order_relaxed) != bytes)
+    if (atomic_load_explicit(&transport->tls_bytes, memory_order_relaxed) != bytes) {
         atomic_store_explicit(&transport->tls_bytes, bytes, memory_order_relaxed);
+    }
 }
 
 void transport_drop_tls(struct transport *transport)
@@ -94,10 +96,12 @@ static void poll_cb(uv_poll_t *handle, int status, int events)
         events = transport->watched;
         transport->watched = 0;
     }
-    if ((events & UV_READABLE) != 0)
+    if ((events & UV_READABLE) != 0) {
         transport_read(transport);
-    if ((events & UV_WRITABLE) != 0 && transport->is_polled && transport->state != TRANSPORT_BROKEN)
+    }
+    if ((events & UV_WRITABLE) != 0 && transport->is_polled && transport->state != TRANSPORT_BROKEN) {
         transport_write(transport);
+    }
     transport_watch(transport);
 }
 
@@ -107,8 +111,9 @@ void transport_watch(struct transport *transport)
     const int events = transport->state == TRANSPORT_BROKEN
                            ? 0
                            : (reads ? UV_READABLE : 0) | (transport->is_blocked ? UV_WRITABLE : 0);
-    if (events == transport->watched || !transport->is_polled)
+    if (events == transport->watched || !transport->is_polled) {
         return;
+    }
     transport->watched = events;
     const int status = uv_poll_start(&transport->poll, events, poll_cb);
     assert(status == 0);
@@ -123,8 +128,9 @@ static void transport_enter(struct transport *transport, struct transport_loop *
     transport->watched = 0;
     const int status = uv_poll_init(loop->uv, &transport->poll, transport->fd);
     transport->is_polled = status == 0;
-    if (status != 0)
+    if (status != 0) {
         transport_fail(transport, -status);
+    }
 }
 
 /* From now on the transport reports whatever it reads, so that the owner sees whether the client goes on sending. */
@@ -133,14 +139,16 @@ static void transport_shut_down(struct transport *transport)
     assert(transport->left == 0 || transport->state == TRANSPORT_BROKEN);
     transport_choose_plain(transport);
     if (transport->tls != NULL) {
-        if (transport->state != TRANSPORT_BROKEN)
+        if (transport->state != TRANSPORT_BROKEN) {
             tls_end(transport->tls);
+        }
         (void)transport_write_sealed(transport);
         transport_drop_tls(transport);
     }
     (void)shutdown(transport->fd, SHUT_WR);
-    if (transport->state != TRANSPORT_DEAF)
+    if (transport->state != TRANSPORT_DEAF) {
         transport->state = TRANSPORT_READING;
+    }
 }
 
 static void left_cb(uv_handle_t *handle)
@@ -151,8 +159,9 @@ static void left_cb(uv_handle_t *handle)
 static void transport_leave(struct transport *transport)
 {
     const char *unsent;
-    if (!list_empty(&transport->waiting) || (transport->tls != NULL && tls_output(transport->tls, &unsent) > 0))
+    if (!list_empty(&transport->waiting) || (transport->tls != NULL && tls_output(transport->tls, &unsent) > 0)) {
         transport->is_blocked = true; /* so that another loop goes on sending */
+    }
     list_remove(&transport->waiting);
     if (!transport->is_polled) {
         transport_tell(transport, TRANSPORT_LEFT, NULL);
@@ -164,20 +173,24 @@ static void transport_leave(struct transport *transport)
 
 void transport_obey(struct transport *transport, struct transport_loop *loop, unsigned orders)
 {
-    if ((orders & ORDER_ENTER) != 0)
+    if ((orders & ORDER_ENTER) != 0) {
         transport_enter(transport, loop);
-    if ((orders & ORDER_CREDIT) != 0)
+    }
+    if ((orders & ORDER_CREDIT) != 0) {
         transport->credit += atomic_exchange_explicit(&transport->new_credit, 0, memory_order_relaxed);
+    }
     if ((orders & ORDER_SEND) != 0 && transport->state != TRANSPORT_BROKEN) {
         assert(transport->left == 0);
         transport->cursor = (struct outgoing_cursor){0};
         transport->left = outgoing_len(&transport->lent);
         transport_write(transport);
     }
-    if ((orders & ORDER_END) != 0)
+    if ((orders & ORDER_END) != 0) {
         transport_shut_down(transport);
-    if ((orders & ORDER_LEAVE) != 0)
+    }
+    if ((orders & ORDER_LEAVE) != 0) {
         transport_leave(transport);
-    else
+    } else {
         transport_watch(transport);
+    }
 }

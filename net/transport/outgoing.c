@@ -27,8 +27,9 @@ struct shared *outgoing_shared(const struct outgoing *outgoing, size_t i)
 
 void outgoing_fini(struct outgoing *outgoing)
 {
-    for (size_t i = 0; i < outgoing_splices(outgoing); i++)
+    for (size_t i = 0; i < outgoing_splices(outgoing); i++) {
         shared_release(splice_at(outgoing, i)->shared);
+    }
     resp_buffer_fini(&outgoing->splices);
     resp_buffer_fini(&outgoing->bytes);
     outgoing->shared_bytes = 0;
@@ -39,8 +40,9 @@ bool outgoing_add_shared(struct outgoing *outgoing, struct shared *shared)
     const struct splice splice = {outgoing->bytes.len, shared};
     assert(shared->bytes.len > 0);
     resp_buffer_append(&outgoing->splices, &splice, sizeof(splice));
-    if (outgoing->splices.failed)
+    if (outgoing->splices.failed) {
         return false;
+    }
     outgoing->shared_bytes += shared->bytes.len;
     shared->references++;
     return true;
@@ -60,7 +62,8 @@ struct iovec outgoing_next(const struct outgoing *outgoing, struct outgoing_curs
     const size_t rest = splice->shared->bytes.len - cursor->shared;
     const struct iovec piece = {splice->shared->bytes.data + cursor->shared, rest < len ? rest : len};
     cursor->shared += piece.iov_len;
-    if (piece.iov_len == rest)
+    if (piece.iov_len == rest) {
         *cursor = (struct outgoing_cursor){.own = cursor->own, .splice = cursor->splice + 1};
+    }
     return piece;
 }

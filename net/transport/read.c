@@ -32,10 +32,11 @@ static void input_end(struct transport *transport)
 static size_t receive(struct transport *transport, char *to, size_t room)
 {
     const ssize_t len = recv(transport->fd, to, room, 0);
-    if (len == 0)
+    if (len == 0) {
         input_end(transport);
-    else if (len < 0 && errno != EAGAIN && errno != EINTR)
+    } else if (len < 0 && errno != EAGAIN && errno != EINTR) {
         transport_fail(transport, errno);
+    }
     return len > 0 ? (size_t)len : 0;
 }
 
@@ -45,8 +46,9 @@ static bool read_plain(struct transport *transport)
     struct transport_report *report = transport->loop->room(transport->loop);
     const size_t room = transport->credit < TRANSPORT_INPUT_BYTES ? (size_t)transport->credit : TRANSPORT_INPUT_BYTES;
     const size_t len = receive(transport, report->bytes, room);
-    if (len > 0)
+    if (len > 0) {
         input_post(transport, report, len);
+    }
     return len == room;
 }
 
@@ -77,10 +79,12 @@ static void decrypt(struct transport *transport)
         transport_fail_tls(transport);
         return;
     }
-    if (len > 0)
+    if (len > 0) {
         input_post(transport, report, len);
-    if (status == TLS_END && transport->state == TRANSPORT_READING)
+    }
+    if (status == TLS_END && transport->state == TRANSPORT_READING) {
         input_end(transport);
+    }
 }
 
 static bool read_sealed(struct transport *transport)
@@ -88,27 +92,33 @@ static bool read_sealed(struct transport *transport)
     struct transport_loop *loop = transport->loop;
     const char *unsent;
     transport_loop_count(loop);
-    if (transport->state != TRANSPORT_READING && loop->turn_greetings++ >= TURN_GREETINGS_MAX)
+    if (transport->state != TRANSPORT_READING && loop->turn_greetings++ >= TURN_GREETINGS_MAX) {
         return false;
+    }
     const size_t len = receive(transport, loop->sealed, sizeof(loop->sealed));
-    if (len == 0)
+    if (len == 0) {
         return false;
+    }
     if (transport->state == TRANSPORT_SILENT && !tls_begins(loop->sealed[0])) {
         transport_drop_tls(transport);
         transport->state = TRANSPORT_READING;
         transport_tell(transport, TRANSPORT_NOT_TLS, NULL);
         return false;
     }
-    if (transport->state == TRANSPORT_SILENT)
+    if (transport->state == TRANSPORT_SILENT) {
         transport->state = TRANSPORT_GREETING;
+    }
     tls_feed(transport->tls, loop->sealed, len);
-    if (transport->state == TRANSPORT_READING || greet(transport))
+    if (transport->state == TRANSPORT_READING || greet(transport)) {
         decrypt(transport);
-    if (transport->tls == NULL || transport->state == TRANSPORT_BROKEN)
+    }
+    if (transport->tls == NULL || transport->state == TRANSPORT_BROKEN) {
         return false;
+    }
     transport_count_tls(transport);
-    if (transport->is_polled && !transport->is_blocked && tls_output(transport->tls, &unsent) > 0)
+    if (transport->is_polled && !transport->is_blocked && tls_output(transport->tls, &unsent) > 0) {
         transport_write(transport); /* of the handshake */
+    }
     return len == sizeof(loop->sealed);
 }
 
@@ -116,12 +126,14 @@ static bool read_sealed(struct transport *transport)
 static bool choose_protocol(struct transport *transport)
 {
     char first = 0;
-    if (recv(transport->fd, &first, 1, MSG_PEEK) < 0 && (errno == EAGAIN || errno == EINTR))
+    if (recv(transport->fd, &first, 1, MSG_PEEK) < 0 && (errno == EAGAIN || errno == EINTR)) {
         return false;
-    if (tls_begins(first))
+    }
+    if (tls_begins(first)) {
         transport->state = TRANSPORT_GREETING;
-    else
+    } else {
         transport_choose_plain(transport);
+    }
     return true;
 }
 
@@ -129,11 +141,14 @@ void transport_read(struct transport *transport)
 {
     for (unsigned i = 0; i < TURN_READS_MAX; i++) {
         if (!transport->is_polled || transport->credit <= 0 || transport->state == TRANSPORT_DEAF ||
-            transport->state == TRANSPORT_BROKEN)
+            transport->state == TRANSPORT_BROKEN) {
             return;
-        if (transport->state == TRANSPORT_UNDECIDED && !choose_protocol(transport))
+        }
+        if (transport->state == TRANSPORT_UNDECIDED && !choose_protocol(transport)) {
             return;
-        if (!(transport->tls != NULL ? read_sealed(transport) : read_plain(transport)))
+        }
+        if (!(transport->tls != NULL ? read_sealed(transport) : read_plain(transport))) {
             return;
+        }
     }
 }

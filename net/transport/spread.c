@@ -6,10 +6,12 @@ static unsigned threads_needed(const struct spread *spread, uint64_t elapsed_ms,
     const uint64_t calls = spread->threads > 0 ? SPREAD_CALLS / 2 : SPREAD_CALLS;
     const uint64_t percent = cpu_us / (10 * elapsed_ms); /* of one core */
     const bool is_busy = spread->calls * SPREAD_PERIOD_MS >= calls * elapsed_ms || percent >= SPREAD_KEEP_PERCENT;
-    if (spread->connections < SPREAD_CONNECTIONS || !is_busy)
+    if (spread->connections < SPREAD_CONNECTIONS || !is_busy) {
         return 0;
-    if (percent >= (uint64_t)spread->threads * SPREAD_MORE_PERCENT)
+    }
+    if (percent >= (uint64_t)spread->threads * SPREAD_MORE_PERCENT) {
         return spread->threads + 1;
+    }
     const unsigned enough = (unsigned)(percent / SPREAD_KEEP_PERCENT) + 1;
     return enough < spread->threads ? enough : spread->threads;
 }

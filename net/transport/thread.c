@@ -51,8 +51,9 @@ uint64_t transport_thread_cpu_us(const struct transport_thread *thread)
 {
     struct timespec taken = {0};
     clockid_t clock;
-    if (pthread_getcpuclockid(thread->id, &clock) == 0)
+    if (pthread_getcpuclockid(thread->id, &clock) == 0) {
         (void)clock_gettime(clock, &taken);
+    }
     return (uint64_t)taken.tv_sec * 1000000 + (uint64_t)taken.tv_nsec / 1000;
 }
 
@@ -82,8 +83,9 @@ static struct transport_report *room_cb(struct transport_loop *loop)
     struct transport_thread *thread = transport_thread_of(loop);
     const uint64_t posted = atomic_load_explicit(&thread->posted, memory_order_relaxed);
     const uint64_t end = posted + TRANSPORT_REPORT_BYTES_MAX;
-    if (end > thread->known_taken + RING_BYTES)
+    if (end > thread->known_taken + RING_BYTES) {
         thread->known_taken = atomic_load(&thread->taken);
+    }
     while (end > thread->known_taken + RING_BYTES) {
         atomic_store(&thread->waits, true);
         wake_owner(thread); /* which takes nothing without looking at `waits` afterwards */
@@ -103,17 +105,19 @@ static void post_cb(struct transport_loop *loop, struct transport_report *report
     }
     const uint64_t posted = atomic_load_explicit(&thread->posted, memory_order_relaxed);
     atomic_store_explicit(&thread->posted, position_after(posted, to), memory_order_release);
-    if (is_urgent && ++thread->n_urgent == TURN_REPORTS)
+    if (is_urgent && ++thread->n_urgent == TURN_REPORTS) {
         wake_owner(thread);
-    else if (is_urgent)
+    } else if (is_urgent) {
         turn_wake(&loop->turn);
+    }
 }
 
 static void turn_ends_cb(struct transport_loop *loop)
 {
     struct transport_thread *thread = transport_thread_of(loop);
-    if (thread->n_urgent > 0)
+    if (thread->n_urgent > 0) {
         wake_owner(thread);
+    }
 }
 
 void transport_thread_receive(struct transport_thread *thread,
@@ -126,16 +130,18 @@ void transport_thread_receive(struct transport_thread *thread,
         unsigned n = 0, n_requests = 0;
         for (; taken != posted && n < THREAD_REPORTS_MAX && n_requests < RECEIVE_REQUESTS; n++) {
             struct transport_report *report = reports[n] = report_at(thread, taken);
-            for (size_t at = 0; at < offsetof(struct transport, loop); at += 64)
+            for (size_t at = 0; at < offsetof(struct transport, loop); at += 64) {
                 __builtin_prefetch((const char *)report->transport + at, 1);
+            }
             n_requests += report->event == TRANSPORT_INPUT ? transport_report_batch(report)->n_requests : 0;
             taken = position_after(taken, report);
         }
         receive(ctx, reports, n);
         atomic_store_explicit(&thread->taken, taken, memory_order_release);
     }
-    if (atomic_load(&thread->waits) && atomic_exchange(&thread->waits, false))
+    if (atomic_load(&thread->waits) && atomic_exchange(&thread->waits, false)) {
         uv_sem_post(&thread->room);
+    }
 }
 
 /* --- Orders ----------------------------------------------------------------------------------------------------- */
@@ -143,18 +149,21 @@ void transport_thread_receive(struct transport_thread *thread,
 void transport_thread_order(struct transport_thread *thread, struct transport *transport, unsigned orders)
 {
     assert(orders != 0);
-    if (atomic_fetch_or_explicit(&transport->orders, orders, memory_order_acq_rel) != 0)
+    if (atomic_fetch_or_explicit(&transport->orders, orders, memory_order_acq_rel) != 0) {
         return; /* it is in the list, or on the stack */
+    }
     transport->next_ordered = thread->newest;
     thread->newest = transport;
-    if (thread->oldest == NULL)
+    if (thread->oldest == NULL) {
         thread->oldest = transport;
+    }
 }
 
 void transport_thread_pass_orders(struct transport_thread *thread)
 {
-    if (thread->newest == NULL)
+    if (thread->newest == NULL) {
         return;
+    }
     struct transport *top = NULL;
     do {
         thread->oldest->next_ordered = top;
@@ -177,8 +186,9 @@ static void rung_cb(struct bell *bell)
         next = transport->next_ordered; /* before the owner may put the transport into another list */
         transport_obey(transport, &thread->loop, atomic_exchange_explicit(&transport->orders, 0, memory_order_acq_rel));
     }
-    if (atomic_load(&thread->ends))
+    if (atomic_load(&thread->ends)) {
         uv_stop(&thread->uv);
+    }
 }
 
 /* --- Life ------------------------------------------------------------------------------------------------------- */
@@ -199,8 +209,9 @@ static bool thread_start(struct transport_thread *thread, unsigned number)
     sigset_t all, before;
     pthread_attr_t attributes;
     char name[16];
-    if (pthread_attr_init(&attributes) != 0)
+    if (pthread_attr_init(&attributes) != 0) {
         return false;
+    }
     (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, &before);
@@ -208,8 +219,9 @@ static bool thread_start(struct transport_thread *thread, unsigned number)
     (void)pthread_attr_destroy(&attributes);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)snprintf(name, sizeof(name), "io-%u", number);
-    if (error == 0)
+    if (error == 0) {
         (void)pthread_setname_np(thread->id, name);
+    }
     return error == 0;
 }
 
@@ -229,8 +241,9 @@ static void handles_close(struct transport_thread *thread)
 struct transport_thread *transport_thread_new(unsigned number, const struct resp_limits *limits, struct bell *bell)
 {
     struct transport_thread *thread = aligned_alloc(_Alignof(struct transport_thread), sizeof(*thread));
-    if (thread == NULL)
+    if (thread == NULL) {
         return NULL;
+    }
     memset(thread, 0, offsetof(struct transport_thread, ring));
     thread->owner_bell = bell;
     thread->bell.rung = rung_cb;
@@ -238,15 +251,19 @@ struct transport_thread *transport_thread_new(unsigned number, const struct resp
     thread->loop.room = room_cb;
     thread->loop.post = post_cb;
     thread->loop.turn_ends = turn_ends_cb;
-    if (uv_sem_init(&thread->room, 0) != 0)
+    if (uv_sem_init(&thread->room, 0) != 0) {
         goto err_after_alloc;
-    if (uv_loop_init(&thread->uv) != 0)
+    }
+    if (uv_loop_init(&thread->uv) != 0) {
         goto err_after_sem;
-    if (!bell_open(&thread->bell, &thread->uv))
+    }
+    if (!bell_open(&thread->bell, &thread->uv)) {
         goto err_after_loop;
+    }
     transport_loop_init(&thread->loop, &thread->uv);
-    if (thread_start(thread, number))
+    if (thread_start(thread, number)) {
         return thread;
+    }
 
     handles_close(thread);
 err_after_loop:

@@ -45,8 +45,9 @@ static struct transport_loop *place_for(struct transport *transport)
         transport->ticket = 0;
         return &transports->loop;
     }
-    if (transport->ticket == 0)
+    if (transport->ticket == 0) {
         transport->ticket = ++transports->tickets;
+    }
     return transport_thread_loop(transports->threads[transport->ticket % n]);
 }
 
@@ -83,10 +84,12 @@ static void threads_decide(struct transports *transports)
 {
     const uint64_t now_ms = uv_now(transports->config.loop);
     uint64_t cpu_us = 0;
-    if (!spread_is_due(&transports->spread, now_ms))
+    if (!spread_is_due(&transports->spread, now_ms)) {
         return;
-    for (unsigned i = 0; i < transports->n_threads; i++)
+    }
+    for (unsigned i = 0; i < transports->n_threads; i++) {
         cpu_us += transport_thread_cpu_us(transports->threads[i]);
+    }
     spread_decide(&transports->spread, now_ms, cpu_us);
 }
 
@@ -94,8 +97,9 @@ static void threads_decide(struct transports *transports)
 static void traffic_count(struct transport *transport, size_t bytes)
 {
     struct transports *transports = transport->transports;
-    if (transports->n_threads == 0)
+    if (transports->n_threads == 0) {
         return;
+    }
     threads_decide(transports);
     spread_count(&transports->spread, &transport->period, bytes);
     if (!transport->is_leaving && transport->place != place_for(transport)) {
@@ -137,14 +141,16 @@ static struct transport_report *room_cb(struct transport_loop *loop)
 
 static void post_cb(struct transport_loop *loop, struct transport_report *report, bool is_urgent)
 {
-    if (is_urgent)
+    if (is_urgent) {
         receive(LIST_OWNER(loop, struct transports, loop), &report, 1);
+    }
 }
 
 void transports_receive(struct transports *transports)
 {
-    for (unsigned i = 0; i < transports->n_threads; i++)
+    for (unsigned i = 0; i < transports->n_threads; i++) {
         transport_thread_receive(transports->threads[i], receive, transports);
+    }
 }
 
 static void rung_cb(struct bell *bell)
@@ -156,8 +162,9 @@ static void rung_cb(struct bell *bell)
 
 void transports_pass_orders(struct transports *transports)
 {
-    for (unsigned i = 0; i < transports->n_threads; i++)
+    for (unsigned i = 0; i < transports->n_threads; i++) {
         transport_thread_pass_orders(transports->threads[i]);
+    }
 }
 
 static void turn_ends_cb(struct transport_loop *loop)
@@ -204,8 +211,9 @@ void transport_send(struct transport *transport)
     transport->transports->stats.threaded_writes += is_threaded(transport);
     order(transport, ORDER_SEND);
     traffic_count(transport, len);
-    if (!is_threaded(transport) || transport->is_leaving)
+    if (!is_threaded(transport) || transport->is_leaving) {
         transport_await_sent(transport); /* the owner's loop makes no reports that are not urgent */
+    }
 }
 
 size_t transport_try_send(struct transport *transport, struct iovec *pieces, unsigned n, size_t len)
@@ -213,15 +221,17 @@ size_t transport_try_send(struct transport *transport, struct iovec *pieces, uns
     assert(transport_unsent(transport) == 0);
     const size_t sent =
         is_threaded(transport) || transport->is_leaving ? 0 : transport_write_now(transport, pieces, n, len);
-    if (sent > 0)
+    if (sent > 0) {
         traffic_count(transport, sent);
+    }
     return sent;
 }
 
 void transport_await_sent(struct transport *transport)
 {
-    if (transport_unsent(transport) > 0)
+    if (transport_unsent(transport) > 0) {
         (void)atomic_fetch_or_explicit(&transport->unsent, 1, memory_order_acq_rel);
+    }
 }
 
 void transport_end(struct transport *transport)
@@ -238,15 +248,17 @@ void transport_close(struct transport *transport)
 
 static void threads_free(struct transports *transports)
 {
-    while (transports->n_threads > 0)
+    while (transports->n_threads > 0) {
         transport_thread_free(transports->threads[--transports->n_threads]);
+    }
 }
 
 struct transports *transports_new(const struct transports_config *config)
 {
     struct transports *transports = calloc(1, sizeof(*transports) + config->threads * sizeof(transports->threads[0]));
-    if (transports == NULL)
+    if (transports == NULL) {
         return NULL;
+    }
     transports->config = *config;
     transports->bell.rung = rung_cb;
     const unsigned spare_cores = config->cores > 1 ? config->cores - 1 : 1;
@@ -254,12 +266,14 @@ struct transports *transports_new(const struct transports_config *config)
     for (; transports->n_threads < config->threads; transports->n_threads++) {
         struct transport_thread *thread =
             transport_thread_new(transports->n_threads + 1, &config->limits, &transports->bell);
-        if (thread == NULL)
+        if (thread == NULL) {
             goto err_after_threads;
+        }
         transports->threads[transports->n_threads] = thread;
     }
-    if (config->threads > 0 && !bell_open(&transports->bell, config->loop))
+    if (config->threads > 0 && !bell_open(&transports->bell, config->loop)) {
         goto err_after_threads;
+    }
     transports->loop.limits = config->limits;
     transports->loop.room = room_cb;
     transports->loop.post = post_cb;
@@ -289,10 +303,11 @@ void transports_close(struct transports *transports, void (*closed)(void *ctx))
 {
     transports->closed = closed;
     threads_free(transports);
-    if (transports->config.threads > 0)
+    if (transports->config.threads > 0) {
         bell_close(&transports->bell, bell_closed_cb);
-    else
+    } else {
         turn_close(&transports->loop.turn, turn_closed_cb);
+    }
 }
 
 struct transports_stats transports_stats(const struct transports *transports)

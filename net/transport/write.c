@@ -21,11 +21,13 @@ static size_t min(size_t a, size_t b)
 /* After the last bytes, `lent` is the owner's again. */
 static void progress(struct transport *transport, size_t len)
 {
-    if (len == 0)
+    if (len == 0) {
         return;
+    }
     const size_t before = atomic_fetch_sub_explicit(&transport->unsent, 2 * len, memory_order_acq_rel);
-    if (before / 2 > len)
+    if (before / 2 > len) {
         return;
+    }
     struct transport_report report = {.transport = transport, .event = TRANSPORT_SENT, .size = sizeof(report)};
     transport->loop->post(transport->loop, &report, before % 2 != 0);
 }
@@ -39,8 +41,9 @@ static int transmit(struct transport *transport, struct iovec *pieces, unsigned 
                                 : sendmsg(transport->fd, &message, MSG_NOSIGNAL);
     *len = sent > 0 ? (size_t)sent : 0;
     transport->loop->turn_bytes += CALL_BYTES + *len;
-    if (sent < 0 && errno != EINTR)
+    if (sent < 0 && errno != EINTR) {
         return errno;
+    }
     return *len == wanted ? 0 : EAGAIN;
 }
 
@@ -51,17 +54,20 @@ static int write_plain(struct transport *transport)
     const size_t most = min(transport->left, WRITE_BYTES_MAX);
     size_t len = 0;
     unsigned n = 0;
-    if (most == 0)
+    if (most == 0) {
         return 0;
+    }
     for (; n < PIECES_MAX && len < most; n++) {
         pieces[n] = outgoing_next(&transport->lent, &cursor, most - len);
         len += pieces[n].iov_len;
     }
     const int error = transmit(transport, pieces, n, &len);
-    if (error == 0)
+    if (error == 0) {
         transport->cursor = cursor;
-    for (size_t done = 0; error != 0 && done < len;)
+    }
+    for (size_t done = 0; error != 0 && done < len;) {
         done += outgoing_next(&transport->lent, &transport->cursor, len - done).iov_len;
+    }
     transport->left -= len;
     progress(transport, len);
     return error;
@@ -71,8 +77,9 @@ int transport_write_sealed(struct transport *transport)
 {
     const char *data;
     size_t len = tls_output(transport->tls, &data);
-    if (len == 0)
+    if (len == 0) {
         return 0;
+    }
     const int error = transmit(transport, &(struct iovec){(void *)(uintptr_t)data, len}, 1, &len);
     tls_sent(transport->tls, len);
     return error;
@@ -84,8 +91,9 @@ static int write_encrypted(struct transport *transport)
     for (const bool is_free = transport->sealed == 0;
          is_free && transport->left > 0 && transport->sealed < SEAL_BYTES;) {
         const struct iovec piece = outgoing_next(&transport->lent, &transport->cursor, SEAL_BYTES - transport->sealed);
-        if (tls_write(transport->tls, piece.iov_base, piece.iov_len) != TLS_OK)
+        if (tls_write(transport->tls, piece.iov_base, piece.iov_len) != TLS_OK) {
             return EPROTO;
+        }
         transport->sealed += piece.iov_len;
         transport->left -= piece.iov_len;
     }
@@ -120,17 +128,19 @@ void transport_write(struct transport *transport)
         error = transport->tls != NULL ? write_encrypted(transport) : write_plain(transport);
     } while (error == 0 && transport->left > 0);
     transport->is_blocked = error == EAGAIN;
-    if (error == EPROTO && transport->tls != NULL)
+    if (error == EPROTO && transport->tls != NULL) {
         transport_fail_tls(transport);
-    else if (error != 0 && error != EAGAIN)
+    } else if (error != 0 && error != EAGAIN) {
         transport_fail(transport, error);
+    }
 }
 
 size_t transport_write_now(struct transport *transport, struct iovec *pieces, unsigned n, size_t len)
 {
     if (transport->tls != NULL || transport->state == TRANSPORT_BROKEN || len > WRITE_BYTES_MAX ||
-        !has_turn(transport->loop))
+        !has_turn(transport->loop)) {
         return 0;
+    }
     (void)transmit(transport, pieces, n, &len);
     return len;
 }
